@@ -79,6 +79,8 @@ pub struct Connection {
     reports_parts: AtomicBool,
     /// The bytes that were sent after the last message that was received.
     unanswered_bytes: AtomicU64,
+    /// The longest frame since all requests were last answered. It may still be on its way.
+    open_frame_bytes: AtomicU64,
     /// Whether a message without a response was sent after the last message that was received.
     is_unconfirmed: AtomicBool,
     silence: Mutex<Silence>,
@@ -132,6 +134,7 @@ impl Connection {
             round_trip,
             reports_parts: AtomicBool::new(true),
             unanswered_bytes: AtomicU64::new(0),
+            open_frame_bytes: AtomicU64::new(0),
             is_unconfirmed: AtomicBool::new(false),
             silence: Mutex::new(Silence {
                 since: Instant::now(),
@@ -191,6 +194,7 @@ impl Connection {
             return silence;
         }
         let bytes = self.unanswered_bytes.load(Ordering::Relaxed);
+        let bytes = bytes.max(self.open_frame_bytes.load(Ordering::Relaxed));
         silence + Duration::from_millis(bytes * 1000 / BYTES_PER_SECOND_MIN)
     }
 
@@ -285,6 +289,7 @@ impl Connection {
         .map_err(|reason| CallError::NotSent(reason.into()))?;
         self.meter.sent(rest.len());
         self.unanswered_bytes.fetch_add(rest.len() as u64, Ordering::Relaxed);
+        self.open_frame_bytes.fetch_max(rest.len() as u64, Ordering::Relaxed);
 
         if let Some(written) = progress::write(&mut *writer, &mut rest).now_or_never() {
             return written.inspect_err(|_| self.end()).map_err(|_| CallError::Lost);
@@ -338,9 +343,17 @@ impl Connection {
             }
 
             let Some(body) = envelope.body else { continue };
+            let waiting = {
+                let mut pending = self.pending.lock();
+                let waiting = pending.remove(&envelope.id);
+                if pending.is_empty() {
+                    self.open_frame_bytes.store(0, Ordering::Relaxed);
+                }
+                waiting
+            };
             if envelope.id == 0 {
                 pushed(self.peer, body);
-            } else if let Some(waiting) = self.pending.lock().remove(&envelope.id) {
+            } else if let Some(waiting) = waiting {
                 // Responses whose caller has stopped waiting are dropped.
                 let _ = waiting.send(body);
             }
@@ -438,6 +451,24 @@ mod tests {
         assert_eq!(connection.silence_max(), SILENCE_MAX);
         connection.set_version("0.1.0");
         assert_eq!(connection.silence_max(), SILENCE_MAX + Duration::from_secs(2));
+    }
+
+    #[tokio::test]
+    async fn the_time_for_a_long_frame_outlasts_the_responses_to_earlier_ones() {
+        let (connection, mut far) = narrow();
+        connection.set_version("0.1.0");
+        let deadline = Instant::now() + LONG;
+        let (short, long) =
+            (connection.open_request().unwrap(), connection.open_request().unwrap());
+        short.send(request(3), deadline).await.unwrap();
+        long.send(request(2 << 20), deadline).await.unwrap();
+
+        for (open, allowed) in [(short, Duration::from_secs(2)), (long, Duration::ZERO)] {
+            let response = peer::Envelope { id: open.id, body: Some(request(0)) };
+            progress::write(&mut far, &mut frame::encode(&response).unwrap()).await.unwrap();
+            open.response(deadline).await.unwrap();
+            assert_eq!(connection.silence_max(), SILENCE_MAX + allowed);
+        }
     }
 
     #[tokio::test]
