@@ -20,7 +20,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use meridian_core::host::Host;
+use meridian_core::host::{AUTHORITY_NAME, Host};
 use meridian_record::peer::Lane;
 use parking_lot::Mutex;
 use rustls::client::verify_server_name;
@@ -110,7 +110,7 @@ impl MemberHosts {
     ) -> bool {
         match self.check(certificate, Lane::Join) {
             Ok(()) => true,
-            Err(HostRefusal::Unknown) => has_own_authority && is_for_server(certificate),
+            Err(HostRefusal::Unknown) => has_own_authority && is_for_member(certificate),
             Err(HostRefusal::Retired(_)) => false,
         }
     }
@@ -161,9 +161,12 @@ impl MemberHosts {
     }
 }
 
-fn is_for_server(certificate: &CertificateDer<'_>) -> bool {
+/// Whether the authority of `meridian init` has issued a certificate for a server. The issuer is
+/// checked, because a cluster from `init` may since have moved to the authority of its company.
+fn is_for_member(certificate: &CertificateDer<'_>) -> bool {
     x509_parser::parse_x509_certificate(certificate).is_ok_and(|(_, parsed)| {
-        matches!(parsed.extended_key_usage(), Ok(Some(usage)) if usage.value.server_auth)
+        parsed.issuer().iter_common_name().any(|name| name.as_str() == Ok(AUTHORITY_NAME))
+            && matches!(parsed.extended_key_usage(), Ok(Some(usage)) if usage.value.server_auth)
     })
 }
 
@@ -190,13 +193,15 @@ mod tests {
         let roster = Roster::new(identity, Location::default(), machine.store(), membership);
         let hosts = MemberHosts::new(roster, &["https://listed.test:1".into()], &[]);
 
-        for (host, usage, has_own_authority, is_believed) in [
-            ("listed.test", ServerAuth, false, true),
-            ("forgotten.test", ServerAuth, true, true),
-            ("service.test", ServerAuth, false, false),
-            ("user.test", ClientAuth, true, false),
+        for (host, usage, issuer, has_own_authority, is_believed) in [
+            ("listed.test", ServerAuth, "Company", false, true),
+            ("forgotten.test", ServerAuth, AUTHORITY_NAME, true, true),
+            ("service.test", ServerAuth, AUTHORITY_NAME, false, false),
+            ("service.test", ServerAuth, "Company", true, false),
+            ("user.test", ClientAuth, AUTHORITY_NAME, true, false),
         ] {
             let mut request = CertificateParams::new([host.to_owned()]).unwrap();
+            request.distinguished_name.push(rcgen::DnType::CommonName, issuer);
             request.extended_key_usages = vec![usage];
             let certificate = request.self_signed(&KeyPair::generate().unwrap()).unwrap();
             let answer = hosts.may_be_earlier_member(certificate.der(), has_own_authority);

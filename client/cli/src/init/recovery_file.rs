@@ -155,7 +155,10 @@ impl RecoveryFile {
             administrator: Administrator { user: "root".into(), password: secret() },
             encryption: Encryption { key: hex(rand::random::<[u8; 32]>()), passphrase: secret() },
             backups: Backups { location, recipient, identity, credentials, ca },
-            authority: KeyedCertificate::authority("Meridian", AUTHORITY_DAYS)?,
+            authority: KeyedCertificate::authority(
+                meridian_domain::host::AUTHORITY_NAME,
+                AUTHORITY_DAYS,
+            )?,
         };
         let text = toml::to_string(&file).map_err(|error| {
             Failure::general(format!("cannot write the recovery file: {error}"))
