@@ -283,6 +283,10 @@ const ONE_HOST: &str = "meridian init --member m1.example --backups /mnt/backups
 fn a_first_host_that_lost_its_disk_founds_no_second_cluster() {
     let site = Site::new();
     site.run(ONE_HOST);
+    // A directory of an earlier version gets its mark from the next `init` or `init finish`.
+    for command in ["init", "init finish"] {
+        site.run(&format!("rm meridian-setup/.set-up; meridian {command}"));
+    }
     // Nobody calls it, and it is installed again with the script of the first day.
     site.run(
         "grep -x founds_until=0 meridian-setup/m1/install.sh

@@ -87,10 +87,14 @@ pub(super) fn founds_until(directory: &Path) -> u64 {
 
 /// Ends that permission, also in the scripts, if this is the directory of the cluster.
 pub(super) fn end_first_start(directory: &Path, file: &RecoveryFile) -> Result<(), Failure> {
-    if !is_own(directory, file) || founds_until(directory) == 0 {
+    if !is_own(directory, file) {
         return Ok(());
     }
-    add(&directory.join(SET_UP), "")?;
+    note_setup(directory, file);
+    if founds_until(directory) == 0 {
+        return Ok(());
+    }
+
     for member in &file.members {
         let script = directory.join(&member.name).join("install.sh");
         if script.exists() {
@@ -100,6 +104,16 @@ pub(super) fn end_first_start(directory: &Path, file: &RecoveryFile) -> Result<(
     let path = directory.join(FIRST_START);
     fs::remove_file(&path)
         .map_err(|error| Failure::io(&format!("cannot remove {}", path.display()), &error))
+}
+
+/// Notes that the cluster of this directory has answered its administrator. The note is only a
+/// precaution, so a directory that cannot be written is no reason to fail.
+pub(super) fn note_setup(directory: &Path, file: &RecoveryFile) {
+    if is_own(directory, file)
+        && let Err(failure) = add(&directory.join(SET_UP), "")
+    {
+        eprintln!("warning: {}", failure.message());
+    }
 }
 
 /// The file which says that the cluster was set up, if this directory has it.

@@ -179,6 +179,10 @@ impl Init {
             return Ok((None, false));
         }
         let hosts = membership::ask(file, global).await;
+        if hosts.is_some() {
+            files::note_setup(&self.directory, file);
+        }
+
         let corrected = hosts.as_ref().map(|hosts| membership::correct(file, &hosts.members));
         let corrected = corrected.unwrap_or_default();
         if !corrected.is_empty() {
@@ -190,7 +194,7 @@ impl Init {
                 ),
             };
             eprintln!(
-                "warning: the recovery file lacked the members {}, or their regions or roles. {next}.",
+                "warning: the recovery file differed from the cluster in the address, region or role of {}. {next}.",
                 corrected.join(", ")
             );
         }
