@@ -96,6 +96,9 @@ upgradeCheck:
 # How long a pod delays its end while another voter is down and the quorum depends on it.
 stopDelaySeconds: 300
 
+# With the setting max-rules-age, /readyz?exclude=linearizable_read keeps members in the Service while they are cut off (docs/regions.md).
+readinessPath: /readyz
+
 backup:
   # A secret with the entry `credentials`, in the format of ~/.aws/credentials. `meridian backup set` turns backups on.
   credentialsSecretName: ""

@@ -66,9 +66,9 @@ containers:
       httpGet: {path: /livez, port: metrics}
       periodSeconds: 10
       failureThreshold: 6
-    # A client could write through this member.
+    # By default: a client could write through this member.
     readinessProbe:
-      httpGet: {path: /readyz, port: metrics}
+      httpGet: {path: {{ .Values.readinessPath | default "/readyz" | quote }}, port: metrics}
       periodSeconds: 5
       failureThreshold: 3
     {{- if $delay }}
