@@ -125,6 +125,7 @@ async fn first_state(
     };
 
     let mut listed = source.list(patience, true).await;
+    let has_answered = listed.is_ok();
     if let (Ok(snapshot), Some(cache)) = (&listed, cache)
         && cache.read().await.is_ok_and(|stored| snapshot.revision < stored.revision)
     {
@@ -140,7 +141,7 @@ async fn first_state(
         }
         (Err(error), Some(cache)) if !error.is_permanent() => {
             // Only a real wait counts. Otherwise each map would extend the time.
-            if !patience.is_zero() {
+            if !patience.is_zero() && !has_answered {
                 unreachable.set(true);
             }
             tracing::warn!(%error, "live keys start from the cache, and are stale");
