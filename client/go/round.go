@@ -174,7 +174,7 @@ func (f *feed) restored(generation uint64) {
 	defer f.client.mu.Unlock()
 	f.restores++
 	if generation == 0 || generation != f.client.reportedGeneration {
-		f.client.log().Warn("meridian: the cluster went back to an older state, as after a backup was restored; live values follow it")
+		f.client.log().Warn("meridian: the cluster was restored or recovered; live values follow it")
 	}
 	f.client.reportedGeneration = generation
 }

@@ -163,7 +163,7 @@ impl ExistingCluster {
     }
 }
 
-/// What a retired host is told.
+/// The refusal for a retired host, with the command that admits it again.
 pub fn retirement_notice(host: &Host) -> String {
     let name = if host.name.is_empty() { "NAME" } else { &host.name };
     format!(

@@ -102,9 +102,9 @@ impl Roster {
 
     /// The index of the membership that this member names in a handshake.
     ///
-    /// Whoever has a later membership without this member concludes that it was removed. That is
-    /// wrong if both memberships predate its admission, so a member that is still catching up to
-    /// its admission names none.
+    /// A peer with a later membership that lacks this member concludes that it was removed. That
+    /// is wrong if both memberships predate its admission, so a member that is still catching up
+    /// to its admission names none.
     pub fn index_for_handshake(&self) -> u64 {
         let is_admitted =
             self.was_listed.load(Ordering::Acquire) || self.is_published(self.identity.member_id);

@@ -681,7 +681,7 @@ async fn follow_stream(
                 tracing::warn!(
                     read_revision = event.read_revision,
                     is_restored,
-                    "the cluster went back to an older state, as after a backup was restored; documents follow it"
+                    "the cluster was restored or recovered; documents follow it"
                 );
             }
         }

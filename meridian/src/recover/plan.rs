@@ -120,10 +120,10 @@ pub(super) fn warn_of_living_majority(copies: &[&ClusterCopy]) {
     };
     if is_sign {
         eprintln!(
-            "warning: the old majority may still be running: {} s ago, it archived a write that this \
+            "warning: the old majority may still be running: {} ago, it archived a write that this \
              host lacks. If it is only cut off, repair the connection or stop it first. Otherwise it \
              goes on acknowledging writes that the new cluster never gets.",
-            age.as_secs()
+            humantime::format_duration(Duration::from_secs(age.as_secs()))
         );
     }
 }

@@ -280,7 +280,8 @@ impl Member {
                 Some(Expelled::Removed) => {
                     return Failure::Expelled(
                         "the member has been permanently removed from the cluster; its data directory can be \
-                         deleted. With an empty one and --join, it joins again as a new member"
+                         deleted. With an empty one and --join, it joins again as a new member; \
+                         a retired host needs `meridian member add` first"
                             .into(),
                     );
                 }

@@ -708,8 +708,8 @@ impl Peers {
             tracing::error!(
                 member,
                 %error,
-                "the member at this peer URL belongs to another cluster and is ignored. Members that are restored from a \
-                 backup must be restored from the same file with the same flags"
+                "the member at this peer URL belongs to another cluster and is ignored. After a recovery, this ends when the old \
+                 members have joined the new cluster. After a restore, all members need the same backup and the same flags"
             );
         } else if *refusal == HelloRefusal::WrongLocation {
             tracing::error!(

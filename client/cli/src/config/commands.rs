@@ -185,7 +185,7 @@ pub(super) async fn watch(
     loop {
         let found = watch.next().await?;
         if std::mem::replace(&mut restores, watch.restores()) != watch.restores() {
-            eprintln!("meridian: {CLUSTER_RESTORED}; revisions continue from that state");
+            eprintln!("meridian: {CLUSTER_RESTORED}; revisions continue from its new state");
         }
         masks::check(out, &found.masked, None, format)?;
         let body = found.body.as_deref();

@@ -18,8 +18,8 @@ use super::problems::{Problems, plain};
 use super::{DocumentPath, Target};
 use crate::failure::Failure;
 
-/// The message for a cluster that was restored to an older state.
-pub(crate) const CLUSTER_RESTORED: &str = "the cluster was restored to an older state";
+/// The message for a new epoch. Its data can be older or newer than what the program had.
+pub(crate) const CLUSTER_RESTORED: &str = "the cluster was restored or recovered";
 
 /// The value of a document.
 #[derive(Clone, Debug, PartialEq)]
@@ -109,7 +109,9 @@ impl Follower<'_> {
 fn print_notice(document: &str, notice: &Notice, problems: &Arc<Problems>) {
     match notice {
         Notice::Restored { .. } => {
-            eprintln!("meridian: {CLUSTER_RESTORED}; {document} now has the content of that state");
+            eprintln!(
+                "meridian: {CLUSTER_RESTORED}; {document} now has the content of the new cluster"
+            );
         }
         Notice::Rejected(rejected) => {
             let reason = plain(&rejected.why);

@@ -223,7 +223,7 @@ class Feed {
       if (!isFirst) throw unavailable('the member is behind');
       // A new epoch is in the log already.
       if (epoch === this.#epoch) {
-        this.#session.logger.warn('the cluster went back to an older state, as after a restore; live values follow it');
+        this.#session.logger.warn('the cluster was restored or recovered; live values follow it');
       }
     }
     this.#readRevision = readRevision;

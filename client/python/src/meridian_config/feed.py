@@ -307,7 +307,7 @@ class Feed(Follower):
             if read_revision < self._read_revision:
                 if not is_first:
                     raise Unavailable("the member is behind", code="UNAVAILABLE")
-                log.warning("the cluster went back to an older state, as after a restore; live values follow it")
+                log.warning("the cluster was restored or recovered; live values follow it")
             self._read_revision = read_revision
         self._trouble = None
         now = time.time()

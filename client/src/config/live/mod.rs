@@ -447,7 +447,7 @@ impl<T: Send + Sync + 'static> Shared<T> {
             tracing::warn!(
                 document = self.name,
                 read_revision,
-                "the cluster went back to an older state, as after a backup was restored; a live value follows it"
+                "the cluster was restored or recovered; a live value follows it"
             );
             self.notices.add(Notice::Restored { read_revision });
         }

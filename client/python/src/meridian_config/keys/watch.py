@@ -147,7 +147,7 @@ class Watch(Follower):
             # The client has logged the restore.
             self._reason, why = "restore", "the cluster has another history"
         elif result.get("created") and revision_of(result) < self.map.revision and self._has_gone_back():
-            self._reason, why = "restore", "the cluster went back to an older state, as after a restore"
+            self._reason, why = "restore", "the cluster was restored or recovered"
         elif int(result.get("compact_revision", 0)):
             self._reason, why = "compaction", "changes were removed by a compaction"
         else:

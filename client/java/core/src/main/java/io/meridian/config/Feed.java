@@ -278,7 +278,7 @@ final class Feed extends StreamLoop {
     if (isOlder || isRestored) {
       restores++;
       if (feeds.isNews(generation)) {
-        Log.write(Level.WARNING, "the cluster went back to an older state, as after a backup was restored; live values follow it");
+        Log.write(Level.WARNING, "the cluster was restored or recovered; live values follow it");
       }
     }
     readRevision = foundRevision;
