@@ -167,8 +167,9 @@ async fn serve_connection(
     core.peers.was_called_by(hello.member_id);
     // Some members only want to know whether they are admitted, and send nothing more. Their other connections must stay open: a
     // forwarded write that is lost with its connection would wait until its deadline.
+    // With TLS, the end of such a connection is an error, so that must not count as a message either.
     let mut arrivals = Arrivals::new(frames);
-    let Some(first) = arrivals.next().await else {
+    let Some(first) = arrivals.next().await.transpose()? else {
         return Ok(());
     };
     let member = hello.member_id;
@@ -187,7 +188,7 @@ async fn serve_connection(
     let result = tokio::select! {
         biased;
         () = given_up => Ok(()),
-        result = serve_requests(core, &hello, first?, arrivals, writer) => result,
+        result = serve_requests(core, &hello, first, arrivals, writer) => result,
     };
     replaced.cancel();
     if lane == Lane::Heartbeat {

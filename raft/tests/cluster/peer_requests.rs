@@ -3,18 +3,20 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures::StreamExt as _;
 use meridian_raft::network::connection::{Connection, RoundTrip};
-use meridian_raft::network::dial::{self, DialError};
+use meridian_raft::network::dial::{self, DialError, Dialled};
 use meridian_raft::{Location, NewMember};
 use meridian_record::peer::{self, HelloRefusal, Lane, append_response::Outcome, envelope::Body};
+use tokio::io::AsyncWriteExt as _;
 
 use crate::harness::{Cluster, eventually, put, soon, url};
 
 /// The id of the member that these tests act as.
 const STRANGER: u64 = 0xbad;
 
-/// Connects to a member. A high membership index makes it accept a member that it does not know.
-async fn connect(cluster: &Cluster, at: usize, lane: Lane) -> Arc<Connection> {
+/// Makes a handshake with a member. A high membership index makes it accept a member that it does not know.
+async fn greet(cluster: &Cluster, at: usize, lane: Lane) -> Dialled {
     let hello = peer::Hello {
         cluster_id: cluster.id,
         member_id: STRANGER,
@@ -24,7 +26,11 @@ async fn connect(cluster: &Cluster, at: usize, lane: Lane) -> Arc<Connection> {
         ..Default::default()
     };
     let url = url(cluster.homes[at].addr);
-    let dialled = dial::dial(&url, None, &hello, soon()).await.unwrap();
+    dial::dial(&url, None, &hello, soon()).await.unwrap()
+}
+
+async fn connect(cluster: &Cluster, at: usize, lane: Lane) -> Arc<Connection> {
+    let dialled = greet(cluster, at, lane).await;
     let pushed = Arc::new(|_, _| ());
     Connection::start(STRANGER, RoundTrip::default(), dialled.frames, dialled.writer, pushed)
 }
@@ -137,4 +143,22 @@ async fn a_member_that_runs_in_another_region_is_rejected() {
             "{region:?}: {rejected:?}"
         );
     }
+}
+
+/// With TLS, every connection that only checks its admission ends with an error.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_connection_that_fails_before_its_first_message_replaces_no_other() {
+    let cluster = Cluster::start(1).await;
+    let working = connect(&cluster, 0, Lane::Entries).await;
+    let question = || Body::Digest(peer::Digest { from_index: u64::MAX });
+    working.call(question(), soon()).await.unwrap();
+
+    let mut failing = greet(&cluster, 0, Lane::Entries).await;
+    failing.writer.write_all(&[0xff; 16]).await.unwrap();
+    assert!(!matches!(failing.frames.next().await, Some(Ok(_))));
+
+    for _ in 0..10 {
+        working.call(question(), soon()).await.unwrap();
+    }
+    cluster.stop().await;
 }
