@@ -238,7 +238,7 @@ impl Snapshots {
         let (inner, file, machine) = (self.inner.clone(), data.0.clone(), machine.clone());
         let installed = run_blocking(move || {
             let Inner { disk, dir, cluster, .. } = &*inner;
-            let mut rows = snapshot::open(&**disk, &file.path)?;
+            let mut rows = snapshot::open_received(&**disk, &file.path)?;
             if rows.cluster() != *cluster {
                 let what = format!("received a snapshot of cluster {:x}", rows.cluster());
                 return Err(Fault::Inconsistent { what });

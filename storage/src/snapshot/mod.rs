@@ -61,7 +61,7 @@ use crate::disk::{Disk, if_present};
 use crate::fault::Fault;
 use crate::seal::Progress;
 
-pub use read::{SnapshotRows, open};
+pub use read::{SnapshotRows, open, open_received};
 pub use stream::{Incoming, Outgoing};
 pub use verify::{Inspection, inspect, verify, verify_file};
 pub use write::{SnapshotState, write};

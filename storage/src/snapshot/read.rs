@@ -31,6 +31,14 @@ pub fn open(disk: &dyn Disk, path: &Path) -> Result<SnapshotRows, Fault> {
     Ok(SnapshotRows { file, head, last_write_ms })
 }
 
+/// As [`open`], for a file that [`Incoming::finish`](super::Incoming::finish) has just verified. Each chunk is still
+/// compared with its checksum when it is read. The rows do not know their [last write](SnapshotRows::last_write_ms).
+pub fn open_received(disk: &dyn Disk, path: &Path) -> Result<SnapshotRows, Fault> {
+    let file = disk.open(path)?;
+    let (_, head) = FrameReader::begin(file.as_ref(), false)?;
+    Ok(SnapshotRows { file, head, last_write_ms: 0 })
+}
+
 /// The rows of a verified snapshot.
 #[derive(Debug)]
 pub struct SnapshotRows {

@@ -15,6 +15,10 @@ use crate::fault::Fault;
 /// Distinguishes the names of files that are received at the same time.
 static RECEIVED: AtomicU64 = AtomicU64::new(0);
 
+/// A received file is flushed after so many bytes, while the network brings the next ones. One flush
+/// at the end would add to the transfer, and hold up the flushes of the log.
+const UNFLUSHED_BYTES_MAX: u64 = 8 << 20;
+
 /// A snapshot that is being sent. It stays readable even if the file is deleted meanwhile.
 #[derive(Clone, Debug)]
 pub struct Outgoing {
@@ -91,7 +95,12 @@ impl Incoming {
             return Ok(());
         };
         self.file.write_at(new, self.written)?;
+        let before = self.written;
         self.written += new.len() as u64;
+
+        if before / UNFLUSHED_BYTES_MAX < self.written / UNFLUSHED_BYTES_MAX {
+            self.file.sync_data()?;
+        }
         Ok(())
     }
 
