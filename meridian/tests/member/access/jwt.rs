@@ -278,6 +278,22 @@ async fn waiting_for_a_lock_ends_when_the_jwt_expires() {
     assert_eq!(expired.message(), BAD_TOKEN);
 }
 
+/// This stream always looks at its credential after the expiry; others do when it expires during their work.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_idle_stream_of_renewals_ends_after_its_jwt_has_expired() {
+    let authority = Authority::start().await;
+    let secured = start(&authority).await;
+    let punctual = Issuer { skew_seconds: 0, ..authority.issuer() };
+    change(&secured.member, &secured.root, trust(vec![punctual])).await;
+
+    let mut leases = LeaseClient::new(secured.member.channel().await);
+    let ann = authority.issue_token("ann", &["dev"], 6);
+    let idle = futures::stream::pending::<pb::LeaseKeepAliveRequest>();
+    let mut answers = leases.lease_keep_alive(with(&ann, idle)).await.unwrap().into_inner();
+    let expired = within_timeout(answers.message()).await.unwrap_err();
+    assert_eq!(expired.message(), BAD_TOKEN);
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watch_and_an_audit_reader_continue_with_the_next_token_in_a_file() {
     let authority = Authority::start().await;

@@ -184,14 +184,18 @@ impl Authn {
     }
 
     /// Returns when the result of [`Authn::principal`] may change although the rules stay the same, in milliseconds
-    /// since the Unix epoch.
+    /// since the Unix epoch. It is in the past if the credential is no longer valid.
     pub fn until_ms(&self, view: &dyn View, requester: &Requester) -> Option<u64> {
         if matches!(requester, Requester::Anonymous | Requester::Cluster)
             || !self.is_enabled(view).ok()?
         {
             return None;
         }
-        let held = self.authenticated_caller(view, requester).ok()?;
+
+        // It may have expired since the last check of a stream, which must not wait for ever then.
+        let Ok(held) = self.authenticated_caller(view, requester) else {
+            return Some(0);
+        };
         let rights = self.rights(view, &held).ok()?.caller.rights.valid_until_ms();
         rights.into_iter().chain(held.until_ms).min()
     }

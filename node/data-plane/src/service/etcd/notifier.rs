@@ -102,8 +102,7 @@ impl ChangeNotifier {
         let Some(until_ms) = until_ms else {
             return self.next().await;
         };
-        let remaining =
-            Duration::from_millis(until_ms.saturating_sub(unix_ms())).min(EXPIRY_CHECK_INTERVAL);
+        let remaining = time_until_expiry(until_ms).min(EXPIRY_CHECK_INTERVAL);
         tokio::select! {
             changed = self.next() => changed,
             () = tokio::time::sleep(remaining) => Ok(()),
@@ -115,6 +114,12 @@ impl ChangeNotifier {
     pub fn has_outdated_rules(&self) -> Result<bool, RequestError> {
         self.lock_queue.pipeline.has_outdated_rules(&self.tenant)
     }
+}
+
+/// How long a stream waits for the end of its permissions. It is never zero, because a stream cannot
+/// check them while the rules are in doubt, and would then spin.
+pub fn time_until_expiry(until_ms: u64) -> Duration {
+    Duration::from_millis(until_ms.saturating_sub(unix_ms()).max(20))
 }
 
 /// The state of the access rules whose changes are notified. Constant while there are no rules.

@@ -18,10 +18,11 @@ use parking_lot::Mutex;
 use tonic::metadata::MetadataMap;
 
 use super::source::{Admission, Admitted, CaughtUp, Member, RulesState, Source};
-use crate::authn::{Requester, unix_ms};
+use crate::authn::Requester;
 use crate::metering::RequestKind;
 use crate::pipeline::Pipeline;
 use crate::request::RequestContext;
+use crate::service::etcd::notifier::time_until_expiry;
 use crate::status::RequestError;
 
 impl Member for Arc<Pipeline> {
@@ -198,7 +199,7 @@ impl Source for TenantKeys {
     fn permissions_expire_in(&self) -> Option<Duration> {
         let StreamCaller { pipeline, requester, .. } = self.guard.as_ref()?;
         let until = pipeline.authn.until_ms(&self.tenant.view(), &requester.lock())?;
-        Some(Duration::from_millis(until.saturating_sub(unix_ms())))
+        Some(time_until_expiry(until))
     }
 
     fn has_outdated_rules(&self) -> Result<bool, RequestError> {
