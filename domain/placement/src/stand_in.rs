@@ -39,7 +39,8 @@ pub fn return_vote(
 
     // After the demotion, the record can be a moment behind the membership.
     members.iter().find(|member| member.id == stand_in && member.voter)?;
-    let successor = voters.iter().filter(|voter| voter.may_lead).min_by_key(|voter| voter.lag)?;
+    let successor =
+        voters.iter().filter(|voter| voter.may_lead).min_by_key(|voter| (voter.lag, voter.id))?;
 
     let (step, obstacle) = if leader == stand_in {
         (Step::MoveLeadership { to: successor.id }, history.transfer_obstacle(&limits, now_ms))
