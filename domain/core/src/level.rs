@@ -222,6 +222,12 @@ features! {
 
     /// Approvals are also bound to who gets another variant of a flag. Older members would not count such approvals.
     FLAG_RESULTS = 6, "approvals that are bound to what the users of flags get";
+
+    /// The history has the differences of large layers. Older members cannot read such records.
+    LAYER_DIFFERENCES = 6, "a history that stores only differences, and layers with more than 256 KiB of flags";
+
+    /// Kill switches, revocations and aborts may exceed the quota of their tenant. Older members would reject them in apply.
+    STOP_RESERVE = 6, "kill switches in a tenant that has reached its quota";
 }
 
 /// The highest level that this program supports.

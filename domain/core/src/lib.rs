@@ -42,6 +42,7 @@ pub mod swap;
 pub mod txn;
 
 pub mod codec;
+pub mod delta;
 pub mod epoch;
 pub mod host;
 pub mod read;
