@@ -30,6 +30,7 @@ pub use meridian_audit as audit;
 pub use meridian_backup as backup;
 pub use meridian_compliance as compliance;
 pub use meridian_configuration::change;
+pub use meridian_core::delta;
 pub use meridian_core::shell;
 pub use meridian_core::{
     actor, changes, codec, command, epoch, hex, host, key, level, limits, name, rejection,
@@ -64,7 +65,7 @@ pub mod kv {
 /// Configuration: documents of applications, with content in layers, resolved for a target.
 pub mod config {
     pub use meridian_configuration::{
-        binding, exchange, explain, format, key, layer, merge, name, order, outcome, parts,
+        binding, exchange, explain, format, key, layer, merge, name, order, outcome, parts, paths,
         pointer, query, reader, reference, rejection, resolve, row, segment, source, validation,
         value, visibility,
     };

@@ -28,6 +28,10 @@ impl Pattern {
         Self { text: text.clone(), is_tree }
     }
 
+    pub fn text(&self) -> &[u8] {
+        &self.text
+    }
+
     pub fn matches(&self, key: &[u8]) -> bool {
         if self.is_tree { self.tree_of(key).is_some() } else { glob_matches(&self.text, key) }
     }

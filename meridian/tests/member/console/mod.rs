@@ -1,6 +1,7 @@
 //! The web console as its page uses it: files, sign-ins, the stream of changes, and the accidents of other consoles.
 
 mod command_line;
+mod events;
 mod oidc;
 mod permitted;
 

@@ -10,7 +10,12 @@
 //! There is no queue: a response only says that the state differs from the previous one, so a slow client gets fewer responses.
 //! Unlike the watch of a document, a stream does not register an observer, so it is not an instance in plans.
 //!
-//! A new feature adds its space to [`SOURCES`].
+//! A new feature adds its space to [`SOURCES`]. Configuration and secrets are reported only to
+//! the callers whom they can concern ([`writes`]).
+
+mod granted;
+mod interest;
+mod writes;
 
 use std::collections::BTreeSet;
 use std::pin::Pin;
@@ -40,6 +45,7 @@ use meridian_storage::watch::Filters;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
+use self::writes::Writes;
 use crate::service::Answer;
 use crate::service::etcd::lock_queue::LockQueue;
 use crate::service::etcd::notifier::ChangeNotifier;
@@ -54,25 +60,11 @@ const SOURCES: &[(Space, &str, Topic)] = &[
     (Space::RAW, "", Topic::Keys),
     (Space::ACCESS, "", Topic::Access),
     (Space::CREDENTIALS, "", Topic::Access),
-    (Space::SECRET, "", Topic::Secrets),
     (Space::ROTATION, "", Topic::Secrets),
     (Space::ALERT, "", Topic::Changes),
     (Space::INCIDENT, "", Topic::Changes),
     (Space::SUBJECT, "", Topic::Secrets),
     (Space::EXPERIMENT, "x", Topic::Config),
-    // The letters are those of `meridian_domain::config::key`.
-    (Space::CONFIG, "a", Topic::Config),
-    (Space::CONFIG, "b", Topic::Config),
-    (Space::CONFIG, "c", Topic::Config),
-    (Space::CONFIG, "e", Topic::Config),
-    (Space::CONFIG, "f", Topic::Config),
-    (Space::CONFIG, "m", Topic::Config),
-    (Space::CONFIG, "n", Topic::Config),
-    (Space::CONFIG, "s", Topic::Config),
-    (Space::CONFIG, "h", Topic::Changes),
-    (Space::CONFIG, "o", Topic::Changes),
-    (Space::CONFIG, "p", Topic::Changes),
-    (Space::CONFIG, "u", Topic::Changes),
 ];
 
 const TOPICS: [Topic; 7] = [
@@ -123,6 +115,7 @@ struct Feed {
     ctx: RequestContext,
     tenant: Arc<Tenant>,
     notifiers: Vec<ChangeNotifier>,
+    writes: Writes,
     /// The topics that the caller may observe.
     visible: BTreeSet<Topic>,
     changed: BTreeSet<Topic>,
@@ -184,6 +177,7 @@ impl Feed {
         let notifiers = sources.map(|source| open_notifier(&lock_queue, &tenant, source));
         let mut feed = Self {
             notifiers: notifiers.collect(),
+            writes: Writes::open(&lock_queue, &tenant),
             lock_queue,
             ctx,
             tenant,
@@ -252,7 +246,7 @@ impl Feed {
 
     /// Waits until something may have changed.
     async fn wait(&mut self) -> Result<(), RequestError> {
-        let Self { lock_queue, ctx, notifiers, changed, .. } = self;
+        let Self { lock_queue, ctx, notifiers, writes, changed, .. } = self;
         let requester = &ctx.requester;
         let waiting =
             notifiers.iter_mut().map(|notifier| notifier.next_for_caller(requester).boxed());
@@ -262,6 +256,10 @@ impl Feed {
             (notified, source, _) = select_all(waiting) => {
                 notified?;
                 changed.extend(SOURCES.get(source).map(|(.., topic)| *topic));
+                Ok(())
+            }
+            topics = writes.next(requester) => {
+                changed.extend(topics);
                 Ok(())
             }
             () = tokio::time::sleep(CHECK_INTERVAL) => Ok(()),
@@ -284,6 +282,8 @@ impl Feed {
                 *notifier = open_notifier(&self.lock_queue, &self.tenant, source);
             }
         }
+        let written = self.writes.next(&self.ctx.requester).now_or_never();
+        self.changed.extend(written.unwrap_or_default());
         self.check_state();
     }
 
