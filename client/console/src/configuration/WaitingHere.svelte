@@ -1,13 +1,13 @@
 <!-- The waiting changes of a document, or of a part of it. -->
 <script lang="ts">
   import { membersOf, type Statement, WHEN_APPROVED } from '../api/configuration';
-  import { Resource } from '../api/resource.svelte';
   import { clock } from '../parts/clock.svelte';
   import { personOf, time } from '../parts/format';
   import State from '../parts/State.svelte';
   import { router } from '../router.svelte';
+  import { sharedTasks } from '../shell/tasks.svelte';
   import { isAboutFlag, needsOf } from './effects';
-  import { headlineOf, type Pending, readPending } from './pending';
+  import { headlineOf, type Pending } from './pending';
 
   interface Props {
     /** Absent for the documents of this name in all applications. */
@@ -20,7 +20,7 @@
 
   const SHOWN = 3;
 
-  const pending = new Resource(() => readPending, ['changes', 'config']);
+  const tasks = sharedTasks();
   function stateOf({ plan, not_before_unix_ms: due }: Pending): string {
     const missing = plan ? needsOf(plan, clock.now).filter((need) => !need.isMet) : [];
     const lacksApproval = missing.some(({ text }) => text.includes('approval'));
@@ -31,7 +31,7 @@
   const isOwn = (name: string) => application === undefined || name === application || name === '';
   const overlaps = (other: string) => isBelow(other, path) || isBelow(path, other);
   const here = $derived(
-    (pending.data ?? []).filter(({ items }) =>
+    tasks.waiting.filter(({ items }) =>
       items.some(({ layer, differences }) => layer?.document === document && isOwn(layer.application) && (path === '' || differences.some((one) => overlaps(one.path)))),
     ),
   );

@@ -18,6 +18,7 @@
   import Navigation from './Navigation.svelte';
   import SectionBar from './SectionBar.svelte';
   import SignIn from './SignIn.svelte';
+  import { provideTasks } from './tasks.svelte';
   import { otherBuild, reloadOnce } from './version';
 
   const LETTER_MS_MAX = 1_500;
@@ -26,6 +27,7 @@
   const access = $derived(connection.access);
   const isAdmitted = $derived(access.state === 'open' || access.state === 'signed-in');
   const environment = provideEnvironment(() => isAdmitted);
+  provideTasks();
   const entry = $derived(screenOf(router.screen));
 
   let shown = $state.raw<{ entry: ScreenEntry; Screen: Component }>();

@@ -42,8 +42,8 @@
   const asksKeys = $derived(may.isWorthAsking('keys'));
   const asksInstances = $derived(may.isWorthAsking('instances'));
   const configuration = new Resource(() => {
-    const [wanted, lineage, names] = [settled, environment.lineage, (environment.all ?? []).map((one) => one.name)];
-    return wanted ? (signal) => readConfiguration(wanted, lineage, names, signal) : undefined;
+    const [wanted, lineages] = [settled, new Map((environment.all ?? []).map((one) => [one.name, environment.lineageOf(one)]))];
+    return wanted ? (signal) => readConfiguration(wanted, lineages, signal) : undefined;
   });
   const keys = new Resource(() => {
     const wanted = settled;
@@ -117,7 +117,7 @@
   const isReading = $derived(
     !paused.isCurrent || requested !== settled || configuration.isLoading || keys.isLoading || (groups.length === 0 && (instances.isLoading || records.isLoading)),
   );
-  const problem = $derived(configuration.problem ?? records.problem ?? waiting.problem);
+  const problem = $derived(configuration.problem ?? records.problem ?? waiting.problem ?? (groups.length === 0 && keys.problem?.status === 413 ? keys.problem : undefined));
 </script>
 
 <Picker label="Find" placeholder="Find a value, a flag, a secret, a person, a change…" bind:text {groups} {isReading} {onclose}>

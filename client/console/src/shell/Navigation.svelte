@@ -15,7 +15,7 @@
   import { type Section, sectionOf, SECTIONS } from '../screens/registry';
   import EnvironmentSwitch from './EnvironmentSwitch.svelte';
   import Logo from './Logo.svelte';
-  import { Tasks } from './tasks.svelte';
+  import { sharedTasks } from './tasks.svelte';
 
   interface Props {
     isOpen: boolean;
@@ -44,7 +44,7 @@
       return first ? [{ section, first: first.name }] : [];
     }),
   );
-  const tasks = new Tasks();
+  const tasks = sharedTasks();
   tasks.followInBackground();
   $effect(() => {
     tab.waiting = tasks.toApprove.length + tasks.toApply.length;

@@ -39,11 +39,11 @@ function placeText(place: string): string {
   return place.replace(/^environment\//, '');
 }
 
-/** A value opens in the environment of the page if it applies there, and otherwise where it is set. */
+/** A value opens in the first environment of `lineage` if it applies there, and otherwise where it is set. */
 function addressOf({ layer: { application, document, place }, application: reader, path }: Found['values'][number], lineage: readonly string[]): string {
   const [, environment] = /^environment\/(.*)$/.exec(place) ?? [];
-  const isElsewhere = environment && !lineage.includes(environment);
-  return router.to('documents', { app: application || reader || ALL, doc: document, path, ...(isElsewhere && { env: environment }) });
+  const env = environment && !lineage.includes(environment) ? environment : lineage[0];
+  return router.to('documents', { app: application || reader || ALL, doc: document, path, ...(env && { env }) });
 }
 
 function read(text: string, signal: AbortSignal, environment = router.environment): Promise<Found> {
@@ -87,9 +87,25 @@ async function readActions(text: string, environments: readonly string[], signal
   return [...switches, ...rotating];
 }
 
-/** Values, flags, documents, secrets and environments. `lineage`: the environment of the page and its parents; `environments`: all. */
-export async function readConfiguration(text: string, lineage: readonly string[], environments: readonly string[], signal: AbortSignal): Promise<Group[]> {
-  const [found, actions] = await Promise.all([read(text, signal), readActions(text, environments, signal)]);
+/** Each environment with itself and its ancestors. */
+type Lineages = ReadonlyMap<string, readonly string[]>;
+
+/** `max_items prod-eu`: the values that a named environment inherits. The server matches the name only with its own layers. */
+async function readInherited(text: string, lineages: Lineages, signal: AbortSignal): Promise<{ values: Found['values']; lineage: readonly string[] } | undefined> {
+  const words = text.split(/\s+/);
+  const named = words.findLast((word) => lineages.has(word));
+  const [lineage, others] = [named && lineages.get(named), words.filter((word) => word !== named && word !== 'in')];
+  if (!lineage || others.length === 0) return undefined;
+
+  const { values } = await read(others.join(' '), signal, named);
+  return { values: values.filter(({ layer: { place } }) => !place.startsWith('environment/') || lineage.includes(placeText(place))), lineage };
+}
+
+/** Values, flags, documents, secrets and environments. */
+export async function readConfiguration(text: string, lineages: Lineages, signal: AbortSignal): Promise<Group[]> {
+  const [found, actions] = await Promise.all([read(text, signal), readActions(text, [...lineages.keys()], signal)]);
+  const inherited = found.values.length + actions.length === 0 ? await readInherited(text, lineages, signal) : undefined;
+  const { values, lineage } = inherited ?? { values: found.values, lineage: lineages.get(router.environment) ?? [] };
   const documents: Group = {
     title: 'Documents',
     entries: found.documents.map((one) => ({
@@ -106,7 +122,7 @@ export async function readConfiguration(text: string, lineage: readonly string[]
     ...(isName ? [documents] : []),
     {
       title: 'Values',
-      entries: found.values.map((one) => ({
+      entries: values.map((one) => ({
         title: `${one.path.slice(1) || 'content'} = ${one.value}`,
         detail: `${nameOf(one.layer)} in ${placeText(one.layer.place)}`,
         icon: 'documents',
@@ -131,8 +147,12 @@ export async function readConfiguration(text: string, lineage: readonly string[]
 /** Running instances whose names contain the words in this order. */
 export async function readInstances(text: string, signal: AbortSignal): Promise<Group> {
   const query = { instance: `*${text.split(/\s+/).join('*')}*`, limit: SHOWN_MAX };
-  const found = get<Api['ListInstancesResponse']>('/v1/instances', { query, signal });
-  const instances = await permitted(found.then((page) => page.instances));
+  // A request examines only a part of all instances, so its page can be empty.
+  const find = async (after: string): Promise<Api['ListedInstance'][]> => {
+    const page = await get<Api['ListInstancesResponse']>('/v1/instances', { query: { ...query, after }, signal });
+    return page.instances.length === 0 && page.next ? find(page.next) : page.instances;
+  };
+  const instances = await permitted(find(''));
   return {
     title: 'Instances',
     entries: instances.map(({ application, instance }) => ({
@@ -147,7 +167,8 @@ export async function readInstances(text: string, signal: AbortSignal): Promise<
 /** The first keys that match. A request searches only a part of all keys, so its page can be empty. */
 async function findKeys(text: string, allowsErrors: boolean, signal: AbortSignal): Promise<Page['entries']> {
   let page = await searchKeys(text, '', SHOWN_MAX, signal, allowsErrors);
-  for (let pages = 1; page.entries.length === 0 && page.next && pages < KEY_PAGES_MAX; pages += 1) {
+  for (let pages = 1; page.entries.length === 0 && page.next; pages += 1) {
+    if (pages === KEY_PAGES_MAX) throw new Problem({ status: 413, code: 'SEARCH_TOO_LARGE', message: 'Only the first million keys were searched.', hint: 'Search the others under Keys.' });
     page = await searchKeys(text, page.next, SHOWN_MAX, signal, allowsErrors);
   }
   return page.entries;

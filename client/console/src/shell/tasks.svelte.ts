@@ -1,5 +1,7 @@
 // What waits for the user: changes to approve or to apply, firing alerts, and rollouts that need a decision.
 
+import { getContext, setContext } from 'svelte';
+
 import { awaits, hasDeclined } from '../api/approval';
 import { permittedBy } from '../api/configuration';
 import { connection } from '../api/connection.svelte';
@@ -20,6 +22,9 @@ type Stopped = Api['Rollout'];
 
 /** Hidden pages get no events. */
 const BACKGROUND_MS = 30_000;
+/** Plans also depend on the time and on running instances, which cause no events. */
+const FRESH_MS = 5_000;
+const CONTEXT = 'tasks';
 
 /** A part that the user may not see is empty. Other problems are those of the request. */
 async function ifAllowed<T>(request: Promise<T[]>): Promise<T[]> {
@@ -36,8 +41,8 @@ const readFiring = (signal: AbortSignal) => ifAllowed(get<Api['ListAlertsRespons
 /** A failing compliance control is a finding for auditors, and no outage. */
 const isControl = ({ name }: Firing) => name === 'ControlFails' || name === 'ControlIncomplete';
 
-/** Must be created while a component begins. */
-export class Tasks {
+/** Requests nothing until the user is admitted. */
+class Tasks {
   readonly #may = new May(() => ({ approve: below('approve'), alerts: below('read'), changes: below('read_meta') }));
   readonly #asksAlerts = $derived(this.#may.isWorthAsking('alerts'));
   readonly #asksChanges = $derived(this.#may.isWorthAsking('changes') || this.#may.is('approve'));
@@ -58,6 +63,14 @@ export class Tasks {
 
   refresh(): void {
     this.#waiting.refresh();
+  }
+
+  refreshIfOld(): void {
+    if (this.#waiting.data && Date.now() - this.#waiting.receivedAt > FRESH_MS) this.refresh();
+  }
+
+  get activeRollouts(): ActiveRollouts {
+    return this.#rollouts;
   }
 
   /** Keeps the waiting changes current while the page is hidden, but not so long that this would prolong the sign-in. */
@@ -104,3 +117,11 @@ export class Tasks {
     return (this.#firing.data ?? []).filter(({ name }) => name === 'ControlFails').length;
   }
 }
+
+/** Called once by the page. Plans are expensive for the member, so the navigation and the screens share one request. */
+export function provideTasks(): void {
+  setContext(CONTEXT, new Tasks());
+}
+
+/** Must be called while a component begins. */
+export const sharedTasks = (): Tasks => getContext(CONTEXT);

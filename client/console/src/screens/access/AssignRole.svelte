@@ -4,7 +4,7 @@
   import { Resource } from '../../api/resource.svelte';
   import { command } from '../../parts/command';
   import { Fields } from '../../parts/fields.svelte';
-  import { nameOf, readPage, subjectOf, type User } from './access';
+  import { nameOf, readAll, subjectOf, type User } from './access';
   import ChangeRules from './ChangeRules.svelte';
   import RoleFields from './RoleFields.svelte';
   import { scopeFields, scopeKindOf } from './scope';
@@ -31,7 +31,7 @@
   const fields = $derived(form.values);
   const id = $props.id();
   /** Suggested names. */
-  const users = new Resource(() => (subject ? undefined : (signal) => readPage<User>('/v1/access/user/list', 'users', {}, signal)), ['access']);
+  const users = new Resource(() => (subject ? undefined : (signal) => readAll<User>('/v1/access/user/list', 'users', signal)), ['access']);
 
   const scope = $derived(fields.isLimited ? scopeKindOf(fields.kind) : undefined);
   const until = $derived(!isRemoval && fields.until ? new Date(fields.until) : undefined);
@@ -67,7 +67,7 @@
       <span>{isRemoval ? 'From' : 'To'}</span>
       <input class="input" bind:value={fields.subject} required list={id} placeholder="ann or group:idp|team-a" spellcheck="false" autocapitalize="none" />
       <span class="muted">a user, <code>group:issuer|name</code>, <code>jwt:issuer|name</code>, <code>spiffe://…</code> or <code>certificate:NAME</code></span>
-      <datalist {id}>{#each users.data?.entries ?? [] as one (one.name)}<option value={one.name}></option>{/each}</datalist>
+      <datalist {id}>{#each users.data ?? [] as one (one.name)}<option value={one.name}></option>{/each}</datalist>
     </label>
   {/if}
   <RoleFields bind:role={fields.role} bind:isLimited={fields.isLimited} bind:kind={fields.kind} bind:place={fields.place} {managed} />

@@ -2,7 +2,7 @@
 <script lang="ts">
   import type { Scope } from '../../api/may.svelte';
   import { Resource } from '../../api/resource.svelte';
-  import { readPage, type Role } from './access';
+  import { readAll, type Role } from './access';
   import { scopeText } from './scope';
   import ScopeFields from './ScopeFields.svelte';
 
@@ -17,7 +17,7 @@
   let { role = $bindable(), isLimited = $bindable(), kind = $bindable(), place = $bindable(), managed }: Props = $props();
   const id = $props.id();
 
-  const roles = new Resource(() => (signal) => readPage<Role>('/v1/access/role/list', 'roles', {}, signal), ['access']);
+  const roles = new Resource(() => (signal) => readAll<Role>('/v1/access/role/list', 'roles', signal), ['access']);
 
   // A built-in role on data has a form for each application: `meridian:editor/checkout`.
   const [base = '', application = ''] = $derived(role.split('/'));
@@ -28,7 +28,7 @@
   <span>Role</span>
   <input class="input" bind:value={role} required list={id} placeholder="for example meridian:reader" spellcheck="false" autocapitalize="none" />
   <datalist {id}>
-    {#each roles.data?.entries ?? [] as one (one.name)}<option value={one.name}>{one.meaning}</option>{/each}
+    {#each roles.data ?? [] as one (one.name)}<option value={one.name}>{one.meaning}</option>{/each}
   </datalist>
 </label>
 {#if DATA.test(base)}

@@ -86,3 +86,15 @@ export async function readPage<T>(path: string, field: string, { after = '', tex
   const answer = await post<Record<string, unknown>>(path, { page: { after, text: text || undefined, limit: ENTRIES_MAX } }, { signal });
   return { entries: answer[field] as T[], next: (answer.next as string) ?? '' };
 }
+
+/** The entries of all pages of a list. */
+export async function readAll<T>(path: string, field: string, signal: AbortSignal): Promise<T[]> {
+  const all: T[] = [];
+  let after = '';
+  do {
+    const page = await readPage<T>(path, field, { after }, signal);
+    all.push(...page.entries);
+    after = page.next;
+  } while (after);
+  return all;
+}

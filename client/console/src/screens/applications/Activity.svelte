@@ -5,11 +5,12 @@
   import { below, May } from '../../api/may.svelte';
   import { get } from '../../api/request';
   import { repeat, Resource } from '../../api/resource.svelte';
-  import { readPending, titleOfChange } from '../../configuration/pending';
+  import { titleOfChange } from '../../configuration/pending';
   import Timeline from '../../configuration/Timeline.svelte';
   import { count, plural } from '../../parts/format';
   import State from '../../parts/State.svelte';
   import { router } from '../../router.svelte';
+  import { sharedTasks } from '../../shell/tasks.svelte';
   import { readForecasts, stateOf as forecastState } from '../forecasts/forecast';
   import { stateOf as levelState, promise, readLevels } from '../service-levels/level';
   import Part from './Part.svelte';
@@ -32,11 +33,11 @@
   const levels = new Resource(() => (asks ? readLevels : undefined));
   const forecasts = new Resource(() => (asks ? readForecasts : undefined));
   const history = new Resource(() => (asksChanges ? (signal) => readTimeline({ application: name }, CHANGES_SHOWN, signal) : undefined), ['config', 'secrets']);
-  const pending = new Resource(() => (asksChanges ? readPending : undefined), ['changes', 'config']);
+  const tasks = sharedTasks();
 
   const running = $derived(instances.data?.instances ?? []);
   const current = $derived(running.filter(({ documents }) => documents.every(({ state }) => state === 'current' || state === 'default')).length);
-  const waiting = $derived((pending.data ?? []).filter(({ items }) => items.some(({ layer, what }) => layer?.application === name || what.startsWith(`secret ${name}/`))));
+  const waiting = $derived(tasks.waiting.filter(({ items }) => items.some(({ layer, what }) => layer?.application === name || what.startsWith(`secret ${name}/`))));
   const ownLevels = $derived((levels.data?.service_levels ?? []).filter((one) => one.application === name));
   const ownForecasts = $derived((forecasts.data?.forecasts ?? []).filter((one) => one.application === name));
 </script>
@@ -73,7 +74,7 @@
   </Part>
 {/if}
 
-{#if history.data && history.data.changes.length + waiting.length > 0}
+{#if history.data && (history.data.hasMore || history.data.changes.length + waiting.length > 0)}
   <Part title="Changes" all={{ text: 'All changes', address: router.to('changes', { view: 'applied', find: `${name}/`, all: 'yes' }) }}>
     {#each waiting as one (one.id)}
       <p class="data"><State tone="pending">waits</State> <a href={router.to('changes', { waiting: one.id })}>{titleOfChange(one)}</a></p>

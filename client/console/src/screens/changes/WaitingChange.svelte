@@ -5,7 +5,6 @@
   import { changePath, May, onChange } from '../../api/may.svelte';
   import { Problem } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
-  import { ActiveRollouts } from '../../api/rollouts.svelte';
   import AskFor from '../../configuration/AskFor.svelte';
   import { outcome } from '../../configuration/outcome.svelte';
   import { titleOfChange } from '../../configuration/pending';
@@ -21,6 +20,7 @@
   import State from '../../parts/State.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
+  import { sharedTasks } from '../../shell/tasks.svelte';
   import Decline from './Decline.svelte';
   import { decide, type Decision, isReady, reviewer } from './decision';
   import Remarks from './Remarks.svelte';
@@ -30,7 +30,7 @@
 
   const plan = new Resource(() => (signal) => readWaitingPlan(id, signal), ['changes', 'config', 'access']);
   const isGone = $derived(plan.problem?.status === 404);
-  const rollouts = new ActiveRollouts();
+  const rollouts = sharedTasks().activeRollouts;
   // Links in messages are often opened after the change has been applied.
   const applied = new Resource(() => (isGone ? (signal) => readApplied(id, signal) : undefined), ['config']);
   $effect(() => {

@@ -4,7 +4,6 @@
   import { hashOf, permittedBy, WHEN_APPROVED } from '../../api/configuration';
   import { changePath } from '../../api/may.svelte';
   import { Problem } from '../../api/request';
-  import { ActiveRollouts } from '../../api/rollouts.svelte';
   import { isShort, missingText, needsOf } from '../../configuration/effects';
   import { type Pending, titleOfChange } from '../../configuration/pending';
   import PlanView from '../../configuration/PlanView.svelte';
@@ -18,12 +17,13 @@
   import State from '../../parts/State.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
+  import { sharedTasks } from '../../shell/tasks.svelte';
   import Decline from './Decline.svelte';
   import { decide, type Decision, isReady, reviewer } from './decision';
 
   const { changes, ondone }: { changes: readonly Pending[]; ondone: (change: Pending, decision: Decision) => void } = $props();
 
-  const rollouts = new ActiveRollouts();
+  const rollouts = sharedTasks().activeRollouts;
   let shown = $state(100);
   let isBusy = $state(false);
   let failed = $state.raw<{ id: string; problem: Problem }>();

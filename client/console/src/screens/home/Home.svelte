@@ -23,7 +23,7 @@
   import State from '../../parts/State.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
-  import { Tasks } from '../../shell/tasks.svelte';
+  import { sharedTasks } from '../../shell/tasks.svelte';
   import { shortId, summaryOf } from '../alerts/alert';
   import Decided from '../changes/Decided.svelte';
   import { type Decision, isReady } from '../changes/decision';
@@ -50,7 +50,8 @@
     cluster: { verb: 'cluster.read', scope: { cluster: true } },
   }));
   const environment = chosenEnvironment();
-  const tasks = new Tasks();
+  const tasks = sharedTasks();
+  tasks.refreshIfOld();
   const mayList = $derived(may.is('list'));
   const mayRead = $derived(may.is('history'));
   const maySeeCluster = $derived(may.is('cluster'));
@@ -207,7 +208,7 @@
     {/if}
 
     {#if timeline.problem && timeline.problem.status !== 403}<ProblemNote problem={timeline.problem} />{/if}
-    {#if changes.length > 0}
+    {#if changes.length > 0 || timeline.data?.hasMore}
       <section>
         <div class="row">
           <h2>Recent changes{hasProtected ? ' in protected environments' : ''}</h2>
