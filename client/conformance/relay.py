@@ -36,6 +36,8 @@ class Relay:
         """When data was passed to a client for the last time."""
         self.answers: bytearray | None = None
         """Collects the data that clients get."""
+        self.replaced: tuple[bytes, bytes] | None = None
+        """Data in answers, and other data of the same length that clients get instead."""
         self.delay_seconds = 0.0
         """The round trip that is added."""
         self._is_down = False
@@ -158,7 +160,7 @@ class Relay:
                 if not (self._is_blocked or self._loses_answers or port in self._ports):
                     if self.answers is not None:
                         self.answers.extend(data)
-                    near.sendall(data)
+                    near.sendall(data.replace(*self.replaced) if self.replaced else data)
                     self.answered_at = time.monotonic()
                 if self.limit_seconds is not None:
                     time.sleep(self.limit_seconds)

@@ -89,6 +89,9 @@ type documentEvent struct {
 		FromUnixMs json.Number `json:"from_unix_ms"`
 	} `json:"rollout"`
 
+	// Difference replaces Content.
+	Difference *difference `json:"difference"`
+
 	Problem string `json:"problem"`
 	Message string `json:"message"`
 	Status  int    `json:"status"`

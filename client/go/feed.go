@@ -49,6 +49,7 @@ type feed struct {
 	readRevision int64
 	generation   uint64
 	isKnown      bool
+	differences  differenceDecoder
 }
 
 type followedDocument struct {
@@ -213,6 +214,9 @@ func (f *feed) request(documents []followedDocument) request {
 		}
 		return request{method: http.MethodGet, path: documents[0].document.path(), headers: headers, allowsStale: true}
 	}
+	if !f.differences.hasFailed {
+		headers.Set("Meridian-Differences", "true")
+	}
 	type wanted struct {
 		Application string `json:"application"`
 		Document    string `json:"document"`
@@ -234,6 +238,7 @@ func (f *feed) request(documents []followedDocument) request {
 // stream follows the documents at one member, and returns why the stream has ended.
 func (f *feed) stream(ctx context.Context, documents []followedDocument, retry *reconnection) error {
 	members := f.client.members
+	f.differences.resume(documents)
 	response, err := members.openStream(ctx, f.request(documents), retry.failures)
 	if err != nil {
 		problem := asError(err)

@@ -60,6 +60,10 @@ func (r *round) add(ctx context.Context, event sentEvent) error {
 		if err := json.Unmarshal(event.data, &change); err != nil {
 			return unreadable(err)
 		}
+		if !r.feed.differences.decode(&change) {
+			r.feed.client.log().Info("meridian: a difference does not fit its document; asking for whole documents")
+			return errEnded
+		}
 		r.changes = append(r.changes, change)
 	case "revision":
 		var end struct {

@@ -19,6 +19,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use bytes::Bytes;
 use meridian_api::v1::config_service_client::ConfigServiceClient;
 use meridian_flags::DOCUMENT;
 use meridian_instance::ContentDigest;
@@ -31,6 +32,7 @@ use tonic::Streaming;
 use tonic::metadata::{Ascii, MetadataValue};
 
 use crate::config::api;
+use crate::config::difference::Differences;
 use crate::config::document::{Address, Instance};
 use crate::config::live::cache::{CacheEntry, CacheFile};
 use crate::config::live::feed::{FEEDS_MAX, REOPEN_TIME, is_unreachable};
@@ -156,6 +158,7 @@ struct Shared {
     options: GroupOptions,
     /// Whether its reader reports restores of the cluster.
     has_reporting_reader: bool,
+    differences: Differences,
     wanted: watch::Sender<BTreeSet<Arc<str>>>,
     state: watch::Sender<Arc<GroupState>>,
     /// That of the last stream that has sent a round.
@@ -194,6 +197,7 @@ impl Client {
             target,
             options,
             has_reporting_reader,
+            differences: Differences::default(),
             wanted: watch::Sender::default(),
             state: watch::Sender::default(),
             heartbeat: Mutex::default(),
@@ -320,6 +324,15 @@ impl Shared {
         Some(CacheFile::of(self.options.cache.as_ref()?, tenant, &self.address(name)))
     }
 
+    /// The documents to which the first differences of a new stream apply.
+    fn bases(&self) -> HashMap<Arc<str>, Bytes> {
+        let state = self.state.borrow();
+        let each = state.documents.iter().filter_map(|(name, known)| {
+            Some((Arc::clone(name), known.event.state.as_ref()?.body.clone()?))
+        });
+        each.collect()
+    }
+
     /// Opens a stream for these documents.
     async fn open(
         &self,
@@ -355,6 +368,7 @@ impl Shared {
             || self.has_reporting_reader && wanted.iter().any(is_flags);
         let send = |channel, mut request: tonic::Request<api::WatchDocumentsRequest>| {
             let metadata = request.metadata_mut();
+            self.differences.request(metadata);
             metadata.insert("hasleader", MetadataValue::from_static("true"));
             if withholds_flags {
                 metadata.insert("meridian-masks", MetadataValue::from_static("flags"));
@@ -637,6 +651,7 @@ async fn follow_stream(
     generation: &mut Option<u64>,
     ended_streams: &mut EndedStreams,
 ) -> Error {
+    let mut bases = shared.bases();
     let mut stream = match shared.open(names, ended_streams).await {
         Ok(opened) => opened,
         Err(error) => {
@@ -655,11 +670,17 @@ async fn follow_stream(
     let current_at = age.and_then(|age| opened_at.checked_sub(age));
 
     loop {
-        let event = match next_event(&shared.client, &mut stream, opened_at).await {
+        let mut event = match next_event(&shared.client, &mut stream, opened_at).await {
             Ok(event) => event,
             Err(error) => return error,
         };
-        if event.state.is_some() {
+        if let Some(state) = &mut event.state {
+            let name = format!("{}/{}", event.application, event.document);
+            let Some(name) = names.get(&*name) else { continue };
+            let base = bases.entry(Arc::clone(name)).or_default();
+            if let Err(status) = shared.differences.decode(state, base) {
+                return Error::of_stream(OPERATION, status, None);
+            }
             round.push(event);
             continue;
         }

@@ -1,10 +1,12 @@
 //! A stream for several documents with only one, in the form of a stream for one document. Members send secrets and compiled flags only
 //! in such streams.
 
+use bytes::Bytes;
 use tonic::metadata::MetadataMap;
 use tonic::{Code, Status, Streaming};
 
 use crate::config::api;
+use crate::config::difference::Differences;
 
 pub(super) struct SingleStream {
     events: Streaming<api::WatchDocumentsResponse>,
@@ -22,12 +24,17 @@ impl SingleStream {
     }
 
     /// Returns the next state. Cancel-safe.
-    pub(super) async fn message(&mut self) -> Result<Option<api::WatchConfigResponse>, Status> {
+    pub(super) async fn message(
+        &mut self,
+        differences: &Differences,
+        base: &mut Bytes,
+    ) -> Result<Option<api::WatchConfigResponse>, Status> {
         if std::mem::take(&mut self.is_prepared_due) {
             return Ok(self.prepared.take().map(|state| *state));
         }
         while let Some(event) = self.events.message().await? {
-            if let Some(state) = event.state {
+            if let Some(mut state) = event.state {
+                differences.decode(&mut state, base)?;
                 if event.denied {
                     return Err(denial(&state.problem, event.message));
                 }

@@ -18,6 +18,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
+use bytes::Bytes;
 use meridian_api::rpc::Channel;
 use meridian_api::v1::config_service_client::ConfigServiceClient;
 use tokio::time::Instant;
@@ -25,6 +26,7 @@ use tonic::metadata::{Ascii, MetadataMap, MetadataValue};
 use tonic::{Status, Streaming};
 
 use crate::config::api;
+use crate::config::difference::Differences;
 use crate::config::document::Instance;
 use crate::config::secret::{SECRETS, explain_old_version};
 use crate::config::single::SingleStream;
@@ -57,6 +59,8 @@ impl Client {
             has_flat_names: false,
             evaluates_flags: false,
             cached_revision: Arc::default(),
+            // The caller may need the complete list of changed leaves.
+            differences: Differences::disabled(),
         }
     }
 }
@@ -89,12 +93,16 @@ pub struct ConfigWatch {
     evaluates_flags: bool,
     /// The read revision of the cached document; zero without one, and after the first response.
     cached_revision: Arc<AtomicI64>,
+    differences: Differences,
 }
 
 /// A stream at a member.
 struct OpenStream {
     member: Arc<Member>,
     responses: Responses,
+    differences: Differences,
+    /// The document to which the next difference applies.
+    base: Bytes,
     opened_at: Instant,
     /// Whether the member is cut off. It ends the stream when that changes.
     is_stale: bool,
@@ -118,6 +126,7 @@ impl ConfigWatch {
 
     /// Selects the form of the document that an instance needs.
     pub(super) fn in_form_for(mut self, instance: &Instance) -> Self {
+        self.differences = Differences::default();
         self.has_flat_names = instance.has_flat_names;
         self.evaluates_flags = instance.evaluates_flags;
         self
@@ -282,6 +291,7 @@ impl ConfigWatch {
     /// The headers of a stream. `is_compiled`: for the compiled form of flags.
     fn metadata(&self, is_compiled: bool) -> MetadataMap {
         let mut metadata = MetadataMap::new();
+        self.differences.request(&mut metadata);
         // With this header, a member without a leader rejects the watch: it cannot know whether the document has changed.
         metadata.insert("hasleader", MetadataValue::from_static("true"));
         if let Some(instance) = &self.instance {
@@ -318,6 +328,8 @@ impl ConfigWatch {
         Ok(OpenStream {
             member: opened.member,
             responses: opened.message,
+            differences: self.differences.clone(),
+            base: Bytes::new(),
             opened_at: Instant::now(),
             is_stale: opened.is_stale,
             guard: opened.heartbeat,
@@ -387,11 +399,14 @@ async fn next_message(
     generation: Option<u64>,
 ) -> Result<Option<api::WatchConfigResponse>, Status> {
     let replaced = client.pool().epoch.changed_since(generation.unwrap_or_default());
-    let OpenStream { member, responses, opened_at, .. } = stream;
+    let OpenStream { member, responses, differences, base, opened_at, .. } = stream;
     let message = async move {
         match responses {
-            Responses::Document(stream) => stream.message().await,
-            Responses::Single(stream) => stream.message().await,
+            Responses::Document(stream) => {
+                let Some(mut state) = stream.message().await? else { return Ok(None) };
+                differences.decode(&mut state, base).map(|()| Some(state))
+            }
+            Responses::Single(stream) => stream.message(differences, base).await,
         }
     };
     tokio::select! {

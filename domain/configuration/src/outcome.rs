@@ -43,7 +43,7 @@ fn resolve(
 #[derive(Clone, Debug)]
 pub struct Outcome {
     result: Result<Effective, Rejection>,
-    read_set: ReadSet,
+    read_set: Arc<ReadSet>,
 }
 
 impl Outcome {
@@ -56,7 +56,7 @@ impl Outcome {
     ) -> Self {
         let reader = RowReader::of(view);
         let result = resolve(&reader, application, document, target);
-        Self { result, read_set: reader.read_set() }
+        Self { result, read_set: Arc::new(reader.read_set()) }
     }
 
     /// Resolves a document as it will be after a waiting change, which has the revision `proposed`.
@@ -76,7 +76,7 @@ impl Outcome {
                 found.revision = found.revision.max(proposed);
                 found
             });
-        Self { result, read_set: reader.read_set() }
+        Self { result, read_set: Arc::new(reader.read_set()) }
     }
 
     /// Whether the outcome is valid on another view. It may return false although the outcome would be the same.
@@ -87,6 +87,11 @@ impl Outcome {
     /// Whether a change of the row can change the outcome.
     pub fn depends_on(&self, key: &Bytes) -> bool {
         self.read_set.contains(key)
+    }
+
+    /// All rows that were read for it.
+    pub fn read_set(&self) -> &Arc<ReadSet> {
+        &self.read_set
     }
 
     /// The value, with the newest revision of all rows it depends on; or the reason why there is none.

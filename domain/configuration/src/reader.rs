@@ -210,6 +210,11 @@ impl ReadSet {
 }
 
 impl ReadSet {
+    /// The keys and prefixes that were read. `None` if there were further reads.
+    pub fn keys(&self) -> Option<impl Iterator<Item = &Bytes>> {
+        (!self.incomplete).then(|| self.rows.iter().map(|(key, _)| key).chain(&self.prefixes))
+    }
+
     /// Whether the row was read, or would have been read if it had existed.
     pub fn contains(&self, key: &Bytes) -> bool {
         let is_read = self.rows.binary_search_by(|(known, _)| known.cmp(key));

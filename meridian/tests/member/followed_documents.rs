@@ -16,14 +16,14 @@ use crate::rollouts::{client_of, propose, until};
 use crate::test_member::TestMember;
 
 /// An open stream of events, and the text that was received.
-struct Events {
+pub struct Events {
     stream: TcpStream,
     text: String,
 }
 
 impl Events {
     /// Headers end with a line break.
-    async fn open(authority: &str, headers: &str, body: &Value) -> Self {
+    pub async fn open(authority: &str, headers: &str, body: &Value) -> Self {
         let mut stream = TcpStream::connect(authority).await.unwrap();
         let body = body.to_string();
         let head = format!(
@@ -36,7 +36,7 @@ impl Events {
     }
 
     /// Returns the events up to the next `revision`, each as its name and data.
-    async fn round(&mut self) -> Vec<(String, Value)> {
+    pub async fn round(&mut self) -> Vec<(String, Value)> {
         let end = "\"read_revision\":";
         let is_complete = |text: &str| {
             let revision = text.find("event: revision\ndata: ");

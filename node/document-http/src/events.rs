@@ -12,12 +12,18 @@
 //!     event: end                           event: end
 //!     data: {"code":"..","message":"..","status":503,"retry":true}
 //! ```
+//!
+//! For a client that asks for it, `difference` can replace the text of the document.
 
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue};
-use meridian_proto::api::v1::{ConfigRollout, WatchConfigResponse, WatchDocumentsResponse};
+use meridian_proto::api::v1::{
+    ConfigDifference, ConfigRollout, WatchConfigResponse, WatchDocumentsResponse,
+};
 use meridian_proto::timestamp;
 use serde_json::{Value, json};
 
@@ -64,6 +70,7 @@ pub fn document(
     let rest = fields.to_string();
     let (name, data) = match &state.body {
         Some(body) => ("document", with_document("document", body, format, &rest)?),
+        None if state.difference.is_some() => ("document", rest),
         None => ("missing", rest),
     };
     Ok(format!("id: {id}\nevent: {name}\ndata: {data}\n\n").into())
@@ -76,7 +83,7 @@ pub fn of_several(event: &WatchDocumentsResponse) -> Result<Bytes, std::str::Utf
         return Ok(format!("event: revision\ndata: {data}\n\n").into());
     };
     let (application, document) = (&event.application, &event.document);
-    let Some(body) = &state.body else {
+    if state.body.is_none() && state.difference.is_none() {
         let data = json!({
             "application": application,
             "document": document,
@@ -85,14 +92,17 @@ pub fn of_several(event: &WatchDocumentsResponse) -> Result<Bytes, std::str::Utf
             "status": if event.denied { 403 } else { 404 },
         });
         return Ok(format!("event: missing\ndata: {data}\n\n").into());
-    };
+    }
     let mut fields = fields(state);
     if let Some(fields) = fields.as_object_mut() {
         fields.insert("application".into(), application.as_str().into());
         fields.insert("document".into(), document.as_str().into());
         fields.insert("id".into(), event.id.as_str().into());
     }
-    let data = with_document("content", body, "json", &fields.to_string())?;
+    let data = match &state.body {
+        Some(body) => with_document("content", body, "json", &fields.to_string())?,
+        None => fields.to_string(),
+    };
     Ok(format!("event: document\ndata: {data}\n\n").into())
 }
 
@@ -123,7 +133,19 @@ fn fields(state: &WatchConfigResponse) -> Value {
     if let (Some(rollout), Some(fields)) = (&state.rollout, fields.as_object_mut()) {
         fields.insert("rollout".into(), rollout_fields(rollout));
     }
+    if let (Some(difference), Some(fields)) = (&state.difference, fields.as_object_mut()) {
+        fields.insert("difference".into(), difference_fields(difference));
+    }
     fields
+}
+
+/// New bytes are Base64, because a piece can end within a character.
+fn difference_fields(difference: &ConfigDifference) -> Value {
+    let pieces = difference.pieces.iter().map(|piece| match &*piece.added {
+        [] => json!([piece.start, piece.length]),
+        added => STANDARD.encode(added).into(),
+    });
+    json!({"pieces": pieces.collect::<Value>(), "sha256": difference.sha256})
 }
 
 fn rollout_fields(rollout: &ConfigRollout) -> Value {

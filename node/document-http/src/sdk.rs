@@ -17,3 +17,8 @@ pub const SECRETS: &str = "$secret";
 pub fn wants_definitions(headers: &HeaderMap) -> bool {
     headers.get(FLAGS_HEADER).is_some_and(|value| value == "flagd")
 }
+
+/// Whether a request accepts documents as differences from those that its client has.
+pub fn wants_differences(headers: &HeaderMap) -> bool {
+    headers.get("meridian-differences").is_some_and(|value| value == "true")
+}

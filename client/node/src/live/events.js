@@ -10,6 +10,7 @@ const { fieldTexts } = require('./json.js');
  * @typedef {object} Found
  * @property {string} id
  * @property {import('./follower.js').Content} [content]
+ * @property {import('./difference.js').Difference} [difference] replaces the text of the content
  * @property {MeridianError} [error]
  * @property {boolean} isPrepared the content is to be checked, but not used yet
  * @property {number} switchAt when all instances begin to use it, in milliseconds since 1970
@@ -74,6 +75,7 @@ function documentOf(data, text) {
   return {
     id,
     content: { text: content, revision, readRevision: 0, sha256, masked, binary, rollout: rollout?.change },
+    difference: data.difference,
     isPrepared: Boolean(rollout?.prepare),
     switchAt: Number(rollout?.from_unix_ms ?? 0),
   };

@@ -11,6 +11,7 @@ const { StreamLoop } = require('../connection/stream-loop.js');
 const { MeridianError, unavailable } = require('../errors.js');
 const { after, pause } = require('../time.js');
 const { targetMessage } = require('./address.js');
+const { applyDifference } = require('./difference.js');
 const { eventReader } = require('./events.js');
 const { Updates } = require('./updates.js');
 
@@ -26,6 +27,7 @@ const { Updates } = require('./updates.js');
  * @property {Set<AnyFollower>} followers
  * @property {string} known the id of the committed document that the followers have; empty to receive it again
  * @property {import('./follower.js').Content} [content]
+ * @property {string} [base] the text to which the next difference applies
  * @property {MeridianError} [denial] why the caller may not read it
  * @property {NodeJS.Timeout} [switching] waits until all instances use the next content
  */
@@ -61,6 +63,8 @@ class Feed {
   /** @type {Link | undefined} */
   #link;
   #isWorking = false;
+  /** Ends with the first difference that does not fit, because the cause may last. */
+  #wantsDifferences = true;
 
   /**
    * @param {import('../session.js').Session} session
@@ -163,7 +167,9 @@ class Feed {
     const onLine = eventReader({
       onDocument: (application, document, found) => {
         const followed = this.#followed.get(keyOf(application, document));
-        if (followed) pending.set(followed, found);
+        if (!followed) return;
+        this.#decode(followed, found);
+        pending.set(followed, found);
       },
       onSource: (link) => {
         source = link;
@@ -194,7 +200,7 @@ class Feed {
       .stream({
         path: '/v1/config/watch',
         body,
-        headers: this.#headers,
+        headers: this.#wantsDifferences ? { ...this.#headers, 'Meridian-Differences': 'true' } : this.#headers,
         signal,
         failures,
         pulse: this.#pulse,
@@ -202,6 +208,25 @@ class Feed {
         onLine,
       })
       .finally(() => (this.#isWorking = false));
+  }
+
+  /**
+   * Gives a document its whole text, or ends the stream.
+   * @param {Followed} followed
+   * @param {Found} found
+   */
+  #decode(followed, { content, difference, isPrepared }) {
+    if (content && difference) {
+      const text = applyDifference(difference, followed.base ?? '');
+      if (text === undefined) {
+        const message = 'a difference does not fit its document; asking for whole documents';
+        this.#wantsDifferences = false;
+        this.#session.logger.info(message);
+        throw unavailable(message);
+      }
+      content.text = text;
+    }
+    if (!isPrepared) followed.base = content?.text;
   }
 
   /**

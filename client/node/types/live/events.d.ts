@@ -4,6 +4,10 @@
 export type Found = {
     id: string;
     content?: import("./follower.js").Content | undefined;
+    /**
+     * replaces the text of the content
+     */
+    difference?: import("./difference.js").Difference | undefined;
     error?: MeridianError | undefined;
     /**
      * the content is to be checked, but not used yet
@@ -30,6 +34,7 @@ export type Receiver = {
  * @typedef {object} Found
  * @property {string} id
  * @property {import('./follower.js').Content} [content]
+ * @property {import('./difference.js').Difference} [difference] replaces the text of the content
  * @property {MeridianError} [error]
  * @property {boolean} isPrepared the content is to be checked, but not used yet
  * @property {number} switchAt when all instances begin to use it, in milliseconds since 1970

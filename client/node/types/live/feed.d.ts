@@ -14,6 +14,10 @@ export type Followed = {
     known: string;
     content?: import("./follower.js").Content | undefined;
     /**
+     * the text to which the next difference applies
+     */
+    base?: string | undefined;
+    /**
      * why the caller may not read it
      */
     denial?: MeridianError | undefined;

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from .address import SECRETS, Address, Content, Kind
 from .binding import Binding
+from .difference import Differences
 from .errors import MeridianError, Unavailable, closed, error_of_answer
 from .follower import Follower
 from .request import ALLOW_STALE, Request, older_copy
@@ -45,6 +46,8 @@ class _Followed:
     known: str = ""
     """The id of the committed document that the live values use. Empty to receive the document again."""
     content: Content | None = None
+    base: str = field(default="", repr=False)
+    """The text to which the next difference applies."""
     is_refused: bool = False
     """Whether the last event said that the caller may not read the document."""
 
@@ -77,6 +80,7 @@ class Feed(Follower):
         self._session = session
         self._is_single = is_single
         self._followed: dict[tuple[str, str], _Followed] = {}
+        self._differences = Differences()
         self._read_revision = 0
         # How long it took until the last stream had sent its documents.
         self._opening_seconds = 0.0
@@ -209,6 +213,7 @@ class Feed(Follower):
             return Request("GET", first.address.path(), headers=headers | known)
         if any(one.address.kind is Kind.FLAGS for one in all_followed):
             headers["Meridian-Flags"] = "flagd"
+        headers |= self._differences.headers()
         listed = [
             {"application": one.address.application, "document": one.address.document}
             | ({"known": one.known} if one.known else {})
@@ -285,11 +290,19 @@ class Feed(Follower):
             problem = value("problem", "CONFIG_NOT_FOUND")
             message = value("message", "") or f"{followed.address} is not available: {problem}"
             error = error_of_answer(int(value("status", 404)), {"code": problem, "message": message})
+            followed.base = ""
             into.missing.append((followed, error))
             return
         rollout = value("rollout", None) or {}
+        if "difference" in values:
+            text = self._differences.apply(value("difference", None), followed.base)
+        else:
+            text = values["document" if self._is_single else "content"][1]
+        if not rollout.get("prepare"):
+            followed.base = text
+
         content = Content(
-            text=values["document" if self._is_single else "content"][1],
+            text=text,
             revision=int(value("revision", 0)),
             sha256=value("sha256", "") or value("masked_sha256", ""),
             has_secrets=bool(value("has_secrets", False)) or followed.address.kind is Kind.SECRET,

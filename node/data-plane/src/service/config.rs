@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use futures::Stream;
 use meridian_document_http::event_id::EventId;
-use meridian_document_http::sdk::{SECRETS, wants_definitions};
+use meridian_document_http::sdk::{SECRETS, wants_definitions, wants_differences};
 use meridian_domain::config::explain::Leaf;
 use meridian_domain::config::name::Application;
 use meridian_domain::config::pointer::Pointer;
@@ -19,6 +19,7 @@ use meridian_domain::query::LongRead;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::view::View as _;
 use meridian_member::audience::Observer;
+use meridian_member::audience::difference::Layout;
 use meridian_member::audience::outcome::{FlagEngine, digest, with_versions};
 use meridian_member::authn::credentials::Peer;
 use meridian_member::authn::unix_ms;
@@ -82,6 +83,7 @@ struct Program {
     is_reporting: bool,
     participant: Option<Participant>,
     recipient: Recipient,
+    differences: Option<Layout>,
 }
 
 impl Program {
@@ -91,11 +93,14 @@ impl Program {
         let text = |key| metadata.get(key).and_then(|value| value.to_str().ok());
         let instance = text(INSTANCE_KEY).and_then(|name| InstanceName::new(name).ok());
         let participant = instance.zip(process_of(metadata));
+        let is_http = metadata.contains_key("grpcgateway-accept");
+        let layout = if is_http { Layout::OneLine } else { Layout::Unchanged };
         Self {
             address: peer.map(|peer| peer.address.to_canonical()),
             is_reporting: metadata.contains_key(INSTANCE_KEY),
             participant: participant.map(|(instance, process)| Participant { instance, process }),
             recipient: Recipient::of(metadata.as_ref()),
+            differences: wants_differences(metadata.as_ref()).then_some(layout),
         }
     }
 
@@ -115,9 +120,16 @@ impl Program {
             since_ms: unix_ms(),
             is_reporting: self.is_reporting,
         };
-        let (participant, recipient) = (self.participant, self.recipient);
-        let lock_queue = lock_queue.clone();
-        Ok((ObservingCaller { lock_queue, ctx, tenant, participant, recipient }, observer))
+        let caller = ObservingCaller {
+            listener: pipeline.audience.wakeups.listen(&tenant),
+            lock_queue: lock_queue.clone(),
+            ctx,
+            tenant,
+            participant: self.participant,
+            recipient: self.recipient,
+            differences: self.differences,
+        };
+        Ok((caller, observer))
     }
 }
 

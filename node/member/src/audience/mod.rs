@@ -16,9 +16,11 @@
 //! replicated nor stored.
 
 pub mod candidate;
+pub mod difference;
 pub mod followed;
 pub mod outcome;
 pub mod starts;
+pub mod wakeup;
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -31,9 +33,11 @@ use meridian_domain::name::TenantId;
 use parking_lot::Mutex;
 
 use self::candidate::CachedRollout;
+use self::difference::Bases;
 use self::followed::FollowedDocuments;
 use self::outcome::CachedOutcome;
 use self::starts::Starts;
+use self::wakeup::Wakeups;
 
 /// A document of an application.
 type DocumentId = (Application, Document);
@@ -49,10 +53,12 @@ pub struct Audience {
     pub followed: FollowedDocuments,
     /// Instances that started with values that are not committed.
     pub starts: Starts,
+    /// Wakes the streams that a write concerns.
+    pub wakeups: Wakeups,
 }
 
 /// A document with its target.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Topic {
     pub tenant: TenantId,
     pub application: Application,
@@ -69,6 +75,8 @@ pub struct Observed {
     pub latest: CachedOutcome,
     /// The rollout that has new values for it.
     pub rollout: CachedRollout,
+    /// The texts that observers have who get differences.
+    pub bases: Bases,
     observers: Mutex<HashMap<u64, Observer>>,
 }
 
@@ -105,6 +113,7 @@ impl Audience {
                 topic,
                 latest: CachedOutcome::default(),
                 rollout: CachedRollout::default(),
+                bases: Bases::default(),
                 observers: Mutex::default(),
             })
         });

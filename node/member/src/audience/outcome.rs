@@ -27,8 +27,8 @@ use meridian_domain::flags::{earlier, flagd};
 use meridian_domain::level::SECRET_VERSIONS_IN_REPORTS;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::revision::Revision;
-use meridian_domain::secret::VersionId;
 use meridian_domain::secret::resolve::DocumentSecrets;
+use meridian_domain::secret::{Class, VersionId};
 use meridian_domain::view::View as _;
 use meridian_proto::api::config as wire;
 use meridian_proto::api::v1::{ConfigLeaf, WatchConfigResponse};
@@ -37,6 +37,7 @@ use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 
 use super::Topic;
+use super::wakeup::{Listener, Subject};
 use crate::status::RequestError;
 use crate::threads::{at_low_priority, block_in_place};
 
@@ -254,6 +255,17 @@ impl SharedOutcome {
     /// The secrets of the document, if it has any.
     pub fn secrets(&self) -> Option<&Arc<DocumentSecrets>> {
         self.outcome.secrets()
+    }
+
+    /// Wakes a stream when the result, which is valid at `revision`, may have changed.
+    pub fn subscribe(&self, listener: &Listener, topic: &Topic, revision: Revision) {
+        listener.subscribe(Subject::Document(topic.clone()), self.outcome.read_set(), revision);
+
+        // An erasure need not change the rows of the document.
+        let mut secrets = self.secrets().into_iter().flat_map(|all| &all.secrets);
+        if secrets.any(|secret| secret.version.class == Class::Personal) {
+            listener.subscribe_to_all(revision);
+        }
     }
 
     /// Whether another result has the same value. Masks are equal although they can hide different secrets.

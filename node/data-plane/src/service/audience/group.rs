@@ -267,6 +267,10 @@ impl GroupedDocument {
             // As a denial, it would make the client delete its cached copy instead of renewing its token.
             Err(error @ RequestError::Rejection(Rejection::InvalidToken)) => Err(error),
             Err(RequestError::Rejection(rejection)) => {
+                // It is unknown which write ends another kind of refusal.
+                if !rejection.is_about_rights() {
+                    caller.listener.subscribe_to_all(view.revision());
+                }
                 match &mut self.observed {
                     Observed::Document(document) => document.forget(),
                     Observed::Secret(secret) => secret.forget(),
@@ -285,6 +289,7 @@ impl GroupedDocument {
             Observed::Secret(secret) => (SECRETS.into(), secret.name.clone()),
         };
         let id = EventId { revision: state.read_revision, sum: state.sum };
+        let has_content = state.body.is_some() || state.difference.is_some();
         let message = match &*state.problem {
             "" => String::new(),
             _ => "the document, its application or the environment does not exist".into(),
@@ -292,7 +297,7 @@ impl GroupedDocument {
         WatchDocumentsResponse {
             application,
             document,
-            id: if state.body.is_some() { id.to_string() } else { String::new() },
+            id: if has_content { id.to_string() } else { String::new() },
             state: Some(state),
             message,
             ..WatchDocumentsResponse::default()

@@ -1,7 +1,7 @@
 //! A watch on an effective document.
 //!
 //! ```text
-//!   configuration or access rules changed
+//!   rows of the document or access rules changed
 //!     -> check the permission  -> get the effective document (shared)  -> differs from the last state?  -> send it
 //!                                        '-- the one after a change, if the instance is in the audience of its rollout
 //! ```
@@ -10,21 +10,23 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use meridian_domain::access::{Action, Principal, authorize};
 use meridian_domain::config::format::json;
 use meridian_domain::config::name::ChangeId;
 use meridian_domain::config::query::{Effective, FlagDefinitions, When};
 use meridian_domain::drift::{ContentDigest, InstanceName};
-use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::rejection::Rejection;
 use meridian_domain::revision::Revision;
 use meridian_domain::rollout::Delivery;
 use meridian_domain::secret::resolve::DocumentSecrets;
 use meridian_domain::view::View as _;
+use meridian_member::audience::difference::{DifferenceEncoder, Layout};
 use meridian_member::audience::outcome::{
     CachedOutcome, DocumentForm, FlagEngine, ObservedState, SharedOutcome, VisibleSecrets, sum,
     with_versions,
 };
+use meridian_member::audience::wakeup::Listener;
 use meridian_member::audience::{Observer, ObserverRegistration, Topic};
 use meridian_member::pipeline::Pipeline;
 use meridian_member::request::RequestContext;
@@ -36,7 +38,6 @@ use meridian_member::threads::block_in_place;
 use meridian_proto::api::v1::{ConfigLeaf, ConfigRollout, WatchConfigResponse};
 use meridian_storage::store::Tenant;
 use meridian_storage::store::view::TenantView;
-use meridian_storage::watch::Filters;
 
 use crate::service::audience::process::Process;
 use crate::service::etcd::lock_queue::LockQueue;
@@ -57,6 +58,9 @@ pub struct ObservingCaller {
     pub participant: Option<Participant>,
     /// Whether the client shows documents to people.
     pub recipient: Recipient,
+    /// How the client gets JSON, if it asks for differences.
+    pub differences: Option<Layout>,
+    pub listener: Listener,
 }
 
 /// A document that a caller follows, with the state that it has.
@@ -69,6 +73,8 @@ pub struct ObservedDocument {
     /// None if the client only uses committed values.
     process: Option<Box<Process>>,
     last: Option<ObservedState>,
+    /// None if the client gets whole documents.
+    encoder: Option<DifferenceEncoder>,
     /// The rollout from which the last state comes.
     last_rollout: Option<ConfigRollout>,
     /// The change whose values the client keeps ready for a synchronised switch.
@@ -95,6 +101,13 @@ struct Offer {
     rollout: ConfigRollout,
 }
 
+/// A response with the whole document.
+struct Message {
+    answer: WatchConfigResponse,
+    /// Its body with masks in place of secrets.
+    masked: Bytes,
+}
+
 /// The parameters of a watch.
 pub struct WatchParameters {
     /// The read of the current document.
@@ -117,16 +130,16 @@ impl WatchParameters {
 }
 
 impl ObservingCaller {
-    /// Notifies about changes of configuration, and of the permissions of the caller.
+    /// Notifies about changes of the permissions of the caller.
     pub fn notifier(&self) -> ChangeNotifier {
-        let (space, all) = (Space::CONFIG, KeyRange::all());
-        ChangeNotifier::open_space(&self.lock_queue, &self.tenant, space, all, Filters::default())
+        ChangeNotifier::for_rules(&self.lock_queue, &self.tenant)
     }
 
     /// Waits until a document or a permission may have changed.
     pub async fn wait_for_change(&self, notifier: &mut ChangeNotifier) -> Result<(), RequestError> {
         tokio::select! {
-            // Also wakes up when permissions are revoked, so that the watch ends.
+            () = self.listener.woken() => Ok(()),
+            // Wakes up when permissions are revoked, so that the watch ends.
             changed = notifier.next_for_caller(&self.ctx.requester) => changed,
             () = self.lock_queue.stop.cancelled() => {
                 Err(meridian_raft::Unavailable::Stopped.into())
@@ -187,8 +200,12 @@ impl ObservedDocument {
         let process = caller.participant.as_ref().map(|participant| {
             Box::new(Process::connect(pipeline, &topic, participant, &observer.requester))
         });
+        // In events, other formats are strings that keep their line feeds.
+        let is_json = matches!(&*parameters.format, "" | "json");
+        let layout = caller.differences.map(|it| if is_json { it } else { Layout::Unchanged });
         Self {
             process,
+            encoder: layout.map(DifferenceEncoder::new),
             evaluation: parameters.evaluation().map(Box::new),
             seat: pipeline.audience.join(topic, observer),
             last: client_state(pipeline, &caller.tenant, &caller.ctx, &parameters),
@@ -231,6 +248,9 @@ impl ObservedDocument {
     /// Forgets what the client has, so that it gets the document again.
     pub fn forget(&mut self) {
         (self.last, self.last_rollout, self.prepared) = (None, None, None);
+        if let Some(encoder) = &mut self.encoder {
+            encoder.forget();
+        }
     }
 
     /// Returns a message if the document differs from the last state.
@@ -239,18 +259,23 @@ impl ObservedDocument {
         view: &TenantView,
         principal: &Principal,
     ) -> Result<Option<WatchConfigResponse>, RequestError> {
-        let answer = self.changed(view, principal).await?;
+        let message = self.changed(view, principal).await?;
         if let Some(process) = &mut self.process {
             process.end_first_check();
         }
-        Ok(answer)
+
+        let Some(Message { mut answer, masked }) = message else { return Ok(None) };
+        if let Some(encoder) = &mut self.encoder {
+            encoder.encode(&mut answer, &masked, &self.seat.observed().bases).await;
+        }
+        Ok(Some(answer))
     }
 
     async fn changed(
         &mut self,
         view: &TenantView,
         principal: &Principal,
-    ) -> Result<Option<WatchConfigResponse>, RequestError> {
+    ) -> Result<Option<Message>, RequestError> {
         // The permission of each observer is checked on its own view; only the effective document is shared.
         let permitted = authorize(view, principal, self.action());
         if let Some(fault) = view.fault() {
@@ -260,6 +285,7 @@ impl ObservedDocument {
         let observed = self.seat.observed();
         let committed = observed.latest.resolve(&observed.topic, view);
         let committed = committed.await?;
+        committed.subscribe(&self.caller.listener, &observed.topic, view.revision());
         let offer = self.offer(view, &committed).await?;
         let in_use = offer.as_ref().filter(|offer| !offer.rollout.prepare);
         let (cache, found) = match in_use {
@@ -271,10 +297,10 @@ impl ObservedDocument {
         self.is_denied = now.is_err();
         let now = now?;
         if self.last.as_ref() != Some(&now) || self.last_rollout != rollout {
-            let mut answer = self.message(view, cache, found, &now).await?;
-            answer.rollout.clone_from(&rollout);
+            let mut message = self.message(view, cache, found, &now).await?;
+            message.answer.rollout.clone_from(&rollout);
             (self.last, self.last_rollout) = (Some(now), rollout);
-            return Ok(Some(answer));
+            return Ok(Some(message));
         }
         // Storing the same `Arc` makes the next comparison cheap.
         self.last = Some(now);
@@ -297,10 +323,10 @@ impl ObservedDocument {
         };
         self.refused = None;
         let message = self.message(view, &offer.cache, &offer.found, &ready);
-        let mut answer = message.await?;
-        answer.rollout = Some(offer.rollout);
+        let mut message = message.await?;
+        message.answer.rollout = Some(offer.rollout);
         self.prepared = Some(offer.change);
-        Ok(Some(answer))
+        Ok(Some(message))
     }
 
     /// The new values for the client, if a rollout has some that differ from the committed ones.
@@ -317,6 +343,9 @@ impl ObservedDocument {
         let Some(stored) = observed.rollout.get(topic, view)? else {
             return Ok(None);
         };
+        // The new values depend on all rows that their change reads, and on the steps of the rollout.
+        self.caller.listener.subscribe_to_all(view.revision());
+
         let instance = participant.instance.as_str();
         let mut rollout =
             ConfigRollout { change: stored.change.to_string(), ..ConfigRollout::default() };
@@ -374,14 +403,15 @@ impl ObservedDocument {
         cache: &CachedOutcome,
         found: &SharedOutcome,
         now: &ObservedState,
-    ) -> Result<WatchConfigResponse, RequestError> {
+    ) -> Result<Message, RequestError> {
         // The origins of changed values need the permission to read.
         let last = self.last.as_ref().filter(|_| self.evaluation.is_none());
         let before = last.map(ObservedState::masked);
         let answer = cache.answer(found, before.as_ref(), &self.form);
         let mut answer = WatchConfigResponse { read_revision: view.revision(), ..answer.await? };
+        let masked = answer.body.clone().unwrap_or_default();
         let Some(secrets) = found.secrets().filter(|_| answer.body.is_some()) else {
-            return Ok(answer);
+            return Ok(Message { answer, masked });
         };
         set_digest(&mut answer, secrets, view.cluster().level());
         answer.masked = all_places(secrets).iter().map(ToString::to_string).collect();
@@ -398,7 +428,7 @@ impl ObservedDocument {
             let revealed = revealed.await?;
             add_secrets(&mut answer, &revealed, secrets, visible, last, &self.form)?;
         }
-        Ok(answer)
+        Ok(Message { answer, masked })
     }
 }
 

@@ -1,21 +1,27 @@
 //! A secret in a stream of documents.
 //!
 //! ```text
-//!   configuration or access rules changed -> check the permission -> another version than the client has?
+//!   its rows or the access rules changed  -> check the permission -> another version than the client has?
 //!                                                                      -> read it as `SecretService.Get` does, with a record
 //! ```
 //!
 //! A client that connects again with the current version causes no record: no value leaves the member.
 
+use std::sync::Arc;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use meridian_document_http::event_id::EventId;
 use meridian_domain::access::{Action, Principal, authorize};
+use meridian_domain::config::key;
+use meridian_domain::config::reader::{RowReader, Rows as _};
+use meridian_domain::config::resolve::Resolver;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::secret::read::ReadValue;
 use meridian_domain::secret::{Class, Label, SecretName, SecretRejection, Selector, VersionId};
 use meridian_domain::view::View as _;
 use meridian_member::audience::outcome::sum;
+use meridian_member::audience::wakeup::{Listener, Subject};
 use meridian_member::request::RequestContext;
 use meridian_member::secrets::Secrets;
 use meridian_member::status::RequestError;
@@ -64,6 +70,21 @@ impl ObservedSecret {
         self.last = None;
     }
 
+    /// Wakes the stream when another version may apply than that with the checksum `current`.
+    fn subscribe(&self, view: &TenantView, listener: &Listener, current: u32) {
+        let (name, reader) = (&self.read.name, RowReader::of(view));
+        let is_read = Resolver::new(&reader).lineage(name.environment.as_ref()).is_ok()
+            && reader.scan(&key::secrets(&name.application, &name.key)).is_ok();
+
+        // An erasure need not change the rows of the secret.
+        if is_read && current & PERSONAL == 0 {
+            let reads = Arc::new(reader.read_set());
+            listener.subscribe(Subject::Secret(name.clone()), &reads, view.revision());
+        } else {
+            listener.subscribe_to_all(view.revision());
+        }
+    }
+
     /// Returns a message if the client does not have the current version. `known`: what it had when it connected.
     pub async fn check_for_change(
         &mut self,
@@ -88,6 +109,7 @@ impl ObservedSecret {
             Err(RequestError::Rejection(rejection)) if is_personal && is_gone(&rejection) => ERASED,
             Err(error) => return Err(error),
         };
+        self.subscribe(view, &caller.listener, current);
         if self.last == Some(current) {
             return Ok(None);
         }

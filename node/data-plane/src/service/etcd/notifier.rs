@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+use bytes::Bytes;
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::rejection::Rejection;
 use meridian_member::authn::{Requester, unix_ms};
@@ -65,6 +66,13 @@ impl ChangeNotifier {
             session,
             rules: rules(lock_queue, tenant),
         }
+    }
+
+    /// Notifies only about access rules. It still counts as a watch in the usage of the tenant.
+    pub fn for_rules(lock_queue: &LockQueue, tenant: &Arc<Tenant>) -> Self {
+        // The keys of all rows begin with a letter.
+        let unused = KeyRange::single(Bytes::from_static(b"-"));
+        Self::open_space(lock_queue, tenant, Space::CONFIG, unused, Filters::default())
     }
 
     /// Waits until something may have changed since the last call.

@@ -1,7 +1,7 @@
 //! Follows the flags of an application for one client.
 //!
 //! ```text
-//!   configuration or access rules changed
+//!   rows of the flags or access rules changed
 //!     -> check the permission  -> get the effective document (shared)  -> get the compiled flags (shared)  -> differ?
 //! ```
 //!
@@ -14,10 +14,10 @@ use std::sync::Arc;
 use futures::StreamExt as _;
 use meridian_domain::access::{Action, authorize};
 use meridian_domain::config::query::FlagDefinitions;
-use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::view::View as _;
 use meridian_flagd::{FlagStream, Flags};
 use meridian_member::audience::outcome::ObservedState;
+use meridian_member::audience::wakeup::Listener;
 use meridian_member::audience::{Observer, ObserverRegistration, Topic};
 use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::Consistency;
@@ -25,7 +25,6 @@ use meridian_member::request::RequestContext;
 use meridian_member::status::problem::Problem;
 use meridian_raft::Unavailable;
 use meridian_storage::store::Tenant;
-use meridian_storage::watch::Filters;
 
 use super::compiled::SetName;
 use super::secrets::{Evaluated, RevealedFlags};
@@ -41,6 +40,7 @@ struct Feed {
     evaluated: Evaluated<'static>,
     read: FlagDefinitions,
     notifier: ChangeNotifier,
+    listener: Listener,
     registration: ObserverRegistration,
     last: Option<Arc<Flags>>,
 }
@@ -77,13 +77,8 @@ pub async fn follow(
         target: document.target.clone(),
     };
     let feed = Feed {
-        notifier: ChangeNotifier::open_space(
-            &shared.lock_queue,
-            &tenant,
-            Space::CONFIG,
-            KeyRange::all(),
-            Filters::default(),
-        ),
+        notifier: ChangeNotifier::for_rules(&shared.lock_queue, &tenant),
+        listener: pipeline.audience.wakeups.listen(&tenant),
         registration: pipeline.audience.join(topic, observer),
         shared: shared.clone(),
         ctx,
@@ -113,7 +108,8 @@ impl Feed {
                 return Ok(flags);
             }
             tokio::select! {
-                // Also wakes up when permissions are revoked, so that the stream ends.
+                () = self.listener.woken() => {}
+                // Wakes up when permissions are revoked, so that the stream ends.
                 changed = self.notifier.next_for_caller(&self.ctx.requester) => changed?,
                 () = self.shared.lock_queue.stop.cancelled() => {
                     return Err(Unavailable::Stopped.into());
@@ -135,6 +131,7 @@ impl Feed {
         let observed = self.registration.observed();
         let found = observed.latest.resolve(&observed.topic, &view);
         let found = found.await?;
+        found.subscribe(&self.listener, &observed.topic, view.revision());
         let RevealedFlags { flags, secrets } = match found.state(false)? {
             ObservedState::Document(_) | ObservedState::Revealed(..) => {
                 let (tenant, revision) = (self.tenant.id(), view.revision());
@@ -152,6 +149,8 @@ impl Feed {
                     }
                     Err(problem) => {
                         tracing::debug!(problem.message, "clients keep the last valid flags");
+                        // The reason can be outside the document, such as the keys of a segment.
+                        self.listener.subscribe_to_all(revision);
                         return Ok(None);
                     }
                 }

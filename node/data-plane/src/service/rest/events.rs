@@ -146,6 +146,7 @@ impl Events {
     fn changed(&self, message: Bytes) -> Result<Value, Problem> {
         let mut message = answer::read(&self.descriptor, message)?;
         message.clear_field_by_name("body");
+        message.clear_field_by_name("difference");
         let mut value = answer::json_value(&message)?;
         Ok(value.get_mut("changed").map(Value::take).unwrap_or_default())
     }

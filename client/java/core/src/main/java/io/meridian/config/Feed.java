@@ -39,6 +39,7 @@ final class Feed extends StreamLoop {
     }
   }
 
+  final Differences differences = new Differences();
   private final MeridianClient client;
   private final Feeds feeds;
   private final Target target;
@@ -200,6 +201,9 @@ final class Feed extends StreamLoop {
     Request request = (isSingle ? requestOne() : requestAll()).with("Accept", Events.MEDIA_TYPE).allowingStale(true);
     if (entries.values().stream().anyMatch(entry -> entry.document.kind() == Document.Kind.FLAGS)) {
       request = request.with("Meridian-Flags", "flagd");
+    }
+    if (!isSingle) {
+      request = differences.resume(request, name -> entries.containsKey(name) && !entries.get(name).id.isEmpty());
     }
     Settings settings = client.settings();
     if (hasSecrets || settings.instance().isEmpty()) {
