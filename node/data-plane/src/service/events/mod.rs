@@ -22,8 +22,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::select_all;
-use futures::{FutureExt as _, Stream};
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt as _, Stream, StreamExt as _};
 use meridian_domain::access::query::{PageStart, RolePage};
 use meridian_domain::access::{Action, Operation};
 use meridian_domain::browse::Level;
@@ -248,14 +248,18 @@ impl Feed {
     async fn wait(&mut self) -> Result<(), RequestError> {
         let Self { lock_queue, ctx, notifiers, writes, changed, .. } = self;
         let requester = &ctx.requester;
-        let waiting =
-            notifiers.iter_mut().map(|notifier| notifier.next_for_caller(requester).boxed());
+
+        // Every write of the configuration wakes this task. The set then polls no other notifier.
+        let mut waiting = FuturesUnordered::new();
+        for (notifier, &(.., topic)) in notifiers.iter_mut().zip(SOURCES) {
+            waiting.push(async move { notifier.next_for_caller(requester).await.map(|()| topic) });
+        }
+
         tokio::select! {
             biased;
             () = lock_queue.stop.cancelled() => Err(RequestError::from(Unavailable::Stopped)),
-            (notified, source, _) = select_all(waiting) => {
-                notified?;
-                changed.extend(SOURCES.get(source).map(|(.., topic)| *topic));
+            Some(topic) = waiting.next() => {
+                changed.insert(topic?);
                 Ok(())
             }
             topics = writes.next(requester) => {
