@@ -163,10 +163,10 @@ const TASKS = {
     for (const name of ['one', 'two']) await root(`config set shop/approved-${name} /size 1 --env prod --propose=${name} -m ${name}`);
     await cli('change approve one');
     // The first page does not say that nothing waits while it does not know yet.
-    await go(page, 'access');
+    await go(page, 'home');
     const held = [];
     await page.route('**/v1/waiting*', (route) => held.push(route));
-    await page.evaluate(() => (location.hash = '#/home'));
+    await page.reload();
     await eventually(() => held.length, Boolean);
     await page.getByRole('heading', { name: 'Applications' }).waitFor();
     assert.equal(await page.getByText('Nothing needs you now').count(), 0);
