@@ -112,7 +112,7 @@ pub use locality::Locality;
 pub use lock::{Lock, LockBuilder};
 pub use maintenance::{
     Alarm, AlarmKind, ClusterStatusResponse, FinishUpgradeResponse, GrowthForecast, HashKv,
-    MemberStatus, MeridianStatus, MissingForProduction, UpgradeStatus,
+    MemberStatus, MeridianStatus, MissingForProduction, SpaceWarning, UpgradeStatus,
 };
 pub use member::{Member, Membership};
 pub use meridian_core::kv::KeyValue;

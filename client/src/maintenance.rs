@@ -12,7 +12,7 @@ use meridian_api::v1 as api;
 
 pub use meridian_api::v1::{
     ClusterStatusResponse, FinishUpgradeResponse, GrowthForecast, MissingForProduction,
-    UpgradeStatus,
+    SpaceWarning, UpgradeStatus,
 };
 
 use crate::connect::{Call, Client, Destination};

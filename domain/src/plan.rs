@@ -9,6 +9,7 @@
 //! confirms it behind a read barrier before it answers.
 
 use meridian_access::amend::plan_change;
+use meridian_access::change::AccessChange;
 use meridian_access::compile::GrantId;
 use meridian_access::principal::Principal;
 use meridian_access::request::{Call, FeatureWrite};
@@ -24,7 +25,7 @@ use meridian_core::revision::Revision;
 use meridian_core::swap::SwapRejection;
 use meridian_core::txn::{Op, Txn, check};
 use meridian_core::view::View;
-use meridian_core::{level, limits};
+use meridian_core::{level, limits, reserve};
 use meridian_incident::halt;
 use meridian_incident::run::names;
 
@@ -48,6 +49,7 @@ pub fn plan(call: Call<'_>, intent: Intent) -> Result<Plan, Rejection> {
     let by = authorize(view, principal, Action::Write(&intent))?.cloned();
     let mut guards = Guards { rules_revision: Some(view.rules_revision()), ..Guards::default() };
     let needs_no_space = needs_no_space(call, &intent);
+    guards.reserve_bytes = tenant_reserve(view, &intent, needs_no_space);
     let command = match intent {
         Intent::Put(put) => Command::Txn(plan_put(view, put)?),
         Intent::Delete(delete) => {
@@ -123,6 +125,38 @@ fn needs_no_space(call: Call<'_>, intent: &Intent) -> bool {
         Intent::Access(_) => true,
         Intent::Feature(write) => write.is_stop() || write.frees_space(call),
         _ => false,
+    }
+}
+
+/// The [`reserve`] above the quota of the tenant that an intent may use.
+fn tenant_reserve(view: &dyn View, intent: &Intent, needs_no_space: bool) -> Option<u64> {
+    let bytes = match intent {
+        Intent::Access(change) => revocation_reserve(change)?,
+        Intent::Feature(write) if write.is_stop() => reserve::REVOCATION_BYTES,
+        // One kill switch can exceed the reserve for records, which a removal needs afterwards.
+        Intent::Feature(write) => {
+            write.stop_reserve(view).or(needs_no_space.then_some(reserve::REPAIR_BYTES))?
+        }
+        _ => return None,
+    };
+
+    let quota = view.tenant().quota;
+    let is_limited = quota.bytes > 0 || quota.keys > 0;
+    (is_limited && view.cluster().level() >= level::STOP_RESERVE).then_some(bytes)
+}
+
+fn revocation_reserve(change: &AccessChange) -> Option<u64> {
+    match change {
+        AccessChange::RoleDelete { .. }
+        | AccessChange::Revoke { .. }
+        | AccessChange::PermissionRevoke { .. }
+        | AccessChange::UserDelete { .. }
+        | AccessChange::UserPassword { .. }
+        | AccessChange::UserDisable { disabled: true, .. }
+        | AccessChange::Unassign { .. }
+        | AccessChange::TokenRevoke { .. } => Some(reserve::REVOCATION_BYTES),
+        AccessChange::SignInEnd { .. } => Some(reserve::REPAIR_BYTES),
+        _ => None,
     }
 }
 

@@ -2,7 +2,9 @@
 
 use std::io;
 
-use meridian_client::{ClusterStatusResponse, GrowthForecast, MissingForProduction, UpgradeStatus};
+use meridian_client::{
+    ClusterStatusResponse, GrowthForecast, MissingForProduction, SpaceWarning, UpgradeStatus,
+};
 use serde_json::{Value, json};
 
 use super::out::{Out, size};
@@ -20,6 +22,8 @@ pub(super) struct Readiness<'a> {
     upgrade: Option<&'a UpgradeStatus>,
     audit_trail_bytes: u64,
     full: Option<&'a GrowthForecast>,
+    /// One for each quota.
+    space_warnings: Vec<&'a SpaceWarning>,
     rules_ages: RulesAges<'a>,
 }
 
@@ -35,6 +39,11 @@ impl<'a> Readiness<'a> {
                 match all.missing.iter_mut().find(|(known, _)| *known == found) {
                     Some((_, names)) => names.push(name),
                     None => all.missing.push((found, vec![name])),
+                }
+            }
+            for found in &answer.space_warnings {
+                if all.space_warnings.iter().all(|known| known.tenant != found.tenant) {
+                    all.space_warnings.push(found);
                 }
             }
             // The leader finishes the upgrade.
@@ -70,6 +79,10 @@ impl<'a> Readiness<'a> {
                 "next_step": full.next_step,
             })
         });
+        let space_warnings = self.space_warnings.iter().map(|it| {
+            json!({"tenant": it.tenant, "used_percent": it.used_percent, "problem": it.problem, "next_step": it.next_step})
+        });
+        fields.insert("space_warnings".into(), space_warnings.collect());
         fields.insert("missing_for_production".into(), missing.collect());
         fields.insert("upgrade".into(), json!(self.upgrade.map(upgrade::to_json)));
         fields.insert("audit_trail_bytes".into(), json!(self.audit_trail_bytes));
@@ -84,6 +97,11 @@ impl<'a> Readiness<'a> {
             let size = size(self.audit_trail_bytes);
             out.line("")?;
             out.line(format!("Audit trails have about {size}, beside DB SIZE."))?;
+        }
+        for warning in &self.space_warnings {
+            out.line("")?;
+            out.line(format!("Low on space: {}.", warning.problem))?;
+            out.line(format!("  Next: {}", warning.next_step))?;
         }
         if let Some(full) = self.full {
             out.line("")?;

@@ -187,7 +187,8 @@ pub trait FeatureWrite: Debug + Send + Sync {
         false
     }
 
-    /// The bytes that writes like this may add to a full store together, for each tenant. Only kill switches have any.
+    /// The bytes that writes like this may add together to a full tenant, or to a full store for
+    /// each tenant: see [`meridian_core::reserve`]. Only writes that end an emergency have any.
     fn stop_reserve(&self, _: &dyn View) -> Option<u64> {
         None
     }
@@ -235,6 +236,10 @@ pub trait LeaderWrite: Debug + Send + Sync {
         false
     }
 
+    fn stop_reserve(&self, _: &dyn View) -> Option<u64> {
+        None
+    }
+
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection>;
 
     fn is_heavy(&self) -> bool {
@@ -265,6 +270,10 @@ impl<W: LeaderWrite> FeatureWrite for W {
 
     fn is_stop(&self) -> bool {
         LeaderWrite::is_stop(self)
+    }
+
+    fn stop_reserve(&self, view: &dyn View) -> Option<u64> {
+        LeaderWrite::stop_reserve(self, view)
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {

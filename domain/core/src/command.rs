@@ -51,6 +51,9 @@ pub struct Guards {
     /// No key of the revoked lease may have been attached or written after this revision. The revocation deletes these
     /// keys, and the caller was authorized for the keys at this revision.
     pub lease_keys_revision: Option<Revision>,
+    /// Relaxes the tenant's quota by this [reserve](crate::reserve). A command that exceeds it is
+    /// rejected, not stale. Only from [`level::STOP_RESERVE`] on.
+    pub reserve_bytes: Option<u64>,
 }
 
 /// Everything that can change the state of a cluster.

@@ -31,7 +31,7 @@ impl Quota {
         self.plus(limits::OPERATOR_RESERVED_BYTES, limits::OPERATOR_RESERVED_KEYS)
     }
 
-    fn plus(self, bytes: u64, keys: u64) -> Self {
+    pub(crate) fn plus(self, bytes: u64, keys: u64) -> Self {
         let add = |limit: u64, reserve: u64| match limit {
             0 => 0,
             limit => limit.saturating_add(reserve),

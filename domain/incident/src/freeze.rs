@@ -14,6 +14,7 @@ use meridian_configuration::name::{ChangeId, Environment, FreezeName};
 use meridian_configuration::reader::{RowReader, Rows as _};
 use meridian_configuration::row::FreezeState;
 use meridian_core::rejection::Rejection;
+use meridian_core::reserve;
 use meridian_core::txn::Txn;
 use meridian_core::view::View;
 
@@ -68,6 +69,10 @@ impl FeatureWrite for EmergencyFreeze {
 
     fn required_permissions(&self, _: &dyn View, caller: Option<&Caller>) -> Required {
         Ok(on_call(caller, "freeze/emergency"))
+    }
+
+    fn stop_reserve(&self, _: &dyn View) -> Option<u64> {
+        Some(reserve::STOP_BYTES)
     }
 
     fn reach(&self, _: &dyn View) -> Reach {

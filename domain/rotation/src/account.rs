@@ -21,6 +21,7 @@ use meridian_core::key::{KeyRange, Space};
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::{Requirement, Requirements};
+use meridian_core::reserve;
 use meridian_core::revision::Revision;
 use meridian_core::txn::Txn;
 use meridian_core::verb::Verb;
@@ -183,6 +184,10 @@ impl FeatureWrite for RevokeAccount {
             Err(_) => any_key(Verb::Reveal),
         };
         Ok(Requirements::from_iter([required]))
+    }
+
+    fn stop_reserve(&self, _: &dyn View) -> Option<u64> {
+        Some(reserve::STOP_BYTES)
     }
 
     fn reach(&self, _: &dyn View) -> Reach {

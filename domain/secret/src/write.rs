@@ -29,6 +29,7 @@ use meridian_core::command::AlarmKind;
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::{Requirement, Requirements, Target, system_only};
+use meridian_core::reserve;
 use meridian_core::revision::Revision;
 use meridian_core::time::DAY_MS;
 use meridian_core::txn::{Compare, Op, Txn};
@@ -153,6 +154,12 @@ impl SecretOperation {
         let stored = values.iter().filter(|(number, value)| exists(*number, value.id));
         stored.map(|(number, value)| rows::put_value(name, *number, value.sealed.clone())).collect()
     }
+}
+
+/// Whether a write to this secret replaces a value.
+pub(crate) fn has_versions(view: &dyn View, name: &SecretName) -> bool {
+    rows::versions(view, name)
+        .is_ok_and(|(versions, _)| versions.find(Selector::Label(Label::Current)).is_ok())
 }
 
 /// Whether the row of a secret can become a little larger.
@@ -344,6 +351,19 @@ impl FeatureWrite for SecretWrite {
         };
         let at = secret_path(&self.name);
         Ok(verbs.iter().map(|verb| path(*verb, at.clone())).collect())
+    }
+
+    /// A leaked value can be replaced. A new secret has to wait for space.
+    fn stop_reserve(&self, view: &dyn View) -> Option<u64> {
+        let revokes = match self.operation {
+            SecretOperation::Put { .. } => has_versions(view, &self.name),
+            SecretOperation::Promote { .. }
+            | SecretOperation::Discard { .. }
+            | SecretOperation::Rollback { .. }
+            | SecretOperation::ExpirePrevious => true,
+            _ => false,
+        };
+        revokes.then_some(reserve::REPAIR_BYTES)
     }
 
     fn reach(&self, _: &dyn View) -> Reach {

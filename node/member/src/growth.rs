@@ -10,6 +10,8 @@ use meridian_domain::name::TenantId;
 use meridian_storage::audit::Trail;
 use parking_lot::Mutex;
 
+use crate::shortage::Shortage;
+
 const WINDOW: Duration = Duration::from_hours(24);
 /// The distance between the samples that are kept.
 const STEP: Duration = Duration::from_mins(15);
@@ -95,6 +97,8 @@ impl Series {
 #[derive(Debug, Default)]
 pub struct Growth {
     full: Mutex<Option<Full>>,
+    /// The quotas that are almost used up: that of the store, and then the fullest tenants first.
+    pub shortages: Mutex<Vec<Shortage>>,
     /// The average size of the newest records of each trail.
     record_bytes: Mutex<HashMap<TenantId, u64>>,
 }

@@ -24,6 +24,7 @@ pub mod keyring;
 pub mod pipeline;
 pub mod request;
 pub mod sealing;
+pub mod shortage;
 pub mod stale;
 pub mod status;
 

@@ -6,7 +6,7 @@
 //! | members | `default` | a member does not answer, or reports an error |
 //! | certificates | `default` | one of a member expires soon |
 //! | growth | `default` | the quota or the disk of the leader is full within 30 days |
-//! | quotas | that of the quota | 90 % are used |
+//! | quotas | that of the quota; `default` for the store | 90 % are used; 80 % of the store |
 //! | budgets ([`super::budget`]) | that of the budget, and `default` | a part of it is used |
 //! | service levels ([`super::service_level`]) | that of the objective | errors use up the budget, or nothing is measured |
 //! | rollouts ([`super::rollout`]) | that of the change | a rollout waits for a person, or was aborted |
@@ -31,6 +31,7 @@ use meridian_domain::time::{DAY_MS, MINUTE_MS};
 use meridian_domain::view::ClusterView as _;
 use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::Pipeline;
+use meridian_member::shortage::{Limit, STORE_PERCENT, Shortage, TENANT_PERCENT};
 use meridian_proto::api::v1::MemberOverview;
 use prometheus::proto::MetricFamily;
 
@@ -288,7 +289,7 @@ pub async fn watch(shared: Arc<Shared>, status: Arc<LocalStatus>) {
         let all = shared.pipeline.store.cluster().tenants();
         for (record, usage) in all {
             let name = record.name;
-            let mut observations = vec![quota(&record.quota, &usage)];
+            let mut observations = vec![quotas(&name, &shared.pipeline.growth.shortages.lock())];
             let budgets = budgets.as_ref().map(|state| budget::conditions(state, record.id));
             observations.extend(budgets.map(|found| observation(BUDGETS, 0, found)));
             // Without an answer, the alerts stay as they are.
@@ -466,22 +467,29 @@ fn filling(pipeline: &Pipeline) -> Observation {
     observation(GROWTH, 60 * MINUTE_MS, conditions.into_iter().collect())
 }
 
-fn quota(
-    quota: &meridian_domain::tenant::Quota,
-    usage: &meridian_domain::tenant::Usage,
-) -> Observation {
-    let is_near = |used: u64, limit: u64| limit > 0 && used > limit / 10 * 9;
-    let conditions = (is_near(usage.bytes, quota.bytes) || is_near(usage.keys, quota.keys)).then(|| {
-        condition(
-            "TenantNearQuota",
-            "warning",
-            None,
-            "The tenant uses more than 90 % of its quota",
-            "Writes are rejected at the limit. Delete keys, compact, or raise it with `meridian tenant quota`.",
-        )
+/// The texts have no figures, because they are stored whenever they change. They name no tenant,
+/// because readers of alerts need not have the permission to list tenants.
+fn quotas(tenant: &TenantName, shortages: &[Shortage]) -> Observation {
+    let conditions = shortages.iter().filter_map(|shortage| {
+        let (alert, owner, percent, more) = match shortage.limit {
+            Limit::Store if tenant.as_str() == TenantName::DEFAULT => {
+                ("StoreNearQuota", "store", STORE_PERCENT, " `meridian status` names the tenant.")
+            }
+            Limit::TenantBytes | Limit::TenantKeys if shortage.tenant == *tenant => {
+                ("TenantNearQuota", "tenant", TENANT_PERCENT, "")
+            }
+            _ => return None,
+        };
+        let summary = format!("The {owner} uses more than {percent} % of its quota");
+        let (content, next_step) = (shortage.content.name(), shortage.next_step());
+        let hint = format!(
+            "Writes are rejected at the limit. The largest part is {content}: {next_step}.{more}"
+        );
+        Some(condition(alert, "warning", None, &summary, &hint))
     });
+
     // Soon: above the quota, the alerts of the tenant are only in the memory of the leader.
-    observation(QUOTAS, MINUTE_MS, conditions.into_iter().collect())
+    observation(QUOTAS, MINUTE_MS, conditions.collect())
 }
 
 #[cfg(test)]
@@ -584,6 +592,26 @@ mod tests {
         });
         assert_eq!(names, "MemberDiskFull MemberClockDiffers");
         assert!(texts.contains("2.5 s behind"), "{texts}");
+    }
+
+    #[test]
+    fn an_alert_about_space_names_the_remedy_and_no_other_tenant() {
+        let name = |name| TenantName::new(name).unwrap();
+        let shortages = [Limit::Store, Limit::TenantBytes].map(|limit| Shortage {
+            limit,
+            used_percent: 95,
+            tenant: name("acme"),
+            content: meridian_member::shortage::Content::History,
+            content_percent: 70,
+        });
+
+        assert!(quotas(&name("other"), &shortages).conditions.is_empty());
+        for (tenant, alert) in [("default", "StoreNearQuota"), ("acme", "TenantNearQuota")] {
+            let found = quotas(&name(tenant), &shortages).conditions;
+            let text = format!("{found:?}");
+            assert_eq!(found.len(), 1);
+            assert!(text.contains(alert) && text.contains("config keep") && !text.contains("acme"));
+        }
     }
 
     #[test]

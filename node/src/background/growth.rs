@@ -10,6 +10,7 @@ use meridian_domain::time::rfc3339;
 use meridian_member::growth::{Full, Sample, Series, Space, hash_bytes};
 use meridian_member::pipeline::Pipeline;
 use meridian_member::settings::AutoCompaction;
+use meridian_member::shortage;
 use meridian_member::survey::Tenants;
 use meridian_runtime::clock::unix_time;
 use meridian_runtime::task;
@@ -32,6 +33,7 @@ const BYTES_READ_MAX: usize = 1 << 20;
 struct Measurements {
     quota: Series,
     disk: Series,
+    shortages: shortage::Search,
     /// For each trail, its number of records when it was read, and their average size.
     records: HashMap<TenantId, (u64, u64)>,
 }
@@ -81,7 +83,7 @@ pub fn describe(full: Full) -> String {
 pub fn next_step(space: Space) -> &'static str {
     match space {
         Space::Quota => {
-            "set or lower --auto-compaction-retention, delete keys, or raise --quota-backend-bytes"
+            "set or lower --auto-compaction-retention, delete keys, shorten the history with `meridian config keep`, or raise --quota-backend-bytes"
         }
         Space::Disk => "set or lower --audit-retention, or enlarge the disk",
     }
@@ -113,6 +115,8 @@ impl Measurements {
     fn update(&mut self, pipeline: &Pipeline, at: Duration) {
         let found = [self.update_quota(pipeline, at), self.update_disk(pipeline, at)];
         pipeline.growth.set_full(found.into_iter().flatten().min_by_key(|full| full.after));
+        let shortages = self.shortages.run(&pipeline.store, pipeline.settings.quota_bytes());
+        *pipeline.growth.shortages.lock() = shortages;
         survey_tenants(pipeline, Duration::ZERO);
     }
 

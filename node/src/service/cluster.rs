@@ -7,14 +7,15 @@ use std::time::Instant;
 
 use meridian_data_plane::service::Answer;
 use meridian_data_plane::service::etcd;
-use meridian_domain::access::Operation;
 use meridian_domain::access::verb::Verb;
+use meridian_domain::access::{Action, Operation};
 use meridian_domain::audit::record::AuditAction;
 use meridian_domain::command::MemberRecord;
 use meridian_domain::intent::Intent;
 use meridian_domain::level;
-use meridian_domain::name::TenantName;
+use meridian_domain::name::{TenantId, TenantName};
 use meridian_domain::placement::{self, PlacementRejection};
+use meridian_domain::query::Tenants;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::replacement::ReplaceCluster;
 use meridian_domain::text::excerpt;
@@ -24,6 +25,7 @@ use meridian_member::context::staleness_ms;
 use meridian_member::directory;
 use meridian_member::host_records::HostRecords;
 use meridian_member::pipeline::Pipeline;
+use meridian_member::shortage::{Limit, Shortage};
 use meridian_member::status::RequestError;
 use meridian_member::tls::expiry;
 use meridian_member::{metering, version};
@@ -32,7 +34,7 @@ use meridian_proto::api::v1::{
     ActivateClusterRequest, ActivateClusterResponse, AddMemberRequest, AddMemberResponse,
     ClusterHost, ClusterMember, ClusterOverviewRequest, ClusterOverviewResponse,
     ClusterStatusRequest, ClusterStatusResponse, FinishUpgradeRequest, FinishUpgradeResponse,
-    GrowthForecast, Position, Role, StateDigest,
+    GrowthForecast, Position, Role, SpaceWarning, StateDigest,
 };
 use meridian_raft::{Location, NewMember, Peer, Unavailable, identity};
 use meridian_runtime::task;
@@ -154,6 +156,42 @@ fn status_from_files(pipeline: &Pipeline) -> ClusterStatusResponse {
     }
 }
 
+/// The most urgent shortages of space.
+fn space_warnings(pipeline: &Pipeline, sees_tenants: bool) -> Vec<SpaceWarning> {
+    const WARNINGS_MAX: usize = 10;
+
+    let all = pipeline.growth.shortages.lock();
+    let visible =
+        all.iter().take(WARNINGS_MAX).filter(|it| sees_tenants || it.limit == Limit::Store);
+    let warnings = visible.map(|shortage| {
+        let Shortage { limit, used_percent, tenant, content, content_percent } = shortage;
+        let part = format!("{content_percent} % for {}", content.name());
+        let problem = match limit {
+            Limit::Store if sees_tenants => {
+                format!("the store uses {used_percent} % of its quota: {part} of tenant {tenant}")
+            }
+            Limit::Store => format!(
+                "the store uses {used_percent} % of its quota, above all for {}",
+                content.name()
+            ),
+            Limit::TenantBytes => {
+                format!("tenant {tenant} uses {used_percent} % of its quota of bytes: {part}")
+            }
+            Limit::TenantKeys => {
+                format!("tenant {tenant} uses {used_percent} % of its quota of keys: {part}")
+            }
+        };
+        let tenant = if *limit == Limit::Store { String::new() } else { tenant.to_string() };
+        SpaceWarning {
+            tenant,
+            used_percent: *used_percent,
+            problem,
+            next_step: shortage.next_step(),
+        }
+    });
+    warnings.collect()
+}
+
 /// The records of the hosts, with a removal that the leader has not recorded yet.
 fn hosts(pipeline: &Pipeline) -> Vec<ClusterHost> {
     let stored = pipeline.store.cluster().hosts();
@@ -228,7 +266,12 @@ impl ClusterService for Cluster {
         // Requires a permission, because it shows more than etcd's status: peer URLs and state digests.
         let operation = Operation::MemberShow;
         self.pipeline.permit_operation(&ctx, operation).await?;
-        Ok(Response::new(self.local.read().await?))
+
+        let sees_tenants = self.pipeline.store.tenant(TenantId::DEFAULT).is_some_and(|rules| {
+            self.pipeline.permits(&rules, &ctx.requester, Action::Read(&Tenants)).is_ok()
+        });
+        let space_warnings = space_warnings(&self.pipeline, sees_tenants);
+        Ok(Response::new(ClusterStatusResponse { space_warnings, ..self.local.read().await? }))
     }
 
     async fn overview(

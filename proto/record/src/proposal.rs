@@ -63,6 +63,7 @@ fn message(proposal: &Proposal) -> schema::Proposal {
         guard_rules_revision: proposal.guards.rules_revision,
         guard_term: proposal.guards.term,
         guard_attached: proposal.guards.lease_keys_revision,
+        reserve_bytes: proposal.guards.reserve_bytes,
         origin: None,
         operation: String::new(),
         fact: String::new(),
@@ -148,6 +149,7 @@ fn parse(message: schema::Proposal) -> Result<Proposal, Unreadable> {
             rules_revision: message.guard_rules_revision,
             term: message.guard_term,
             lease_keys_revision: message.guard_attached,
+            reserve_bytes: message.reserve_bytes,
         },
         command: read(required(message.command, "command")?)?,
     })

@@ -314,6 +314,8 @@ fn proposals() -> Vec<(&'static str, Proposal)> {
     guarded.tenant = TenantId(u32::MAX);
     guarded.request_id = Some(RequestId::new(bytes("0123456789abcdef")).unwrap());
     guarded.guards = Guards { rules_revision: Some(u64::MAX), term: Some(7), ..Guards::default() };
+    let mut stop = plain(Command::Txn(Txn::default()));
+    stop.guards.reserve_bytes = Some(16 << 20);
     let alarm =
         |kind, raised| plain(Command::Admin(AdminCommand::Alarm { member: 11, kind, raised }));
     let member = MemberRecord {
@@ -330,6 +332,7 @@ fn proposals() -> Vec<(&'static str, Proposal)> {
         ("txn-empty", plain(Command::Txn(Txn::default()))),
         ("txn-every-part", plain(Command::Txn(every_part_of_a_transaction()))),
         ("guarded", guarded),
+        ("reserve", stop),
         ("lease-grant", plain(Command::LeaseGrant { id: 99, ttl_seconds: 60 })),
         ("lease-revoke", plain(Command::LeaseRevoke { id: 99 })),
         ("lease-checkpoint", plain(Command::LeaseCheckpoint { remaining: vec![(1, 30), (-2, 0)] })),

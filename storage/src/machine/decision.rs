@@ -41,7 +41,8 @@ impl Machine {
         }
         let context =
             RecordContext { actor: &actor, rules_revision: guards.rules_revision, origin };
-        let entry = EntryContext { at, tenant, stamp, actor: &actor };
+        let entry =
+            EntryContext { at, tenant, stamp, actor: &actor, reserve_bytes: guards.reserve_bytes };
         let receipt = match self.run(entry, &command) {
             Ok(reply) => {
                 let counters = self.counters(tenant);

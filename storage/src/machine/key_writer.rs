@@ -24,7 +24,7 @@ use meridian_core::changes::{Change, Changes};
 use meridian_core::key::Space;
 use meridian_core::kv::{KeyValue, LeaseId, Put};
 use meridian_core::rejection::Rejection;
-use meridian_core::reserve::quota_for_row;
+use meridian_core::reserve::{quota_for_row, quota_for_stop};
 use meridian_core::revision::Revision;
 use meridian_core::stamp::Stamp;
 use meridian_core::tenant::QuotaKind;
@@ -38,6 +38,8 @@ pub(super) struct KeyWriter<'a> {
     keyspace: &'a mut Keyspace,
     /// The level of the cluster.
     level: u32,
+    /// The reserve above the quota that the proposal may use.
+    pub(super) reserve_bytes: Option<u64>,
     /// The position of the first row.
     first: RowPosition,
     rows: Vec<Row>,
@@ -72,7 +74,7 @@ impl<'a> KeyWriter<'a> {
     /// Writes at the next revision.
     pub(super) fn new(keyspace: &'a mut Keyspace, level: u32) -> Self {
         let first = RowPosition { revision: keyspace.revision() + 1, sub: 0 };
-        Self { keyspace, level, first, rows: vec![] }
+        Self { keyspace, level, reserve_bytes: None, first, rows: vec![] }
     }
 
     /// Appends to the rows of the current revision, or writes at the next revision if there are too many.
@@ -81,7 +83,7 @@ impl<'a> KeyWriter<'a> {
             return Self::new(keyspace, level);
         }
         let first = RowPosition { revision: keyspace.revision(), sub: keyspace.rows };
-        Self { keyspace, level, first, rows: vec![] }
+        Self { keyspace, level, reserve_bytes: None, first, rows: vec![] }
     }
 
     /// The keyspace including the rows written so far. Its revision is still the previous one.
@@ -213,7 +215,10 @@ impl<'a> KeyWriter<'a> {
     fn check_quota(&self, put: &Put, old_cost: u64, new_cost: u64) -> Result<(), Rejection> {
         let usage = self.keyspace.usage();
         let record = self.keyspace.record();
-        let quota = quota_for_row(record.quota, put.space, &put.key, self.level);
+        let quota = match self.reserve_bytes {
+            Some(bytes) => quota_for_stop(record.quota, bytes),
+            None => quota_for_row(record.quota, put.space, &put.key, self.level),
+        };
         let exceeded = |kind, used, limit| {
             Err(Rejection::QuotaExceeded { tenant: record.name.clone(), kind, used, limit })
         };

@@ -137,6 +137,7 @@ struct EntryContext<'a> {
     tenant: TenantId,
     stamp: Stamp,
     actor: &'a str,
+    reserve_bytes: Option<u64>,
 }
 
 impl Machine {
@@ -311,7 +312,7 @@ impl Machine {
         keeps_revision: bool,
         change: impl FnOnce(&mut KeyWriter<'_>, range::Fetch<'_>) -> Result<T, ReadError>,
     ) -> Result<T, ReadError> {
-        let EntryContext { at, tenant, stamp, actor } = entry;
+        let EntryContext { at, tenant, stamp, actor, reserve_bytes } = entry;
         let Some(tenant_state) = self.tenants.get_mut(&tenant) else {
             return Err(Rejection::TenantNotFound { name: format!("#{tenant}") }.into());
         };
@@ -324,6 +325,7 @@ impl Machine {
         } else {
             KeyWriter::new(keyspace, level)
         };
+        work.reserve_bytes = reserve_bytes;
         let answer = change(&mut work, &fetch)?;
         if let Some(changed) = work.finish() {
             // Plans based on the previous rules are stale from now on.

@@ -11,6 +11,7 @@ use meridian_configuration::resolve::Resolver;
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
+use meridian_core::reserve;
 use meridian_core::txn::Txn;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
@@ -262,6 +263,10 @@ impl FeatureWrite for ChangeExperiment {
         Ok(required)
     }
 
+    fn stop_reserve(&self, _: &dyn View) -> Option<u64> {
+        matches!(self.operation, Operation::Stop { .. }).then_some(reserve::STOP_BYTES)
+    }
+
     fn reach(&self, _: &dyn View) -> Reach {
         Reach::Change
     }
@@ -282,6 +287,10 @@ impl LeaderWrite for HaltExperiment {
         let Self { name, metric, variant, .. } = self;
         Description::new(format!("stop the experiment {name}"))
             .because(&format!("{variant} violates the guardrail {metric}"))
+    }
+
+    fn stop_reserve(&self, _: &dyn View) -> Option<u64> {
+        Some(reserve::STOP_BYTES)
     }
 
     fn reach(&self, _: &dyn View) -> Reach {

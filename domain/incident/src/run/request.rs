@@ -31,6 +31,7 @@ use meridian_configuration::value::Value;
 use meridian_core::codec::StoredRow as _;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::{Requirements, system_only};
+use meridian_core::reserve;
 use meridian_core::revision::Revision;
 use meridian_core::text::excerpt;
 use meridian_core::txn::{Op, Txn};
@@ -581,6 +582,10 @@ impl FeatureWrite for StopRun {
         Ok(run_permission(view, caller, self.run))
     }
 
+    fn stop_reserve(&self, _: &dyn View) -> Option<u64> {
+        Some(reserve::STOP_BYTES)
+    }
+
     fn reach(&self, _: &dyn View) -> Reach {
         Reach::Change
     }
@@ -673,6 +678,26 @@ impl LeaderWrite for AdvanceRun {
         };
         Description::new(format!("{what} step {} of the run {}", step.saturating_add(1), self.run))
             .because(why)
+    }
+
+    /// A run has only stopped when its faults are undone.
+    fn stop_reserve(&self, view: &dyn View) -> Option<u64> {
+        let is_stopping = match &self.transition {
+            Transition::Stop { .. }
+            | Transition::Revert { .. }
+            | Transition::Failed { .. }
+            | Transition::Violated { .. } => true,
+            Transition::Begin { step }
+            | Transition::Skip { step }
+            | Transition::Propose { step }
+            | Transition::Apply { step }
+            | Transition::Done { step }
+            | Transition::Troubled { step, .. }
+            | Transition::Calm { step } => {
+                existing(view, self.run).ok()?.run.steps.get(*step as usize)?.undoes.is_some()
+            }
+        };
+        is_stopping.then_some(reserve::STOP_BYTES)
     }
 
     fn reach(&self, _: &dyn View) -> Reach {

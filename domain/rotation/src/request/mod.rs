@@ -27,6 +27,7 @@ use meridian_configuration::visibility::Visibility;
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::{Requirement, Requirements, system_only};
+use meridian_core::reserve;
 use meridian_core::revision::Revision;
 use meridian_core::time::MINUTE_MS;
 use meridian_core::txn::{Compare, Op, Txn};
@@ -373,6 +374,11 @@ impl FeatureWrite for ChangeRotation {
         })
     }
 
+    /// A rotation is the way to revoke a leaked credential.
+    fn stop_reserve(&self, _: &dyn View) -> Option<u64> {
+        (!matches!(self.operation, Operation::Set(_))).then_some(reserve::REPAIR_BYTES)
+    }
+
     fn reach(&self, view: &dyn View) -> Reach {
         reach::of_request(view, self)
     }
@@ -421,6 +427,10 @@ impl LeaderWrite for AdvanceRotation {
             Transition::Failed(cause) => ("record a failure of", cause.name()),
         };
         Description::new(format!("{what} the rotation of {}", self.secret)).because(why)
+    }
+
+    fn stop_reserve(&self, _: &dyn View) -> Option<u64> {
+        Some(reserve::REPAIR_BYTES)
     }
 
     fn reach(&self, _: &dyn View) -> Reach {

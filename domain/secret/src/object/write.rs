@@ -17,6 +17,7 @@ use meridian_core::key::{KeyRange, Space};
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
+use meridian_core::reserve;
 use meridian_core::revision::Revision;
 use meridian_core::txn::Txn;
 use meridian_core::verb::Verb;
@@ -25,7 +26,7 @@ use meridian_core::view::View;
 use super::record::{ObjectRecord, RecordedKey};
 use super::state::{KEYS_MAX, ObjectState};
 use super::{ObjectRejection, WHOLE, permission_path};
-use crate::write::{SealedWith, SecretOperation, SecretWrite};
+use crate::write::{SealedWith, SecretOperation, SecretWrite, has_versions};
 
 /// The maximum number of keys in one write.
 const WRITTEN_KEYS_MAX: usize = 256;
@@ -322,6 +323,11 @@ impl FeatureWrite for ObjectWrite {
             required.extend(part.required_permissions(view, caller)?);
         }
         Ok(required)
+    }
+
+    fn stop_reserve(&self, view: &dyn View) -> Option<u64> {
+        let only_replaces = self.values.iter().all(|key| has_versions(view, &key.name));
+        (only_replaces && !self.values.is_empty()).then_some(reserve::REPAIR_BYTES)
     }
 
     fn reach(&self, view: &dyn View) -> Reach {

@@ -1,4 +1,4 @@
-//! The space that kill switches may take beyond `--quota-backend-bytes`.
+//! The space that kill switches and other stops may take beyond `--quota-backend-bytes`.
 //!
 //! Each tenant has a reserve of its own, so that none can use up that of another. It is complete again
 //! as soon as an ordinary change of the tenant has found space. Like the quota, it is local to a member.

@@ -153,11 +153,18 @@ impl Request<'_> {
         }
     }
 
-    /// Whether this is a kill switch that has got its space from the reserve of its tenant.
+    /// Whether this is a stop that has got its space from the reserve of its tenant.
     fn takes_stop_reserve(&self, tenant: &Arc<Tenant>, cost: u64) -> bool {
         let Intent::Feature(write) = self.intent else { return false };
-        let limit = write.stop_reserve(&tenant.view());
-        limit.is_some_and(|limit| self.pipeline.quota.stops.take(tenant.id(), cost, limit))
+        let Some(reserve) = write.stop_reserve(&tenant.view()) else { return false };
+
+        // The reserve must be complete at the moment when the store becomes full.
+        let Pipeline { settings, store, quota, .. } = self.pipeline;
+        let limit = settings.quota_bytes().unwrap_or(u64::MAX);
+        let has_space =
+            self.pipeline.exceeded_space(&self.ctx, tenant, cost, false, limit).is_none()
+                && Quota::reserve(quota, store.stored_bytes(), cost, limit).is_some();
+        !has_space && quota.stops.take(tenant.id(), cost, reserve)
     }
 
     /// Whether the plan may take long and is not urgent.

@@ -206,9 +206,14 @@ pub(super) fn any_proposal() -> impl Strategy<Value = Proposal> {
     let request_id = option::of(vec(any::<u8>(), 1..=128))
         .prop_map(|id| id.map(|id| RequestId::new(Bytes::from(id)).unwrap()));
     let (number, revision) = (|| option::of(any::<u64>()), option::of(any::<i64>()));
-    let guards = (number(), number(), revision).prop_map(|(rules_revision, term, attached)| {
-        Guards { rules_revision, term, lease_keys_revision: attached }
-    });
+    let guards = (number(), number(), revision, number()).prop_map(
+        |(rules_revision, term, attached, reserve_bytes)| Guards {
+            rules_revision,
+            term,
+            lease_keys_revision: attached,
+            reserve_bytes,
+        },
+    );
     (any::<u32>(), request_id, ".{0,9}", any::<u64>(), guards, any_command()).prop_map(
         |(tenant, request_id, actor, unix_ms, guards, command)| Proposal {
             tenant: TenantId(tenant),

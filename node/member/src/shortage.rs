@@ -1,0 +1,182 @@
+//! The quotas that are almost used up, and what fills them.
+//!
+//! A background task looks for them, so that the status and the alerts visit no rows. It visits
+//! the rows of a tenant only near a quota, and again when its size has changed by a hundredth.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, HashMap};
+use std::ops::Bound::Unbounded;
+
+use meridian_domain::key::Space;
+use meridian_domain::name::{TenantId, TenantName};
+use meridian_storage::mvcc::Keyspace;
+use meridian_storage::mvcc::tree::Filter;
+use meridian_storage::store::Store;
+
+/// A full store stops all tenants, so its warning comes earlier.
+pub const STORE_PERCENT: u32 = 80;
+pub const TENANT_PERCENT: u32 = 90;
+
+/// A quota that is almost used up.
+#[derive(Clone, Debug)]
+pub struct Shortage {
+    pub limit: Limit,
+    pub used_percent: u32,
+    /// The owner of the quota; for the store, its largest tenant.
+    pub tenant: TenantName,
+    /// The largest part of that tenant.
+    pub content: Content,
+    /// How much of the quota this part uses.
+    pub content_percent: u32,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Limit {
+    Store,
+    TenantBytes,
+    TenantKeys,
+}
+
+/// A kind of data with a remedy of its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Content {
+    OldVersions,
+    Keys,
+    History,
+    WaitingChanges,
+    Configuration,
+    Secrets,
+    Segments,
+    Access,
+    Records,
+}
+
+impl Content {
+    fn of_row(space: Space, key: &[u8]) -> Self {
+        match (space, key.first()) {
+            (Space::CONFIG, Some(b'h' | b'i')) => Self::History,
+            (Space::CONFIG, Some(b'p')) => Self::WaitingChanges,
+            (Space::CONFIG, Some(b'x')) | (Space::SECRET, _) => Self::Secrets,
+            (Space::CONFIG, _) => Self::Configuration,
+            (Space::SEGMENT, _) => Self::Segments,
+            (Space::ACCESS | Space::CREDENTIALS, _) => Self::Access,
+            _ => Self::Records,
+        }
+    }
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::OldVersions => "old versions",
+            Self::Keys => "keys",
+            Self::History => "the history of changes",
+            Self::WaitingChanges => "waiting changes",
+            Self::Configuration => "configuration and flags",
+            Self::Secrets => "secrets",
+            Self::Segments => "segments",
+            Self::Access => "users, roles and tokens",
+            Self::Records => "records of experiments, alerts and other features",
+        }
+    }
+
+    /// What turns the data into old versions.
+    fn removal(self) -> Option<&'static str> {
+        Some(match self {
+            Self::OldVersions => return None,
+            Self::Keys => "delete keys",
+            Self::History => "shorten the history with `meridian config keep`",
+            Self::WaitingChanges => "withdraw changes that `meridian change list` shows",
+            Self::Configuration => "remove unused documents and flags",
+            Self::Secrets => "destroy unused secrets",
+            Self::Segments => "remove unused segments",
+            Self::Access => "remove unused users and tokens",
+            Self::Records => "remove experiments that have ended",
+        })
+    }
+}
+
+impl Shortage {
+    /// The remedy. It names no tenant.
+    pub fn next_step(&self) -> String {
+        let removal = self.content.removal().map(|it| format!("{it}, then ")).unwrap_or_default();
+        let quota = match self.limit {
+            Limit::Store => "--quota-backend-bytes",
+            Limit::TenantBytes | Limit::TenantKeys => "the quota with `meridian tenant quota`",
+        };
+        format!("{removal}remove old versions with `meridian kv compact`; or raise {quota}")
+    }
+}
+
+/// The largest part of each tenant with a shortage, and the tenant's size at that time.
+#[derive(Default)]
+pub struct Search(HashMap<(TenantId, Limit), (u64, (Content, u64))>);
+
+impl Search {
+    /// Finds the shortage of the store, and then those of the fullest tenants. Blocks.
+    pub fn run(&mut self, store: &Store, store_quota: Option<u64>) -> Vec<Shortage> {
+        let known = std::mem::take(&mut self.0);
+        let mut describe = |root: &Keyspace, limit: Limit, used: u64, quota: u64| {
+            let (key, size) = ((root.record().id, limit), root.stored_bytes() + root.usage().bytes);
+            let recent = known.get(&key).filter(|(then, _)| then.abs_diff(size) <= size / 100);
+            let measured = recent.copied().unwrap_or_else(|| (size, largest_part(root, limit)));
+            self.0.insert(key, measured);
+
+            let (_, (content, amount)) = measured;
+            Shortage {
+                limit,
+                used_percent: percent(used, quota),
+                tenant: root.record().name.clone(),
+                content,
+                content_percent: percent(amount, quota),
+            }
+        };
+
+        let (tenants, mut found) = (store.tenants(), vec![]);
+        for tenant in &tenants {
+            let root = tenant.root();
+            let quota = root.record().quota;
+            let limits = [
+                (Limit::TenantBytes, root.stored_bytes(), quota.bytes),
+                (Limit::TenantKeys, root.usage().keys, quota.keys),
+            ];
+            let near = limits
+                .into_iter()
+                .find(|(_, used, quota)| percent(*used, *quota) >= TENANT_PERCENT);
+            found.extend(near.map(|(limit, used, quota)| describe(&root, limit, used, quota)));
+        }
+        found.sort_by_key(|shortage| Reverse(shortage.used_percent));
+
+        let (used, quota) = (store.stored_bytes(), store_quota.unwrap_or(0));
+        if percent(used, quota) >= STORE_PERCENT
+            && let Some(largest) = tenants.iter().max_by_key(|it| it.root().stored_bytes())
+        {
+            found.insert(0, describe(&largest.root(), Limit::Store, used, quota));
+        }
+        found
+    }
+}
+
+/// Zero if there is no quota.
+fn percent(used: u64, quota: u64) -> u32 {
+    used.saturating_mul(100).checked_div(quota).map_or(0, |it| it.try_into().unwrap_or(u32::MAX))
+}
+
+/// The largest part of a tenant, with its bytes or its number of keys.
+fn largest_part(root: &Keyspace, limit: Limit) -> (Content, u64) {
+    let counts_keys = limit == Limit::TenantKeys;
+    let mut parts = BTreeMap::<Content, u64>::new();
+    for (space, slots) in root.spaces().filter(|(space, _)| *space != Space::RAW) {
+        for slot in slots.ascend(Unbounded, Unbounded, Filter::Counted) {
+            let cell = slot.newest();
+            let amount = if counts_keys { 1 } else { cell.cost() };
+            *parts.entry(Content::of_row(space, cell.key())).or_default() += amount;
+        }
+    }
+
+    // Raw keys can be millions, so they are the remainder.
+    let live = if counts_keys { root.usage().keys } else { root.usage().bytes };
+    parts.insert(Content::Keys, live.saturating_sub(parts.values().sum()));
+    if !counts_keys {
+        parts.insert(Content::OldVersions, root.stored_bytes().saturating_sub(live));
+    }
+    parts.into_iter().max_by_key(|(_, amount)| *amount).unwrap_or((Content::Keys, 0))
+}
