@@ -517,6 +517,11 @@ pub const TABLE: &[(&str, AllowedCallers, &str)] = &[
     ("meridian.v1.ChangeService/Comment", AllowedCallers::Permitted, r#"{"id":"none","text":"x"}"#),
     ("meridian.v1.ChangeService/Apply", AllowedCallers::Permitted, r#"{"id":"none"}"#),
     ("meridian.v1.ChangeService/Withdraw", AllowedCallers::Permitted, r#"{"id":"none"}"#),
+    (
+        "meridian.v1.ChangeService/ReadObjects",
+        AllowedCallers::Permitted,
+        r#"{"objects":[{"application":""}]}"#,
+    ),
     ("meridian.v1.ChangeService/ListAppliedFiles", AllowedCallers::Permitted, "{}"),
     ("meridian.v1.ChangeService/Timeline", AllowedCallers::Permitted, "{}"),
     ("meridian.v1.ChangeService/Exceptions", AllowedCallers::Permitted, "{}"),

@@ -25,6 +25,8 @@ calls! {
     change_comment(CommentChangeRequest) -> CommentChangeResponse = change_methods::COMMENT write "change comment";
     /// Returns what a directory of files has applied last.
     change_applied_files(ListAppliedFilesRequest) -> ListAppliedFilesResponse = change_methods::LIST_APPLIED_FILES read "apply";
+    /// Reads the first of some layers, schemas or lists of layers.
+    change_read_objects(ReadObjectsRequest) -> ReadObjectsResponse = change_methods::READ_OBJECTS planned_read "read configuration";
     /// Returns a page of the uses of exceptions that nobody has reviewed.
     change_exceptions(ListExceptionsRequest) -> ListExceptionsResponse = change_methods::EXCEPTIONS read "change exceptions";
     /// Marks the exception that a change has used as reviewed.

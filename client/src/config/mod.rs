@@ -11,6 +11,7 @@
 
 mod change;
 pub(crate) mod compiled_flags;
+mod difference;
 mod document;
 pub mod group;
 pub mod live;
@@ -54,6 +55,7 @@ pub mod api {
     pub use meridian_api::v1::config_when::When;
     pub use meridian_api::v1::flag_edits_request::Operation as FlagOperation;
     pub use meridian_api::v1::listed_binding::Bound;
+    pub use meridian_api::v1::object_name::Name as NamedObject;
     pub use meridian_api::v1::plan_change_request::Change as Planned;
     pub use meridian_api::v1::{
         ApplicationState, AppliedFile, AppliedSecretVersion, ApplyChangeRequest,
@@ -62,30 +64,31 @@ pub mod api {
         ChangeHistoryRequest, ChangeHistoryResponse, ChangeInstance, ChangeItem, ChangeRemark,
         ChangeSet, ChangeViolation, CheckSchemaRequest, CheckSchemaResponse, CommentChangeRequest,
         CommentChangeResponse, CommitChangeRequest, CommitChangeResponse, CompareEditsRequest,
-        CompareEditsResponse, CompareEnvironmentsRequest, CompareEnvironmentsResponse, ConfigEdit,
-        ConfigLayer, ConfigLeaf, ConfigRollout, ConfigSaid, ConfigStamp, ConfigTarget, ConfigWhen,
-        CopyItem, DeclineChangeRequest, DeclineChangeResponse, DifferenceLine, DocumentInstances,
-        DoneChange, DriftLayer, DriftReport, DriftSetting, EnvironmentState, ExceptionReview,
-        ExplainConfigRequest, ExplainConfigResponse, ExternalReview, FindDocumentsRequest,
-        FindDocumentsResponse, FollowedDocument, FreezeState, GetConfigRequest, GetConfigResponse,
-        GetContentRequest, GetContentResponse, GetSchemaRequest, GetSchemaResponse,
-        InstanceDocument, KeepHistory, ListApplicationsRequest, ListApplicationsResponse,
-        ListAppliedFilesRequest, ListAppliedFilesResponse, ListBoundRequest, ListBoundResponse,
-        ListDocumentsRequest, ListDocumentsResponse, ListEnvironmentsRequest,
-        ListEnvironmentsResponse, ListExceptionsRequest, ListExceptionsResponse,
-        ListFreezesRequest, ListFreezesResponse, ListInstancesRequest, ListInstancesResponse,
-        ListLabelsRequest, ListLabelsResponse, ListSchemasRequest, ListSchemasResponse,
-        ListWaitingRequest, ListWaitingResponse, ListedApplication, ListedBinding, ListedDocument,
-        ListedEnvironment, ListedInstance, ListedSchema, OnCallChange, OpenException,
-        PermittedActions, PlanChangeRequest, PlanChangeResponse, PromoteChange,
-        ProposeChangeRequest, ProposeChangeResponse, PutSchema, RawKeys, ReachedEnvironment,
-        ReassignedFlag, RebaseChangeRequest, RefuseExceptions, RemoveContent, ReplacedKeys,
-        ReportInstanceRequest, ReportInstanceResponse, ReportedDocument, Restore,
+        CompareEditsResponse, CompareEnvironmentsRequest, CompareEnvironmentsResponse,
+        ConfigDifference, ConfigEdit, ConfigLayer, ConfigLeaf, ConfigPiece, ConfigRollout,
+        ConfigSaid, ConfigStamp, ConfigTarget, ConfigWhen, CopyItem, DeclineChangeRequest,
+        DeclineChangeResponse, DifferenceLine, DocumentInstances, DoneChange, DriftLayer,
+        DriftReport, DriftSetting, EnvironmentState, ExceptionReview, ExplainConfigRequest,
+        ExplainConfigResponse, ExternalReview, FindDocumentsRequest, FindDocumentsResponse,
+        FollowedDocument, FreezeState, GetConfigRequest, GetConfigResponse, GetContentRequest,
+        GetContentResponse, GetSchemaRequest, GetSchemaResponse, InstanceDocument, KeepHistory,
+        ListApplicationsRequest, ListApplicationsResponse, ListAppliedFilesRequest,
+        ListAppliedFilesResponse, ListBoundRequest, ListBoundResponse, ListDocumentsRequest,
+        ListDocumentsResponse, ListEnvironmentsRequest, ListEnvironmentsResponse,
+        ListExceptionsRequest, ListExceptionsResponse, ListFreezesRequest, ListFreezesResponse,
+        ListInstancesRequest, ListInstancesResponse, ListLabelsRequest, ListLabelsResponse,
+        ListSchemasRequest, ListSchemasResponse, ListWaitingRequest, ListWaitingResponse,
+        ListedApplication, ListedBinding, ListedDocument, ListedEnvironment, ListedInstance,
+        ListedSchema, ObjectContent, ObjectName, OnCallChange, OpenException, PermittedActions,
+        PlanChangeRequest, PlanChangeResponse, PromoteChange, ProposeChangeRequest,
+        ProposeChangeResponse, PutSchema, RawKeys, ReachedEnvironment, ReadObjectsRequest,
+        ReadObjectsResponse, ReassignedFlag, RebaseChangeRequest, RefuseExceptions, RemoveContent,
+        ReplacedKeys, ReportInstanceRequest, ReportInstanceResponse, ReportedDocument, Restore,
         ReviewExceptionRequest, ReviewExceptionResponse, SchemaCompatibility, SearchChangesRequest,
         SearchConfigRequest, SearchConfigResponse, SecretEffect, SetApplication, SetContent,
         SetEnvironment, SetFreeze, SetLabel, SetPath, SetSecret, UnreachedValue, UnsetPath,
         WaitingChange, WaitingPlansRequest, WatchConfigRequest, WatchConfigResponse,
-        WatchDocumentsRequest, WatchDocumentsResponse, WithdrawChangeRequest,
+        WatchDocumentsRequest, WatchDocumentsResponse, WithdrawChangeRequest, WrittenLayer,
     };
     pub use meridian_api::v1::{
         ChangeTimelineRequest, ChangeTimelineResponse, EffectDescription, EffectHint,

@@ -50,6 +50,7 @@ use tonic::{Request, Response};
 
 use crate::service::description::describe;
 use crate::service::flag_usage::effect::add_reassigned_users;
+use crate::service::object_pages;
 use crate::service::protections::broken_protections;
 use crate::service::segment::difference::add_replaced_keys;
 use crate::service::shifts::add_on_call_changes;
@@ -503,6 +504,15 @@ impl ChangeService for ChangeApi {
         });
         let supported = self.pipeline.store.cluster().level() >= level::APPLIED_FILES;
         Ok(Response::new(v1::ListAppliedFilesResponse { files: files.collect(), supported }))
+    }
+
+    async fn read_objects(
+        &self,
+        request: Request<v1::ReadObjectsRequest>,
+    ) -> Answer<v1::ReadObjectsResponse> {
+        let ctx = self.pipeline.context(&request)?;
+        let objects = object_pages::read(&self.pipeline, &ctx, &request.get_ref().objects).await?;
+        Ok(Response::new(v1::ReadObjectsResponse { objects }))
     }
 
     async fn review(

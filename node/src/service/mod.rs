@@ -31,6 +31,7 @@ pub mod health;
 pub mod http;
 pub mod incident;
 mod join;
+mod object_pages;
 pub mod overview;
 pub mod placement;
 mod production_metrics;

@@ -1,5 +1,7 @@
-//! `meridian plan` and `meridian apply`: one change that brings the files of a directory into a cluster.
+//! `meridian plan` and `meridian apply`: one change that brings the files of a directory into a
+//! cluster, or several [steps](super::steps) if one cannot hold them.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -18,6 +20,7 @@ use super::digest::hash;
 use super::markdown;
 use super::reconcile::{Outcome, Reconciliation};
 use super::state::{ClusterState, ConfigObject};
+use super::steps::{Steps, is_too_large, may_fit, preview};
 use super::switches::Switches;
 use super::texts;
 use super::tree::Tree;
@@ -117,24 +120,23 @@ impl Files {
             .hint("give the files the values of the store, which `meridian export` writes, or let them win with --overwrite"));
         }
         found.difference.edits.extend(self.secrets.edits()?);
+        found.store = current.tree;
         Ok(found)
     }
 
-    /// A change of this directory. It takes the first digests.
-    fn change(&self, options: &ChangeOptions, name: &str, found: &mut Outcome) -> api::ChangeSet {
-        let mut bytes = 0;
-        let fitting = found.files.iter().take(DIGESTS_MAX).take_while(|file| {
-            let is_within = bytes < DIGEST_BYTES_MAX;
-            bytes += file.digest.len();
-            is_within
-        });
-        let count = fitting.count();
-        let mut edits = std::mem::take(&mut found.difference.edits);
+    /// A change of this directory.
+    fn change(
+        &self,
+        options: &ChangeOptions,
+        name: &str,
+        mut edits: Vec<api::Edit>,
+        digests: &[api::AppliedFile],
+    ) -> api::ChangeSet {
         // Earlier versions know the directory of a change by its name.
-        if count > 0 || options.proposal_name().is_some() {
+        if !digests.is_empty() || options.proposal_name().is_some() {
             edits.push(api::Edit::Owner(self.owner.clone()));
         }
-        edits.extend(found.files.drain(..count).map(api::Edit::AppliedFile));
+        edits.extend(digests.iter().cloned().map(api::Edit::AppliedFile));
         options.change_set(name, edits)
     }
 
@@ -143,10 +145,12 @@ impl Files {
     }
 
     /// Stores the digests that no change has taken along. Files that equal the store belong to the directory from then on.
-    async fn record_rest(&self, client: &Client, mut found: Outcome) {
-        while !found.files.is_empty() {
+    async fn record_rest(&self, client: &Client, mut digests: &[api::AppliedFile]) {
+        while !digests.is_empty() {
+            let (first, rest) = split_digests(digests);
+            digests = rest;
             let change =
-                Some(self.change(&ChangeOptions::default(), &self.generated_name(), &mut found));
+                Some(self.change(&ChangeOptions::default(), &self.generated_name(), vec![], first));
             let Err(error) = client.change_commit(api::CommitChangeRequest { change }).await else {
                 continue;
             };
@@ -159,6 +163,28 @@ impl Files {
             }
         }
     }
+}
+
+/// The digests that fit a change, and the others.
+fn split_digests(all: &[api::AppliedFile]) -> (&[api::AppliedFile], &[api::AppliedFile]) {
+    let mut bytes = 0;
+    let fitting = all.iter().take(DIGESTS_MAX).take_while(|file| {
+        let is_within = bytes < DIGEST_BYTES_MAX;
+        bytes += file.digest.len();
+        is_within
+    });
+    all.split_at(fitting.count())
+}
+
+/// The digests that belong to a step, and the others. Without its digest, a merged layer would
+/// count as the directory's own after an interruption. An environment may still lack its approvals.
+fn digests_of_step(
+    all: &[api::AppliedFile],
+    edits: &[api::Edit],
+) -> (Vec<api::AppliedFile>, Vec<api::AppliedFile>) {
+    let complete = edits.iter().filter(|edit| !matches!(edit, api::Edit::SetEnvironment(_)));
+    let keys: BTreeSet<_> = complete.filter_map(|edit| ConfigObject::of(edit)?.key()).collect();
+    all.iter().cloned().partition(|file| keys.contains(&file.object))
 }
 
 /// The addresses of reviews, as many as fit. A change that needs no approvals records them only here.
@@ -195,31 +221,49 @@ fn report_no_differences(out: &mut Out, files: &Tree, kept: &[String]) -> Result
     })
 }
 
+/// The plan of all edits. `change` makes a change of some of them.
 async fn planned(
     client: &Client,
     out: &mut Out,
-    set: api::ChangeSet,
     files: &Tree,
+    found: &Outcome,
+    change: impl Fn(Vec<api::Edit>) -> api::ChangeSet,
 ) -> Result<api::PlanChangeResponse, Failure> {
-    let found =
-        client.change_plan(api::PlanChangeRequest { change: Some(api::Planned::Set(set)) }).await;
-    let mut found = found.map_err(|error| files.name_in_error(error.into()))?;
-    files.sources.name_in_plan(out, &mut found);
-    Ok(found)
+    let edits = &found.difference.edits;
+    let mut whole = None;
+    if may_fit(edits) {
+        let request =
+            api::PlanChangeRequest { change: Some(api::Planned::Set(change(edits.clone()))) };
+        let answer = client.change_plan(request).await.map_err(Failure::from);
+        whole = Some(answer).filter(|it| edits.len() == 1 || !it.as_ref().is_err_and(is_too_large));
+    }
+
+    let answer = match whole {
+        Some(answer) => answer,
+        None => {
+            Box::pin(preview::plan(client, Steps::new(edits.clone(), files, &found.store), change))
+                .await
+        }
+    };
+    let mut answer = answer.map_err(|failure| files.name_in_error(failure))?;
+    files.sources.name_in_plan(out, &mut answer);
+    Ok(answer)
 }
 
 impl Plan {
     pub(crate) async fn run(&self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
         let files = Tree::read(&self.files.file)?;
-        let Outcome { difference, kept, .. } = self.files.outcome(client, &files).await?;
-        let differs = !difference.edits.is_empty();
+        let outcome = self.files.outcome(client, &files).await?;
+        let differs = !outcome.difference.edits.is_empty();
         let found = if differs {
-            let set =
-                ChangeOptions::default().change_set(&self.files.generated_name(), difference.edits);
-            planned(client, out, set, &files).await?
+            let name = self.files.generated_name();
+            let change = |edits| ChangeOptions::default().change_set(&name, edits);
+            planned(client, out, &files, &outcome, change).await?
         } else {
             api::PlanChangeResponse::default()
         };
+
+        let kept = outcome.kept;
         if let Some(PlanFormat::Markdown) = self.format {
             out.line(markdown::comment(&self.files.owner, &found, &kept)?.trim_end())?;
         } else {
@@ -256,29 +300,163 @@ impl Apply {
         out: &mut Out,
         files: &Tree,
     ) -> Result<ExitCode, Failure> {
-        let mut found = self.files.outcome(client, files).await?;
-        let (mode, edits) = (self.options.mode(), found.difference.edits.len());
+        let found = self.files.outcome(client, files).await?;
+        let (mode, edits) = (self.options.mode(), &found.difference.edits);
         report_kept(&found.kept);
-        if edits == 0 {
+        if edits.is_empty() {
             report_no_differences(out, files, &found.kept)?;
             if !matches!(mode, ChangeMode::DryRun) {
-                self.files.record_rest(client, found).await;
+                self.files.record_rest(client, &found.files).await;
             }
             return Ok(ExitCode::SUCCESS);
         }
+
+        let (digests, rest) = split_digests(&found.files);
+        if matches!(mode, ChangeMode::DryRun) {
+            let name = self.files.generated_name();
+            let change = |edits| self.change(&name, edits, digests);
+            let found = planned(client, out, files, &found, change).await?;
+            plan(out, &found)?;
+            return Ok(ExitCode::from(u8::from(!found.violations.is_empty())));
+        }
+
+        if may_fit(edits) {
+            match self.submit(client, out, files, edits.clone(), digests).await {
+                Err(failure) if edits.len() > 1 && is_too_large(&failure) => {}
+                Err(failure) => return Err(failure),
+                Ok(()) => {
+                    if matches!(mode, ChangeMode::Commit) {
+                        self.files.record_rest(client, rest).await;
+                    }
+                    return Ok(ExitCode::SUCCESS);
+                }
+            }
+        }
+
+        eprintln!(
+            "meridian: this is too large for one change, so it takes several steps and is not atomic; after an interruption, repeat the command"
+        );
+        let mut steps = Steps::new(found.difference.edits, files, &found.store);
+        let protected = steps.protect_last(&found.store);
+        if !protected.is_empty() {
+            eprintln!(
+                "meridian: only the last step sets the approvals of {}",
+                protected.join(", ")
+            );
+        }
+        match mode {
+            ChangeMode::Commit => {
+                Box::pin(self.commit_steps(client, out, files, steps, found.files)).await?;
+            }
+            _ => Box::pin(self.propose_step(client, out, files, steps, &found.files)).await?,
+        }
+        Ok(ExitCode::SUCCESS)
+    }
+
+    /// Commits or proposes one change, and prints the result.
+    async fn submit(
+        &self,
+        client: &Client,
+        out: &mut Out,
+        files: &Tree,
+        edits: Vec<api::Edit>,
+        digests: &[api::AppliedFile],
+    ) -> Result<(), Failure> {
+        let (mode, count) = (self.options.mode(), edits.len());
         let name = match (&mode, self.options.proposal_name()) {
             (_, Some(name)) => name.to_owned(),
-            (ChangeMode::Propose, None) => match self.proposal_name(client, &found).await {
+            (ChangeMode::Propose, None) => match self.proposal_name(client, &edits).await {
                 (name, None) => name,
                 (id, Some(hash)) => {
                     let text = format!("change {id} is waiting already, hash {hash}");
-                    out.done(&json!({"id": id, "hash": hash, "edits": edits}), text)?;
-                    return Ok(ExitCode::SUCCESS);
+                    out.done(&json!({"id": id, "hash": hash, "edits": count}), text)?;
+                    return Ok(());
                 }
             },
             _ => self.files.generated_name(),
         };
-        let mut set = self.files.change(&self.options, &name, &mut found);
+
+        let more = format!(", {count} edit{}", if count == 1 { "" } else { "s" });
+        submit_files(client, out, mode, self.change(&name, edits, digests), &more, &files.sources)
+            .await
+    }
+
+    async fn commit_steps(
+        &self,
+        client: &Client,
+        out: &mut Out,
+        files: &Tree,
+        mut steps: Steps,
+        mut digests: Vec<api::AppliedFile>,
+    ) -> Result<(), Failure> {
+        let (mut ids, mut count, mut revision) = (vec![], 0, 0);
+        while let Some(edits) = steps.current() {
+            let ((own, others), size) = (digests_of_step(&digests, &edits), edits.len());
+            let change = Some(self.change(&self.files.generated_name(), edits, &own));
+            let answer = client.change_commit(api::CommitChangeRequest { change }).await;
+            let committed = match answer.map_err(Failure::from) {
+                Ok(committed) => committed,
+                Err(failure) if is_too_large(&failure) && steps.shrink() => continue,
+                Err(failure) => {
+                    eprintln!(
+                        "meridian: stopped after {}, which stay applied; the same command continues",
+                        steps.progress()
+                    );
+                    return Err(files.sources.name_in_error(failure));
+                }
+            };
+
+            (digests, count, revision) = (others, count + size, committed.revision);
+            steps.advance_at(revision);
+            for warning in &committed.warnings {
+                eprintln!("meridian: {warning}");
+            }
+            eprintln!("meridian: applied {}, change {}", steps.progress(), committed.id);
+            ids.push(committed.id);
+        }
+        self.files.record_rest(client, &digests).await;
+
+        let text = format!("revision {revision} by {} changes, {count} edits", ids.len());
+        let json = json!({"id": ids.last(), "revision": revision, "edits": count, "unchanged": false, "steps": ids});
+        out.done(&json, text)?;
+        Ok(())
+    }
+
+    /// Proposes the next step. Later ones may only be valid once it is applied, so the command fails
+    /// while any remain: a job must not take a part for the whole.
+    async fn propose_step(
+        &self,
+        client: &Client,
+        out: &mut Out,
+        files: &Tree,
+        mut steps: Steps,
+        digests: &[api::AppliedFile],
+    ) -> Result<(), Failure> {
+        while let Some(edits) = steps.current() {
+            let (own, _) = digests_of_step(digests, &edits);
+            let proposed = self.submit(client, out, files, edits, &own).await;
+            if !(proposed.as_ref().is_err_and(is_too_large) && steps.shrink()) {
+                proposed?;
+                break;
+            }
+        }
+
+        steps.advance();
+        if steps.current().is_none() {
+            return Ok(());
+        }
+        Err(Failure::general(format!("only {} are proposed", steps.progress()))
+            .hint("repeat the command when this change is applied"))
+    }
+
+    /// A change with the options and reviews of the command.
+    fn change(
+        &self,
+        name: &str,
+        edits: Vec<api::Edit>,
+        digests: &[api::AppliedFile],
+    ) -> api::ChangeSet {
+        let mut set = self.files.change(&self.options, name, edits, digests);
         if let Some(commit) = &self.commit {
             if set.ticket.is_empty() {
                 set.ticket = ticket_of(&self.reviewed_at);
@@ -288,24 +466,16 @@ impl Apply {
                 api::ConfigEdit { edit: Some(api::Edit::Reviewed(review)) }
             }));
         }
-        if matches!(mode, ChangeMode::DryRun) {
-            let found = planned(client, out, set, files).await?;
-            plan(out, &found)?;
-            return Ok(ExitCode::from(u8::from(!found.violations.is_empty())));
-        }
-        let is_committed = matches!(mode, ChangeMode::Commit);
-        let more = format!(", {edits} edit{}", if edits == 1 { "" } else { "s" });
-        submit_files(client, out, mode, set, &more, &files.sources).await?;
-        if is_committed {
-            self.files.record_rest(client, found).await;
-        }
-        Ok(ExitCode::SUCCESS)
+        set
     }
 
     /// The name for proposing these edits, with the hash of the change if it waits already. A repeated job finds its earlier proposal, and
     /// leaves its approvals alone.
-    async fn proposal_name(&self, client: &Client, found: &Outcome) -> (String, Option<String>) {
-        let edits = &found.difference.edits;
+    async fn proposal_name(
+        &self,
+        client: &Client,
+        edits: &[api::Edit],
+    ) -> (String, Option<String>) {
         // A name must not depend on the value of a secret.
         if edits.iter().any(|edit| matches!(edit, api::Edit::SetSecret(_))) {
             return (self.files.generated_name(), None);

@@ -12,6 +12,7 @@ use meridian_client::config::api;
 use meridian_domain::change::sensitive::masked_path;
 use meridian_domain::config::pointer::Pointer;
 
+use super::steps::preview::NOTICE;
 use crate::config::{description, differences, effects, needs, violations};
 use crate::failure::Failure;
 use crate::out::{Out, OutputFormat, plain};
@@ -45,6 +46,12 @@ pub(super) fn comment(
     let kept: String = kept.iter().map(|line| plain(line) + "\n").collect();
     for (heading, lines, limit) in [
         ("Violations", printed(|out| violations(out, &plan.violations))?, BLOCK_BYTES_MAX),
+        // The details of such a plan are cut before their notes.
+        (
+            "Steps",
+            plan.warnings.iter().filter(|it| it.starts_with(NOTICE)).cloned().collect(),
+            BLOCK_BYTES_MAX,
+        ),
         ("Effect", described.join("\n"), BLOCK_BYTES_MAX),
         ("Conditions", needs, BLOCK_BYTES_MAX),
         ("Details", printed(|out| effect(out, plan))?, DIFFERENCES_BYTES_MAX),

@@ -18,10 +18,12 @@ mod import;
 mod markdown;
 mod merge;
 mod outdated;
+mod pages;
 mod reconcile;
 mod restored;
 mod settings_file;
 mod state;
+mod steps;
 mod switches;
 mod texts;
 mod tree;
@@ -32,10 +34,6 @@ use std::process::ExitCode;
 use clap::Args;
 use meridian_client::Client;
 use meridian_client::config::api;
-use meridian_domain::access::Principal;
-use meridian_domain::change::plan::dry_run;
-use meridian_domain::config::name::ChangeId;
-use meridian_domain::query::Call;
 use serde_json::json;
 
 pub(super) use self::import::{ImportFrom, exported, is_folder};
@@ -47,7 +45,7 @@ pub(super) use self::tree::Tree;
 use self::base::Recorded;
 use self::compare::{ClusterState, CompareOptions, compare};
 use self::empty_tenant::EmptyTenant;
-use super::config::{ChangeOptions, violations as show_violations};
+use super::config::violations as show_violations;
 use super::failure::Failure;
 use super::out::Out;
 
@@ -153,41 +151,31 @@ impl Validate {
         let desired = Tree::read(&self.file)?;
         let edits = edits_for_empty_tenant(&desired);
         let count = edits.len();
-        let failure = |rejection: meridian_domain::rejection::Rejection| {
-            desired.name_in_error(Failure::rejected(&rejection))
-        };
         if count == 0 {
             return Err(Failure::general(format!(
                 "{} contains no configuration",
                 self.file.display()
             )));
         }
-        let set = ChangeOptions::default().change_set("", edits);
-        let generated = ChangeId::new("validate").map_err(|rejection| failure(rejection.into()))?;
-        let set = meridian_proto::api::change::read_change_set(Some(&set), &generated)
-            .map_err(failure)?;
-        let empty_tenant = EmptyTenant::new().map_err(failure)?;
-        let outcome = dry_run(Call::new(&empty_tenant, &Principal::System, 0), &set).map_err(|rejection| {
-            failure(rejection).hint(
+
+        let found = EmptyTenant::validate(&desired, edits).map_err(|failure| {
+            desired.name_in_error(failure).hint(
                 "this was checked without a cluster; `meridian plan -f` includes the cluster's configuration",
             )
         })?;
-        let mut violations: Vec<api::ChangeViolation> =
-            outcome.impact.violations.iter().map(meridian_proto::api::change::violation).collect();
+        let EmptyTenant { checked, mut violations, .. } = found;
+
         let each = violations.iter().map(|violated| {
             json!({"document": violated.document, "target": violated.target, "path": violated.path,
                 "layer": violated.layer, "rule": violated.rule, "value": violated.value})
         });
         let each: Vec<_> = each.collect();
-        let json = json!({"checked": outcome.impact.checked, "violations": each});
+        let json = json!({"checked": checked, "violations": each});
         out.show(&json, |out| {
             desired.sources.name_in_violations(&mut violations);
             show_violations(out, &violations)?;
             if violations.is_empty() {
-                out.line(format!(
-                    "{count} edits, {} effective documents: valid",
-                    outcome.impact.checked
-                ))?;
+                out.line(format!("{count} edits, {checked} effective documents: valid"))?;
             }
             Ok(())
         })?;

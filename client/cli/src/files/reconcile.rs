@@ -41,6 +41,8 @@ pub(super) struct Outcome {
     pub(super) kept: Vec<String>,
     /// The digests that the cluster does not have yet. Those of merged layers are first, because nothing else says what their files were.
     pub(super) files: Vec<api::AppliedFile>,
+    /// The configuration on which the edits are based.
+    pub(super) store: Tree,
 }
 
 impl Reconciliation<'_> {

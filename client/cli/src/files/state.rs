@@ -6,10 +6,13 @@ use bytes::Bytes;
 use futures::stream::{self, StreamExt as _};
 use meridian_client::config::api;
 use meridian_client::{Client, Kind};
+use meridian_domain::config::format::json;
 use meridian_domain::config::key::Key;
 use meridian_domain::config::name as names;
 
-use super::tree::{Application, Environment, LayerKey, Tree, api_layer, fetch_layer, layer_key};
+use super::pages::{self, Denied};
+use super::tree::{Application, Environment, LayerKey, Tree, api_layer, layer_key};
+use crate::config::layer_file;
 use crate::failure::Failure;
 
 /// An object of configuration in a directory.
@@ -23,6 +26,27 @@ pub(crate) enum ConfigObject {
 }
 
 impl ConfigObject {
+    /// The object that an edit of a directory sets or removes.
+    pub(super) fn of(edit: &api::Edit) -> Option<Self> {
+        use api::Edit;
+        Some(match edit {
+            Edit::SetEnvironment(api::SetEnvironment { name, .. })
+            | Edit::RemoveEnvironment(name) => Self::Environment(name.clone()),
+            Edit::SetApplication(api::SetApplication { name, .. })
+            | Edit::RemoveApplication(name) => Self::Application(name.clone()),
+            Edit::PutSchema(api::PutSchema { name, .. }) | Edit::RemoveSchema(name) => {
+                Self::Schema(name.clone())
+            }
+            Edit::BindSchema(api::BindSchema { layer: Some(layer), .. })
+            | Edit::UnbindSchema(layer) => Self::Binding(layer_key(layer)),
+            Edit::SetContent(api::SetContent { layer, .. })
+            | Edit::RemoveContent(api::RemoveContent { layer, .. }) => {
+                Self::Document(layer_key(layer.as_ref()?))
+            }
+            _ => return None,
+        })
+    }
+
     /// The key of its row, under which the cluster stores what was applied. `None` for an invalid name, which the change reports.
     pub(super) fn key(&self) -> Option<Bytes> {
         let layer = |key| meridian_proto::api::change::layer(Some(&api_layer(key))).ok();
@@ -130,20 +154,25 @@ impl ClusterState {
             _ => None,
         });
         let missing: Vec<_> = layers.filter(|key| !self.tree.documents.contains_key(key)).collect();
-        for key in missing {
-            match self.fetch_content(client, key).await {
-                Err(failure) if failure.kind() == Some(&Kind::Denied) => {}
-                fetched => fetched?,
-            }
-        }
-        Ok(())
+        self.fetch_contents(client, &missing, Denied::IsSkipped).await
     }
 
-    async fn fetch_content(&mut self, client: &Client, key: LayerKey) -> Result<(), Failure> {
-        let (json, source) = fetch_layer(client, api_layer(&key)).await?;
-        self.tree.originals.extend(source.map(|source| (key.clone(), source)));
-        self.tree.documents.insert(key, json);
-        Ok(())
+    async fn fetch_contents(
+        &mut self,
+        client: &Client,
+        keys: &[LayerKey],
+        denied: Denied,
+    ) -> Result<(), Failure> {
+        let name = |key: &LayerKey| api::NamedObject::Layer(api_layer(key));
+        pages::read(client, keys, name, denied, |key, found| {
+            let api::ObjectContent { body, extension, is_source, .. } = found;
+            let file = api::GetContentResponse { body, extension, is_source, ..Default::default() };
+            let content = layer_file::content(&file)?;
+            self.tree.originals.extend(content.source.map(|source| (key.clone(), source)));
+            self.tree.documents.insert(key.clone(), json::write_in_order(&content.value));
+            Ok(())
+        })
+        .await
     }
 
     pub(super) fn insert_stamp(&mut self, row: ConfigObject, stamp: Option<api::ConfigStamp>) {
@@ -152,17 +181,25 @@ impl ClusterState {
 
     async fn schemas(&mut self, client: &Client, desired: Option<&Tree>) -> Result<(), Failure> {
         let request = api::ListSchemasRequest { catalogue: false };
+        let mut wanted = vec![];
         for listed in client.schema_list(request).await?.schemas {
             let stamp =
                 listed.stamp.map(|stamp| api::ConfigStamp { revision: listed.revision, ..stamp });
             self.insert_stamp(ConfigObject::Schema(listed.name.clone()), stamp);
             if desired.is_none_or(|desired| desired.schemas.contains_key(&listed.name)) {
-                let schema = listed.name.clone();
-                let found = client.schema_get(api::GetSchemaRequest { schema }).await?;
-                let text = String::from_utf8_lossy(&found.body).into_owned();
-                self.tree.schemas.insert(listed.name, text);
+                wanted.push(listed.name);
             }
         }
+
+        let name = |name: &String| api::NamedObject::Schema(name.clone());
+        pages::read(client, &wanted, name, Denied::Fails, |name, found| {
+            self.tree
+                .schemas
+                .insert(name.clone(), String::from_utf8_lossy(&found.body).into_owned());
+            Ok(())
+        })
+        .await?;
+
         let all = client.schema_bindings(api::ListBoundRequest {}).await?;
         for binding in all.bindings {
             // Bindings of raw keys are not part of a directory.
@@ -177,21 +214,23 @@ impl ClusterState {
     async fn documents(&mut self, client: &Client, desired: Option<&Tree>) -> Result<(), Failure> {
         let mut applications = vec![String::new()];
         applications.extend(self.tree.applications.keys().cloned());
-        for application in applications {
-            let request = api::ListDocumentsRequest { application: application.clone() };
-            for listed in client.config_documents(request).await?.layers {
-                let layer = listed.layer.unwrap_or_default();
-                if layer.application != application {
-                    continue;
-                }
-                let layer_key = layer_key(&layer);
-                self.insert_stamp(ConfigObject::Document(layer_key.clone()), listed.stamp);
-                if desired.is_none_or(|desired| desired.documents.contains_key(&layer_key)) {
-                    self.fetch_content(client, layer_key).await?;
+
+        let mut wanted = vec![];
+        let name = |name: &String| api::NamedObject::Application(name.clone());
+        pages::read(client, &applications, name, Denied::Fails, |_, found| {
+            for api::WrittenLayer { layer, revision, who, change } in found.layers {
+                let key = layer_key(&layer.unwrap_or_default());
+                let stamp = api::ConfigStamp { revision, who, change, ..Default::default() };
+                self.insert_stamp(ConfigObject::Document(key.clone()), Some(stamp));
+                if desired.is_none_or(|desired| desired.documents.contains_key(&key)) {
+                    wanted.push(key);
                 }
             }
-        }
-        Ok(())
+            Ok(())
+        })
+        .await?;
+
+        self.fetch_contents(client, &wanted, Denied::Fails).await
     }
 }
 

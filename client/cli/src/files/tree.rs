@@ -16,7 +16,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use meridian_client::Client;
 use meridian_client::config::api;
 use meridian_domain::config::format::{Format, json};
 use meridian_domain::config::layer::Place;
@@ -32,7 +31,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::to_string;
 
 use super::settings_file::SettingsFile;
-use crate::config::layer_file::{self, TEXT_EXTENSIONS, text_extension};
+use crate::config::layer_file::{TEXT_EXTENSIONS, text_extension};
 use crate::config::profiles::reject_profiles;
 use crate::config::{Sources, parse_document};
 use crate::failure::Failure;
@@ -140,15 +139,6 @@ pub(super) fn api_layer(layer_key: &LayerKey) -> api::ConfigLayer {
 /// Converts a layer from the type of the API.
 pub(super) fn layer_key(layer: &api::ConfigLayer) -> LayerKey {
     (layer.application.clone(), layer.document.clone(), layer.place.clone())
-}
-
-/// Reads a layer of a cluster: its values as JSON on one line, and its file if that is stored.
-pub(super) async fn fetch_layer(
-    client: &Client,
-    layer: api::ConfigLayer,
-) -> Result<(String, Option<Source>), Failure> {
-    let content = layer_file::content(&layer_file::request(client, &layer).await?)?;
-    Ok((json::write_in_order(&content.value), content.source))
 }
 
 fn fault(file: &Path, reason: impl std::fmt::Display) -> Failure {
