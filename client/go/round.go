@@ -64,6 +64,7 @@ func (r *round) add(ctx context.Context, event sentEvent) error {
 			r.feed.client.log().Info("meridian: a difference does not fit its document; asking for whole documents")
 			return errEnded
 		}
+		r.feed.forgetID(&change)
 		r.changes = append(r.changes, change)
 	case "revision":
 		var end struct {
@@ -91,6 +92,15 @@ func (r *round) add(ctx context.Context, event sentEvent) error {
 		return errEnded
 	}
 	return nil
+}
+
+// forgetID keeps the next stream from naming a replaced base, if this one ends within the round.
+func (f *feed) forgetID(change *documentEvent) {
+	f.client.mu.Lock()
+	defer f.client.mu.Unlock()
+	if entry := f.find(change); entry != nil && (change.Rollout == nil || !change.Rollout.Prepare) {
+		entry.id = ""
+	}
 }
 
 // addSingle processes an event of a stream with one document.

@@ -19,21 +19,30 @@ use crate::config::watch::is_prepared;
 const BODY_BYTES_MAX: usize = 128 << 20;
 
 /// Decodes the differences in the successive streams of a watch. Clones share their state.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(super) struct Differences {
     is_disabled: Arc<AtomicBool>,
+    omits_changed: bool,
 }
 
 impl Differences {
+    /// `omits_changed` is for live values, which do not use the list of changed leaves.
+    pub(super) fn new(omits_changed: bool) -> Self {
+        Self { is_disabled: Arc::default(), omits_changed }
+    }
+
     /// Never asks for differences.
     pub(super) fn disabled() -> Self {
-        Self { is_disabled: Arc::new(AtomicBool::new(true)) }
+        Self { is_disabled: Arc::new(AtomicBool::new(true)), omits_changed: false }
     }
 
     /// Asks for differences, unless one has failed.
     pub(super) fn request(&self, metadata: &mut MetadataMap) {
         if !self.is_disabled.load(Ordering::Relaxed) {
             metadata.insert("meridian-differences", MetadataValue::from_static("true"));
+            if self.omits_changed {
+                metadata.insert("meridian-omit-changed", MetadataValue::from_static("true"));
+            }
         }
     }
 

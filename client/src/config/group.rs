@@ -156,7 +156,7 @@ struct Shared {
     client: Client,
     target: GroupTarget,
     options: GroupOptions,
-    /// Whether its reader reports restores of the cluster.
+    /// Whether its reader is a feed of live values, which reports restores of the cluster.
     has_reporting_reader: bool,
     differences: Differences,
     wanted: watch::Sender<BTreeSet<Arc<str>>>,
@@ -197,7 +197,7 @@ impl Client {
             target,
             options,
             has_reporting_reader,
-            differences: Differences::default(),
+            differences: Differences::new(has_reporting_reader),
             wanted: watch::Sender::default(),
             state: watch::Sender::default(),
             heartbeat: Mutex::default(),

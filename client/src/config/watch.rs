@@ -59,7 +59,6 @@ impl Client {
             has_flat_names: false,
             evaluates_flags: false,
             cached_revision: Arc::default(),
-            // The caller may need the complete list of changed leaves.
             differences: Differences::disabled(),
         }
     }
@@ -126,7 +125,7 @@ impl ConfigWatch {
 
     /// Selects the form of the document that an instance needs.
     pub(super) fn in_form_for(mut self, instance: &Instance) -> Self {
-        self.differences = Differences::default();
+        self.differences = Differences::new(true);
         self.has_flat_names = instance.has_flat_names;
         self.evaluates_flags = instance.evaluates_flags;
         self

@@ -163,8 +163,8 @@ async fn damaging_relay(listener: TcpListener, member: String, received: Arc<Ato
 async fn a_client_gets_whole_documents_after_a_damaged_difference() {
     let member = start().await;
     let content = |last: &str| {
-        let hosts = (0..1_000).map(|n| format!("host-{n}")).chain([last.to_owned()]);
-        json!({"hosts": hosts.collect::<Vec<_>>()})
+        let hosts = (0..1_000).map(|n| format!("host-{n}"));
+        json!({"hosts": hosts.collect::<Vec<_>>(), "last": last})
     };
     put(&member, "shop/db", "defaults", content("a")).await;
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();

@@ -72,9 +72,18 @@ pub struct Hub {
     head: AtomicI64,
     dispatched: AtomicI64,
     watchers: AtomicUsize,
+    /// The part of `watchers` that belongs to [`Owner::Tenant`].
+    tenant_watchers: AtomicUsize,
     closed: AtomicBool,
     dispatcher_waker: RwLock<Option<DispatcherWaker>>,
     dispatch_state: Mutex<DispatchState>,
+}
+
+/// The owner of a watch. Only the watches of the tenant count for its usage and quota.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Owner {
+    Tenant,
+    Member,
 }
 
 #[derive(Default)]
@@ -108,6 +117,7 @@ impl Hub {
             head: AtomicI64::new(revision),
             dispatched: AtomicI64::new(revision),
             watchers: AtomicUsize::new(0),
+            tenant_watchers: AtomicUsize::new(0),
             closed: AtomicBool::new(false),
             dispatcher_waker: RwLock::new(None),
             dispatch_state: Mutex::default(),
@@ -153,9 +163,9 @@ impl Hub {
         self.ring.read().oldest()
     }
 
-    /// The number of open watches.
+    /// The number of open watches, without those of internal sessions.
     pub fn watchers(&self) -> usize {
-        self.watchers.load(Ordering::SeqCst)
+        self.tenant_watchers.load(Ordering::SeqCst)
     }
 
     /// Sets the callback for commits that are published while there are watchers, replacing the previous callback. It
@@ -229,12 +239,13 @@ impl Hub {
     pub(super) fn remove_session<'a>(
         &self,
         number: u32,
+        owner: Owner,
         watches: impl Iterator<Item = ((Space, &'a Span), WatcherId)>,
     ) {
         metrics::STREAMS.dec();
         let mut dispatcher = self.dispatch_state.lock();
         for ((space, span), watcher) in watches {
-            self.uncount_watch();
+            self.uncount_watch(owner);
             dispatcher.interest.remove(space, span, watcher);
         }
         if let Some(place) = dispatcher.sessions.get_mut(number as usize) {
@@ -248,19 +259,27 @@ impl Hub {
     }
 
     /// Counts a new watch. Returns false if there are already `limit` watches (zero: no limit).
-    pub(super) fn count_watch(&self, limit: u64) -> bool {
-        let before = self.watchers.fetch_add(1, Ordering::SeqCst);
+    pub(super) fn count_watch(&self, owner: Owner, limit: u64) -> bool {
+        self.watchers.fetch_add(1, Ordering::SeqCst);
+        if owner == Owner::Member {
+            return true;
+        }
+
+        let before = self.tenant_watchers.fetch_add(1, Ordering::SeqCst);
         metrics::WATCHERS.inc();
         let within = limit == 0 || (before as u64) < limit;
         if !within {
-            self.uncount_watch();
+            self.uncount_watch(owner);
         }
         within
     }
 
-    fn uncount_watch(&self) {
+    fn uncount_watch(&self, owner: Owner) {
         self.watchers.fetch_sub(1, Ordering::SeqCst);
-        metrics::WATCHERS.dec();
+        if owner == Owner::Tenant {
+            self.tenant_watchers.fetch_sub(1, Ordering::SeqCst);
+            metrics::WATCHERS.dec();
+        }
     }
 
     /// Adds a watch that was counted. The dispatcher marks it for all revisions after the returned one; earlier
@@ -282,8 +301,8 @@ impl Hub {
     }
 
     /// Removes a watch.
-    pub(super) fn remove(&self, (space, span): (Space, &Span), watcher: WatcherId) {
-        self.uncount_watch();
+    pub(super) fn remove(&self, owner: Owner, (space, span): (Space, &Span), watcher: WatcherId) {
+        self.uncount_watch(owner);
         self.dispatch_state.lock().interest.remove(space, span, watcher);
     }
 
@@ -335,7 +354,7 @@ impl Hub {
             // The ring was reset, or overrun before this dispatch: all watchers must check the gap themselves.
             done = oldest - 1;
             interest.all(|member| add_mark(&member.mailbox, member.slot(), from, done));
-        } else if self.watchers() == 0 {
+        } else if self.watchers.load(Ordering::SeqCst) == 0 {
             done = head;
         } else {
             let mut marks = 0;
@@ -362,7 +381,7 @@ impl Hub {
     fn bounds(&self, grown: usize) -> (usize, usize) {
         let Settings { ring_commits_max, ring_bytes_max, all_rings_bytes_max, all_rings_bytes } =
             &self.settings;
-        if self.watchers() == 0 {
+        if self.watchers.load(Ordering::SeqCst) == 0 {
             return (ring_commits_max / UNWATCHED_FRACTION, ring_bytes_max / UNWATCHED_FRACTION);
         }
         if all_rings_bytes.load(Ordering::Relaxed) + grown > *all_rings_bytes_max {

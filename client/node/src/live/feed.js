@@ -226,7 +226,10 @@ class Feed {
       }
       content.text = text;
     }
-    if (!isPrepared) followed.base = content?.text;
+    if (isPrepared) return;
+    followed.base = content?.text;
+    // The stream can end before the round does. The next one must not name the replaced base.
+    followed.known = '';
   }
 
   /**

@@ -84,6 +84,7 @@ struct Program {
     participant: Option<Participant>,
     recipient: Recipient,
     differences: Option<Layout>,
+    omits_changed: bool,
 }
 
 impl Program {
@@ -101,6 +102,7 @@ impl Program {
             participant: participant.map(|(instance, process)| Participant { instance, process }),
             recipient: Recipient::of(metadata.as_ref()),
             differences: wants_differences(metadata.as_ref()).then_some(layout),
+            omits_changed: text("meridian-omit-changed") == Some("true"),
         }
     }
 
@@ -128,6 +130,7 @@ impl Program {
             participant: self.participant,
             recipient: self.recipient,
             differences: self.differences,
+            omits_changed: self.omits_changed,
         };
         Ok((caller, observer))
     }

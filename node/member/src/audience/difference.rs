@@ -16,14 +16,13 @@ use meridian_domain::delta::{Delta, Piece};
 use meridian_domain::drift::ContentDigest;
 use meridian_proto::api::v1::{ConfigDifference, ConfigPiece, WatchConfigResponse};
 use parking_lot::Mutex;
-use prost::Message;
 
 use crate::threads::block_in_place;
 
 /// Shorter documents are sent whole. Clients keep texts from 1,024 bytes on, without line feeds.
 const BODY_BYTES_MIN: usize = 2_048;
-/// A longer list of changed leaves is omitted beside a difference: a leaf can be a whole list.
-const CHANGED_BYTES_MAX: usize = 1_024;
+/// Work on longer documents would delay the other tasks of the thread.
+const INLINE_BYTES_MAX: usize = 64 << 10;
 /// The approximate size of a piece in an event, without its new bytes.
 const PIECE_BYTES: usize = 16;
 /// The maximum number of differences that a base keeps: a rollout gives it several successors.
@@ -73,11 +72,14 @@ impl DifferenceEncoder {
         let layout = self.layout;
         let mut next = None;
         if let Some(body) = answer.body.as_ref().filter(|body| body.len() >= BODY_BYTES_MIN) {
-            let kept =
-                if answer.has_secrets { without_secrets(body, masked) } else { body.clone() };
+            let kept = if answer.has_secrets {
+                block_if_large(body, || without_secrets(body, masked))
+            } else {
+                body.clone()
+            };
             let kept = next.insert(bases.share(layout, kept));
             answer.difference = match &self.base {
-                Some(base) if answer.has_secrets => base.difference(body),
+                Some(base) if answer.has_secrets => block_if_large(body, || base.difference(body)),
                 Some(base) => base.shared_difference(kept).await,
                 None => None,
             };
@@ -85,9 +87,6 @@ impl DifferenceEncoder {
 
         if answer.difference.is_some() {
             answer.body = None;
-            if answer.changed.iter().map(Message::encoded_len).sum::<usize>() > CHANGED_BYTES_MAX {
-                answer.changed.clear();
-            }
         }
         // A client names its document in use when it resumes, so prepared values are no base.
         if !answer.rollout.as_ref().is_some_and(|rollout| rollout.prepare) {
@@ -155,6 +154,10 @@ impl Base {
         (bytes < text.len() / 2)
             .then(|| ConfigDifference { pieces, sha256: ContentDigest::of(&text).to_string() })
     }
+}
+
+fn block_if_large<T>(body: &[u8], work: impl FnOnce() -> T) -> T {
+    if body.len() > INLINE_BYTES_MAX { block_in_place(work) } else { work() }
 }
 
 /// Overwrites all that is not in the masked body. Line feeds stay, so that positions do not move

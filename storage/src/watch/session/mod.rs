@@ -25,7 +25,7 @@ use self::read::EntryRange;
 pub use super::cursor::Filters;
 use super::cursor::{Cursor, Queue};
 use super::event::EventOptions;
-use super::hub::Hub;
+use super::hub::{Hub, Owner};
 use super::mailbox::Mailbox;
 use super::metrics;
 use super::span::Span;
@@ -67,6 +67,7 @@ pub struct Session {
     hub: Arc<Hub>,
     mailbox: Arc<Mailbox>,
     number: u32,
+    owner: Owner,
     cursors: Vec<Option<Cursor>>,
     free: Vec<u32>,
     /// The session reads only up to this revision.
@@ -91,6 +92,13 @@ pub struct Session {
 }
 
 impl Session {
+    /// Like [`Self::open`], for watches that do not count for the usage and quota of the tenant.
+    pub fn open_internal(hub: Arc<Hub>) -> Self {
+        let mut session = Self::open(hub);
+        session.owner = Owner::Member;
+        session
+    }
+
     /// Opens a session without watches.
     pub fn open(hub: Arc<Hub>) -> Self {
         let mailbox = Arc::new(Mailbox::default());
@@ -100,6 +108,7 @@ impl Session {
             hub,
             mailbox,
             number,
+            owner: Owner::Tenant,
             cursors: vec![],
             free: vec![],
             compacted: 0,
@@ -129,7 +138,7 @@ impl Session {
 
     /// Adds a watch. Returns `None` if the tenant already has `limit` watches on this member (zero: no limit).
     pub fn add(&mut self, watch: &Watch, limit: u64) -> Option<Added> {
-        if !self.hub.count_watch(limit) {
+        if !self.hub.count_watch(self.owner, limit) {
             return None;
         }
         let slot = self.free.pop().unwrap_or_else(|| {
@@ -179,7 +188,7 @@ impl Session {
         if cursor.catching_up {
             metrics::SLOW_WATCHERS.dec();
         }
-        self.hub.remove(cursor.place(), cursor.watcher);
+        self.hub.remove(self.owner, cursor.place(), cursor.watcher);
         self.mailbox.clear(slot);
         self.free.push(slot);
         if self.behind.is_empty() {
@@ -318,6 +327,6 @@ impl Drop for Session {
         let slow = self.cursors.iter().flatten().filter(|c| c.catching_up).count();
         metrics::SLOW_WATCHERS.sub(slow as i64);
         let watches = self.cursors.iter().flatten().map(|c| (c.place(), c.watcher));
-        self.hub.remove_session(self.number, watches);
+        self.hub.remove_session(self.number, self.owner, watches);
     }
 }

@@ -60,6 +60,8 @@ pub struct ObservingCaller {
     pub recipient: Recipient,
     /// How the client gets JSON, if it asks for differences.
     pub differences: Option<Layout>,
+    /// Whether the client needs no changed leaves beside a difference. A leaf can be a whole list.
+    pub omits_changed: bool,
     pub listener: Listener,
 }
 
@@ -267,6 +269,9 @@ impl ObservedDocument {
         let Some(Message { mut answer, masked }) = message else { return Ok(None) };
         if let Some(encoder) = &mut self.encoder {
             encoder.encode(&mut answer, &masked, &self.seat.observed().bases).await;
+        }
+        if self.caller.omits_changed && answer.difference.is_some() {
+            answer.changed.clear();
         }
         Ok(Some(answer))
     }

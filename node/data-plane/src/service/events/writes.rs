@@ -16,6 +16,7 @@ use meridian_domain::config::reader::RowReader;
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::revision::Revision;
 use meridian_member::authn::Requester;
+use meridian_member::threads::block_in_place;
 use meridian_proto::api::v1::Topic;
 use meridian_storage::store::Tenant;
 use meridian_storage::watch::{EventOptions, Filters, Session, Step, Watch};
@@ -157,7 +158,11 @@ impl Writes {
             (self.rights, self.interest) = (rights, None);
         }
         if self.interest.is_none() {
-            self.interest = self.granted.as_ref().and_then(|own| Interest::read(&rows, own).ok());
+            // This searches layers, which can have megabytes.
+            self.interest = self
+                .granted
+                .as_ref()
+                .and_then(|own| block_in_place(|| Interest::read(&rows, own).ok()));
         }
 
         for (topics, keys) in changed.config.into_values() {

@@ -19,7 +19,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::task::Poll;
 
-use meridian_domain::config::key::RowKind;
+use meridian_domain::config::key::{RowKind, SecretRowKind};
 use meridian_domain::config::reader::{ReadSet, RowReader};
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::name::TenantId;
@@ -37,6 +37,8 @@ use self::subscriptions::Subscriptions;
 
 /// The maximum size of the events that are routed before other tasks run, in bytes.
 const BATCH_BYTES: usize = 64 << 10;
+const CONFIG_WATCH: i64 = 0;
+const TENANT_KEYS_WATCH: i64 = 1;
 
 /// The routers of all tenants that have streams.
 #[derive(Default)]
@@ -127,8 +129,15 @@ impl Router {
     }
 
     fn route(&self, batch: &Batch<'_>) {
-        let keys: BTreeSet<&[u8]> = batch.events().map(|event| event.key()).collect();
         let revision = batch.events().last().map_or(0, |event| event.revision());
+
+        // Destroying the keys of the tenant erases its secrets without changing their rows.
+        if batch.id == TENANT_KEYS_WATCH {
+            self.subscriptions.lock().wake_subjects(|_| true, revision);
+            return;
+        }
+
+        let keys: BTreeSet<&[u8]> = batch.events().map(|event| event.key()).collect();
         self.subscriptions.lock().wake_readers(&keys, revision);
 
         // Streams that know of their rollout subscribe to all writes, so only its start matters.
@@ -170,18 +179,24 @@ async fn route_writes(router: Weak<Router>, mut session: Session) {
 }
 
 fn open_session(tenant: &Tenant) -> Session {
-    let mut session = Session::open(Arc::clone(tenant.hub()));
-    let watch = Watch {
-        id: 0,
-        space: Space::CONFIG,
-        range: KeyRange::all(),
-        start: 0,
-        seen: 0,
-        filters: Filters::default(),
-        form: EventOptions { prev: false, keys_only: true },
-        notes: 0,
-    };
-    // Always succeeds without a limit.
-    let _added = session.add(&watch, 0);
+    let mut session = Session::open_internal(Arc::clone(tenant.hub()));
+    let tenant_keys = KeyRange::single(SecretRowKind::TenantKeys.prefix());
+    for (id, space, range) in [
+        (CONFIG_WATCH, Space::CONFIG, KeyRange::all()),
+        (TENANT_KEYS_WATCH, Space::SECRET, tenant_keys),
+    ] {
+        let watch = Watch {
+            id,
+            space,
+            range,
+            start: 0,
+            seen: 0,
+            filters: Filters::default(),
+            form: EventOptions { prev: false, keys_only: true },
+            notes: 0,
+        };
+        // Always succeeds without a limit.
+        let _added = session.add(&watch, 0);
+    }
     session
 }

@@ -170,7 +170,10 @@ impl Subscription {
         let inherits =
             |name: &Environment| reads.contains(&Key::Environment(name.clone()).encode());
         let applies = match (decoded, &*self.subject) {
-            (Some(Key::Secret(name)), _) => name.environment.as_ref().is_none_or(inherits),
+            // Not for documents: a placeholder is literal only while no environment has its secret.
+            (Some(Key::Secret(name)), Subject::Secret(_)) => {
+                name.environment.as_ref().is_none_or(inherits)
+            }
             (Some(Key::Content(layer) | Key::Binding(layer)), Subject::Document(topic)) => {
                 match &layer.place {
                     Place::Defaults | Place::Profile(_) => true,

@@ -10,6 +10,7 @@ import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Consumer;
 import java.util.function.Predicate;
 
 /** Restores the documents that a feed receives as the difference from the last one (the base). Used by its thread only. */
@@ -32,7 +33,7 @@ final class Differences {
   }
 
   /** Gives the data of an event its whole content, or ends the stream. */
-  void decode(Map<String, String> data) {
+  void decode(Map<String, String> data, Consumer<String> onReplaced) {
     String application = Json.text(data.get("application"));
     String name = application + "/" + Json.text(data.get("document"));
     if (data.containsKey("difference")) {
@@ -48,6 +49,9 @@ final class Differences {
     }
 
     boolean isPrepared = "true".equals(Json.membersOrNone(data.get("rollout")).get("prepare"));
+    if (!isPrepared) {
+      onReplaced.accept(name);
+    }
     if (!hasFailed && !isPrepared && !application.equals(Document.SECRETS)) {
       byte[] text = data.getOrDefault("content", "").getBytes(StandardCharsets.UTF_8);
       bases.compute(name, (key, before) -> text.length < BASE_BYTES_MIN ? null : text);

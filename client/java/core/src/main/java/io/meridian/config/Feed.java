@@ -196,6 +196,14 @@ final class Feed extends StreamLoop {
     return new Restart();
   }
 
+  /** Keeps the next stream from naming a replaced base, if this one ends within the round. */
+  synchronized void forgetId(String document) {
+    Entry entry = entries.get(document);
+    if (entry != null) {
+      entry.id = "";
+    }
+  }
+
   /** Asks for all documents that have changed since the last stream. */
   private Request request() {
     Request request = (isSingle ? requestOne() : requestAll()).with("Accept", Events.MEDIA_TYPE).allowingStale(true);

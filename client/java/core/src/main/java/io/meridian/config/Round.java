@@ -44,7 +44,7 @@ final class Round {
           Change change = Change.ofSingle(feed.onlyDocument(), event.id(), data);
           complete(List.of(change), Json.number(data.get("read_revision")));
         } else {
-          feed.differences.decode(data);
+          feed.differences.decode(data, feed::forgetId);
           documents.add(data);
         }
       }
