@@ -55,7 +55,7 @@ pub struct TestTenant {
     pub rows_read: AtomicUsize,
     /// The memory that computations have announced.
     pub spent_bytes: AtomicUsize,
-    pub history_index: OnceLock<CachedRow>,
+    pub derived: OnceLock<CachedRow>,
 }
 
 /// A tenant without quota.
@@ -93,7 +93,7 @@ impl TestTenant {
             level: 0,
             rows_read: AtomicUsize::new(0),
             spent_bytes: AtomicUsize::new(0),
-            history_index: OnceLock::new(),
+            derived: OnceLock::new(),
         }
     }
 
@@ -310,8 +310,8 @@ impl RowCache for TestTenant {
         None
     }
     fn insert(&self, _: Space, _: &Bytes, _: Revision, _: usize, _: CachedRow) {}
-    fn history_index(&self) -> &OnceLock<CachedRow> {
-        &self.history_index
+    fn derived(&self) -> &OnceLock<CachedRow> {
+        &self.derived
     }
 }
 

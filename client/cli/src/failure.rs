@@ -101,6 +101,10 @@ impl Failure {
     #[must_use]
     pub fn of_repeatable_change(self) -> Self {
         match self.code {
+            // A member has answered, and would answer the same again.
+            _ if matches!(self.error_code(), Some("CONFIG_TOO_LARGE" | "MESSAGE_TOO_LARGE")) => {
+                self
+            }
             5 => self.hint("run the command again: this is safe, also if it has taken effect"),
             4 => self
                 .add_hint("nothing has changed; run the command again as soon as a member answers"),

@@ -10,6 +10,7 @@
 //!   f <name>                                         a freeze window
 //!   g <owner> 0 <key of an object>                   what a directory of files has applied last
 //!   h <unix ms, 8 bytes> <change>                    the history record of a change, ordered by time
+//!   i <as after c> 0 <series, 8 bytes> <number, 4>   an earlier state of a large layer, to which records refer
 //!   k <0 one key, 1 prefix> <key>                    the binding of raw keys to a schema
 //!   l                                                the retention of history
 //!   m <name>                                         a label of a revision
@@ -70,6 +71,8 @@ pub enum Key {
         at_ms: u64,
         change: ChangeId,
     },
+    /// An earlier state of a large layer.
+    LayerState(Layer, StateNumber),
     /// The retention of history.
     Retention,
     /// The binding of raw keys to a schema.
@@ -120,6 +123,13 @@ pub enum Key {
     },
 }
 
+/// Identifies an earlier state of a layer. Later states have higher ones.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct StateNumber {
+    pub series: u64,
+    pub number: u32,
+}
+
 impl Key {
     pub fn encode(&self) -> Bytes {
         let mut bytes = vec![];
@@ -139,6 +149,10 @@ impl Key {
             Self::EndedRollout { at_ms, change } => write_timed(&mut bytes, b'q', *at_ms, change),
             Self::Applied { owner, object } => {
                 bytes.extend([applied_by(owner), object.clone()].concat());
+            }
+            Self::LayerState(layer, StateNumber { series, number }) => {
+                bytes = [&layer_states(layer)[..], &series.to_be_bytes(), &number.to_be_bytes()]
+                    .concat();
             }
             Self::Retention => bytes.push(b'l'),
             Self::Withdrawal => bytes.push(b't'),
@@ -197,6 +211,7 @@ impl Key {
                 let (at_ms, change) = read_timed(rest)?;
                 Self::History { at_ms, change }
             }
+            b'i' => read_layer_state(rest)?,
             b'k' => {
                 let (kind, key) = rest.split_first()?;
                 Self::RawBinding(KeySelector {
@@ -267,6 +282,7 @@ impl std::fmt::Display for Key {
             Self::Freeze(name) => write!(f, "freeze {name}"),
             Self::History { change, .. } => write!(f, "history of change {change}"),
             Self::Applied { owner, .. } => write!(f, "the directory of the owner {owner:?}"),
+            Self::LayerState(layer, _) => write!(f, "history of {layer}"),
             Self::Retention => f.write_str("history retention"),
             Self::RawBinding(keys) => write!(f, "schema of keys {keys}"),
             Self::Label(name) => write!(f, "label {name}"),
@@ -329,6 +345,7 @@ row_kinds! {
         Freeze = b'f',
         Applied = b'g',
         History = b'h',
+        LayerState = b'i',
         RawBinding = b'k',
         Retention = b'l',
         Label = b'm',
@@ -386,6 +403,19 @@ pub fn bindings(application: Option<&Application>, document: &Document) -> Bytes
     bytes.into()
 }
 
+/// The prefixes of the layers and of the bindings of one document, or of all.
+pub fn layers_and_bindings(
+    application: Option<&Application>,
+    document: Option<&Document>,
+) -> [Bytes; 2] {
+    if let Some(document) = document {
+        return [layers(application, document), bindings(application, document)];
+    }
+    let mut bound = vec![b'b'];
+    write_optional(&mut bound, application);
+    [documents(application), bound.into()]
+}
+
 /// The prefix of all bindings of an application.
 pub fn bindings_of(application: &Application) -> Bytes {
     let mut bytes = vec![b'b'];
@@ -434,6 +464,21 @@ pub fn exceptions(is_reviewed: bool, change: &ChangeId) -> Bytes {
 /// The prefix of everything that an owner has applied.
 pub fn applied_by(owner: &str) -> Bytes {
     format!("g{owner}\0").into()
+}
+
+/// The prefix of all earlier states of a layer.
+pub fn layer_states(layer: &Layer) -> Bytes {
+    let mut bytes = vec![b'i'];
+    write_layer(&mut bytes, layer);
+    bytes.push(0);
+    bytes.into()
+}
+
+fn read_layer_state(bytes: &[u8]) -> Option<Key> {
+    let (rest, number) = bytes.split_last_chunk()?;
+    let (layer, series) = rest.split_last_chunk()?;
+    let (series, number) = (u64::from_be_bytes(*series), u32::from_be_bytes(*number));
+    Some(Key::LayerState(read_layer(layer.strip_suffix(b"\0")?)?, StateNumber { series, number }))
 }
 
 fn read_applied(bytes: &[u8]) -> Option<Key> {

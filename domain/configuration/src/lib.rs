@@ -47,6 +47,8 @@ pub mod secret;
 pub mod segment;
 
 pub mod binding;
+mod derived;
+mod links;
 mod shared;
 
 pub mod resolve;

@@ -109,10 +109,25 @@ pub enum Merged<'a> {
 
 /// Merges layers, lowest first. None if there are no layers, or if the topmost one is `null`.
 pub fn merge<'a>(layers: &[&'a Value], strategies: &Strategies) -> Option<Merged<'a>> {
+    merge_layers(layers, strategies, false)
+}
+
+/// The value of [`merge`], and the number of values that were copied for it. It shares the objects that come from a single layer.
+pub fn merged_value(layers: &[&Value], strategies: &Strategies) -> Option<(Value, usize)> {
+    let merged = merge_layers(layers, strategies, true)?;
+    let value = if strategies.sorts_members { merged.sorted_value() } else { merged.value() };
+    Some((value, merged.copied()))
+}
+
+fn merge_layers<'a>(
+    layers: &[&'a Value],
+    strategies: &Strategies,
+    shares_objects: bool,
+) -> Option<Merged<'a>> {
     let stack: Vec<(usize, &Value)> = layers.iter().copied().enumerate().collect();
     let flat_names = layers.iter().copied().find_map(Value::flat_names);
     let keeps_nulls = strategies.keeps_nulls && layers.first() != Some(&&Value::Null);
-    let rules = Rules { flat_names, keeps_nulls };
+    let rules = Rules { flat_names, keeps_nulls, shares_objects };
     let mut merged = merge_values(&stack, Some(strategies), rules, false)?;
     if let (Some(_), Merged::Object { members, .. }) = (flat_names, &mut merged) {
         members.retain(|(name, member)| ***name != *OWN_VALUE || !member.is_empty_object());
@@ -128,6 +143,8 @@ struct Rules<'a> {
     /// The name of own values, if a layer has flat names.
     flat_names: Option<&'a Arc<str>>,
     keeps_nulls: bool,
+    /// Whether an object that merging leaves as it is becomes one [`Merged::Leaf`].
+    shares_objects: bool,
 }
 
 /// Merges the values of one path. `is_own`: this is the own value of an object, which cannot have an own value itself.
@@ -149,6 +166,15 @@ fn merge_values<'a>(
         _ if rules.flat_names.is_some() => top_names(stack),
         _ => top_objects(stack),
     };
+    if let [(_, value @ Value::Object(object))] = objects
+        && rules.shares_objects
+        && !is_own
+        && !object.has_special_member()
+        && strategies.is_none_or(|it| it.below.is_empty() && it.any.is_none())
+    {
+        return Some(Merged::Leaf { value, layer });
+    }
+
     match top {
         _ if !objects.is_empty() => {
             let members = match objects {
@@ -388,6 +414,29 @@ impl Merged<'_> {
             }
             (Self::Leaf { layer, .. } | Self::Object { layer, .. }, _) => *layer,
             (Self::List { layers, .. }, _) => layers.last().copied().unwrap_or_default(),
+        }
+    }
+
+    fn copied(&self) -> usize {
+        match self {
+            Self::Leaf { value: Value::Object(_), .. } => 1,
+            Self::Leaf { value, .. } => value.nodes(),
+            Self::List { elements, .. } => 1 + elements.iter().map(|it| it.nodes()).sum::<usize>(),
+            Self::Object { members, .. } => {
+                1 + members.iter().map(|(_, it)| it.copied()).sum::<usize>()
+            }
+        }
+    }
+
+    fn sorted_value(&self) -> Value {
+        match self {
+            Self::Leaf { value, .. } => value.sorted(),
+            Self::List { .. } => self.value().sorted(),
+            Self::Object { members, .. } => {
+                let each =
+                    members.iter().map(|(name, member)| (Arc::clone(name), member.sorted_value()));
+                Value::Object(Object::from_sorted(each.collect()))
+            }
         }
     }
 

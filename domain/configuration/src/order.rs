@@ -28,6 +28,7 @@ pub fn reordered(before: &Value, after: &Value) -> Vec<Reordered> {
 
 fn add_reordered(at: &Pointer, before: &Value, after: &Value, found: &mut Vec<Reordered>) {
     match (before, after) {
+        _ if before.is_sorted() && after.is_sorted() => {}
         (Value::Object(old), Value::Object(new)) => {
             let names = [shared_names(old, new), shared_names(new, old)];
             if names[0] != names[1] {

@@ -25,7 +25,7 @@ use meridian_core::verb::Verb;
 
 use crate::key::{Key, KeySelector};
 use crate::layer::{self, Layer, Place};
-use crate::name::{Application, Document, SecretName};
+use crate::name::{Application, Document, Environment, SecretName};
 
 /// Requires a verb on a path.
 pub fn path(verb: Verb, path: String) -> Requirement {
@@ -68,6 +68,7 @@ pub fn row_path(key: &Key) -> Option<String> {
         Key::Detection(None) => "credentials/defaults".into(),
         Key::Detection(Some(name)) => format!("credentials/environment/{name}"),
         Key::History { .. }
+        | Key::LayerState(..)
         | Key::Applied { .. }
         | Key::Exception { .. }
         | Key::Waiting(_)
@@ -88,6 +89,19 @@ pub fn application_of(key: &Key) -> Option<Application> {
             Some(name) => Some(name.application),
             None => layer_of_path(path)?.application,
         },
+        _ => None,
+    }
+}
+
+/// The environment to which a row belongs; `None` if all share it.
+pub fn environment_of(key: &Key) -> Option<&Environment> {
+    match key {
+        Key::Environment(name)
+        | Key::Refusals(name)
+        | Key::Detection(Some(name))
+        | Key::Secret(SecretName { environment: Some(name), .. })
+        | Key::Content(Layer { place: Place::Environment(name), .. })
+        | Key::Binding(Layer { place: Place::Environment(name), .. }) => Some(name),
         _ => None,
     }
 }

@@ -30,7 +30,7 @@ use meridian_core::view::View;
 use crate::key::{self, Key, RowKind};
 use crate::name::Document;
 use crate::rejection::ConfigRejection;
-use crate::row::{ChangedRow, Row, RowState, WriteStamp, split_content};
+use crate::row::{ChangedRow, Row, RowState, WriteStamp, has_placeholder};
 use crate::source::{Content, Source};
 use crate::value::Value;
 
@@ -39,7 +39,8 @@ const ROW_BYTES: usize = 384;
 /// The maximum size of the keys in comparisons of single rows and prefixes, in bytes. Most of a request remains for the change.
 const GUARD_KEY_BYTES_MAX: usize = 256 << 10;
 /// The kinds of rows of which a change can read very many, and that are only removed together with a new record of the history.
-const RECORDED: [RowKind; 6] = [
+const RECORDED: [RowKind; 7] = [
+    RowKind::LayerState,
     RowKind::Application,
     RowKind::Binding,
     RowKind::Content,
@@ -47,6 +48,9 @@ const RECORDED: [RowKind; 6] = [
     RowKind::Schema,
     RowKind::SchemaVersion,
 ];
+
+/// From this size on, the content of a draft is kept for the row that it will become, in bytes.
+const DRAFT_KEPT_BYTES_MIN: usize = 16 << 10;
 
 /// A decoded row with its revision.
 #[derive(Debug)]
@@ -57,13 +61,12 @@ pub struct DecodedRow {
     content: OnceLock<Result<Arc<Value>, ConfigRejection>>,
     has_placeholder: OnceLock<bool>,
     has_source: OnceLock<bool>,
-    nodes: OnceLock<usize>,
 }
 
 impl DecodedRow {
     pub fn new(revision: Revision, row: Row) -> Arc<Self> {
-        let (content, has_placeholder, has_source, nodes) = Default::default();
-        Arc::new(Self { revision, row, content, has_placeholder, has_source, nodes })
+        let (content, has_placeholder, has_source) = Default::default();
+        Arc::new(Self { revision, row, content, has_placeholder, has_source })
     }
 
     /// Decodes the state.
@@ -98,17 +101,10 @@ impl DecodedRow {
         *self.has_source.get_or_init(|| self.row.state.contains(&0))
     }
 
-    /// The number of values in the content of a layer.
-    pub(crate) fn nodes(&self) -> usize {
-        *self.nodes.get_or_init(|| self.content().map_or(0, |content| content.nodes()))
-    }
-
     /// Whether a text of the content contains `${`: only then it can refer to documents or secrets. Many effective documents
     /// share a layer, so its text is searched only once.
     pub fn has_placeholder(&self) -> bool {
-        let (state, _) = split_content(&self.row.state);
-        let search = || std::str::from_utf8(state).is_ok_and(|text| text.contains("${"));
-        *self.has_placeholder.get_or_init(search)
+        *self.has_placeholder.get_or_init(|| has_placeholder(&self.row.state))
     }
 }
 
@@ -158,6 +154,8 @@ struct ReadLog {
     rows: BTreeMap<Bytes, Option<Arc<DecodedRow>>>,
     prefixes: BTreeSet<Bytes>,
     peeked: BTreeSet<Bytes>,
+    /// The comparisons for a result that was computed by another reader.
+    adopted: Vec<Arc<[Compare]>>,
     /// The fields above do not contain all reads: there was a `peek`, or an error.
     incomplete: bool,
 }
@@ -264,7 +262,8 @@ impl<'v> RowReader<'v> {
     /// Returns a row from the cache, or decodes it.
     fn decode_row(&self, kv: &KeyValue) -> Result<Arc<DecodedRow>, ConfigRejection> {
         let (key, revision) = (&kv.key, kv.mod_revision);
-        let cache = self.view.row_cache();
+        // A row that was restored from the history has no revision.
+        let cache = self.view.row_cache().filter(|_| revision != 0);
         let cached = cache.and_then(|cache| cache.get(Space::CONFIG, key, revision));
         if let Some(Ok(held)) = cached.map(Arc::downcast::<DecodedRow>) {
             return Ok(held);
@@ -274,6 +273,13 @@ impl<'v> RowReader<'v> {
             && key::is_read_often(key)
         {
             let bytes = held.row.state.len();
+            if bytes >= DRAFT_KEPT_BYTES_MIN
+                && let Some(Ok(drafted)) =
+                    cache.get(Space::CONFIG, key, 0).map(Arc::downcast::<DecodedRow>)
+                && drafted.row.state == held.row.state
+            {
+                held.content.get_or_init(|| drafted.content());
+            }
             cache.insert(Space::CONFIG, key, revision, bytes, held.clone());
         }
         Ok(held)
@@ -294,18 +300,44 @@ impl<'v> RowReader<'v> {
         }
     }
 
+    /// The revision at which rows are read.
+    pub(crate) fn revision(&self) -> Revision {
+        if self.at == 0 { self.view.revision() } else { self.at }
+    }
+
+    /// Makes a change depend on the absence of writes with a prefix, without reading its rows.
+    pub(crate) fn depend_on(&self, prefix: Bytes) {
+        let mut read = self.read.borrow_mut();
+        read.incomplete = true;
+        read.peeked.insert(prefix);
+    }
+
+    /// Makes a change depend on the [reads](Self::comparisons) of another reader.
+    pub(crate) fn adopt(&self, comparisons: &Arc<[Compare]>) {
+        let mut read = self.read.borrow_mut();
+        read.incomplete = true;
+        read.adopted.push(Arc::clone(comparisons));
+    }
+
+    /// One comparison for each row and prefix that was read.
+    pub(crate) fn comparisons(&self) -> Vec<Compare> {
+        let read = self.read.borrow();
+        let rows = read.rows.iter().map(|(key, held)| {
+            Space::CONFIG.unchanged(key.clone(), held.as_ref().map_or(0, |held| held.revision))
+        });
+        let prefixes =
+            read.prefixes.union(&read.peeked).map(|prefix| self.not_written(prefix.clone()));
+        rows.chain(prefixes)
+            .chain(read.adopted.iter().flat_map(|all| all.iter().cloned()))
+            .collect()
+    }
+
     /// Comparisons that hold as long as all reads would return the same rows.
     ///
     /// If they are too many, one comparison for each kind of row notices all writes. It cannot notice that a row was removed. So for
     /// the [recorded](RECORDED) kinds the history must stay as it is, and existing secrets keep their own comparisons.
     pub fn guards(&self) -> Result<Vec<Compare>, ConfigRejection> {
-        let read = self.read.borrow();
-        let rows = read.rows.iter().map(|(key, held)| {
-            Space::CONFIG.unchanged(key.clone(), held.as_ref().map_or(0, |held| held.revision))
-        });
-        let prefixes = read.prefixes.union(&read.peeked).cloned();
-        let mut guards: Vec<Compare> =
-            rows.chain(prefixes.map(|prefix| self.not_written(prefix))).collect();
+        let mut guards = self.comparisons();
         let key_bytes: usize = guards.iter().map(|guard| guard.range.start.len()).sum();
         if guards.len() <= limits::CHANGE_GUARDS_MAX && key_bytes <= GUARD_KEY_BYTES_MAX {
             return Ok(guards);
@@ -417,6 +449,8 @@ pub struct Draft<'s, 'v> {
     settings: Vec<ChangedRow>,
     /// Whether its change only reverts earlier ones.
     pub(crate) is_revert: bool,
+    /// Whether its change only switches flags off. No limit on documents refuses it.
+    pub(crate) is_stop: bool,
     /// The time of its change, in milliseconds since 1970-01-01T00:00:00Z. It decides which freeze windows are over.
     pub(crate) at_ms: u64,
 }
@@ -425,7 +459,15 @@ impl<'s, 'v> Draft<'s, 'v> {
     /// Creates a draft without changes.
     pub fn over(reader: &'s RowReader<'v>) -> Self {
         let (rows, restored) = (BTreeMap::new(), BTreeSet::new());
-        Self { stored: reader, rows, restored, settings: vec![], is_revert: false, at_ms: 0 }
+        Self {
+            stored: reader,
+            rows,
+            restored,
+            settings: vec![],
+            is_revert: false,
+            is_stop: false,
+            at_ms: 0,
+        }
     }
 
     /// The stored rows.
@@ -435,7 +477,10 @@ impl<'s, 'v> Draft<'s, 'v> {
 
     /// Sets a row, or removes it if `row` is none.
     pub fn set(&mut self, key: &Key, row: Option<Row>) {
-        let held = row.map(|row| DecodedRow::new(0, row));
+        self.set_decoded(key, row.map(|row| DecodedRow::new(0, row)));
+    }
+
+    pub(crate) fn set_decoded(&mut self, key: &Key, held: Option<Arc<DecodedRow>>) {
         self.rows.insert(key.encode(), held);
     }
 
@@ -444,6 +489,12 @@ impl<'s, 'v> Draft<'s, 'v> {
         let held = DecodedRow::new(0, row);
         // The row is new, so its content is not set.
         let _ = held.content.set(Ok(Arc::new(content)));
+        // Then the next request need not parse it, and both versions share what the edit has left alone.
+        let bytes = held.row.state.len();
+        if let Some(cache) = self.stored.view.row_cache().filter(|_| bytes >= DRAFT_KEPT_BYTES_MIN)
+        {
+            cache.insert(Space::CONFIG, &key.encode(), 0, bytes, held.clone());
+        }
         self.rows.insert(key.encode(), Some(held));
     }
 
@@ -472,6 +523,11 @@ impl<'s, 'v> Draft<'s, 'v> {
         prefix: &Bytes,
         stored: Vec<(Key, Arc<DecodedRow>)>,
     ) -> Result<Vec<(Key, Arc<DecodedRow>)>, Rejection> {
+        if !self.rows.range(prefix.clone()..).next().is_some_and(|(key, _)| key.starts_with(prefix))
+            && stored.is_sorted_by(|(a, _), (b, _)| a < b)
+        {
+            return Ok(stored);
+        }
         let mut all: BTreeMap<Key, Arc<DecodedRow>> = stored.into_iter().collect();
         let changes = self.rows.range(prefix.clone()..);
         for (key, held) in changes.take_while(|(key, _)| key.starts_with(prefix)) {

@@ -119,6 +119,7 @@ pub struct ReferenceResolver<'m, E> {
     merged: &'m mut dyn FnMut(&Application, &Document) -> Result<Option<Arc<Value>>, E>,
     open: Vec<ValueLocation>,
     nodes: usize,
+    nodes_max: usize,
     /// The size of the values that references have added.
     bytes: usize,
     created_bytes: usize,
@@ -130,7 +131,15 @@ impl<'m, E> ReferenceResolver<'m, E> {
     pub fn new(
         merged: &'m mut dyn FnMut(&Application, &Document) -> Result<Option<Arc<Value>>, E>,
     ) -> Self {
-        Self { merged, open: vec![], nodes: 0, bytes: 0, created_bytes: 0, outermost: None }
+        Self {
+            merged,
+            open: vec![],
+            nodes: 0,
+            nodes_max: limits::CONFIG_NODES_MAX,
+            bytes: 0,
+            created_bytes: 0,
+            outermost: None,
+        }
     }
 
     /// Resolves all references of a document.
@@ -145,6 +154,9 @@ impl<'m, E> ReferenceResolver<'m, E> {
             document: document.clone(),
             pointer: Pointer::root(),
         };
+        if document.as_str() == meridian_flags::DOCUMENT {
+            self.nodes_max = limits::FLAG_NODES_MAX;
+        }
         self.value(&location, value)
     }
 
@@ -184,8 +196,8 @@ impl<'m, E> ReferenceResolver<'m, E> {
         value: &Value,
     ) -> Result<Value, ReferenceError<E>> {
         self.nodes += 1;
-        if self.nodes > limits::CONFIG_NODES_MAX {
-            let limit = limits::CONFIG_NODES_MAX;
+        if self.nodes > self.nodes_max {
+            let limit = self.nodes_max;
             return Err(self.error(
                 location,
                 "",
@@ -215,7 +227,16 @@ impl<'m, E> ReferenceResolver<'m, E> {
             Value::Object(object) => {
                 let mut found = Vec::with_capacity(object.len());
                 for (name, member) in object.iter() {
-                    found.push((name.clone(), self.value(&location.child(name), member)?));
+                    // Most of a document stays as it is. What references add is counted value by value.
+                    if self.outermost.is_none()
+                        && !has_reference(member)
+                        && self.nodes + member.nodes() <= self.nodes_max
+                    {
+                        self.nodes += member.nodes();
+                        found.push((name.clone(), member.clone()));
+                    } else {
+                        found.push((name.clone(), self.value(&location.child(name), member)?));
+                    }
                 }
                 Value::Object(object.with_members(found))
             }
@@ -393,7 +414,7 @@ pub fn referenced_documents(
     found
 }
 
-fn referenced_document(
+pub(crate) fn referenced_document(
     reference: &str,
     document: &Document,
 ) -> Option<(Option<Application>, Document)> {

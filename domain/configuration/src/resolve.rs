@@ -3,7 +3,7 @@
 //! The rows of the application, of the environments up to the root, and of the applicable layers are read from
 //! [`Rows`]. The layers are merged, then references are resolved for the same target.
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -30,6 +30,18 @@ pub use crate::shared::FilledLayer;
 /// The memory for a document and a target, without the value, in bytes.
 const TARGET_BYTES: usize = 512;
 
+pub(crate) type EnvironmentTree = BTreeMap<Environment, EnvironmentState>;
+
+/// An environment and its parents, up to the root. Empty if it does not exist.
+pub(crate) fn ancestry<'t>(
+    tree: &'t EnvironmentTree,
+    leaf: Option<&Environment>,
+) -> impl Iterator<Item = (&'t Environment, &'t EnvironmentState)> + use<'t> {
+    let first = leaf.and_then(|leaf| tree.get_key_value(leaf));
+    std::iter::successors(first, |(_, state)| tree.get_key_value(state.parent.as_ref()?))
+        .take(limits::ENVIRONMENT_DEPTH_MAX)
+}
+
 /// An effective document.
 #[derive(Clone, Debug)]
 pub struct Effective {
@@ -52,6 +64,7 @@ pub struct Resolver<'r> {
     rows: &'r dyn Rows,
     /// An application that need not exist.
     optional: Option<Application>,
+    environments: OnceCell<EnvironmentTree>,
     chains: RefCell<BTreeMap<Environment, Arc<EnvironmentChain>>>,
     merged: RefCell<BTreeMap<(Application, Document, Target), Option<MergedDocument>>>,
     shared: SharedValues<'r>,
@@ -80,6 +93,7 @@ impl<'r> Resolver<'r> {
         Self {
             rows,
             optional: None,
+            environments: OnceCell::new(),
             chains: RefCell::default(),
             merged: RefCell::default(),
             shared: SharedValues::new(rows),
@@ -406,24 +420,39 @@ impl<'r> Resolver<'r> {
 
     /// The environment `of` and all its descendants.
     pub fn with_descendants(&self, of: &Environment) -> Result<Vec<Environment>, Rejection> {
-        let mut found = vec![];
-        for (name, _) in self.environments()? {
-            if self.environment_chain(&name)?.environments.iter().any(|(held, _)| held == of) {
-                found.push(name);
-            }
-        }
-        Ok(found)
+        let tree = self.environment_tree()?;
+        let names = tree.keys().filter(|name| ancestry(tree, Some(name)).any(|(one, _)| one == of));
+        Ok(names.cloned().collect())
     }
 
     /// All environments, ordered by name.
     pub fn environments(&self) -> Result<Vec<(Environment, EnvironmentState)>, Rejection> {
-        let mut found = vec![];
+        Ok(self.environment_tree()?.clone().into_iter().collect())
+    }
+
+    pub(crate) fn environment_tree(&self) -> Result<&EnvironmentTree, Rejection> {
+        if let Some(known) = self.environments.get() {
+            return Ok(known);
+        }
+        let mut found = BTreeMap::new();
         for (key, held) in self.rows.scan(&RowKind::Environment.prefix())? {
             if let Key::Environment(name) = key {
-                found.push((name, held.state()?));
+                found.insert(name, held.state()?);
             }
         }
-        Ok(found)
+        Ok(self.environments.get_or_init(|| found))
+    }
+
+    /// The merged layers of a document, with references as they are written.
+    pub(crate) fn unresolved(
+        &self,
+        application: &Application,
+        document: &Document,
+        target: &Target,
+    ) -> Result<Option<Arc<Value>>, Rejection> {
+        Ok(self
+            .merged_document(application, document, target)?
+            .map(|it| Arc::clone(&it.mixed.value)))
     }
 
     /// All applications, ordered by name.
@@ -498,6 +527,16 @@ impl<'r> Resolver<'r> {
         application: &Application,
         document: &Document,
     ) -> Result<Vec<(Option<Region>, Labels)>, Rejection> {
+        self.variants_and_owners(application, document, &mut BTreeSet::new())
+    }
+
+    /// As [`Self::variants`]. Adds the environments that have a layer or a binding of one of these documents to `owners`.
+    pub(crate) fn variants_and_owners(
+        &self,
+        application: &Application,
+        document: &Document,
+        owners: &mut BTreeSet<Environment>,
+    ) -> Result<Vec<(Option<Region>, Labels)>, Rejection> {
         let mut seen = BTreeSet::new();
         let mut open = vec![(application.clone(), document.clone())];
         let mut regions = BTreeSet::new();
@@ -510,7 +549,7 @@ impl<'r> Resolver<'r> {
             layers.extend(self.bound_layers(&application, &document)?);
             for layer in layers {
                 let held = self.rows.get(&Key::Content(layer.clone()))?;
-                if let Some(held) = held {
+                if let Some(held) = held.filter(|held| held.has_placeholder()) {
                     let content = held.content()?;
                     for (owner, document) in reference::referenced_documents(&content, &document) {
                         open.push((owner.unwrap_or_else(|| application.clone()), document));
@@ -519,7 +558,8 @@ impl<'r> Resolver<'r> {
                 match layer.place {
                     Place::Region(region) => drop(regions.insert(region)),
                     Place::Labels(labels) => drop(selectors.insert(labels)),
-                    Place::Defaults | Place::Profile(_) | Place::Environment(_) => {}
+                    Place::Environment(name) => drop(owners.insert(name)),
+                    Place::Defaults | Place::Profile(_) => {}
                 }
             }
         }

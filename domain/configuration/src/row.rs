@@ -16,6 +16,7 @@
 //! Equal rows have equal bytes. Decoding rejects bytes that this version would not write.
 
 use std::collections::BTreeSet;
+use std::ffi::CStr;
 
 use bytes::Bytes;
 use meridian_access::reach::Exception;
@@ -23,6 +24,7 @@ use meridian_core::codec::{Encoding, Reader, StoredRow, Writer};
 use meridian_core::encoding;
 use meridian_core::revision::Revision;
 
+use crate::format::{ParserLimits, json};
 use crate::name::{ChangeId, Environment, Profile};
 use crate::rejection::ConfigRejection;
 use crate::value::Value;
@@ -141,16 +143,25 @@ impl Row {
 
 /// Splits the state of a layer at its first zero, which JSON does not contain: into the values and their
 /// [source](crate::source), if they have one.
-pub(crate) fn split_content(state: &[u8]) -> (&[u8], Option<&[u8]>) {
-    let mut parts = state.splitn(2, |byte| *byte == 0);
-    (parts.next().unwrap_or_default(), parts.next())
+pub fn split_content(state: &[u8]) -> (&[u8], Option<&[u8]>) {
+    // This search is many times faster than one with a closure.
+    match CStr::from_bytes_until_nul(state).map(CStr::to_bytes) {
+        Ok(values) => (values, state.get(values.len() + 1..)),
+        Err(_) => (state, None),
+    }
+}
+
+/// Whether a text in the values of a layer contains `${`: only then it can refer to documents or secrets.
+pub(crate) fn has_placeholder(state: &[u8]) -> bool {
+    let (values, _) = split_content(state);
+    values.contains(&b'$') && std::str::from_utf8(values).is_ok_and(|text| text.contains("${"))
 }
 
 impl RowState for Value {
     const KIND: &'static str = "content";
 
     fn decode(bytes: &[u8]) -> Result<Self, ConfigRejection> {
-        crate::format::json::read(split_content(bytes).0)
+        json::read_within(split_content(bytes).0, ParserLimits::LARGE)
             .map_err(|_| ConfigRejection::Unreadable { what: Self::KIND })
     }
 }
@@ -271,6 +282,27 @@ impl RowState for ReferenceState {
     const KIND: &'static str = "a reference";
 }
 
+/// Adds for each leaf of `new` the number of the equal leaf in the old content. `old` is at the same path, and begins with leaf `first`.
+fn add_origins(
+    old: Option<&Value>,
+    mut first: usize,
+    new: &Value,
+    origins: &mut Vec<Option<usize>>,
+) {
+    match (old, new) {
+        (Some(old), _) if old == new => origins.extend((first..first + new.leaf_count()).map(Some)),
+        (Some(Value::Object(old)), Value::Object(new)) if !new.is_empty() => {
+            for (_, [old, new]) in old.zip(new) {
+                if let Some(new) = new {
+                    add_origins(old, first, new, origins);
+                }
+                first += old.map_or(0, Value::leaf_count);
+            }
+        }
+        _ => origins.resize(origins.len() + new.leaf_count(), None),
+    }
+}
+
 /// Computes the stamps and the blame of a layer's new content.
 ///
 /// `before` contains the previous row, its content and its revision. Unchanged leaves keep their stamps. New and
@@ -286,14 +318,10 @@ pub fn blame(
     };
     // For each stamp of the old row, its index in the new row.
     let mut kept: Vec<Option<u32>> = vec![None; row.stamps.len()];
-    let old_leaves = old.leaves();
-    let new_leaves = content.leaves();
-    let mut blame = Vec::with_capacity(new_leaves.len());
-    for (pointer, leaf) in &new_leaves {
-        let found = old_leaves
-            .binary_search_by(|(at, _)| at.cmp(pointer))
-            .ok()
-            .filter(|at| old_leaves.get(*at).is_some_and(|(_, held)| held == leaf));
+    let mut origins = Vec::with_capacity(content.leaf_count());
+    add_origins(Some(old), 0, content, &mut origins);
+    let mut blame = Vec::with_capacity(origins.len());
+    for found in origins {
         let stamp = found.map(|at| row.blame.get(at).copied().unwrap_or(0) as usize);
         let index = match stamp.and_then(|stamp| kept.get_mut(stamp).zip(row.stamps.get(stamp))) {
             None => 0,

@@ -68,17 +68,18 @@ impl<'r> SharedValues<'r> {
             return Ok(Some(Arc::clone(same)));
         }
         for filled in &layers {
-            let nodes = filled.held.nodes();
             if self.decoded.borrow_mut().insert(address(filled)) {
-                self.rows.spend(nodes * DECODED_VALUE_BYTES + filled.held.row.state.len())?;
+                self.rows.spend(
+                    filled.content.nodes() * DECODED_VALUE_BYTES + filled.held.row.state.len(),
+                )?;
             }
-            self.rows.spend(nodes * VALUE_BYTES)?;
         }
         let contents: Vec<&Value> = layers.iter().map(|filled| &*filled.content).collect();
-        let Some(value) = merge::merge(&contents, &strategies).map(|merged| merged.value()) else {
+        let Some((value, copied)) = merge::merged_value(&contents, &strategies) else {
             return Ok(None);
         };
-        let value = if strategies.sorts_members { value.sorted() } else { value };
+
+        self.rows.spend(copied * VALUE_BYTES)?;
         let found = Arc::new(MergedLayers {
             value: Arc::new(value),
             has_placeholder: layers.iter().any(|filled| filled.held.has_placeholder()),

@@ -253,13 +253,20 @@ pub const CONFIG_DEPTH_MAX: usize = 64;
 /// The longest literal of a number, in bytes. The largest `f64` without an exponent has 309 digits; ids have 39.
 pub const NUMBER_BYTES_MAX: usize = 512;
 
-/// The largest content of one layer, in bytes of its canonical form. A change writes it three times (in the layer, and
+/// The largest content of one layer, in bytes of its canonical form. A change writes it up to three times (in the layer, and
 /// before and after in the history), and must fit into one request.
 pub const CONFIG_CONTENT_BYTES_MAX: usize = 256 * 1024;
 
 /// The maximum number of values of one document, with merged layers and resolved references. It bounds the expansion of small
 /// texts with YAML anchors or references to objects.
 pub const CONFIG_NODES_MAX: usize = 100_000;
+
+/// The same two limits for the document of flags, which programs need as a whole: 10,000 flags with a few rules each.
+pub const FLAG_LAYER_BYTES_MAX: usize = 4 * 1024 * 1024;
+pub const FLAG_NODES_MAX: usize = 500_000;
+
+/// The maximum size of a request to change configuration, in bytes. It can contain such a layer.
+pub const CHANGE_MESSAGE_BYTES_MAX: usize = REQUEST_BYTES_MAX + REQUEST_OVERHEAD_BYTES;
 
 /// The maximum length of a chain of references.
 pub const REFERENCE_DEPTH_MAX: usize = 16;
@@ -282,7 +289,11 @@ pub const LABEL_PAIRS_MAX: usize = 16;
 /// The maximum number of label combinations of one document: every consistent union of its selectors is checked.
 pub const LABEL_SETS_MAX: usize = 256;
 
-/// The maximum number of effective documents that are checked for one change.
+/// The maximum number of effective documents that one change reaches, including equal ones.
+pub const EFFECTIVE_REACHED_MAX: usize = 500_000;
+
+/// The maximum number of effective documents that are checked for one change. An environment that gets the document of its parent
+/// does not count.
 pub const EFFECTIVE_CHECKED_MAX: usize = 20_000;
 
 /// The maximum number of edits in one change. A directory of files is applied as one change.

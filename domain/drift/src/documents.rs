@@ -242,7 +242,7 @@ impl Read for EditDrift {
         let mut exceptions = ExceptionReader::new(view, call.now_ms);
         let mut report = DriftReport::default();
         for effect in dry.impact.effects {
-            let Effect { application, document, target, before, after } = effect;
+            let Effect { application, document, target, before, after, .. } = effect;
             // The same schemas for both sides: a new default alone is no difference.
             let bound = schemas(&edited, &application, &document, &target)?;
             let [before, after] =

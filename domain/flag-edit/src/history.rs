@@ -1,7 +1,8 @@
 //! The history of a flag: the applied changes that altered its definition in a layer of its application.
 //!
-//! Records contain whole layers, so each change of the application's flags is decoded and compared. One answer examines a limited
-//! amount of them, and says where to continue.
+//! Each change of the application's flags is compared. One answer examines a limited amount of them, and says where to continue.
+
+use std::collections::BTreeMap;
 
 use meridian_access::principal::Caller;
 use meridian_access::request::{Call, KeyRanges, Read, Required};
@@ -9,14 +10,16 @@ use meridian_configuration::change::description::{EffectDescription, Selection, 
 use meridian_configuration::change::diff::{self, Difference};
 use meridian_configuration::change::guard::exception_uses;
 use meridian_configuration::change::history::{self, ChangedRow, HistoryEntry};
+use meridian_configuration::change::layer_states;
 use meridian_configuration::change::past_impact;
-use meridian_configuration::key::Key;
+use meridian_configuration::format::json;
+use meridian_configuration::key::{self, Key};
 use meridian_configuration::layer::Layer;
-use meridian_configuration::name::Application;
+use meridian_configuration::name::{Application, Document};
 use meridian_configuration::paths::any_key;
 use meridian_configuration::pointer::Pointer;
 use meridian_configuration::reader::RowReader;
-use meridian_configuration::rejection::ConfigRejection;
+use meridian_configuration::row::split_content;
 use meridian_configuration::value::Value;
 use meridian_configuration::visibility::Visibility;
 use meridian_core::key::{KeyRange, Space};
@@ -71,6 +74,38 @@ struct EditedLayer {
     after: Option<Value>,
 }
 
+/// The progress of one answer.
+#[derive(Default)]
+struct Search {
+    examined_bytes: usize,
+    /// The stored text of the flag in each layer, before the last change that was parsed.
+    definitions: BTreeMap<Vec<u8>, String>,
+}
+
+impl Search {
+    /// Whether the texts of a layer show that a flag is the same on both sides. Most changes concern other flags, and need no parsing.
+    fn is_unchanged(&mut self, name: &str, item: &ChangedRow) -> bool {
+        /// Searching a text is so many times faster than parsing it.
+        const SPEEDUP: usize = 16;
+
+        let member = json::write(&Value::text(name)) + ":";
+        let [old, new] = [&item.before, &item.after].map(|state| {
+            let (values, _) = split_content(state.as_deref().unwrap_or_default());
+            self.examined_bytes += values.len() / SPEEDUP;
+            let text = std::str::from_utf8(values).unwrap_or_default();
+            text.match_indices(&member)
+                .filter_map(|(at, _)| text.get(at + member.len()..))
+                .take(2)
+                .collect::<Vec<_>>()
+        });
+        match (&old[..], &new[..], self.definitions.get(&*item.key)) {
+            ([], [], _) => true,
+            ([old], [new], Some(known)) => old.starts_with(known) && new.starts_with(known),
+            _ => false,
+        }
+    }
+}
+
 impl Read for FlagHistory {
     type Answer = FlagChanges;
 
@@ -82,27 +117,25 @@ impl Read for FlagHistory {
 
     fn answer(&self, call: Call<'_>) -> Result<FlagChanges, Rejection> {
         let (reader, visibility) = (RowReader::of(call.view), Visibility::of(call.principal));
-        let (mut found, mut examined, mut failure) = (FlagChanges::default(), 0, None);
+        let (mut found, mut search) = (FlagChanges::default(), Search::default());
         let before = if self.before > 0 { self.before } else { Revision::MAX };
-        // The one selected record is the one that ends the search.
-        history::page(&reader, before, 1, |past| {
-            match self.edited(&past.record.items, visibility, &mut examined) {
-                Ok(edited) => found.changes.extend(self.changes(past, &edited)),
-                Err(error) => failure = Some(error),
-            }
-            if found.changes.len() >= CHANGES_MAX || examined >= EXAMINED_BYTES_MAX {
+        let layers = [key::layers(Some(&self.application), &Document::new(DOCUMENT)?)].into();
+        for past in history::before(call.view, before, Some(&layers))? {
+            let past = past?;
+            let edited = self.edited(call.view, &past.record.items, visibility, &mut search)?;
+            found.changes.extend(self.changes(&past, &edited));
+            if found.changes.len() >= CHANGES_MAX || search.examined_bytes >= EXAMINED_BYTES_MAX {
                 found.next = past.revision;
+                break;
             }
-            found.next != 0 || failure.is_some()
-        })?;
-        if let Some(error) = failure {
-            return Err(error.into());
         }
+
         for (at, FlagChange { flag, entry, description, .. }) in
             found.changes.iter_mut().enumerate()
         {
             // The list of removed flags only needs their names.
             if self.name.is_some() {
+                *entry = entry.clone().loaded(call.view)?;
                 let impact =
                     (at < EFFECTS_MAX).then(|| past_impact::if_small(call.view, entry)).flatten();
                 *description = self.describe(
@@ -144,13 +177,14 @@ impl FlagHistory {
         EffectDescription { statements, ..EffectDescription::default() }
     }
 
-    /// The readable layers with flags of the application. Adds their sizes to `examined`.
+    /// The readable layers of the application in which the selected flags may differ.
     fn edited(
         &self,
+        view: &dyn View,
         items: &[ChangedRow],
         visibility: Visibility<'_>,
-        examined: &mut usize,
-    ) -> Result<Vec<EditedLayer>, ConfigRejection> {
+        search: &mut Search,
+    ) -> Result<Vec<EditedLayer>, Rejection> {
         let mut found = vec![];
         for item in items {
             let Some(key) = Key::decode(&item.key) else { continue };
@@ -161,12 +195,22 @@ impl FlagHistory {
             {
                 continue;
             }
+            let item = layer_states::load_item(view, item)?;
+            if self.name.as_ref().is_some_and(|name| search.is_unchanged(name, &item)) {
+                continue;
+            }
+
             let mut value = |state: Option<&[u8]>| {
                 let Some(state) = state else { return Ok(None) };
-                *examined += state.len();
+                search.examined_bytes += state.len();
                 diff::state_as_value(&key, state)
             };
             let (before, after) = (value(item.before.as_deref())?, value(item.after.as_deref())?);
+            let definition =
+                self.name.as_ref().and_then(|name| before.as_ref()?.step("flags")?.step(name));
+            search
+                .definitions
+                .extend(definition.map(|it| (item.key.to_vec(), json::write_in_order(it))));
             found.push(EditedLayer { layer: layer.clone(), before, after });
         }
         Ok(found)

@@ -16,7 +16,7 @@ use crate::value::{Number, Object, Value};
 
 /// Parses a document.
 pub fn read(bytes: &[u8]) -> Result<Value, ParseError> {
-    read_within(bytes, ParserLimits::DOCUMENT)
+    read_within(bytes, ParserLimits::for_length(bytes.len()))
 }
 
 /// Parses other JSON that may contain documents, such as a request.
@@ -27,13 +27,13 @@ pub fn read_within(bytes: &[u8], limits: ParserLimits) -> Result<Value, ParseErr
 
 /// Parses a file, which may have comments and a comma after the last member or element, as those of .NET do.
 pub(super) fn read_file(bytes: &[u8]) -> Result<Value, ParseError> {
-    let text = super::text(bytes, ParserLimits::DOCUMENT.bytes)?;
-    Reader::new(&text, ParserLimits::DOCUMENT, Some(vec![])).document()
+    let text = super::text(bytes, ParserLimits::LARGE.bytes)?;
+    Reader::new(&text, ParserLimits::for_length(text.len()), Some(vec![])).document()
 }
 
 /// The places of the comments in a file, up to its first error.
 pub(super) fn comments(text: &str) -> Vec<Range<usize>> {
-    let mut reader = Reader::new(text, ParserLimits::DOCUMENT, Some(vec![]));
+    let mut reader = Reader::new(text, ParserLimits::for_length(text.len()), Some(vec![]));
     let _ = reader.document();
     reader.comments.unwrap_or_default()
 }

@@ -166,6 +166,7 @@ impl Format {
         match self {
             // An escape is up to three times as long as its character.
             Self::Properties => encoding::decode_properties(bytes, 2 * limit),
+            Self::Json | Self::Yaml => encoding::decode(bytes, ParserLimits::LARGE.bytes),
             _ => encoding::decode(bytes, limit),
         }
     }
@@ -251,6 +252,18 @@ impl ParserLimits {
         depth: limits::CONFIG_DEPTH_MAX,
         nodes: limits::CONFIG_NODES_MAX,
     };
+
+    /// The limits of the largest document, that of flags. It can be written in JSON and YAML.
+    pub const LARGE: Self = Self {
+        bytes: limits::FLAG_LAYER_BYTES_MAX * 4,
+        nodes: limits::FLAG_NODES_MAX,
+        ..Self::DOCUMENT
+    };
+
+    /// The limits for a text of JSON or YAML. Only a long one may have many values, so aliases cannot inflate a short one further.
+    const fn for_length(bytes: usize) -> Self {
+        if bytes > Self::DOCUMENT.bytes { Self::LARGE } else { Self::DOCUMENT }
+    }
 }
 
 /// Decodes the text of a document and checks its size.

@@ -12,10 +12,13 @@
 //! route that matches. `==`, `Ord` and `Hash` ignore it, as JSON Schema does; [`Value::is_identical`] does not.
 //!
 //! A *leaf* is a value that merging replaces as a whole: everything except an object with members. A list is one leaf.
+//!
+//! Copies of a value share its objects until one is edited, and an object remembers its size. So editing, comparing and measuring a
+//! document of 10,000 flags only visits the objects on the path of the edit.
 
 use std::cmp::Ordering;
 use std::hash::{Hash, Hasher};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use crate::pointer::Pointer;
 
@@ -109,12 +112,43 @@ pub const OWN_VALUE: &str = "";
 pub type Member = (Arc<str>, Value);
 
 /// The members of an object, with unique names.
+#[derive(Clone, Default)]
+pub struct Object(Arc<Shared>);
+
 #[derive(Clone, Debug, Default)]
-pub struct Object {
+struct Shared {
     /// Sorted by the bytes of their names.
     members: Vec<Member>,
-    /// `None` if they were written in this order. The box keeps values small.
+    /// `None` if they were written in this order. The box keeps objects small.
     order: Option<Box<Order>>,
+    outline: OnceLock<Outline>,
+    /// The result of [`Value::sorted`], if that differs.
+    sorted: OnceLock<Object>,
+}
+
+/// What is known about a value and all values in it.
+#[derive(Clone, Copy, Debug)]
+struct Outline {
+    nodes: u32,
+    leaves: u32,
+    depth: u16,
+    is_sorted: bool,
+    has_special_member: bool,
+}
+
+impl Outline {
+    const SINGLE: Self =
+        Self { nodes: 1, leaves: 1, depth: 1, is_sorted: true, has_special_member: false };
+
+    fn around<'v>(values: impl Iterator<Item = &'v Value>) -> Self {
+        values.map(Value::outline).fold(Self { leaves: 0, ..Self::SINGLE }, |all, one| Self {
+            nodes: all.nodes.saturating_add(one.nodes),
+            leaves: all.leaves.saturating_add(one.leaves),
+            depth: all.depth.max(one.depth.saturating_add(1)),
+            is_sorted: all.is_sorted && one.is_sorted,
+            has_special_member: all.has_special_member || one.has_special_member,
+        })
+    }
 }
 
 /// The order in which the members of an object were written.
@@ -130,7 +164,7 @@ impl Object {
     /// Creates an object from members in their written order. The error is the first duplicate name.
     pub fn from_members(members: Vec<Member>) -> Result<Self, Arc<str>> {
         if members.is_sorted_by(|(a, _), (b, _)| a < b) {
-            return Ok(Self { members, order: None });
+            return Ok(Self::new(members, None));
         }
         let mut ranked: Vec<(Member, u32)> = members.into_iter().zip(0..).collect();
         ranked.sort_by(|((a, _), _), ((b, _), _)| a.cmp(b));
@@ -146,47 +180,93 @@ impl Object {
     }
 
     /// Creates an object from members that are sorted and unique.
-    pub(crate) fn from_sorted(members: Vec<Member>) -> Self {
+    pub fn from_sorted(members: Vec<Member>) -> Self {
+        Self::new(members, None)
+    }
+
+    fn new(members: Vec<Member>, order: Option<Box<Order>>) -> Self {
         debug_assert!(members.is_sorted_by(|(a, _), (b, _)| a < b));
-        Self { members, order: None }
+        Self(Arc::new(Shared { members, order, ..Shared::default() }))
+    }
+
+    /// The members for an edit. Other copies of the object keep theirs.
+    fn edit(&mut self) -> &mut Shared {
+        let own = Arc::make_mut(&mut self.0);
+        (own.outline, own.sorted) = Default::default();
+        own
+    }
+
+    fn outline(&self) -> Outline {
+        *self.0.outline.get_or_init(|| {
+            let mut outline = Outline::around(self.iter().map(|(_, value)| value));
+            outline.leaves = outline.leaves.max(1);
+            outline.is_sorted &= self.0.order.is_none();
+            outline.has_special_member |= self.own_value().is_some()
+                || self.iter().any(|(_, value)| matches!(value, Value::Null));
+            outline
+        })
+    }
+
+    /// Whether it has, at any depth, a member with a meaning for merging: a `null` or an [`OWN_VALUE`].
+    pub fn has_special_member(&self) -> bool {
+        self.outline().has_special_member
+    }
+
+    /// The members of two objects side by side, sorted by name.
+    pub fn zip<'o>(
+        &'o self,
+        other: &'o Self,
+    ) -> impl Iterator<Item = (&'o Arc<str>, [Option<&'o Value>; 2])> {
+        let (mut own, mut others) = (self.iter(), other.iter());
+        std::iter::from_fn(move || {
+            let order = match (own.as_slice(), others.as_slice()) {
+                ([(a, _), ..], [(b, _), ..]) if Arc::ptr_eq(a, b) => Ordering::Equal,
+                ([(a, _), ..], [(b, _), ..]) => a.cmp(b),
+                ([], _) => Ordering::Greater,
+                (_, []) => Ordering::Less,
+            };
+            let one = if order.is_le() { own.next() } else { None };
+            let other = if order.is_ge() { others.next() } else { None };
+            Some((&one.or(other)?.0, [one.map(|it| &it.1), other.map(|it| &it.1)]))
+        })
     }
 
     /// As [`Self::from_sorted`], with a number for each member that is larger for those that were written later.
     pub fn from_ranked(members: Vec<Member>, ranks: Vec<u32>) -> Self {
         let end = ranks.iter().max().map_or(0, |last| last.saturating_add(1));
         let order = (!ranks.is_sorted()).then(|| Box::new(Order { ranks, end }));
-        Self { order, ..Self::from_sorted(members) }
+        Self::new(members, order)
     }
 
     /// An object with the same order and other values. `members` has the names of [`Self::iter`].
     #[must_use]
     pub fn with_members(&self, members: Vec<Member>) -> Self {
         debug_assert_eq!(members.len(), self.len());
-        Self { members, order: self.order.clone() }
+        Self::new(members, self.0.order.clone())
     }
 
     fn find(&self, name: &str) -> Result<usize, usize> {
-        self.members.binary_search_by(|(held, _)| (**held).cmp(name))
+        self.0.members.binary_search_by(|(held, _)| (**held).cmp(name))
     }
 
     pub fn get(&self, name: &str) -> Option<&Value> {
-        self.members.get(self.find(name).ok()?).map(|(_, value)| value)
+        self.0.members.get(self.find(name).ok()?).map(|(_, value)| value)
     }
 
     /// A number below [`Self::ranks_end`] that is larger for members that were written later.
     pub fn rank(&self, name: &str) -> Option<u32> {
         let at = self.find(name).ok()?;
-        self.order.as_ref().map_or(Some(at as u32), |order| order.ranks.get(at).copied())
+        self.0.order.as_ref().map_or(Some(at as u32), |order| order.ranks.get(at).copied())
     }
 
     pub fn ranks_end(&self) -> u32 {
-        self.order.as_ref().map_or(self.len() as u32, |order| order.end)
+        self.0.order.as_ref().map_or(self.len() as u32, |order| order.end)
     }
 
     /// The value of the member [`OWN_VALUE`].
     pub fn own_value(&self) -> Option<&Value> {
         // The empty name sorts first.
-        let (name, value) = self.members.first()?;
+        let (name, value) = self.0.members.first()?;
         (**name == *OWN_VALUE).then_some(value)
     }
 
@@ -194,67 +274,77 @@ impl Object {
     pub fn set(&mut self, name: &str, value: Value) -> Option<Value> {
         let at = match self.find(name) {
             Ok(at) => {
-                return self.members.get_mut(at).map(|(_, held)| std::mem::replace(held, value));
+                return self
+                    .edit()
+                    .members
+                    .get_mut(at)
+                    .map(|(_, held)| std::mem::replace(held, value));
             }
             Err(at) => at,
         };
-        if self.order.is_none() && at < self.len() && name != OWN_VALUE {
+        if self.0.order.is_none() && at < self.len() && name != OWN_VALUE {
             let end = self.ranks_end();
-            self.order = Some(Box::new(Order { ranks: (0..end).collect(), end }));
+            self.edit().order = Some(Box::new(Order { ranks: (0..end).collect(), end }));
         }
-        if let Some(order) = &mut self.order {
+        if let Some(order) = &mut self.edit().order {
             // Equal ranks are in the order of their names.
             order.ranks.insert(at, if name == OWN_VALUE { 0 } else { order.end });
             order.end = order.end.saturating_add(1);
         }
-        self.members.insert(at, (name.into(), value));
+        self.edit().members.insert(at, (name.into(), value));
         None
     }
 
     /// Removes a member and returns its value.
     pub fn remove(&mut self, name: &str) -> Option<Value> {
         let at = self.find(name).ok()?;
-        if let Some(order) = &mut self.order {
+        if let Some(order) = &mut self.edit().order {
             order.ranks.remove(at);
         }
-        Some(self.members.remove(at).1)
+        Some(self.edit().members.remove(at).1)
     }
 
     fn get_mut(&mut self, name: &str) -> Option<&mut Value> {
         let at = self.find(name).ok()?;
-        self.members.get_mut(at).map(|(_, value)| value)
+        self.edit().members.get_mut(at).map(|(_, value)| value)
     }
 
     /// All members, sorted by name.
     pub fn iter(&self) -> std::slice::Iter<'_, Member> {
-        self.members.iter()
+        self.0.members.iter()
     }
 
     /// All members in the order in which they were written.
     pub fn in_order(&self) -> impl Iterator<Item = &Member> {
-        let places = self.order.as_ref().map(|order| {
+        let places = self.0.order.as_ref().map(|order| {
             let mut places: Vec<usize> = (0..self.len()).collect();
             places.sort_by_key(|at| order.ranks.get(*at));
             places
         });
         (0..self.len()).filter_map(move |index| match &places {
-            Some(places) => self.members.get(*places.get(index)?),
-            None => self.members.get(index),
+            Some(places) => self.0.members.get(*places.get(index)?),
+            None => self.0.members.get(index),
         })
     }
 
     pub fn len(&self) -> usize {
-        self.members.len()
+        self.0.members.len()
     }
 
     pub fn is_empty(&self) -> bool {
-        self.members.is_empty()
+        self.0.members.is_empty()
+    }
+}
+
+impl std::fmt::Debug for Object {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_map().entries(self.in_order().map(|(name, value)| (name, value))).finish()
     }
 }
 
 impl PartialEq for Object {
     fn eq(&self, other: &Self) -> bool {
-        self.members == other.members
+        Arc::ptr_eq(&self.0, &other.0) || self.0.members == other.0.members
     }
 }
 
@@ -268,13 +358,13 @@ impl PartialOrd for Object {
 
 impl Ord for Object {
     fn cmp(&self, other: &Self) -> Ordering {
-        self.members.cmp(&other.members)
+        self.0.members.cmp(&other.0.members)
     }
 }
 
 impl Hash for Object {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.members.hash(state);
+        self.0.members.hash(state);
     }
 }
 
@@ -308,6 +398,7 @@ impl Value {
     pub fn is_identical(&self, other: &Self) -> bool {
         match (self, other) {
             _ if std::ptr::eq(self, other) => true,
+            (Self::Object(one), Self::Object(other)) if Arc::ptr_eq(&one.0, &other.0) => true,
             (Self::List(one), Self::List(other)) => {
                 one.len() == other.len() && one.iter().zip(other).all(|(a, b)| a.is_identical(b))
             }
@@ -324,9 +415,11 @@ impl Value {
     pub fn sorted(&self) -> Self {
         match self {
             Self::List(list) => Self::List(list.iter().map(Self::sorted).collect()),
-            Self::Object(object) => {
+            Self::Object(object) if !object.outline().is_sorted => {
                 let members = object.iter().map(|(name, value)| (Arc::clone(name), value.sorted()));
-                Self::Object(Object::from_sorted(members.collect()))
+                Self::Object(
+                    object.0.sorted.get_or_init(|| Object::from_sorted(members.collect())).clone(),
+                )
             }
             other => other.clone(),
         }
@@ -472,17 +565,25 @@ impl Value {
 
     /// The number of values, including this one.
     pub fn nodes(&self) -> usize {
-        let mut open = vec![self];
-        let mut count = 0;
-        while let Some(value) = open.pop() {
-            count += 1;
-            match value {
-                Self::List(list) => open.extend(list),
-                Self::Object(object) => open.extend(object.iter().map(|(_, value)| value)),
-                _ => {}
-            }
+        self.outline().nodes as usize
+    }
+
+    /// The number of [`Self::leaves`].
+    pub fn leaf_count(&self) -> usize {
+        self.outline().leaves as usize
+    }
+
+    /// Whether it is known that [`Self::sorted`] changes nothing.
+    pub fn is_sorted(&self) -> bool {
+        self.outline().is_sorted
+    }
+
+    fn outline(&self) -> Outline {
+        match self {
+            Self::List(list) => Outline { leaves: 1, ..Outline::around(list.iter()) },
+            Self::Object(object) => object.outline(),
+            _ => Outline::SINGLE,
         }
-        count
     }
 
     /// The size of all texts, numbers and names, in bytes.
@@ -512,19 +613,7 @@ impl Value {
 
     /// The nesting depth; one for a value without members or elements.
     pub fn depth(&self) -> usize {
-        let mut open = vec![(self, 1)];
-        let mut deepest = 0;
-        while let Some((value, depth)) = open.pop() {
-            deepest = deepest.max(depth);
-            match value {
-                Self::List(list) => open.extend(list.iter().map(|element| (element, depth + 1))),
-                Self::Object(object) => {
-                    open.extend(object.iter().map(|(_, value)| (value, depth + 1)));
-                }
-                _ => {}
-            }
-        }
-        deepest
+        self.outline().depth.into()
     }
 }
 

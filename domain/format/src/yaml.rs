@@ -125,7 +125,8 @@ struct Builder {
 
 impl Builder {
     fn read(&mut self, bytes: &[u8]) -> Result<Option<Value>, ParseError> {
-        let text = super::text(bytes, super::ParserLimits::DOCUMENT.bytes)?;
+        let text = super::text(bytes, super::ParserLimits::LARGE.bytes)?;
+        self.bounds = Bounds::of(super::ParserLimits::for_length(text.len()));
         // Blanks at the end are not a line of a block scalar.
         let trimmed = text.trim_end_matches([' ', '\t']);
         let has_last_break = trimmed.is_empty() || trimmed.ends_with(['\n', '\r']);

@@ -15,7 +15,7 @@ use meridian_core::key::{KeyRange, Space};
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
 use meridian_core::revision::Revision;
-use meridian_core::txn::{Compare, Op, Operand, Txn};
+use meridian_core::txn::{Compare, Op, Operand, Txn, compare};
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
@@ -39,8 +39,7 @@ pub fn required_to_rewrite(secret: &SecretName) -> Requirements {
 
 impl FeatureWrite for RewriteHistory {
     fn describe(&self) -> Description {
-        let Self { secret, .. } = self;
-        Description::new(format!("remove the value of the secret {secret} from the history"))
+        removal_of(&self.secret)
     }
 
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
@@ -68,4 +67,45 @@ impl FeatureWrite for RewriteHistory {
     fn is_heavy(&self) -> bool {
         false
     }
+}
+
+/// Replaces a series of earlier states of a large layer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RewriteStates {
+    pub secret: SecretName,
+    /// The result of `Cleaner::series`.
+    pub txn: Txn,
+}
+
+impl FeatureWrite for RewriteStates {
+    fn describe(&self) -> Description {
+        removal_of(&self.secret)
+    }
+
+    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
+        Ok(required_to_rewrite(&self.secret))
+    }
+
+    fn reach(&self, _: &dyn View) -> Reach {
+        Reach::Nothing
+    }
+
+    fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
+        for guard in &self.txn.compares {
+            let row = Space::CONFIG.row(call.view, guard.range.start.clone())?;
+            if !compare::holds(guard, row.as_ref()) {
+                return Err(SecretRejection::OtherKeys.into());
+            }
+        }
+        Ok(self.txn.clone())
+    }
+
+    /// A series can be as large as the change that has begun it.
+    fn growth(&self) -> usize {
+        4
+    }
+}
+
+fn removal_of(secret: &SecretName) -> Description {
+    Description::new(format!("remove the value of the secret {secret} from the history"))
 }

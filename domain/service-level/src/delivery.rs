@@ -11,8 +11,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bytes::Bytes;
 use meridian_configuration::change::history::HistoryEntry;
+use meridian_configuration::change::layer_states::checksum;
 use meridian_configuration::key::Key;
 use meridian_configuration::layer::{Layer, Place};
 use meridian_configuration::name::{Application, Environment};
@@ -129,11 +129,11 @@ struct Change {
     layers: Vec<(Layer, Edit)>,
 }
 
-/// The states of a layer before and after a change.
+/// The checksums of a layer before and after a change.
 #[derive(Debug)]
 struct Edit {
-    before: Option<Bytes>,
-    after: Option<Bytes>,
+    before: Option<u32>,
+    after: Option<u32>,
 }
 
 impl Changes {
@@ -148,7 +148,9 @@ impl Changes {
             let items = entry.record.items.into_iter();
             let layers = items.filter_map(|item| match Key::decode(&item.key)? {
                 Key::Content(layer) => {
-                    Some((layer, Edit { before: item.before, after: item.after }))
+                    let [before, after] =
+                        [item.before, item.after].map(|it| it.as_deref().map(checksum));
+                    Some((layer, Edit { before, after }))
                 }
                 _ => None,
             });
@@ -214,7 +216,7 @@ fn median(mut values: Vec<f64>) -> Option<f64> {
 /// The number of changes that a later one has undone: it restores exactly what the change had replaced.
 fn undone(changes: &[(&Change, Vec<&(Layer, Edit)>)]) -> usize {
     // The last change of each layer, with the state before it.
-    let mut last: BTreeMap<&Layer, (usize, &Option<Bytes>)> = BTreeMap::new();
+    let mut last: BTreeMap<&Layer, (usize, &Option<u32>)> = BTreeMap::new();
     let mut found = BTreeSet::new();
     for (index, (_, layers)) in changes.iter().enumerate() {
         let restored = layers.iter().map(|(layer, edit)| {
@@ -232,6 +234,7 @@ fn undone(changes: &[(&Change, Vec<&(Layer, Edit)>)]) -> usize {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
+    use bytes::Bytes;
     use meridian_configuration::change::Approval;
     use meridian_configuration::change::history::{ChangedRow, Record};
     use meridian_configuration::name::{ChangeId, Document};

@@ -128,10 +128,10 @@ fn the_history_is_ordered_by_revision_whatever_the_clocks_of_members_say() {
             // Some in the same millisecond, and some far in the past or the future.
             fixture.tenant.now_ms = NOW_MS + [n / 2, n / 2, 9_000_000 - n, 5_000][n as usize % 4];
             // Planned by another member.
-            let own = std::mem::take(&mut fixture.tenant.history_index);
+            let own = std::mem::take(&mut fixture.tenant.derived);
             let edit = path("shop/limits@defaults", "/n", &n.to_string());
             ids.push(fixture.commit("ann", vec![edit]).unwrap());
-            fixture.tenant.history_index = own;
+            fixture.tenant.derived = own;
             if n % read_every != 0 {
                 continue;
             }

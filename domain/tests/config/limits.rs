@@ -35,7 +35,7 @@ pub(super) fn is_refused(limit: usize, beyond: Result<impl Sized, Rejection>) {
 
 impl ConfigFixture {
     /// Plans a commit, which must fit into a request.
-    fn planned(&mut self, edits: Vec<Edit>) -> Result<Txn, Rejection> {
+    pub(super) fn planned(&mut self, edits: Vec<Edit>) -> Result<Txn, Rejection> {
         self.tenant.now_ms += 1_000;
         let intent = ConfigIntent { operation: ChangeOperation::Commit(self.set(edits)) };
         let call = self.tenant.call(&Principal::Anonymous);
@@ -234,7 +234,10 @@ fn a_change_that_depends_on_thousands_of_documents_notices_every_other_change() 
         Edit::RemoveContent { layer: layer("a/d8@defaults"), base: None },
     ];
     for other in others {
-        let large = fixture.planned(vec![environment("prod", "", 0)]).unwrap();
+        // With a layer, because an empty environment depends on no document.
+        let large = fixture
+            .planned(vec![environment("prod", "", 0), path("a/d1@environment/prod", "/x", "5")])
+            .unwrap();
         assert!(large.compares.len() < 100, "{}", large.compares.len());
         fixture.commit_at_once(vec![other]).unwrap();
         let ops = Txn { failure: vec![], ..large };
@@ -256,7 +259,8 @@ fn applications_and_affected_documents() {
     fixture.commit_in_parts(&numbered(10_000, |n| application(&name(n)))).unwrap();
     is_refused(10_000, fixture.planned(vec![application("more")]));
     fixture.commit_at_once(vec![environment("prod", "", 0)]).unwrap();
-    // Each has it in `prod`, and without an environment.
+    // Each has one document in `prod`, and another one without an environment.
+    fixture.commit_at_once(vec![content("*/shared@environment/prod", "{}")]).unwrap();
     let shared = || content("*/shared@defaults", r#"{"x":1}"#);
     let more = content(&format!("{}/own@environment/prod", name(0)), "{}");
     is_refused(20_000, fixture.planned(vec![shared(), more]));

@@ -10,6 +10,7 @@
 mod alerts;
 mod change_sets;
 mod changes;
+mod company;
 mod concurrent;
 mod costs;
 mod drift;
@@ -21,6 +22,7 @@ mod files;
 mod forecasts;
 mod guard;
 mod incidents;
+mod large_layers;
 mod limits;
 mod oracle;
 mod outcomes;
@@ -418,12 +420,12 @@ fn documents_above_the_limit_can_be_changed_but_not_grow() {
         apply_edits(&mut draft, &[edit], &by).unwrap();
         code(impact_within(&draft, &|_| true, values_max))
     };
-    // The document has 6 values in 5 environments (one is none) and 2 regions.
-    assert_eq!(change("/retry/times", "4", 40), "accepted");
-    assert_eq!(change("/retry/times", "null", 40), "accepted");
-    assert_eq!(change("/new", "1", 40), "CONFIG_TOO_LARGE");
-    assert_eq!(change("/new", "1", 70), "accepted");
-    assert_eq!(change("/retry/times", "4", 29), "CONFIG_TOO_LARGE");
+    // The document has 6 values for 2 regions in 2 kinds of environments: those below `prod`, and the others.
+    assert_eq!(change("/retry/times", "4", 16), "accepted");
+    assert_eq!(change("/retry/times", "null", 16), "accepted");
+    assert_eq!(change("/new", "1", 16), "CONFIG_TOO_LARGE");
+    assert_eq!(change("/new", "1", 28), "accepted");
+    assert_eq!(change("/retry/times", "4", 11), "CONFIG_TOO_LARGE");
 }
 
 #[test]

@@ -717,7 +717,7 @@ fn a_value_in_the_history_of_changes_becomes_a_reference() {
     let mut cleaned = 0;
     for (key, _) in records {
         let held = RowReader::of(&fixture.tenant).get(&key).unwrap().unwrap();
-        let Some(record) = cleaner.record(&held.state().unwrap()).unwrap() else {
+        let Some(record) = cleaner.record(&fixture.tenant, &held.state().unwrap()).unwrap() else {
             continue;
         };
         let rewrite = RewriteHistory {
@@ -732,7 +732,7 @@ fn a_value_in_the_history_of_changes_becomes_a_reference() {
         assert_eq!(code(fixture.tenant.write("anonymous", again)), "SECRET_KEYS_MOVED");
         let after = RowReader::of(&fixture.tenant).get(&key).unwrap().unwrap();
         assert_eq!(after.written_at(), held.revision);
-        assert_eq!(cleaner.record(&after.state().unwrap()).unwrap(), None);
+        assert_eq!(cleaner.record(&fixture.tenant, &after.state().unwrap()).unwrap(), None);
         cleaned += 1;
     }
     // The first change has set the value, and the second one has replaced it.

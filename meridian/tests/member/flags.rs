@@ -313,7 +313,7 @@ async fn flags_of_other_systems_are_imported() {
     large_definitions_are_divided_among_layers(&secured, &file).await;
 }
 
-/// Definitions of flagd that need two layers.
+/// Definitions of flagd that need two layers if they are divided.
 async fn large_definitions_are_divided_among_layers(secured: &SecuredMember, file: &Path) {
     let flag =
         json!({"state": "ENABLED", "variants": {"a": "x".repeat(60_000)}, "defaultVariant": "a"});
@@ -322,11 +322,13 @@ async fn large_definitions_are_divided_among_layers(secured: &SecuredMember, fil
     std::fs::write(file, json!({"flags": flags}).to_string()).unwrap();
     let import = format!("flag import checkout {}", file.display());
     let divided = format!("{import} --divide");
-    for (command, hint) in [(&import, "--divide"), (&divided, "at least 1 more")] {
-        let (succeeded, output) = run(secured, &secured.root, command).await;
-        let is_explained = output.contains("nothing was imported") && output.contains(hint);
-        assert!(!succeeded && is_explained, "{output}");
-    }
+    let (succeeded, output) = run(secured, &secured.root, &format!("{import} --dry-run")).await;
+    assert!(succeeded, "{output}");
+    let (succeeded, output) = run(secured, &secured.root, &divided).await;
+    assert!(
+        !succeeded && output.contains("nothing was imported") && output.contains("at least 1 more"),
+        "{output}"
+    );
     run_all(secured, &["app change checkout --profile texts"]).await;
     let (succeeded, output) = run(secured, &secured.root, &divided).await;
     assert!(succeeded && output.contains("2 changes"), "{output}");

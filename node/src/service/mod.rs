@@ -54,11 +54,12 @@ pub mod vault;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use meridian_data_plane::bounded_routes;
 use meridian_data_plane::leases::{CHECKPOINT_EVERY, Lessor};
 use meridian_data_plane::routes::DataPlane;
 use meridian_data_plane::service::dispatch::{Grpc, Http};
 use meridian_data_plane::service::etcd::lease::Lease;
+use meridian_data_plane::{bounded, bounded_routes};
+use meridian_domain::limits::CHANGE_MESSAGE_BYTES_MAX;
 use meridian_member::pipeline::Pipeline;
 use meridian_proto::api::v1::access_service_server::AccessServiceServer;
 use meridian_proto::api::v1::alert_service_server::AlertServiceServer;
@@ -190,10 +191,11 @@ impl Services {
         let (pipeline, backups) = (|| Arc::clone(&self.pipeline), || Arc::clone(&self.backups));
         let collector = crate::compliance::Collector { pipeline: pipeline(), backups: backups() };
         let events = Arc::clone(&self.events);
+        let changes =
+            bounded!(self.pipeline, ChangeServiceServer::new(change::ChangeApi::new(pipeline())));
         bounded_routes!(
             self.pipeline,
-            routes,
-            ChangeServiceServer::new(change::ChangeApi::new(pipeline())),
+            routes.add_service(changes.max_decoding_message_size(CHANGE_MESSAGE_BYTES_MAX)),
             SchemaServiceServer::new(schema::Schemas::new(pipeline())),
             RolloutServiceServer::new(rollout::Rollouts::new(pipeline())),
             RotationServiceServer::new(rotation::Rotations::new(pipeline())),

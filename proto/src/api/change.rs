@@ -14,6 +14,7 @@ use meridian_domain::change::review::{Remark, Verdict};
 use meridian_domain::change::set::secret::SecretEdit;
 use meridian_domain::change::set::{ChangeSet, Edit, Scope};
 use meridian_domain::change::{Approval, WaitingChange};
+use meridian_domain::config::format::ParserLimits;
 use meridian_domain::config::format::{Format, json};
 use meridian_domain::config::key::Key;
 use meridian_domain::config::layer::{Layer, Place, Target};
@@ -277,6 +278,8 @@ fn set_content(set: &v1::SetContent, flat_names: bool) -> Result<Edit, ConfigRej
     if flat_names || format(name)?.has_flat_names() {
         content.mark_flat_names();
     }
+    // No layer keeps so large a file, so a waiting change need not either.
+    let source = source.filter(|_| set.body.len() <= ParserLimits::DOCUMENT.bytes);
     Ok(Edit::SetContent { layer, content, source, base: set.base })
 }
 

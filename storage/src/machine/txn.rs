@@ -6,11 +6,12 @@
 //! 3. The operations run in order. Each operation sees the writes of the earlier ones. An error that occurs only here
 //!    (the quota, a key deleted earlier in the transaction) reverts the whole transaction.
 
+use meridian_core::key::Space;
 use meridian_core::kv::{Delete, KeyValue, Put, Range};
 use meridian_core::read;
 use meridian_core::rejection::Rejection;
 use meridian_core::txn::compare;
-use meridian_core::txn::{Compare, Op, OpReply, Operand, Txn, TxnReply};
+use meridian_core::txn::{Compare, Op, OpReply, Operand, Relation, Txn, TxnReply};
 
 use super::key_writer::{KeyWriter, Row};
 use crate::mutant;
@@ -89,6 +90,14 @@ fn holds(keyspace: &Keyspace, compare: &Compare) -> bool {
     let Some(slots) = keyspace.space(compare.space) else {
         return no_keys();
     };
+    // Changes of configuration ask this about thousands of rows, of which hardly any are new.
+    if let (Relation::Less, Operand::Mod(first @ 2..)) = (compare.relation, &compare.operand)
+        && compare.space == Space::CONFIG
+    {
+        return slots
+            .ascend(lower, upper, Filter::ChangedAfter(first - 1))
+            .all(|slot| slot.live().is_none());
+    }
     let mut found =
         slots.ascend(lower, upper, Filter::Counted).map(|slot| row(slot.newest())).peekable();
     if found.peek().is_none() {

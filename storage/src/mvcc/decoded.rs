@@ -34,7 +34,7 @@ type Rows = HashMap<RowId, (CachedRow, usize)>;
 #[derive(Default)]
 pub struct DecodedRows {
     generations: Mutex<Generations>,
-    history_index: OnceLock<CachedRow>,
+    derived: OnceLock<CachedRow>,
 }
 
 #[derive(Default)]
@@ -86,8 +86,8 @@ impl RowCache for DecodedRows {
         drop(evicted);
     }
 
-    fn history_index(&self) -> &OnceLock<CachedRow> {
-        &self.history_index
+    fn derived(&self) -> &OnceLock<CachedRow> {
+        &self.derived
     }
 }
 

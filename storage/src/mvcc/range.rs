@@ -89,7 +89,7 @@ pub fn read(
     let Some(slots) = keyspace.space(range.space) else {
         return Ok(RangeReply::default());
     };
-    let reader = Reader { slots, keys: &range.range, at };
+    let reader = Reader { slots, keys: &range.range, at, mod_min: range.bounds.mod_min };
     let count = reader.count();
     if range.count_only || count == 0 {
         return Ok(RangeReply { kvs: vec![], more: false, count });
@@ -188,6 +188,8 @@ struct Reader<'a> {
     slots: &'a Tree<Slot>,
     keys: &'a KeyRange,
     at: Option<Revision>,
+    /// Keys that were last written before this revision need not be visited.
+    mod_min: Revision,
 }
 
 /// Converts a range of keys into bounds.
@@ -248,7 +250,11 @@ impl<'a> Reader<'a> {
             }
             return Ok(());
         }
-        let only = if self.at.is_none() { Filter::Counted } else { Filter::All };
+        let only = match self.at {
+            _ if self.mod_min > 1 => Filter::ChangedAfter(self.mod_min - 1),
+            None => Filter::Counted,
+            Some(_) => Filter::All,
+        };
         let (lower, upper) = bounds(self.keys);
         if backwards {
             self.walk_over(self.slots.descend(lower, upper, only), take)

@@ -5,8 +5,10 @@ use std::process::Command;
 use meridian_client::config::{api, missing_document};
 use meridian_client::{Client, Error};
 use meridian_domain::config::format::Format;
+use meridian_domain::config::format::json::write_in_order;
 use meridian_domain::config::source::{Content, Source};
 use meridian_domain::config::value::Value;
+use meridian_domain::limits::FLAG_LAYER_BYTES_MAX;
 use meridian_domain::rejection::FeatureRejection as _;
 use meridian_private_file as private_file;
 use serde_json::json;
@@ -31,6 +33,13 @@ pub(crate) fn set_content(
     format: String,
     base: Option<i64>,
 ) -> api::Edit {
+    // With its blanks, a file of many flags would not fit into a request. The cluster keeps only its values anyway.
+    let is_large = body.len() > FLAG_LAYER_BYTES_MAX;
+    let values =
+        is_large.then(|| Format::named(format.trim_start_matches('.'))?.read(&body).ok()).flatten();
+    let (body, format) = values.map_or((body, format), |values| {
+        (write_in_order(&values).into_bytes(), Format::Json.name().into())
+    });
     api::Edit::SetContent(api::SetContent { layer: Some(layer), body: body.into(), format, base })
 }
 

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use meridian_client::config::api;
 use meridian_domain::flags::Definitions;
 use meridian_domain::flags::definition::Reference;
-use meridian_domain::limits::CONFIG_CONTENT_BYTES_MAX;
+
 use serde_json::{Value, json};
 
 use super::edit::apply;
@@ -25,13 +25,14 @@ pub(super) struct Part {
     pub content: Value,
     /// The size of the content.
     bytes: usize,
+    bytes_max: usize,
     /// The number of new definitions.
     pub added: usize,
 }
 
 impl Part {
     /// `body` is the present content as JSON.
-    pub fn new(layer: api::ConfigLayer, body: &[u8], revision: i64) -> Self {
+    pub fn new(layer: api::ConfigLayer, body: &[u8], revision: i64, bytes_max: usize) -> Self {
         let content: Value = serde_json::from_slice(body).unwrap_or_default();
         // The names of the kinds of definitions may be missing.
         let names = json!({"flags": {}, "groups": {}, "metadata": {}, "segments": {}});
@@ -41,6 +42,7 @@ impl Part {
             bytes: content.to_string().len() + names.to_string().len(),
             content,
             added: 0,
+            bytes_max,
         }
     }
 
@@ -50,7 +52,7 @@ impl Part {
         let size = |value: &Value| json!(name).to_string().len() + value.to_string().len() + 2;
         let held = self.content.get(kind).and_then(|held| held.get(name));
         let bytes = (self.bytes + size(definition)).saturating_sub(held.map_or(0, size));
-        if bytes > CONFIG_CONTENT_BYTES_MAX {
+        if bytes > self.bytes_max {
             return false;
         }
         let path = [kind.to_owned(), name.to_owned()];
@@ -123,6 +125,7 @@ fn ordered(definitions: &Definitions) -> Vec<Reference<'_>> {
 #[cfg(test)]
 mod tests {
     use meridian_domain::flags::FlagSet;
+    use meridian_domain::limits::CONFIG_CONTENT_BYTES_MAX;
 
     use super::*;
 
@@ -147,7 +150,7 @@ mod tests {
     }
 
     fn parts(count: usize) -> Vec<Part> {
-        let part = |_| Part::new(api::ConfigLayer::default(), b"{}", 0);
+        let part = |_| Part::new(api::ConfigLayer::default(), b"{}", 0, CONFIG_CONTENT_BYTES_MAX);
         (0..count).map(part).collect()
     }
 

@@ -9,7 +9,7 @@ use meridian_client::Client;
 use meridian_client::config::api;
 use meridian_domain::flag_import::{self, Options, Source};
 use meridian_domain::flags::{DOCUMENT, Definitions, FlagSet, Hashing, flagd};
-use meridian_domain::limits::{CONFIG_CONTENT_BYTES_MAX, CONFIG_NODES_MAX};
+use meridian_domain::limits::{CONFIG_CONTENT_BYTES_MAX, FLAG_LAYER_BYTES_MAX, FLAG_NODES_MAX};
 use serde_json::{Value, json};
 
 use super::divide::{Part, divide};
@@ -215,20 +215,25 @@ impl Import {
         for place in places {
             let layer = wire(&document, &place);
             let (body, revision) = content(client, &layer).await?;
-            parts.push(Part::new(layer, &body, revision));
+            parts.push(Part::new(layer, &body, revision, self.layer_bytes_max()));
         }
         Ok(parts)
     }
 
+    /// Divided definitions also fit into the layers of a cluster whose upgrade is not finished.
+    fn layer_bytes_max(&self) -> usize {
+        if self.divide { CONFIG_CONTENT_BYTES_MAX } else { FLAG_LAYER_BYTES_MAX }
+    }
+
     /// `left` is the size of the definitions for which there is no room.
     fn too_large(&self, left: usize) -> Failure {
-        let limit = CONFIG_CONTENT_BYTES_MAX;
+        let limit = self.layer_bytes_max();
         let (size, most) = (out::size(left as u64), out::size(limit as u64));
         let failure = Failure::general(format!(
             "nothing was imported: there is no room for {size} of definitions, because the content of a layer has at most {most}"
         ));
         if !self.divide {
-            return failure.hint("--divide also uses the profiles that the application includes");
+            return failure.hint("import them into several applications, or with --divide into the profiles of this one");
         }
         failure.hint(format!(
             "include at least {} more: `meridian app change {} --profile NAME`, repeated for each profile of the application",
@@ -276,9 +281,9 @@ fn retain_new<D: PartialEq>(
 fn check_together(definitions: &Definitions) -> Result<(), Failure> {
     FlagSet::compile(definitions).map_err(|problems| invalid(&problems))?;
     let values = count_values(&json!(definitions));
-    if values > CONFIG_NODES_MAX {
+    if values > FLAG_NODES_MAX {
         return Err(Failure::general(format!(
-            "nothing was imported: the definitions of the application would have {values} values; the limit is {CONFIG_NODES_MAX}"
+            "nothing was imported: the definitions of the application would have {values} values; the limit is {FLAG_NODES_MAX}"
         )));
     }
     Ok(())

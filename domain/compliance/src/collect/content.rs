@@ -20,6 +20,7 @@ use meridian_configuration::change::WaitingChange;
 use meridian_configuration::change::applied_files::AppliedFile;
 use meridian_configuration::change::guard::exception_uses::ExceptionUse;
 use meridian_configuration::change::history::Record;
+use meridian_configuration::change::layer_states::{has_stub, load_item};
 use meridian_configuration::change::set::Edit;
 use meridian_configuration::change::set::schema::SchemaEdit;
 use meridian_configuration::key::{Key, RowKind};
@@ -68,7 +69,8 @@ pub(super) fn search(
     }
     let history = KeyRange::prefix(RowKind::History.prefix());
     let mut present = Search::new("rows of configuration");
-    for letter in (b'a'..=b'z').filter(|letter| *letter != RowKind::History as u8) {
+    let of_history = [RowKind::History as u8, RowKind::LayerState as u8];
+    for letter in (b'a'..=b'z').filter(|letter| !of_history.contains(letter)) {
         present.range(view, Space::CONFIG, KeyRange::prefix(vec![letter].into()))?;
     }
     let effective = effective_documents(view, facts, &present.referring)?;
@@ -128,6 +130,15 @@ fn effective_documents(
         }
     }
     Ok(search)
+}
+
+/// The row of a record with the states of its large layers; `None` if it has none, or cannot be read.
+fn with_states(view: &dyn View, stored: &KeyValue) -> Option<KeyValue> {
+    let row = Row::decode(&stored.value).ok()?;
+    let mut record = Record::decode(&row.state).ok().filter(|it| it.items.iter().any(has_stub))?;
+    record.items =
+        record.items.iter().map(|item| load_item(view, item).ok()).collect::<Option<_>>()?;
+    Some(KeyValue { value: Row { state: record.encode(), ..row }.encode(), ..stored.clone() })
 }
 
 /// One search.
@@ -208,7 +219,12 @@ impl Search {
         let mut range = Range { limit: BATCH, order: Order::Ascend, ..Range::of(space, range) };
         loop {
             let found = view.range(&range)?;
-            let is_complete = found.kvs.iter().all(|row| self.row(space, row, None));
+            let is_complete = found.kvs.iter().all(|row| {
+                let is_record =
+                    space == Space::CONFIG && RowKind::of(&row.key) == Some(RowKind::History);
+                let loaded = (is_record && !self.skips_earlier).then(|| with_states(view, row));
+                self.row(space, loaded.flatten().as_ref().unwrap_or(row), None)
+            });
             match found.kvs.last() {
                 Some(last) if is_complete && found.more => {
                     range.range = after(&last.key, &range.range);
@@ -283,6 +299,8 @@ impl Search {
             }
             Key::Waiting(_) => self.waiting(place, &WaitingChange::decode(state).ok()?),
             Key::History { .. } => self.record(place, Record::decode(state).ok()?, written)?,
+            // A removed difference that is not compacted yet.
+            Key::LayerState(..) => self.text(place, &String::from_utf8_lossy(state)),
             Key::Exception { .. } => {
                 let used = ExceptionUse::decode(state).ok()?;
                 self.text(place, &used.reason);
@@ -313,7 +331,10 @@ impl Search {
         for text in [&record.reason, &record.ticket] {
             self.text(&format!("{place} (its reason or ticket)"), text);
         }
-        for item in record.items.into_iter().filter(|_| !self.skips_earlier).collect::<Vec<_>>() {
+        // The large states of a replaced or expired record are searched in their own rows.
+        let is_searched =
+            |item: &_| !(self.skips_earlier || self.revision.is_some() && has_stub(item));
+        for item in record.items.into_iter().filter(is_searched).collect::<Vec<_>>() {
             let key = Key::decode(&item.key).filter(|key| !matches!(key, Key::History { .. }))?;
             let last = self.recorded.remove(&item.key);
             let before = item.before.filter(|before| Some(before) != last.as_ref());

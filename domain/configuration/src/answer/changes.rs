@@ -36,6 +36,9 @@ use crate::visibility::{Disclosure, Visibility};
 const LISTED_HASHES_MAX: usize = 100;
 const LISTED_VALUES_MAX: usize = 100_000;
 
+/// The memory for a decoded record and its message, without its reason and rows, in bytes.
+const ENTRY_BYTES: usize = 1_024;
+
 /// The paths of a waiting change, for the audit of reads. Its plan only requires `read_masked`, but has the values for those who may read them.
 fn planned_keys(required: Requirements) -> KeyRanges {
     let each = required.into_iter().filter_map(|it| match (it.verb, it.target) {
@@ -296,8 +299,21 @@ impl Read for query::History {
         };
         let before = if self.before > 0 { self.before } else { Revision::MAX };
         let limit = if self.limit > 0 { self.limit } else { usize::MAX };
-        let found = history::page(&RowReader::of(call.view), before, limit, select)?;
-        found.into_iter().map(|past| with_exception(call.view, past)).collect()
+        let prefixes = application.map(|name| [None, Some(name)].map(key::documents).into());
+
+        let mut found = vec![];
+        for past in history::before(call.view, before, prefixes.as_ref())? {
+            let mut past = past?;
+            if select(&mut past) {
+                call.view
+                    .spend(ENTRY_BYTES + past.record.reason.len() + past.record.state_bytes())?;
+                found.push(with_exception(call.view, past)?);
+            }
+            if found.len() == limit {
+                break;
+            }
+        }
+        Ok(found)
     }
 
     fn takes_turn(&self, _: &dyn View) -> bool {
@@ -315,7 +331,7 @@ impl Read for query::AppliedChange {
         permissions::applied_change(&reader, &self.change, Verb::Read, &mut required);
         if let Some(caller) = caller
             && !is_allowed(&caller.rights, &required)
-            && let Ok(applied) = history::find(&reader, &self.change)
+            && let Ok(applied) = history::find_unloaded(&reader, &self.change)
             && is_by_another(view, &applied.record.author, caller)?
         {
             let mut approving = Requirements::new();

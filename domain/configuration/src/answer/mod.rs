@@ -16,6 +16,7 @@ mod schemas;
 mod search;
 mod secret_heirs;
 mod timeline;
+mod timeline_focus;
 
 use std::sync::Arc;
 
@@ -32,14 +33,15 @@ use meridian_secret_value::MASK;
 use self::lists::environments;
 use self::secret_heirs::secrets_at;
 use crate::change::history;
+use crate::change::past_rows::PastRows;
 use crate::key::{self, Key};
 use crate::parts::{parts, with_unique_names};
 use crate::paths::{any_key, below, effective_path, layer_path, path, place_of};
 use crate::query::{self, EffectiveDocument, LayerContent, ListedLayer, ResolvedDocument};
-use crate::reader::{DecodedRow, Draft, RowReader, Rows};
+use crate::reader::{DecodedRow, RowReader, Rows};
 use crate::rejection::ConfigRejection;
 use crate::resolve::{Resolver, no_document};
-use crate::row::{Row, WriteStamp};
+use crate::row::WriteStamp;
 use crate::time::When;
 use crate::value::Value;
 use crate::visibility::Visibility;
@@ -281,11 +283,6 @@ fn query_at<T>(
     if revision >= view.compacted() {
         return query(&RowReader::at(view, revision));
     }
-    let mut past = Draft::over(reader);
-    for (bytes, (state, stamp)) in history::states_at(reader, revision)? {
-        let key = Key::decode(&bytes).ok_or(ConfigRejection::Unreadable { what: "a key" })?;
-        let row = state.map(|state| Row { state, stamps: vec![stamp], blame: vec![] });
-        past.set(&key, row);
-    }
-    query(&past)
+    history::check_retained(reader, revision)?;
+    query(&PastRows::with_stamps(view, revision)?.reader())
 }

@@ -13,6 +13,8 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use super::changes::{searched_text, with_exception};
+use super::timeline_focus::TimelineFocus;
+use crate::change::affected_documents::Focus;
 use crate::change::description::{Detail, Selection};
 use crate::change::history::{self, HistoryEntry};
 use crate::change::impact::Impact;
@@ -20,9 +22,8 @@ use crate::change::past_impact;
 use crate::change::program_tokens::to_list_changes;
 use crate::change::recent_activity::SecretWrites;
 use crate::key::Key;
-use crate::layer::{Layer, Place};
 use crate::name::{Application, Document, Environment};
-use crate::paths::application_of;
+use crate::paths::{application_of, environment_of, everything};
 use crate::query::{Timeline, TimelineEntry, TimelinePage};
 use crate::reader::RowReader;
 use crate::rejection::ConfigRejection;
@@ -39,6 +40,10 @@ const LARGE_WRITE_WORK: usize = 200;
 /// The size of rows that counts as one effective document, in bytes.
 const WORK_BYTES: usize = 512;
 
+/// Of a larger change, such as the import of a folder, new rows are only compared if they are in focus. The others
+/// always are, because a sensitive value can have moved from there.
+const ROWS_COMPARED_MAX: usize = 64;
+
 impl Read for Timeline {
     type Answer = TimelinePage;
 
@@ -53,34 +58,36 @@ impl Read for Timeline {
         let filter = Filter::of(self, &reader, visibility)?;
         let limit = if self.limit == 0 { ENTRIES_DEFAULT } else { self.limit.min(ENTRIES_MAX) };
         let mut before = if self.before > 0 { self.before } else { Revision::MAX };
-        let mut secrets = SecretWrites::before(view, before)?;
-        let previous = |before| history::page(&reader, before, 1, |_| true).map(|mut it| it.pop());
-        let (mut record, mut entries, mut work) = (previous(before)?, vec![], 0);
+        let selected = filter.environments.as_ref().map(|all| all.keys().cloned().collect());
+        let focus = TimelineFocus::of(self, &reader, visibility, selected)?;
+        let prefixes = focus.as_ref().and_then(|it| it.prefixes.as_ref());
+        let mut secrets = SecretWrites::before(view, before, prefixes);
+        let mut records = history::before(view, before, prefixes)?;
+
+        let (mut record, mut entries, mut work) = (records.next().transpose()?, vec![], 0);
         while entries.len() < limit && work < WORK_MAX {
-            let Some(latest) = secrets.revision().max(record.as_ref().map(|it| it.revision)) else {
+            let recorded_at = record.as_ref().map(|it| it.revision);
+            let Some(latest) = secrets.revision_from(recorded_at.unwrap_or(0))?.or(recorded_at)
+            else {
                 return Ok(TimelinePage { entries, next: 0 });
             };
-            (before, work) = (latest, work + WRITE_WORK);
+            (before, work) = (latest, work + 1);
             let (direct, recorded) =
                 (secrets.take(latest), record.take_if(|it| it.revision == latest));
             let has_record = recorded.is_some();
             if has_record {
-                record = previous(latest)?;
+                record = records.next().transpose()?;
             }
             let Some(past) = recorded.or(direct) else { continue };
             if past.at_ms < self.since_ms {
                 return Ok(TimelinePage { entries, next: 0 });
             }
-            // After a compaction, the version that a direct write has replaced is unknown.
-            let is_known = has_record || latest > view.compacted();
-            let impact = is_known.then(|| past_impact::if_small(view, &past)).flatten();
-            let states = past.record.items.iter().flat_map(|it| it.before.iter().chain(&it.after));
-            work += states.map(|state| state.len() / WORK_BYTES).sum::<usize>();
-            work += impact.as_ref().map_or(LARGE_WRITE_WORK, |impact| impact.checked);
-            let past = with_exception(view, past)?;
-            entries.extend(filter.entry(view, past, impact.as_ref(), has_record));
+            if focus.as_ref().is_none_or(|focus| focus.has_record(&past.record)) {
+                let focus = focus.as_ref().filter(|it| it.selects_documents());
+                entries.extend(filter.describe(view, past, focus, has_record, &mut work)?);
+            }
         }
-        let has_more = record.is_some() || secrets.revision().is_some();
+        let has_more = record.is_some() || secrets.revision_from(0)?.is_some();
         Ok(TimelinePage { entries, next: if has_more { before } else { 0 } })
     }
 
@@ -134,22 +141,64 @@ impl<'q> Filter<'q> {
         Ok(Self { query, visibility, environments: Some(found) })
     }
 
-    /// The entry for a write, if the caller may see a part of it that the query selects.
+    /// Computes the effect of a write, as far as it is in focus, and adds the work for that.
+    fn describe(
+        &self,
+        view: &dyn View,
+        mut past: HistoryEntry,
+        focus: Option<&TimelineFocus<'_>>,
+        has_record: bool,
+        work: &mut usize,
+    ) -> Result<Option<TimelineEntry>, Rejection> {
+        let all = past.record.items.clone();
+        if let Some(focus) = focus.filter(|_| all.len() > ROWS_COMPARED_MAX) {
+            past.record.items.retain(|item| {
+                Key::decode(&item.key)
+                    .is_some_and(|key| item.before.is_some() || focus.has_row(&key, item))
+            });
+        }
+        let mut past = with_exception(view, past.loaded(view)?)?;
+
+        // After a compaction, the version that a direct write has replaced is unknown.
+        let is_known = has_record || past.revision > view.compacted();
+        let has_document = focus.map(|focus| {
+            |application: &Application, document: &Document| {
+                focus.has_document(application, document)
+            }
+        });
+        let mut impact = is_known
+            .then(|| {
+                past_impact::in_focus(view, &past, has_document.as_ref().map(|it| it as Focus<'_>))
+            })
+            .flatten();
+        *work += WRITE_WORK
+            + past.record.state_bytes() / WORK_BYTES
+            + impact.as_ref().map_or(LARGE_WRITE_WORK, |impact| impact.resolved);
+
+        let rows = std::mem::replace(&mut past.record.items, all);
+        if let Some(impact) = &mut impact {
+            impact.is_partial |= rows.len() < past.record.items.len();
+        }
+        Ok(self.entry(view, past, &rows, impact.as_ref(), has_record))
+    }
+
+    /// The entry for a write, if the caller may see a part of it that the query selects. `rows` are those that were compared.
     fn entry(
         &self,
         view: &dyn View,
         mut past: HistoryEntry,
+        rows: &[ChangedRow],
         impact: Option<&Impact>,
         has_record: bool,
     ) -> Option<TimelineEntry> {
-        let rows = std::mem::take(&mut past.record.items);
-        let mut selection = Selection::visible(view, &rows, impact, self.visibility);
-        let listed = selection
-            .rows
-            .iter()
-            .filter(|(key, ..)| self.visibility.allows_row(Verb::ReadMeta, key));
+        let mut selection = Selection::visible(view, rows, impact, self.visibility);
+        selection.has_hidden |= impact.is_some_and(|it| it.is_partial)
+            && !self.visibility.allows_all(&[everything(Verb::Read)]);
         let record = &mut past.record;
-        record.items = listed.map(|(_, row, _)| (*row).clone()).collect();
+        record.items.retain(|item| {
+            Key::decode(&item.key)
+                .is_some_and(|key| self.visibility.allows_row(Verb::ReadMeta, &key))
+        });
         if record.items.is_empty() {
             // The caller only inherits from these rows, and learns no more than the origin of a value says.
             (record.reason, record.ticket, record.owner, record.applied_by) = Default::default();
@@ -204,17 +253,10 @@ impl<'q> Filter<'q> {
 
     /// Without its effect, a row is selected if it can have reached an environment.
     fn has_row(&self, key: &Key, row: &ChangedRow, impact: Option<&Impact>) -> bool {
-        let (document, own) = match key {
-            Key::Content(Layer { document, place, .. })
-            | Key::Binding(Layer { document, place, .. }) => (
-                Some(document),
-                if let Place::Environment(name) = place { Some(name) } else { None },
-            ),
-            Key::Secret(name) => (None, name.environment.as_ref()),
-            Key::Environment(name) | Key::Refusals(name) | Key::Detection(Some(name)) => {
-                (None, Some(name))
-            }
-            _ => (None, None),
+        let own = environment_of(key);
+        let document = match key {
+            Key::Content(layer) | Key::Binding(layer) => Some(&layer.document),
+            _ => None,
         };
         let reaches = match (key, impact) {
             (Key::Freeze(_), _) => {

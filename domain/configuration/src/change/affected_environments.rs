@@ -21,6 +21,7 @@ use std::collections::BTreeSet;
 use meridian_core::rejection::Rejection;
 use meridian_secret_value::{Label, Selector};
 
+use crate::change::environment_rows;
 use crate::key::{Key, RowKind};
 use crate::layer::{Layer, Place};
 use crate::name::{Environment, SecretName};
@@ -129,6 +130,7 @@ pub(super) fn by_rows(
             | Key::Label(_)
             | Key::Applied { .. }
             | Key::History { .. }
+            | Key::LayerState(..)
             | Key::Exception { .. }
             | Key::Waiting(_)
             | Key::Withdrawal
@@ -305,11 +307,9 @@ fn changed_secrets(
             _ => {}
         }
     }
-    if !moved.is_empty() {
-        for (key, _) in draft.peek(&RowKind::Secret.prefix(), true)? {
-            if let Key::Secret(name) = key
-                && name.environment.as_ref().is_some_and(|owner| moved.contains(owner))
-            {
+    for owner in &moved {
+        for key in environment_rows::keys(draft, RowKind::Secret, owner)? {
+            if let Key::Secret(name) = key {
                 names.insert(name.at(None));
             }
         }

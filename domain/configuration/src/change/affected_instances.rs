@@ -120,13 +120,13 @@ mod tests {
     }
 
     fn effect(target: Target) -> Effect {
-        Effect {
-            application: Application::new("shop").unwrap(),
-            document: Document::new("limits").unwrap(),
+        Effect::new(
+            Application::new("shop").unwrap(),
+            Document::new("limits").unwrap(),
             target,
-            before: None,
-            after: Some(Arc::new(Value::Bool(true))),
-        }
+            None,
+            Some(Arc::new(Value::Bool(true))),
+        )
     }
 
     fn documents(variants: &[(&str, &str)]) -> DocumentVariants {

@@ -3,7 +3,7 @@
 use meridian_core::limits;
 use meridian_core::rejection::Rejection;
 
-use crate::change::{protection, schema_edit};
+use crate::change::{environment_rows, protection, schema_edit};
 use crate::key::{self, Key, RowKind};
 use crate::layer::{Layer, Place};
 use crate::name::{Application, Environment};
@@ -146,30 +146,22 @@ fn check_environments(draft: &Draft<'_, '_>, removed: &[Environment]) -> Result<
         }
     }
     for name in removed {
-        for (key, _) in draft.peek(&RowKind::Content.prefix(), true)? {
-            if let Key::Content(layer) = key
-                && layer.place == Place::Environment(name.clone())
-            {
-                return Err(in_use(name, format!("{layer} has content")).into());
-            }
+        let first = |kind| environment_rows::keys(draft, kind, name).map(|mut all| all.pop_first());
+        if let Some(layer) = first(RowKind::Content)? {
+            return Err(in_use(name, format!("{layer} has content")).into());
         }
-        if let Some(layer) = schema_edit::binding_in(draft, name)? {
+        if let Some(Key::Binding(layer)) = first(RowKind::Binding)? {
             return Err(in_use(name, format!("{layer} is bound to a schema")).into());
         }
 
         // Secrets would lose their protection, and belong to the next environment with this name.
         // Deleted ones could be restored there.
-        if protection::approvals_in(draft.stored(), name)? > 0 {
-            for (key, _) in draft.peek(&RowKind::Secret.prefix(), true)? {
-                if let Key::Secret(secret) = key
-                    && secret.environment.as_ref() == Some(name)
-                {
-                    let by = "it is protected and has secrets, perhaps deleted ones; destroy them with \
+        if protection::approvals_in(draft.stored(), name)? > 0 && first(RowKind::Secret)?.is_some()
+        {
+            let by = "it is protected and has secrets, perhaps deleted ones; destroy them with \
                               `meridian secret delete --permanently`. If documents still need them, end its \
                               protection first, and destroy them after the environment is deleted".into();
-                    return Err(in_use(name, by).into());
-                }
-            }
+            return Err(in_use(name, by).into());
         }
     }
     Ok(())

@@ -47,20 +47,8 @@ fn add_differences(
         }
         return;
     };
-    let (mut old, mut new) = (old.iter().peekable(), new.iter().peekable());
-    loop {
-        let order = match (old.peek(), new.peek()) {
-            (None, None) => return,
-            (Some(_), None) => std::cmp::Ordering::Less,
-            (None, Some(_)) => std::cmp::Ordering::Greater,
-            (Some((a, _)), Some((b, _))) => a.cmp(b),
-        };
-        let removed = if order.is_le() { old.next() } else { None };
-        let added = if order.is_ge() { new.next() } else { None };
-        let [before, after] = [removed, added].map(|member| member.map(|(_, value)| value));
-        if let Some((name, _)) = removed.or(added)
-            && before != after
-        {
+    for (name, [before, after]) in old.zip(new) {
+        if before != after {
             add_differences(&at.shared_child(name), before, after, found);
         }
     }
@@ -157,6 +145,7 @@ pub fn state_as_value(key: &Key, state: &[u8]) -> Result<Option<Value>, ConfigRe
             found.set("until_unix_ms", Value::Number(state.until_ms.into()));
         }
         Key::History { .. }
+        | Key::LayerState(..)
         | Key::Applied { .. }
         | Key::Exception { .. }
         | Key::Waiting(_)

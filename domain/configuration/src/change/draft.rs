@@ -16,7 +16,8 @@ use crate::change::plan::read_waiting;
 use crate::change::reapply::SamePath;
 use crate::change::set::Edit;
 use crate::change::{
-    consistency, flat_names, history, inherited_lists, revert, schema_edit, secret, waiting,
+    consistency, flat_names, history, inherited_lists, kill_switch, revert, schema_edit, secret,
+    waiting,
 };
 use crate::key::{self, Key};
 use crate::layer::Layer;
@@ -30,6 +31,9 @@ use crate::secret::usage;
 use crate::shared::VALUE_BYTES;
 use crate::source::{Content, STATE_BYTES_MAX, Source};
 use crate::value::Value;
+
+/// What disabling a flag adds to its layer, in bytes.
+const SWITCH_BYTES: usize = r#","enabled":false"#.len();
 
 /// The rows as they will be after a waiting change. Fails if the change does not fit the present rows.
 pub fn of_waiting<'s, 'v>(
@@ -59,6 +63,7 @@ pub(super) fn apply_each(
     edits: &[Edit],
     now: &WriteStamp,
 ) -> Result<(), Rejection> {
+    draft.is_stop = kill_switch::are_switches(edits);
     // Documents can refer to secrets of the same change, so these come first.
     let (secrets, others): (Vec<&Edit>, Vec<&Edit>) =
         edits.iter().partition(|edit| matches!(edit, Edit::SetSecret(_)));
@@ -357,7 +362,7 @@ fn stored_form(level: u32, content: Content) -> (Value, Bytes) {
         content.fitted()
     };
     let mut state = content.encode();
-    if state.len() > STATE_BYTES_MAX {
+    if state.len() > STATE_BYTES_MAX && content.source.is_some() {
         content.source = None;
         state = content.encode();
     }
@@ -384,17 +389,20 @@ pub(super) fn set_layer(
     if before.as_ref().map(|held| &held.row.state) == state.as_ref() {
         return Ok(());
     }
-    for key in reference_keys(layer, old.as_deref()) {
+    // Even those that stay are written anew: a concurrent change of a referenced document notices further paths by them.
+    let referred = before.as_ref().is_some_and(|held| held.has_placeholder());
+    for key in reference_keys(layer, old.as_deref().filter(|_| referred)) {
         set(draft, &key, None, now)?;
     }
-    for key in reference_keys(layer, content.as_ref()) {
+    let refers = state.as_deref().is_some_and(row::has_placeholder);
+    for key in reference_keys(layer, content.as_ref().filter(|_| refers)) {
         set(draft, &key, Some(ReferenceState.encode()), now)?;
     }
     let Some((content, state)) = content.zip(state) else {
         draft.set(&key, None);
         return Ok(());
     };
-    check_size(layer, &content, row::split_content(&state).0.len())?;
+    check_size(draft, layer, &content, row::split_content(&state).0.len())?;
     draft.spend(state.len() + content.nodes() * VALUE_BYTES)?;
     usage::check_references(&*draft, old.as_deref(), &content)?;
     let stored_content = match &stored {
@@ -430,7 +438,12 @@ fn reference_keys(layer: &Layer, content: Option<&Value>) -> Vec<Key> {
 }
 
 /// `bytes` is the size of the encoded content.
-fn check_size(layer: &Layer, content: &Value, bytes: usize) -> Result<(), ConfigRejection> {
+fn check_size(
+    draft: &Draft<'_, '_>,
+    layer: &Layer,
+    content: &Value,
+    bytes: usize,
+) -> Result<(), ConfigRejection> {
     let measure = |size, unit, limit| {
         if size <= limit {
             return Ok(());
@@ -438,8 +451,18 @@ fn check_size(layer: &Layer, content: &Value, bytes: usize) -> Result<(), Config
         let what = layer.to_string();
         Err(ConfigRejection::TooLarge { what, size, unit, limit })
     };
-    measure(bytes, "bytes", limits::CONFIG_CONTENT_BYTES_MAX)?;
-    measure(content.nodes(), "values", limits::CONFIG_NODES_MAX)?;
+    let has_flags = layer.document.as_str() == meridian_flags::DOCUMENT;
+    let (bytes_max, nodes_max) = if has_flags && draft.level() >= level::LAYER_DIFFERENCES {
+        // A full layer has room for the switches of its flags. No state may exceed what its parser accepts.
+        let spare = if draft.is_stop { 0 } else { meridian_flags::limits::FLAGS_MAX };
+        let extra =
+            if draft.is_stop { meridian_flags::limits::FLAGS_MAX * SWITCH_BYTES } else { 0 };
+        (limits::FLAG_LAYER_BYTES_MAX + extra, limits::FLAG_NODES_MAX - spare)
+    } else {
+        (limits::CONFIG_CONTENT_BYTES_MAX, limits::CONFIG_NODES_MAX)
+    };
+    measure(bytes, "bytes", bytes_max)?;
+    measure(content.nodes(), "values", nodes_max)?;
     measure(content.depth(), "levels", limits::CONFIG_DEPTH_MAX)
 }
 

@@ -73,14 +73,18 @@ pub(super) fn edited_parts([before, after]: [Option<&Value>; 2]) -> BTreeSet<Par
 
     let mut edited = BTreeSet::new();
     for kind in Kind::ALL {
-        for (name, old) in kind.members(before) {
-            let new = Part { kind, name }.find(after);
-            if new.is_none_or(|new| !deciding(old).eq(deciding(new))) {
+        let sections = [before, after].map(|side| side?.step(kind.section())?.as_object());
+        let [Some(old), Some(new)] = sections else {
+            let all = kind.members(before).chain(kind.members(after));
+            edited.extend(all.map(|(name, _)| Part { kind, name }));
+            continue;
+        };
+        for (name, [old, new]) in old.zip(new) {
+            if old != new && old.zip(new).is_none_or(|(old, new)| !deciding(old).eq(deciding(new)))
+            {
                 edited.insert(Part { kind, name });
             }
         }
-        let all = kind.members(after).map(|(name, _)| Part { kind, name });
-        edited.extend(all.filter(|part| part.find(before).is_none()));
     }
     edited
 }

@@ -1,4 +1,5 @@
-//! History: a record of every change with all changed rows, before and after.
+//! History: a record of every change with all changed rows, before and after. Of large layers, only the
+//! [differences](layer_states) are stored.
 //!
 //! History is stored as separate rows, so compaction of the tenant's keys does not affect it. Plans that read history
 //! do not depend on its rows, so a new record does not cause a conflict.
@@ -12,7 +13,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use meridian_core::actor::Actor;
+
 use meridian_core::codec::{Encoding, Reader, Writer};
 use meridian_core::key::{KeyRange, RangeEnd, Space};
 use meridian_core::kv::{Order, Range};
@@ -22,22 +23,18 @@ use meridian_core::revision::Revision;
 use meridian_core::view::View;
 
 use crate::change::guard::exception_uses::ExceptionUse;
-use crate::change::history_index::HistoryIndex;
-use crate::change::reapply::has_same_parents;
-use crate::change::{Approval, WaitingChange};
+use crate::change::history_index::{HistoryIndex, Position};
+use crate::change::past_rows::PastRows;
+use crate::change::row_history::RowHistory;
+use crate::change::{Approval, layer_states};
 use crate::key::{Key, RowKind};
 use crate::name::{ChangeId, Environment};
-use crate::pointer::Pointer;
-use crate::reader::{DecodedRow, RowReader, Rows};
+use crate::reader::{DecodedRow, Rows};
 use crate::rejection::ConfigRejection;
 use crate::row::{LabelState, RetentionState, Row, RowState, WriteStamp, last_text};
 use crate::time::When;
-use crate::value::Value;
 
 pub use crate::row::ChangedRow;
-
-/// The memory for a decoded record and its message, without its texts and rows, in bytes.
-const ENTRY_BYTES: usize = 1_024;
 
 /// The history record of a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -127,36 +124,53 @@ impl RowState for Record {
     const KIND: &'static str = "history";
 }
 
-/// All available records, oldest first.
-pub fn all(rows: &impl Rows) -> Result<Vec<HistoryEntry>, Rejection> {
-    rows.peek(&RowKind::History.prefix(), false)?
-        .into_iter()
-        .map(|(key, held)| decode_entry(&key, &held))
-        .collect()
-}
-
-/// Up to `limit` records before a revision, latest first. `select` may change a record, and says whether it belongs to the page.
-pub fn page(
-    rows: &impl Rows,
-    before: Revision,
-    limit: usize,
-    mut select: impl FnMut(&mut HistoryEntry) -> bool,
-) -> Result<Vec<HistoryEntry>, Rejection> {
-    let index = HistoryIndex::of(rows)?;
-    let (mut records, mut found) = (index.before(before), vec![]);
-    while found.len() < limit
-        && let Some((key, held)) = records.next().transpose()?
-    {
-        let mut past = decode_entry(&key, &held)?;
-        if select(&mut past) {
-            rows.spend(ENTRY_BYTES + held.row.state.len())?;
-            found.push(past);
-        }
+impl Record {
+    pub(super) fn item(&self, key: &Bytes) -> Option<&ChangedRow> {
+        self.items.get(self.items.binary_search_by(|item| item.key.cmp(key)).ok()?)
     }
-    Ok(found)
+
+    /// The size of the states that it holds, in bytes.
+    pub(crate) fn state_bytes(&self) -> usize {
+        self.items.iter().flat_map(|it| it.before.iter().chain(&it.after)).map(Bytes::len).sum()
+    }
 }
 
-/// Up to `limit` records after a revision, oldest first.
+impl HistoryEntry {
+    /// The entry with the [states of its large layers](layer_states).
+    pub fn loaded(mut self, view: &dyn View) -> Result<Self, Rejection> {
+        for item in &mut self.record.items {
+            *item = layer_states::load_item(view, item)?;
+            view.spend(item.before.iter().chain(&item.after).map(Bytes::len).sum())?;
+        }
+        Ok(self)
+    }
+
+    pub(super) fn stamp(&self) -> WriteStamp {
+        let (author, change) = (self.record.author.clone(), self.change.clone());
+        WriteStamp { revision: self.revision, author, at_ms: self.at_ms, change }
+    }
+}
+
+/// The records before a revision, latest first; with `prefixes`, only those that have changed such a row. Each is read when it is
+/// needed, and is not [loaded](HistoryEntry::loaded).
+pub fn before<'v>(
+    view: &'v dyn View,
+    revision: Revision,
+    prefixes: Option<&BTreeSet<Bytes>>,
+) -> Result<impl Iterator<Item = Result<HistoryEntry, Rejection>> + use<'v>, Rejection> {
+    let index = HistoryIndex::of_view(view)?;
+    let positions: Box<dyn Iterator<Item = Position>> = match prefixes {
+        Some(prefixes) => {
+            let all = RowHistory::after(view, 0)?.positions(prefixes).into_iter();
+            Box::new(all.rev().skip_while(move |position| position.revision >= revision))
+        }
+        None => Box::new(index.before(revision)),
+    };
+    let records = positions.filter_map(move |position| index.record(position).transpose());
+    Ok(records.map(|found| found.and_then(|(key, held)| decode_entry(&key, &held))))
+}
+
+/// Up to `limit` records after a revision, oldest first. They are not [loaded](HistoryEntry::loaded).
 pub fn after(
     rows: &impl Rows,
     revision: Revision,
@@ -193,126 +207,18 @@ pub fn changed_after(
 
 /// The record of a change.
 pub fn find(rows: &impl Rows, change: &ChangeId) -> Result<HistoryEntry, Rejection> {
+    find_unloaded(rows, change)?.loaded(rows.unguarded())
+}
+
+/// As [`find`], for those who need no states of layers.
+pub fn find_unloaded(rows: &impl Rows, change: &ChangeId) -> Result<HistoryEntry, Rejection> {
     let found = HistoryIndex::of(rows)?.find(change)?;
     let missing = || ConfigRejection::NotFound { what: "change", name: change.to_string() };
     let (key, held) = found.ok_or_else(missing)?;
     decode_entry(&key, &held)
 }
 
-/// The edits of some rows since a revision of each.
-#[derive(Default)]
-pub struct LaterEdits {
-    /// By key, latest first.
-    edits: BTreeMap<Bytes, Vec<LaterEdit>>,
-    /// The revision of the oldest available record; zero if there is none.
-    begins: Revision,
-}
-
-struct LaterEdit {
-    revision: Revision,
-    author: Box<str>,
-    not_before_ms: u64,
-    before: Option<Bytes>,
-    after: Option<Bytes>,
-}
-
-/// Finds the edits of rows after the given revision of each.
-pub fn later_edits(
-    rows: &impl Rows,
-    since: &BTreeMap<Bytes, Revision>,
-) -> Result<LaterEdits, Rejection> {
-    let index = HistoryIndex::of(rows)?;
-    let oldest = since.values().copied().min().unwrap_or(Revision::MAX);
-    let mut edits: BTreeMap<Bytes, Vec<LaterEdit>> = BTreeMap::new();
-    for found in index.before(Revision::MAX) {
-        let (_, held) = found?;
-        let revision = held.written_at();
-        if revision <= oldest {
-            break;
-        }
-        let record: Record = held.state()?;
-        for item in record.items {
-            if since.get(&item.key).is_some_and(|since| revision > *since) {
-                edits.entry(item.key).or_default().push(LaterEdit {
-                    revision,
-                    author: record.author.clone(),
-                    not_before_ms: record.not_before_ms,
-                    before: item.before,
-                    after: item.after,
-                });
-            }
-        }
-    }
-    // Afterwards, because records may have expired meanwhile.
-    Ok(LaterEdits { edits, begins: index.begins().unwrap_or(0) })
-}
-
-impl LaterEdits {
-    /// The state that a row had at its revision `base`, `Some(None)` if it did not exist. `None`: neither the history of
-    /// configuration nor that of keys goes back that far.
-    pub fn state_at(
-        &self,
-        reader: &RowReader<'_>,
-        key: &Bytes,
-        base: Revision,
-    ) -> Result<Option<Option<Bytes>>, Rejection> {
-        if base == 0 {
-            return Ok(Some(None));
-        }
-        let oldest = self.edits.get(key).and_then(|edits| edits.last());
-        if let Some(oldest) = oldest.filter(|_| (1..=base).contains(&self.begins)) {
-            return Ok(Some(oldest.before.clone()));
-        }
-        // Some rows change without a record, such as secrets.
-        let key = Key::decode(key).ok_or(ConfigRejection::Unreadable { what: "a key" })?;
-        let held = RowReader::at(reader.view(), base).get(&key).ok().flatten();
-        let held = held.filter(|held| held.revision == base);
-        Ok(held.map(|held| Some(held.row.state.clone())))
-    }
-
-    /// Whether only earlier steps of the plan to which a waiting change belongs have changed the value at a path of a layer:
-    /// changes that the same author has scheduled for an earlier time.
-    pub fn is_plan_of(&self, waiting: &WaitingChange, layer: &Bytes, path: &Pointer) -> bool {
-        let mut edits = self.of_path(layer, path).peekable();
-        edits.peek().is_some()
-            && edits.all(|edit| {
-                Actor::parse(&edit.author).person == Actor::parse(&waiting.author).person
-                    && (1..waiting.set.not_before_ms).contains(&edit.not_before_ms)
-            })
-    }
-
-    /// The edits of a path of a layer, latest first.
-    fn of_path<'e>(
-        &'e self,
-        layer: &Bytes,
-        path: &'e Pointer,
-    ) -> impl Iterator<Item = &'e LaterEdit> {
-        let has_changed = |edit: &&LaterEdit| {
-            let [before, after] = [&edit.before, &edit.after]
-                .map(|state| state.as_ref().and_then(|state| Value::decode(state).ok()));
-            let at = |content: &Option<Value>| content.as_ref().and_then(|it| it.at(path)).cloned();
-            // Or something above the path was removed.
-            at(&before) != at(&after) || !has_same_parents(before.as_ref(), after.as_ref(), path)
-        };
-        self.edits.get(layer).into_iter().flatten().filter(has_changed)
-    }
-
-    /// The conflict with the latest edit of a path of a layer.
-    pub fn conflict(&self, key: &Key, path: &Pointer, expected: Revision) -> ConfigRejection {
-        let latest = self.of_path(&key.encode(), path).next();
-        ConfigRejection::Conflict {
-            what: match path.steps() {
-                [] => key.to_string(),
-                _ => format!("{:?} of {key}", path.to_string()),
-            },
-            expected,
-            found: latest.map_or(expected, |edit| edit.revision),
-            who: latest.map_or_else(|| "somebody".into(), |edit| Actor::parse(&edit.author).name()),
-        }
-    }
-}
-
-fn decode_entry(key: &Key, held: &DecodedRow) -> Result<HistoryEntry, Rejection> {
+pub(super) fn decode_entry(key: &Key, held: &DecodedRow) -> Result<HistoryEntry, Rejection> {
     let Key::History { at_ms, change } = key else {
         return Err(ConfigRejection::Unreadable { what: "history" }.into());
     };
@@ -418,40 +324,14 @@ pub fn check_retained(rows: &impl Rows, revision: Revision) -> Result<(), Reject
     }
 }
 
-/// The old states, with their stamps, of all rows that have changed since a revision. They are found by undoing all
-/// later changes, newest first. This works for the whole history, also after compaction.
+/// The old states of all rows that have changed since a revision. This works for the whole history, also after compaction.
 pub fn states_at(
     rows: &impl Rows,
     revision: Revision,
-) -> Result<BTreeMap<Bytes, (Option<Bytes>, WriteStamp)>, Rejection> {
+) -> Result<BTreeMap<Bytes, Option<Bytes>>, Rejection> {
     check_retained(rows, revision)?;
-    let unknown = ChangeId::new("unknown")?;
-    let mut found: BTreeMap<Bytes, (Option<Bytes>, WriteStamp)> = BTreeMap::new();
-    let all = all(rows)?;
-    for past in all.iter().rev().filter(|past| past.revision > revision) {
-        for item in &past.record.items {
-            let stamp = WriteStamp {
-                revision: 0,
-                author: "unknown".into(),
-                at_ms: 0,
-                change: unknown.clone(),
-            };
-            found.insert(item.key.clone(), (item.before.clone(), stamp));
-        }
-    }
-    for past in all.iter().filter(|past| past.revision <= revision) {
-        for item in &past.record.items {
-            if let Some((_, stamp)) = found.get_mut(&item.key) {
-                *stamp = WriteStamp {
-                    revision: past.revision,
-                    author: past.record.author.clone(),
-                    at_ms: past.at_ms,
-                    change: past.change.clone(),
-                };
-            }
-        }
-    }
-    Ok(found)
+    let changed = PastRows::at(rows.unguarded(), revision)?.changed_rows(&KeyRange::all())?;
+    Ok(changed.into_iter().map(|(key, row)| (key, row.map(|row| row.state))).collect())
 }
 
 #[cfg(test)]

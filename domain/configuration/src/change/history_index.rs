@@ -14,14 +14,15 @@
 
 use std::collections::{BTreeSet, VecDeque};
 use std::hash::{DefaultHasher, Hasher as _};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, MutexGuard};
 
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::kv::{KeyValue, Order, Range};
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
-use meridian_core::view::{CachedRow, View};
+use meridian_core::view::View;
 
+use crate::derived::Derived;
 use crate::key::{Key, RowKind};
 use crate::name::ChangeId;
 use crate::reader::{DecodedRow, Rows};
@@ -126,25 +127,26 @@ fn all_keys() -> Range {
 }
 
 /// The history of a view.
+#[derive(Clone)]
 pub(super) struct HistoryIndex<'v> {
     view: &'v dyn View,
-    positions: Arc<Mutex<Positions>>,
+    positions: Arc<Derived<Positions>>,
 }
 
 impl<'v> HistoryIndex<'v> {
     /// Reads all keys of the history if the view has no cache, or if this is the first use.
     pub(super) fn of(rows: &'v impl Rows) -> Result<Self, Rejection> {
-        let view = rows.unguarded();
-        let empty = || -> CachedRow { Arc::new(Mutex::new(Positions::default())) };
-        let cached = view.row_cache().map(|cache| cache.history_index().get_or_init(empty));
-        let positions = cached.and_then(|cached| Arc::clone(cached).downcast().ok());
-        let index = Self { view, positions: positions.unwrap_or_default() };
+        Self::of_view(rows.unguarded())
+    }
+
+    pub(super) fn of_view(view: &'v dyn View) -> Result<Self, Rejection> {
+        let index = Self { view, positions: Derived::of(view) };
         index.positions().update(view)?;
         Ok(index)
     }
 
     fn positions(&self) -> MutexGuard<'_, Positions> {
-        self.positions.lock().unwrap_or_else(PoisonError::into_inner)
+        self.positions.lock()
     }
 
     /// The number of all records, and the positions of the oldest ones.
@@ -182,18 +184,14 @@ impl<'v> HistoryIndex<'v> {
         Ok(None)
     }
 
-    /// The records before a revision, latest first. Each is read when it is needed.
-    pub(super) fn before(
-        &self,
-        revision: Revision,
-    ) -> impl Iterator<Item = Result<RecordRow, Rejection>> {
-        let previous = |next: &Position| {
-            let all = &self.positions().by_revision;
+    /// The positions of the records before a revision, latest first.
+    pub(super) fn before(&self, revision: Revision) -> impl Iterator<Item = Position> + use<> {
+        let positions = Arc::clone(&self.positions);
+        let previous = move |next: &Position| {
+            let all = &positions.lock().by_revision;
             all.get(all.partition_point(|position| position < next).checked_sub(1)?).copied()
         };
-        let first = previous(&Position { revision, at_ms: 0, name: 0 });
-        let positions = std::iter::successors(first, previous);
-        positions.filter_map(|position| self.record(position).transpose())
+        std::iter::successors(previous(&Position { revision, at_ms: 0, name: 0 }), previous)
     }
 }
 

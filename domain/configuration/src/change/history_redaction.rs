@@ -10,14 +10,18 @@
 
 use bytes::Bytes;
 use meridian_core::rejection::Rejection;
+use meridian_core::txn::Txn;
+use meridian_core::view::View;
 use meridian_secret_value::reference;
 
 use crate::change::history::{ChangedRow, Record};
+use crate::change::layer_states::{self, Stub};
 use crate::change::set::{ChangeSet, Edit};
+use crate::format::json;
 use crate::key::Key;
 use crate::layer::Layer;
 use crate::name::SecretName;
-use crate::row::RowState as _;
+use crate::row::{RowState as _, split_content};
 use crate::source::{Content, Source};
 use crate::value::Value;
 
@@ -28,6 +32,8 @@ const PART_BYTES_MIN: usize = 8;
 #[derive(Debug)]
 pub struct Cleaner {
     values: Vec<String>,
+    /// The same as they are written in JSON.
+    escaped: Vec<String>,
     reference: String,
 }
 
@@ -39,7 +45,9 @@ impl Cleaner {
         values.sort_by_key(|value| std::cmp::Reverse(value.len()));
         values.dedup();
         let reference = reference::write(&secret.at(None).to_string());
-        Self { values, reference }
+        let quoted = values.iter().map(|value| json::write(&Value::text(value)));
+        let escaped = quoted.filter_map(|it| Some(it.get(1..it.len() - 1)?.to_owned())).collect();
+        Self { values, escaped, reference }
     }
 
     /// The content without the values; `None` if it contains none.
@@ -126,12 +134,31 @@ impl Cleaner {
         layers.collect()
     }
 
-    /// The record without the values; `None` if it contains none.
-    pub fn record(&self, record: &Record) -> Result<Option<Record>, Rejection> {
+    /// The transaction that removes the values from a [series of states](layer_states); `None` if it contains none.
+    pub fn series(
+        &self,
+        view: &dyn View,
+        layer: &Layer,
+        series: u64,
+    ) -> Result<Option<Txn>, Rejection> {
+        layer_states::rewrite(view, layer, series, |state| {
+            // A series can have thousands of large states, so only those that mention a value are parsed.
+            let values = String::from_utf8_lossy(split_content(state).0);
+            let is_mentioned = self.escaped.iter().any(|it| values.contains(it))
+                || Content::source_in(state, &Value::Null)?.is_some_and(|file| self.is_in(&file));
+            if is_mentioned { self.state(state) } else { Ok(None) }
+        })
+    }
+
+    /// The record without the values; `None` if it contains none. The series of its large states are cleaned first.
+    pub fn record(&self, view: &dyn View, record: &Record) -> Result<Option<Record>, Rejection> {
         let mut is_changed = false;
-        let mut state = |state: &Option<Bytes>| -> Result<Option<Bytes>, Rejection> {
+        let mut state = |key: &[u8], state: &Option<Bytes>| -> Result<Option<Bytes>, Rejection> {
             let Some(bytes) = state else { return Ok(None) };
-            let cleaned = self.state(bytes)?;
+            let cleaned = match Stub::find(key, Some(bytes)) {
+                Some((layer, stub)) => layer_states::renewed(view, &layer, stub)?,
+                None => self.state(bytes)?,
+            };
             is_changed |= cleaned.is_some();
             Ok(Some(cleaned.unwrap_or_else(|| bytes.clone())))
         };
@@ -141,8 +168,8 @@ impl Cleaner {
             items.push(if is_content {
                 ChangedRow {
                     key: item.key.clone(),
-                    before: state(&item.before)?,
-                    after: state(&item.after)?,
+                    before: state(&item.key, &item.before)?,
+                    after: state(&item.key, &item.after)?,
                 }
             } else {
                 item.clone()

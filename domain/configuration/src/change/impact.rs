@@ -1,43 +1,43 @@
 //! The effect of a write: what each environment gets before and after it. Plans, the guard and the history use this one result.
 //!
-//! `affected_documents` finds the documents. Each is compared and validated for all regions and label combinations of its
-//! layers, and without them. If the change is not limited to environments, the target without an environment is checked, too.
+//! `affected_documents` finds the documents, and `document_effects` compares and validates them. If the change is not limited to
+//! environments, the target without an environment is checked, too.
 
-use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
+use meridian_core::key::Space;
 use meridian_core::limits;
 use meridian_core::rejection::Rejection;
 use meridian_core::view::View;
 
-use crate::binding::BoundSchema;
-use crate::binding::narrowing::ComparisonCache;
-use crate::change::affected_documents::{AffectedDocuments, too_many_documents};
+use crate::change::affected_documents::{AffectedDocuments, Extent, Focus};
 use crate::change::affected_environments::{self, SecretEffect, Sides};
-use crate::change::affected_instances::{DocumentVariants, Variants};
+use crate::change::affected_instances::DocumentVariants;
 use crate::change::diff::Difference;
+use crate::change::document_effects::DocumentEffects;
 use crate::change::layer_files::diff_with_order;
-use crate::change::plan_notes::{Collector, Notes};
-use crate::change::protection;
-use crate::change::readers::{OtherSecrets, Readers};
+use crate::change::past_rows::PastRows;
+use crate::change::plan_notes::Notes;
+use crate::change::readers::Readers;
 use crate::change::record::changed_rows;
-use crate::change::sensitive::Sensitive;
+use crate::change::sensitive::{self, Sensitive};
+use crate::change::{error_budget, kept_effects, protection};
+use crate::key::Key;
 use crate::layer::Target;
 use crate::name::{Application, Document, Environment};
 use crate::reader::{Draft, Rows};
-use crate::rejection::{ConfigRejection, Violation};
-use crate::resolve::{Effective, Resolver, too_many_values};
+use crate::rejection::Violation;
+use crate::resolve::{Resolver, too_many_values};
 use crate::segment;
-use crate::validation::flags::FlagCheck;
-use crate::validation::{self, raw_keys};
+use crate::validation::raw_keys;
 use crate::value::Value;
 
 /// The maximum number of values in the effective documents that a change affects. If all documents differ, they take about 400 MB.
 pub(super) const AFFECTED_VALUES_MAX: usize = 10_000_000;
-/// The memory for the effect on one document, without its values, in bytes.
-const EFFECT_BYTES: usize = 512;
+/// An effect remembers up to this number of differences. More would take memory that nobody has announced.
+const DIFFERENCES_KEPT_MAX: usize = 4;
 /// The memory for a difference in a response, without its values, in bytes.
 const DIFFERENCE_BYTES: usize = 320;
 
@@ -52,9 +52,43 @@ pub struct Effect {
     pub before: Option<Arc<Value>>,
     /// The value after the change, if there is one.
     pub after: Option<Arc<Value>>,
+    differences: KnownDifferences,
+}
+
+/// Shared by the effects in environments with the same layers.
+#[derive(Clone, Debug, Default, Eq)]
+struct KnownDifferences(Arc<OnceLock<Vec<Difference>>>);
+
+/// They follow from the values.
+impl PartialEq for KnownDifferences {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
 }
 
 impl Effect {
+    pub fn new(
+        application: Application,
+        document: Document,
+        target: Target,
+        before: Option<Arc<Value>>,
+        after: Option<Arc<Value>>,
+    ) -> Self {
+        Self {
+            application,
+            document,
+            target,
+            before,
+            after,
+            differences: KnownDifferences::default(),
+        }
+    }
+
+    /// The same effect for another target.
+    pub(super) fn for_target(&self, target: Target) -> Self {
+        Self { target, ..self.clone() }
+    }
+
     /// Whether the value, or the order of its members, would change.
     pub fn is_changed(&self) -> bool {
         match (&self.before, &self.after) {
@@ -65,7 +99,14 @@ impl Effect {
 
     /// The leaves that would change.
     pub fn differences(&self) -> Vec<Difference> {
-        diff_with_order(self.before.as_deref(), self.after.as_deref())
+        let KnownDifferences(known) = &self.differences;
+        known.get().cloned().unwrap_or_else(|| {
+            let found = diff_with_order(self.before.as_deref(), self.after.as_deref());
+            if found.len() <= DIFFERENCES_KEPT_MAX {
+                known.get_or_init(|| found.clone());
+            }
+            found
+        })
     }
 }
 
@@ -76,6 +117,10 @@ pub struct Impact {
     pub effects: Vec<Effect>,
     /// The number of effective documents that were checked.
     pub checked: usize,
+    /// The number of those that were resolved. The others have the same layers as one of these.
+    pub resolved: usize,
+    /// Whether affected documents were left out, because the reader has not asked for them.
+    pub is_partial: bool,
     pub violations: Vec<Violation>,
     /// The affected documents with their variants.
     pub documents: DocumentVariants,
@@ -119,21 +164,23 @@ pub fn impact(draft: &Draft<'_, '_>, may_see: MaySee<'_>) -> Result<Impact, Reje
 
 /// As [`impact`], for a plan that people read.
 pub fn impact_with_notes(draft: &Draft<'_, '_>, may_see: MaySee<'_>) -> Result<Impact, Rejection> {
-    let (notes, rules) = (Some(Collector::new(draft)?), Some(draft.stored().view()));
-    let found = compare(draft, Some(may_see), AFFECTED_VALUES_MAX, notes, rules)?;
+    let found = compare(
+        draft,
+        &Request { has_notes: true, lists_implied: true, ..Request::of(draft, may_see) },
+    )?;
     found.with_sensitive(draft, &[draft.stored(), draft])
 }
 
-/// As [`impact_with_notes`], without validation: the change was valid when it took effect. `rules` has the access rules of that
-/// time, if they are still known. What the `present` rows mark as sensitive is so for earlier values, too.
+/// As [`impact_with_notes`], without validation: the change was valid when it took effect. What the `present` rows mark as sensitive
+/// is so for earlier values, too; `None` if they are those of the draft.
 pub(super) fn of_applied(
     draft: &Draft<'_, '_>,
-    values_max: usize,
-    rules: Option<&dyn View>,
-    present: &dyn Rows,
+    request: &Request<'_>,
+    present: Option<&dyn Rows>,
 ) -> Result<Impact, Rejection> {
-    let found = compare(draft, None, values_max, Some(Collector::new(draft)?), rules)?;
-    Impact { violations: vec![], ..found }.with_sensitive(draft, &[draft.stored(), draft, present])
+    let states: Vec<&dyn Rows> =
+        [draft.stored() as &dyn Rows, draft].into_iter().chain(present).collect();
+    Impact { violations: vec![], ..compare(draft, request)? }.with_sensitive(draft, &states)
 }
 
 /// As [`impact`], with another limit for the values in the affected documents. If the change adds none, they may have twice as many:
@@ -143,70 +190,156 @@ pub fn impact_within(
     may_see: MaySee<'_>,
     values_max: usize,
 ) -> Result<Impact, Rejection> {
-    compare(draft, Some(may_see), values_max, None, Some(draft.stored().view()))
+    compare(draft, &Request { values_max, ..Request::of(draft, may_see) })
 }
 
-/// Without `may_see`, nothing is validated. Without `rules`, readers are not compared.
-fn compare(
-    draft: &Draft<'_, '_>,
-    may_see: Option<MaySee<'_>>,
-    values_max: usize,
-    notes: Option<Collector>,
-    rules: Option<&dyn View>,
-) -> Result<Impact, Rejection> {
-    let before = Resolver::new(draft.stored()).with_values_max(values_max.saturating_mul(2));
-    let after = Resolver::new(draft).with_values_max(values_max.saturating_mul(2));
-    let mut found = Impact::of_rows(draft, Sides { before: &before, after: &after })?;
-    let affected = AffectedDocuments::find(draft, &before, &after, &found.secrets)?;
+/// What is wanted of a comparison.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Request<'a> {
+    /// Without it, nothing is validated.
+    pub may_see: Option<MaySee<'a>>,
+    pub values_max: usize,
+    pub has_notes: bool,
+    /// Whether the documents that only appear or disappear with their environment are effects.
+    pub lists_implied: bool,
+    /// The access rules of the time of the change. Without them, readers are not compared.
+    pub rules: Option<&'a dyn View>,
+    /// The rows before an applied change.
+    pub past: Option<&'a PastRows<'a>>,
+    pub focus: Option<Focus<'a>>,
+}
+
+impl<'a> Request<'a> {
+    fn of(draft: &Draft<'_, 'a>, may_see: MaySee<'a>) -> Self {
+        Self {
+            may_see: Some(may_see),
+            values_max: AFFECTED_VALUES_MAX,
+            rules: Some(draft.stored().view()),
+            ..Self::default()
+        }
+    }
+}
+
+fn compare(draft: &Draft<'_, '_>, request: &Request<'_>) -> Result<Impact, Rejection> {
+    let is_unlimited = draft.is_stop && request.values_max == AFFECTED_VALUES_MAX;
+    let values_max = if is_unlimited { usize::MAX / 4 } else { request.values_max };
+    let before = Resolver::new(draft.stored()).with_values_max(2 * values_max);
+    let after = Resolver::new(draft).with_values_max(2 * values_max);
+    let sides = Sides { before: &before, after: &after };
+    let mut found = Impact::of_rows(draft, sides)?;
+
     found.raw = raw_keys::affected_keys(draft)?;
-    if notes.is_some() {
-        found.environments = after.environments()?.len();
-        found.weakened = protection::weakened_by_moves(draft)?;
-    }
-    if let Some(may_see) = may_see {
-        let stored = raw_keys::check_stored(draft.stored().view(), &after, &found.raw, &|key| {
-            may_see(ViolationSource::Key(key))
-        })?;
-        for violation in stored {
-            found.push_violation(violation);
-        }
-        for violation in segment::violations(draft)? {
-            found.push_violation(violation);
-        }
-    }
-    let mut comparison = Comparison {
-        rows: draft,
-        shown_bytes: BTreeMap::new(),
-        restored: draft.restored(),
-        before: &before,
-        after: &after,
-        may_see,
-        narrowing: ComparisonCache::new(),
-        flags: FlagCheck::at_level(draft.stored().view().cluster().level()),
-        notes,
-        other_secrets: BTreeSet::new(),
-        found,
-    };
-    for document_target in affected.targets {
-        let has_other_schemas = affected.with_other_schemas.contains(&document_target);
-        let (application, document, environment) = document_target;
-        let variants = comparison.variants(&application, &document)?;
-        for (region, labels) in variants.iter().cloned() {
-            let target = Target { environment: environment.clone(), region, labels };
-            comparison.add(&application, &document, target, has_other_schemas)?;
-        }
-    }
-    if after.values() > values_max.max(before.values()) {
-        return Err(too_many_values(values_max));
+    if let Some(may_see) = request.may_see {
+        let may_see = |key: &Bytes| may_see(ViolationSource::Key(key));
+        found.violations =
+            raw_keys::check_stored(draft.stored().view(), &after, &found.raw, &may_see)?;
+        found.violations.extend(segment::violations(draft)?);
     }
 
-    let Comparison { notes, other_secrets, mut found, .. } = comparison;
-    if let Some(rules) = rules {
-        let sides = Sides { before: &before, after: &after };
-        found.readers = Readers::of(draft, sides, rules, &other_secrets)?;
+    let mut compared = compare_documents(draft, sides, &found, request)?;
+    let [old_values, new_values] = compared.values;
+    if new_values > values_max.max(old_values) || old_values > 2 * values_max {
+        return Err(too_many_values(values_max));
+    }
+    found.reached.append(&mut compared.reached);
+    found.violations.append(&mut compared.violations);
+    found.violations.truncate(limits::VIOLATIONS_SHOWN_MAX);
+
+    if request.has_notes {
+        draft.spend(bytes_for_showing(&compared.effects))?;
+        found.notes = compared.notes;
+        found.environments = after.environment_tree()?.len();
+        found.weakened = protection::weakened_by_moves(draft)?;
+    } else {
+        compared.other_secrets.clear();
+    }
+    if let Some(rules) = request.rules {
+        found.readers = Readers::of(draft, sides, rules, &compared.other_secrets)?;
         found.add_exposed(draft, sides, rules)?;
     }
-    Ok(Impact { notes: notes.map(|collector| collector.notes).unwrap_or_default(), ..found })
+    let DocumentEffects { effects, checked, resolved, documents, is_partial, .. } = compared;
+    Ok(Impact { effects, checked, resolved, is_partial, documents, ..found })
+}
+
+/// `of_rows` is the effect without documents.
+fn compare_documents(
+    draft: &Draft<'_, '_>,
+    sides: Sides<'_, '_>,
+    of_rows: &Impact,
+    request: &Request<'_>,
+) -> Result<DocumentEffects, Rejection> {
+    if !request.lists_implied && has_only_implied_effects(draft, of_rows, request.past.is_some())? {
+        return Ok(DocumentEffects::default());
+    }
+    let has_stored_rows =
+        request.past.is_none_or(|past| !past.is_compacted() && past.replaced.is_empty());
+    if has_stored_rows
+        && request.focus.is_none()
+        && let Some(kept) = kept_effects::find(draft)?
+    {
+        return Ok(kept);
+    }
+
+    let extent = Extent {
+        history: request.past.map(|past| &past.history),
+        focus: request.focus,
+        counts_authors: false,
+    };
+    let affected = AffectedDocuments::find(draft, sides, &of_rows.secrets, extent)?;
+    let is_kept = request.past.is_none() && affected.targets.len() >= kept_effects::DOCUMENTS_MIN;
+    let found = DocumentEffects::of(
+        draft,
+        sides,
+        &affected,
+        request.may_see,
+        request.has_notes || is_kept,
+    )?;
+    if is_kept && found.violations.is_empty() {
+        kept_effects::keep(draft, &found)?;
+    }
+    Ok(found)
+}
+
+/// Whether a draft only creates environments that equal their parents, or deletes some, and the guard needs none of their documents.
+fn has_only_implied_effects(
+    draft: &Draft<'_, '_>,
+    of_rows: &Impact,
+    is_applied: bool,
+) -> Result<bool, Rejection> {
+    for (key, held) in draft.changed() {
+        let is_implied = match (Key::decode(key), held) {
+            (Some(Key::Environment(name)), Some(_)) => of_rows.copies.contains(&name),
+            (Some(Key::Environment(name)), None) => {
+                is_applied || protection::approvals_in(draft.stored(), &name)? == 0
+            }
+            (key, _) => matches!(key, Some(Key::Refusals(_))),
+        };
+        if !is_implied {
+            return Ok(false);
+        }
+    }
+    // Exceptions to freezes, and error budgets, are decided by document.
+    let has_budgets = Space::SERVICE_LEVEL.count(draft.stored().view(), error_budget::range())? > 0;
+    Ok(is_applied
+        || !has_budgets
+            && protection::open_freezes(draft, &of_rows.reached, draft.at_ms)?.is_empty())
+}
+
+/// The memory for the differences of effects: a response repeats them for each target.
+fn bytes_for_showing(effects: &[Effect]) -> usize {
+    let mut known = BTreeMap::new();
+    let each = effects.iter().map(|effect| {
+        let addresses = [&effect.before, &effect.after].map(|side| side.as_ref().map(Arc::as_ptr));
+        *known.entry(addresses).or_insert_with(|| {
+            let each = effect.differences().into_iter().map(|leaf| {
+                // As a value, as lines, and both in the encoded response.
+                let values = [leaf.before, leaf.after].into_iter().flatten();
+                DIFFERENCE_BYTES + values.map(|value| 4 * value.bytes()).sum::<usize>()
+            });
+            each.sum::<usize>()
+        })
+    });
+    each.sum()
 }
 
 impl Impact {
@@ -246,307 +379,14 @@ impl Impact {
         states: &[&dyn Rows],
     ) -> Result<Self, Rejection> {
         let edited = changed_rows(draft)?;
-        self.sensitive = Arc::new(Sensitive::of(states, &edited, self.documents.keys()));
+        let others = if self.is_partial {
+            sensitive::bound_heirs(draft.unguarded(), &edited)?
+        } else {
+            vec![]
+        };
+        self.sensitive =
+            Arc::new(Sensitive::of(states, &edited, self.documents.keys().chain(&others)));
         self.notes.hide(&self.sensitive);
         Ok(self)
     }
-
-    fn push_violation(&mut self, violation: Violation) {
-        if self.violations.len() < limits::VIOLATIONS_SHOWN_MAX {
-            self.violations.push(violation);
-        }
-    }
 }
-
-/// Compares effective documents before and after the change.
-struct Comparison<'c, 'r> {
-    rows: &'c dyn Rows,
-    /// The memory for showing the differences between two values, by their addresses.
-    shown_bytes: BTreeMap<[Option<usize>; 2], usize>,
-    restored: &'c BTreeSet<Document>,
-    before: &'c Resolver<'r>,
-    after: &'c Resolver<'r>,
-    may_see: Option<MaySee<'c>>,
-    narrowing: ComparisonCache,
-    flags: FlagCheck,
-    notes: Option<Collector>,
-    other_secrets: BTreeSet<OtherSecrets>,
-    found: Impact,
-}
-
-impl Comparison<'_, '_> {
-    /// The variants of a document, before and after the change.
-    fn variants(
-        &mut self,
-        application: &Application,
-        document: &Document,
-    ) -> Result<Arc<Variants>, Rejection> {
-        let name = (application.clone(), document.clone());
-        let vacant = match self.found.documents.entry(name) {
-            Entry::Occupied(known) => return Ok(Arc::clone(known.get())),
-            Entry::Vacant(vacant) => vacant,
-        };
-        let mut variants = self.after.variants(application, document)?;
-        for variant in self.before.variants(application, document)? {
-            if !variants.contains(&variant) {
-                variants.push(variant);
-            }
-        }
-        Ok(Arc::clone(vacant.insert(Arc::new(variants))))
-    }
-
-    /// Adds the effect on one effective document, and the violations in it.
-    fn add(
-        &mut self,
-        application: &Application,
-        document: &Document,
-        target: Target,
-        has_other_schemas: bool,
-    ) -> Result<(), Rejection> {
-        self.found.checked += 1;
-        if self.found.checked > limits::EFFECTIVE_CHECKED_MAX {
-            return Err(too_many_documents());
-        }
-        // Also lets the member stop the plan between two documents, whose rules may be costly.
-        self.rows.spend(EFFECT_BYTES)?;
-        let old = document_or_violation(self.before.effective(application, document, &target))?;
-        // A document that was invalid before had no effective value.
-        let old = old.ok().flatten();
-        let new = document_or_violation(self.after.effective(application, document, &target))?;
-        let new = match new {
-            Ok(new) => new,
-            Err(mut violation) => {
-                let source = ViolationSource::Document(application, document, &target);
-                if !self.may_see.is_some_and(|may_see| may_see(source)) {
-                    // The text of the reference is a value of the document, too.
-                    REFERENCE.clone_into(&mut violation.rule);
-                }
-                self.found.push_violation(violation);
-                None
-            }
-        };
-        let inherited = match (&old, &new) {
-            (None, Some(_)) => self.inherited(application, document, &target)?,
-            _ => None,
-        };
-        let (known_at, known) = match &inherited {
-            Some((at, document)) => (at, document.as_ref()),
-            None => (&target, old.as_ref()),
-        };
-        self.validate(application, document, &target, known_at, known, new.as_ref())?;
-        if has_other_schemas && new.is_some() && target.environment.is_some() {
-            self.found.reached.insert(target.environment.clone());
-        }
-        if let Some(notes) = &mut self.notes {
-            notes.add(application, document, &target, old.as_ref(), new.as_ref());
-            if let (Some(old), Some(new)) = (&old, &new) {
-                let (name, environment) = ((application, document), target.environment.as_ref());
-                OtherSecrets::collect(&mut self.other_secrets, name, environment, [old, new]);
-            }
-        }
-        let (before, after) = compared_values(self.after, old, new)?;
-        let effect = Effect {
-            application: application.clone(),
-            document: document.clone(),
-            target,
-            before,
-            after,
-        };
-        if effect.is_changed() {
-            self.found.reached.insert(effect.target.environment.clone());
-            if self.notes.is_some() {
-                self.spend_for_showing(&effect)?;
-            }
-            self.found.effects.push(effect);
-        }
-        Ok(())
-    }
-
-    /// Announces the memory for the differences of an effect: a response repeats them for each target.
-    fn spend_for_showing(&mut self, effect: &Effect) -> Result<(), Rejection> {
-        let sides = [&effect.before, &effect.after];
-        let addresses = sides.map(|side| side.as_ref().map(|value| Arc::as_ptr(value).addr()));
-        let bytes = self.shown_bytes.entry(addresses).or_insert_with(|| {
-            let each = effect.differences().into_iter().map(|leaf| {
-                let values = [leaf.before, leaf.after].into_iter().flatten();
-                // As a value, as lines, and both in the encoded response.
-                let values: usize = values.map(|value| 4 * value.bytes()).sum();
-                DIFFERENCE_BYTES + values
-            });
-            each.sum()
-        });
-        self.rows.spend(*bytes)
-    }
-
-    /// The document that a new environment inherits: that of the nearest environment above it that exists already. What was accepted
-    /// there does not prevent the environment.
-    fn inherited(
-        &self,
-        application: &Application,
-        document: &Document,
-        target: &Target,
-    ) -> Result<Option<(Target, Option<Effective>)>, Rejection> {
-        let lineage = self.after.lineage(target.environment.as_ref())?;
-        let exists = |name: &&Environment| self.before.lineage(Some(*name)).is_ok();
-        let above = lineage.iter().find(exists);
-        if above == target.environment.as_ref() {
-            return Ok(None);
-        }
-        let above = Target { environment: above.cloned(), ..target.clone() };
-        let found = document_or_violation(self.before.effective(application, document, &above))?;
-        Ok(Some((above, found.ok().flatten())))
-    }
-
-    /// Validates a document against its schemas and checks its feature flags. The schemas must fit each other even if there
-    /// is no document. `old` is the document with which it is compared, and `known_at` its target.
-    fn validate(
-        &mut self,
-        application: &Application,
-        document: &Document,
-        target: &Target,
-        known_at: &Target,
-        old: Option<&Effective>,
-        new: Option<&Effective>,
-    ) -> Result<(), Rejection> {
-        let Some(may_see) = self.may_see else { return Ok(()) };
-        let name = format!("{application}/{document}");
-        let bound = schemas_or_none(self.after.bound(application, document, target))?;
-        let mut found = self.schema_violations(&bound, new, &name, target);
-        if !found.is_empty() {
-            // A later version of Meridian can have stricter schemas. Only what the change adds prevents it.
-            let bound = schemas_or_none(self.before.bound(application, document, known_at))?;
-            let known = self.schema_violations(&bound, old, &name, target);
-            found.retain(|violation| !known.contains(violation));
-        }
-        let is_visible = || may_see(ViolationSource::Document(application, document, target));
-        for mut violation in found {
-            if !violation.value.is_empty() && !is_visible() {
-                HIDDEN.clone_into(&mut violation.value);
-            }
-            self.found.push_violation(violation);
-        }
-        let Some(new) = new else {
-            return Ok(());
-        };
-        let old = if self.restored.contains(document) { Some(new) } else { old };
-        let after = self.after;
-        let exists = |name: &str| {
-            Environment::new(name).is_ok_and(|name| after.lineage(Some(&name)).is_ok())
-        };
-        for mut violation in
-            validation::purpose::check(&bound, document, &name, target, old, new, &exists)?
-        {
-            if !is_visible() {
-                (violation.path, violation.rule) = (String::new(), FIELDS.to_owned());
-            }
-            self.found.push_violation(violation);
-        }
-        for mut violation in self.flags.check(document, &name, target, old, new) {
-            if !is_visible() {
-                (violation.path, violation.rule) = (String::new(), FLAGS.to_owned());
-            }
-            self.found.push_violation(violation);
-        }
-        Ok(())
-    }
-
-    /// The places where schemas do not fit each other, and where a document does not fit its schemas.
-    fn schema_violations(
-        &mut self,
-        bound: &[BoundSchema],
-        document: Option<&Effective>,
-        name: &str,
-        target: &Target,
-    ) -> Vec<Violation> {
-        let wrong = BoundSchema::check_narrowing(bound, &mut self.narrowing).into_iter();
-        let mut found: Vec<Violation> = wrong
-            .map(|(layer, rule)| Violation {
-                document: name.to_owned(),
-                target: target.to_string(),
-                path: String::new(),
-                layer: layer.to_string(),
-                rule,
-                value: String::new(),
-            })
-            .collect();
-        if let Some(document) = document {
-            found.extend(validation::check(bound, document, name, target));
-        }
-        found
-    }
-}
-
-/// The values of [`Effect::before`] and [`Effect::after`].
-fn compared_values(
-    resolver: &Resolver<'_>,
-    before: Option<Effective>,
-    after: Option<Effective>,
-) -> Result<(Option<Arc<Value>>, Option<Arc<Value>>), Rejection> {
-    if let (Some(before), Some(after)) = (&before, &after)
-        && before.secrets != after.secrets
-        && (before.template == after.template || has_other_versions(before, after))
-    {
-        return Ok((Some(with_versions(resolver, before)?), Some(with_versions(resolver, after)?)));
-    }
-    let template = |effective: Effective| effective.template;
-    Ok((before.map(template), after.map(template)))
-}
-
-fn has_other_versions(before: &Effective, after: &Effective) -> bool {
-    let secrets = before.secrets.as_ref().zip(after.secrets.as_ref());
-    secrets.is_some_and(|(before, after)| before.has_other_versions(after))
-}
-
-fn with_versions(resolver: &Resolver<'_>, effective: &Effective) -> Result<Arc<Value>, Rejection> {
-    match &effective.secrets {
-        Some(secrets) => resolver.share(secrets.with_versions(&effective.value), 0),
-        None => Ok(Arc::clone(&effective.value)),
-    }
-}
-
-/// Replaces a problem of feature flags in a document that the caller may not read.
-const FLAGS: &str = "the definitions of the feature flags would be invalid";
-
-/// Replaces an unknown field or an unusable value in a document that the caller may not read.
-const FIELDS: &str = "the document would have a field that Meridian does not know or cannot use";
-
-/// Replaces a value that the caller may not read.
-const HIDDEN: &str = "hidden";
-
-/// The schemas of an effective document; none if its environment does not exist any more.
-fn schemas_or_none(
-    found: Result<Vec<BoundSchema>, Rejection>,
-) -> Result<Vec<BoundSchema>, Rejection> {
-    match found {
-        Err(rejection) if ConfigRejection::is_missing(&rejection, "environment") => Ok(vec![]),
-        found => found,
-    }
-}
-
-/// Separates expected outcomes from errors: a broken reference becomes a violation, and a missing environment or
-/// application means that there is no document.
-fn document_or_violation(
-    found: Result<Option<Effective>, Rejection>,
-) -> Result<Result<Option<Effective>, Violation>, Rejection> {
-    let rejection = match found {
-        Ok(found) => return Ok(Ok(found)),
-        Err(rejection) => rejection,
-    };
-    match rejection.feature() {
-        Some(ConfigRejection::NotFound { .. }) => Ok(Ok(None)),
-        Some(ConfigRejection::Reference { document, target, path, reference, why }) => {
-            Ok(Err(Violation {
-                document: document.clone(),
-                target: target.clone(),
-                path: path.clone(),
-                layer: String::new(),
-                rule: format!("the reference {reference:?} {why}"),
-                value: String::new(),
-            }))
-        }
-        _ => Err(rejection),
-    }
-}
-
-/// Replaces the error of a reference in a document that the caller may not read.
-const REFERENCE: &str = "a reference in this document cannot be resolved";

@@ -84,9 +84,9 @@ fn lower_value(draft: &Draft<'_, '_>, layer: &Layer) -> Result<Option<(Value, La
         return Ok(None);
     }
     let contents: Vec<&Value> = layers.iter().map(|(_, content)| &**content).collect();
-    let merged = merge::merge(&contents, &merge::Strategies::default());
+    let merged = merge::merged_value(&contents, &merge::Strategies::default());
     let highest = layers.last().map(|(layer, _)| layer.clone());
-    Ok(merged.map(|merged| merged.value()).zip(highest))
+    Ok(merged.map(|(value, _)| value).zip(highest))
 }
 
 /// The layers below one, lowest first.

@@ -41,14 +41,15 @@ pub(super) fn required(set: &ChangeSet, rights: &CompiledRights) -> Option<Requi
 
 /// Whether a change consists of nothing but edits that switch flags off.
 pub(crate) fn only_switches_off(set: &ChangeSet) -> bool {
+    set.owner.is_empty() && set.files.is_empty() && are_switches(&set.edits)
+}
+
+pub(super) fn are_switches(edits: &[Edit]) -> bool {
     let is_switch = |edit: &Edit| {
         edit.flag_layer().is_some()
             && matches!(edit, Edit::SetPath { pointer, value, .. } if is_off(pointer.steps(), value))
     };
-    !set.edits.is_empty()
-        && set.owner.is_empty()
-        && set.files.is_empty()
-        && set.edits.iter().all(is_switch)
+    !edits.is_empty() && edits.iter().all(is_switch)
 }
 
 /// Whether all that programs notice of a change is that feature flags are off.

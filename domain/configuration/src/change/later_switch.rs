@@ -46,7 +46,8 @@ pub(super) fn check(draft: &Draft<'_, '_>, waiting: &WaitingChange) -> Result<()
             let found = if stamp.revision == 0 { before.revision } else { stamp.revision };
 
             let is_pause = || {
-                history::find(reader, &stamp.change).is_ok_and(|it| it.record.not_before_ms != 0)
+                history::find_unloaded(reader, &stamp.change)
+                    .is_ok_and(|it| it.record.not_before_ms != 0)
             };
             if found > proposed && !is_pause() {
                 let (what, who) =

@@ -18,7 +18,9 @@
 //! | `flag_excerpt` | the flags that an edit of flags affects, with what they refer to |
 //! | `flat_names` | values and names below them in different layers |
 //! | `affected_documents` | the documents that the edits affect |
-//! | [`impact`] | their values before and after, and violations |
+//! | [`impact`], `document_effects` | their values before and after, and violations |
+//! | `equal_environments`, `kept_effects` | the environments and the requests that share one comparison |
+//! | `environment_rows` | the layers, bindings and secrets of one environment |
 //! | [`affected_environments`] | the environments that it reaches by secrets and settings |
 //! | [`readers`] | who can read more or less afterwards |
 //! | [`sensitive`] | the values that no description contains |
@@ -45,6 +47,8 @@
 //! | [`reauthorization`] | whether authors and approvers still have their permissions |
 //! | [`ownership`] | who answers for work that continues after its author has left |
 //! | [`history`], `history_index`, `record` | records of applied changes |
+//! | [`layer_states`] | the earlier states of large layers, as differences |
+//! | `row_history`, `past_rows`, `later_edits` | the records of each row; its state at a revision; its edits since then |
 //! | [`applied_files`] | what directories of files have applied last |
 //! | [`recent_activity`] | what has happened since a revision, also without a record |
 //! | [`history_redaction`] | removing secrets from these records |
@@ -59,7 +63,7 @@
 
 pub mod set;
 
-mod affected_documents;
+pub(crate) mod affected_documents;
 pub mod affected_environments;
 pub mod affected_instances;
 pub mod applied_files;
@@ -69,7 +73,10 @@ pub mod credentials;
 pub mod description;
 pub mod diff;
 pub mod diff_lines;
+mod document_effects;
 pub mod draft;
+mod environment_rows;
+mod equal_environments;
 pub mod error_budget;
 mod flag_excerpt;
 mod flat_names;
@@ -79,14 +86,18 @@ mod history_index;
 pub mod history_redaction;
 pub mod impact;
 mod inherited_lists;
+mod kept_effects;
 pub(crate) mod kill_switch;
+mod later_edits;
 mod later_switch;
 pub mod layer_files;
+pub mod layer_states;
 mod named_list;
 pub mod outbound_permissions;
 pub mod ownership;
 mod parent_secrets;
 pub mod past_impact;
+pub(crate) mod past_rows;
 pub mod permissions;
 pub mod permitted;
 pub mod persons;
@@ -102,6 +113,7 @@ pub mod recent_activity;
 mod record;
 mod revert;
 pub mod review;
+pub(crate) mod row_history;
 mod rule_intention;
 mod rule_words;
 mod schema_edit;

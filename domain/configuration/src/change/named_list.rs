@@ -10,8 +10,8 @@ use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 use sha2::{Digest as _, Sha256};
 
-use crate::change::history;
 use crate::change::inherited_lists::lower_layers;
+use crate::change::later_edits::LaterEdits;
 use crate::format::json;
 use crate::key::Key;
 use crate::layer::Layer;
@@ -73,11 +73,11 @@ impl Layered {
         let Self { own, lower: present } = Self::now(draft, layer, own.cloned().map(Arc::new))?;
         let key = |layer: &Layer| Key::Content(layer.clone()).encode();
         let since = present.iter().map(|(layer, _)| (key(layer), revision)).collect();
-        let later = history::later_edits(draft.stored(), &since)?;
+        let later = LaterEdits::of(draft.stored(), &since)?;
 
         let mut lower = vec![];
         for (layer, content) in present {
-            match later.state_at(draft.stored(), &key(&layer), revision)? {
+            match later.state_at(&key(&layer), revision)? {
                 None => lower.push((layer, content)),
                 Some(Some(state)) => lower.push((layer, Arc::new(Value::decode(&state)?))),
                 Some(None) => {}

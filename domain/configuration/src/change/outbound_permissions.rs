@@ -14,13 +14,15 @@ use std::collections::BTreeSet;
 
 use meridian_access::compile::CompiledRights;
 use meridian_access::decide::is_allowed;
+use meridian_core::key::KeyRange;
 use meridian_core::limits;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::{Requirement, Requirements};
 use meridian_core::verb::Verb;
 
 use crate::authors::contributions;
-use crate::change::affected_documents::AffectedDocuments;
+use crate::change::affected_documents::{AffectedDocuments, Extent};
+use crate::change::affected_environments::Sides;
 use crate::change::draft;
 use crate::change::set::{ChangeSet, Edit};
 use crate::key;
@@ -28,7 +30,7 @@ use crate::layer::{Place, Target};
 use crate::name::{Document, Environment, SecretName};
 use crate::paths::{below, path, secret_path};
 use crate::pointer::Pointer;
-use crate::reader::{Draft, RowReader, Rows as _};
+use crate::reader::{Draft, RowReader};
 use crate::reference::ValueLocation;
 use crate::resolve::Resolver;
 use crate::row::WriteStamp;
@@ -102,16 +104,24 @@ pub(super) fn require(
         return Ok(());
     }
     let mut uses = Uses::default();
-    for (application, document, environment) in
-        AffectedDocuments::find(&draft, &before, &after, &[])?.targets
+    let sides = Sides { before: &before, after: &after };
+    for ((application, document), environments) in AffectedDocuments::find(
+        &draft,
+        sides,
+        &[],
+        Extent { counts_authors: true, ..Extent::default() },
+    )?
+    .targets
     {
         let Some(purpose) = purpose_of(&document) else { continue };
         let is_channels = purpose == Purpose::NotificationChannels;
         if is_channels || !has_all_endpoints {
             let pointer = if is_channels { receivers() } else { Pointer::root() };
             let at = ValueLocation { application, document, pointer };
-            let target = Target { environment, ..Target::default() };
-            uses.add(&before, &after, purpose, at, &target)?;
+            for environment in environments.iter().cloned() {
+                let target = Target { environment, ..Target::default() };
+                uses.add(&before, &after, purpose, at.clone(), &target)?;
+            }
         }
     }
     required.extend(endpoint_permissions(rights, &uses.endpoints));
@@ -219,7 +229,10 @@ fn may_matter(reader: &RowReader<'_>, set: &ChangeSet) -> Result<bool, Rejection
             return Ok(true);
         }
         for owner in [None, layer.application.as_ref()] {
-            if !reader.scan(&key::references(owner, &layer.document))?.is_empty() {
+            if !reader
+                .batch(KeyRange::prefix(key::references(owner, &layer.document)), 1)?
+                .is_empty()
+            {
                 return Ok(true);
             }
         }

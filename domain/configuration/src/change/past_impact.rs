@@ -1,77 +1,94 @@
 //! The effect that an applied change had: the same comparison as for its plan, on the rows of that time.
-
-use std::collections::BTreeMap;
+//!
+//! It is derived and not stored. So the values of a secret are removed in one place, the records of all releases have an effect, and
+//! the change of a value that 500 applications use is as small as any other.
 
 use bytes::Bytes;
-use meridian_core::after::After;
-use meridian_core::key::Space;
 use meridian_core::kv::{Range, RangeReply};
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 use meridian_core::view::{Overlay, View};
 
-use crate::change::history::{self, HistoryEntry};
-use crate::change::history_index::HistoryIndex;
-use crate::change::impact::{AFFECTED_VALUES_MAX, Impact, of_applied};
+use crate::change::affected_documents::Focus;
+use crate::change::history::HistoryEntry;
+use crate::change::impact::{AFFECTED_VALUES_MAX, Impact, Request, of_applied};
+use crate::change::past_rows::PastRows;
 use crate::key::Key;
-use crate::reader::{Draft, RowReader};
+use crate::reader::{Draft, RowReader, Rows};
 use crate::rejection::ConfigRejection;
-use crate::row::{Row, WriteStamp};
+use crate::row::Row;
 
-/// The limits of [`if_small`]: the values in the affected documents, and the records that are undone to reach a compacted revision.
+/// The limit of [`if_small`] for the values in the affected documents.
 const SMALL_VALUES_MAX: usize = 250_000;
-const SMALL_UNDONE_MAX: usize = 200;
+const SMALL_FLAG_VALUES_MAX: usize = 5_000_000;
 
-/// Computes the effect of a record of the history.
+/// Computes the effect of a [loaded](HistoryEntry::loaded) record of the history.
 pub(crate) fn impact(view: &dyn View, past: &HistoryEntry) -> Result<Impact, Rejection> {
-    within(view, past, AFFECTED_VALUES_MAX)
+    compute(
+        view,
+        past,
+        Request { values_max: AFFECTED_VALUES_MAX, lists_implied: true, ..Request::default() },
+    )
 }
 
-/// The effect for answers that must not take long. Without it, they describe the edited rows.
+/// The effect for descriptions, which must not take long. Without it, they describe the edited rows.
 pub fn if_small(view: &dyn View, past: &HistoryEntry) -> Option<Impact> {
-    if past.revision < view.compacted() {
-        let reader = RowReader::of(view);
-        let later = HistoryIndex::of(&reader).ok()?.after(past.revision, SMALL_UNDONE_MAX + 1);
-        if later.len() > SMALL_UNDONE_MAX {
-            return None;
+    in_focus(view, past, None)
+}
+
+/// As [`if_small`], for some of the documents.
+pub(crate) fn in_focus(
+    view: &dyn View,
+    past: &HistoryEntry,
+    focus: Option<Focus<'_>>,
+) -> Option<Impact> {
+    // The flags of one application share most of their values between environments, so they cost much less.
+    let has_only_flags = past.record.items.iter().all(|item| {
+matches!(Key::decode(&item.key), Some(Key::Content(layer)) if layer.application.is_some() && layer.document.as_str() == meridian_flags::DOCUMENT)
+});
+    let values_max = if has_only_flags { SMALL_FLAG_VALUES_MAX } else { SMALL_VALUES_MAX };
+    compute(view, past, Request { values_max, focus, ..Request::default() }).ok()
+}
+
+fn compute(
+    view: &dyn View,
+    past: &HistoryEntry,
+    request: Request<'_>,
+) -> Result<Impact, Rejection> {
+    let row = |state: Bytes| Row { state, stamps: vec![past.stamp()], blame: vec![] };
+    let items = past.record.items.iter().map(|item| Some((Key::decode(&item.key)?, item)));
+    let items: Vec<_> =
+        items.collect::<Option<_>>().ok_or(ConfigRejection::Unreadable { what: "a key" })?;
+
+    // The record has precedence: secrets can have been removed from it, and that of an exchange is written after the rows. Where the
+    // store has the same, its row is better, because that is usually decoded already.
+    let stored = |revision: Revision, key, state: Option<&Bytes>| {
+        let held = RowReader::at(view, revision.max(1)).get(key).ok()?;
+        (held.as_ref().map(|held| &held.row.state) == state).then_some(held)
+    };
+    let mut rows = PastRows::at(view, past.revision - 1)?;
+    for (key, item) in &items {
+        if stored(past.revision - 1, key, item.before.as_ref()).is_none() {
+            rows.replaced.insert(item.key.clone(), item.before.clone().map(row));
         }
     }
-    within(view, past, SMALL_VALUES_MAX).ok()
-}
 
-fn within(view: &dyn View, past: &HistoryEntry, values_max: usize) -> Result<Impact, Rejection> {
-    let (author, change) = (past.record.author.clone(), past.change.clone());
-    let stamp = WriteStamp { revision: past.revision, author, at_ms: past.at_ms, change };
-    let row = |state: Bytes| Row { state, stamps: vec![stamp.clone()], blame: vec![] };
-    // The rows before the change come from its record. The record of an exchange is written after the rows.
-    let undone = past.record.items.iter().map(|item| (item.key.clone(), item.before.clone()));
-    let is_compacted = past.revision < view.compacted();
-    let later = if is_compacted {
-        history::after(&RowReader::of(view), past.revision, usize::MAX)?
-    } else {
-        vec![]
-    };
-    let later = later.into_iter().rev().flat_map(|later| later.record.items);
-    let mut earlier = BTreeMap::new();
-    earlier.extend(later.map(|item| (item.key, item.before)).chain(undone));
-    let ops = earlier.into_iter().map(|(key, state)| match state {
-        Some(state) => Space::CONFIG.put(key, row(state).encode()),
-        None => Space::CONFIG.delete(key),
-    });
-    let before = After::new(view, &ops.collect::<Vec<_>>());
-    let reader = RowReader::at(&before, if is_compacted { 0 } else { past.revision });
+    let reader = rows.reader();
     let mut draft = Draft::over(&reader);
     draft.at_ms = past.at_ms;
-    for item in &past.record.items {
-        match Key::decode(&item.key).ok_or(ConfigRejection::Unreadable { what: "a key" })? {
-            Key::Setting { .. } => draft.add_setting(item.clone()),
-            key => draft.set(&key, item.after.clone().map(row)),
+    for (key, item) in &items {
+        match (key, stored(past.revision, key, item.after.as_ref())) {
+            (Key::Setting { .. }, _) => draft.add_setting((*item).clone()),
+            (_, Some(held)) => draft.set_decoded(key, held),
+            (_, None) => draft.set(key, item.after.clone().map(row)),
         }
     }
 
     let rules = Earlier { view, revision: past.revision - 1 };
-    let has_rules = rules.revision >= view.compacted().max(1);
-    of_applied(&draft, values_max, has_rules.then_some(&rules as &dyn View), &RowReader::of(view))
+    let rules = (rules.revision >= view.compacted().max(1)).then_some(&rules as &dyn View);
+    let present = (past.revision < view.revision()).then(|| RowReader::of(view));
+    let request = Request { has_notes: true, rules, past: Some(&rows), ..request };
+    of_applied(&draft, &request, present.as_ref().map(|it| it as &dyn Rows))
 }
 
 /// A view at an earlier revision. Who has gained access by a change follows from the roles of that time.

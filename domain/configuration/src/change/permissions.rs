@@ -273,7 +273,7 @@ pub(crate) fn applied_change(
     verb: Verb,
     required: &mut Requirements,
 ) {
-    let Ok(applied) = history::find(reader, change) else {
+    let Ok(applied) = history::find_unloaded(reader, change) else {
         required.push(any_key(verb));
         return;
     };

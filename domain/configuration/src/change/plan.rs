@@ -30,7 +30,7 @@ use crate::change::record::{self, changed_rows};
 use crate::change::set::ChangeSet;
 use crate::change::{
     Approval, ChangeOperation, ConfigIntent, WaitingChange, applied_files, credentials, draft,
-    inherited_lists, ownership, revert, review, rule_intention, secret, waiting,
+    inherited_lists, layer_states, ownership, revert, review, rule_intention, secret, waiting,
 };
 use crate::key::{Key, KeySelector};
 use crate::name::{ChangeId, Environment};
@@ -381,8 +381,9 @@ fn commit(
         return Err(ConfigRejection::Violations { all }.into());
     }
     let passage = pass_guard(&draft, &impact, set, by, waiting)?;
-    let items = changed_rows(&draft)?;
-    let mut ops = row_ops(reader, &draft)?;
+    let mut items = changed_rows(&draft)?;
+    let mut ops =
+        [row_ops(reader, &draft)?, layer_states::store(&draft, &mut items, &now)?].concat();
     let (more_guards, more_ops) = match set.prepared() {
         Some(write) => write.rest(),
         None => (key_guards, secret::value_ops(reader, &draft, set)?),
@@ -419,7 +420,7 @@ fn commit(
     let used = exception_uses::put(reader.view(), &record, &passage, &now);
     let exception =
         used.into_iter().chain(waiting.and_then(|_| scope::rollout(&record, &now))).collect();
-    ops.extend(record::ops(&draft, &record, &passage, now)?);
+    ops.extend(record::ops(&draft, &record, &passage, &now)?);
     if impact.raw.bindings_changed {
         ops.push(Op::put(Space::ACCESS, raw_keys::marker(), set.id.as_str().to_owned().into()));
     }
@@ -534,7 +535,7 @@ fn propose(
         check_author(reader.view(), &held, &previous, caller)?;
         remarks = review::of_earlier_proposal(previous.remarks);
     }
-    if history::find(reader, &set.id).is_ok() {
+    if history::find_unloaded(reader, &set.id).is_ok() {
         return Err(already_exists(&set.id).into());
     }
     let mut draft = Draft::over(reader);

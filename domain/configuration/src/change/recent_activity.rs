@@ -10,9 +10,10 @@
 //! Other writes store nothing for this, so they do not become slower, and a kill switch does not depend on it. Earlier versions of rows are
 //! read from the history of keys. If that was compacted within the second, only the last step of a waiting change is news.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use bytes::Bytes;
 use meridian_access::principal::Principal;
 use meridian_access::reach::Exception;
 use meridian_access::request::Call;
@@ -29,6 +30,7 @@ use crate::change::history::{self, ChangedRow, HistoryEntry, Record};
 use crate::change::impact::Impact;
 use crate::change::review::Verdict;
 use crate::change::{WaitingChange, guard, past_impact, plan};
+use crate::derived;
 use crate::key::{Key, RowKind};
 use crate::name::ChangeId;
 use crate::reader::{DecodedRow, RowReader, Rows as _};
@@ -120,9 +122,8 @@ pub fn written_after(
     kind: RowKind,
     revision: Revision,
 ) -> Result<Vec<(Key, Revision)>, Rejection> {
-    let bounds = RevisionBounds { mod_min: revision + 1, ..RevisionBounds::default() };
-    let all = Range::of(Space::CONFIG, KeyRange::prefix(kind.prefix()));
-    let rows = view.range(&Range { keys_only: true, bounds, ..all })?.kvs;
+    let rows =
+        view.range(&Range { keys_only: true, ..derived::written_after(kind, revision) })?.kvs;
     Ok(rows.iter().filter_map(|row| Some((Key::decode(&row.key)?, row.mod_revision))).collect())
 }
 
@@ -198,23 +199,48 @@ pub(crate) struct SecretWrites<'v> {
     view: &'v dyn View,
     /// Each secret at the revision of its latest write that was not taken yet.
     latest: BTreeMap<Revision, Vec<Key>>,
+    prefixes: Vec<Bytes>,
+    /// Secrets that were last written from the first revision on, and before the second one, are known.
+    known: (Revision, Revision),
 }
 
 impl<'v> SecretWrites<'v> {
-    pub(crate) fn before(view: &'v dyn View, before: Revision) -> Result<Self, Rejection> {
-        let revision = (before - 1).min(view.revision()).max(view.compacted());
-        let all = Range::of(Space::CONFIG, KeyRange::prefix(RowKind::Secret.prefix()));
-        let mut latest: BTreeMap<_, Vec<Key>> = BTreeMap::new();
-        for row in view.range(&Range { keys_only: true, revision, ..all })?.kvs {
-            latest.entry(row.mod_revision).or_default().extend(Key::decode(&row.key));
-        }
-        latest.retain(|revision, _| *revision < before);
-        Ok(Self { view, latest })
+    /// With `prefixes`, only the secrets that have one of them.
+    pub(crate) fn before(
+        view: &'v dyn View,
+        before: Revision,
+        prefixes: Option<&BTreeSet<Bytes>>,
+    ) -> Self {
+        let is_secret = |prefix: &&Bytes| RowKind::of(prefix) == Some(RowKind::Secret);
+        let prefixes = prefixes.map_or_else(
+            || vec![RowKind::Secret.prefix()],
+            |all| all.iter().filter(is_secret).cloned().collect(),
+        );
+        let end = before.min(view.revision() + 1);
+        Self { view, latest: BTreeMap::new(), prefixes, known: (end, end) }
     }
 
-    /// The revision of the next write.
-    pub(crate) fn revision(&self) -> Option<Revision> {
-        self.latest.keys().next_back().copied()
+    /// The revision of the next write, unless that is before `first`.
+    pub(crate) fn revision_from(&mut self, first: Revision) -> Result<Option<Revision>, Rejection> {
+        let (start, end) = self.known;
+        if first.max(1) < start {
+            // The period doubles, so that a long search needs few reads.
+            let bounds = RevisionBounds {
+                mod_min: first.min(2 * start - end).max(1),
+                mod_max: start - 1,
+                ..RevisionBounds::default()
+            };
+            let revision = (end - 1).max(self.view.compacted());
+            for prefix in &self.prefixes {
+                let all = Range::of(Space::CONFIG, KeyRange::prefix(prefix.clone()));
+                for row in self.view.range(&Range { keys_only: true, revision, bounds, ..all })?.kvs
+                {
+                    self.latest.entry(row.mod_revision).or_default().extend(Key::decode(&row.key));
+                }
+            }
+            self.known = (bounds.mod_min, end);
+        }
+        Ok(self.latest.keys().next_back().copied().filter(|revision| *revision >= first))
     }
 
     /// Passes a revision. Returns its write if that has replaced values.
@@ -282,7 +308,7 @@ impl NewsEffect {
     }
 
     fn of_waiting(view: &dyn View, waiting: &WaitingChange, at: Revision, now_ms: u64) -> Self {
-        let past = history::find(&RowReader::of(view), &waiting.set.id);
+        let past = history::find_unloaded(&RowReader::of(view), &waiting.set.id);
         if let Some(past) = past.ok().filter(|past| past.revision > at) {
             return Self::of_record(view, &past);
         }
@@ -304,7 +330,10 @@ impl NewsEffect {
     }
 
     fn of_record(view: &dyn View, past: &HistoryEntry) -> Self {
-        Self::of(&past.record.items, past_impact::impact(view, past).ok())
+        match past.clone().loaded(view) {
+            Ok(past) => Self::of(&past.record.items, past_impact::impact(view, &past).ok()),
+            Err(_) => Self { items: vec![], ..Self::of(&past.record.items, None) },
+        }
     }
 
     fn of(items: &[ChangedRow], impact: Option<Impact>) -> Self {

@@ -6,6 +6,7 @@ use meridian_core::txn::Op;
 
 use crate::change::guard::{Passage, exception_uses, scope};
 use crate::change::history::{self, ChangedRow, Record};
+use crate::change::layer_states::ExpiredStates;
 use crate::key::Key;
 use crate::reader::{Draft, Rows as _};
 use crate::rejection::ConfigRejection;
@@ -52,27 +53,33 @@ pub(super) fn ops(
     draft: &Draft<'_, '_>,
     record: &Record,
     passage: &Passage,
-    stamp: WriteStamp,
+    stamp: &WriteStamp,
 ) -> Result<Vec<Op>, Rejection> {
     let reader = draft.stored();
     let (view, now_ms) = (reader.view(), stamp.at_ms);
-    let used = exception_uses::put(view, record, passage, &stamp);
+    let used = exception_uses::put(view, record, passage, stamp);
     let key = Key::History { at_ms: now_ms, change: stamp.change.clone() };
-    let row = Row { state: record.encode(), stamps: vec![stamp], blame: vec![] };
+    let row = Row { state: record.encode(), stamps: vec![stamp.clone()], blame: vec![] };
     let mut ops = vec![Space::CONFIG.put(key.encode(), row.encode())];
     ops.extend(used);
-    let Some(keep) = draft.state(&Key::Retention)? else {
+    // Removing records can rewrite large states, for which a kill switch has neither time nor space.
+    let Some(keep) = draft.state(&Key::Retention)?.filter(|_| !draft.is_stop) else {
         return Ok(ops);
     };
     let expired = history::expired(reader, &keep, now_ms)?;
     if let Some(Key::History { at_ms, .. }) = expired.last() {
         ops.extend(scope::remove_rollouts(view, *at_ms)?);
     }
+    let mut states = ExpiredStates::default();
     for key in expired {
+        if let Some(row) = Space::CONFIG.row(view, key.encode())? {
+            states.add(&Record::decode(&Row::decode(&row.value)?.state)?.items);
+        }
         ops.push(Space::CONFIG.delete(key.encode()));
         if let Key::History { change, .. } = &key {
             ops.extend(exception_uses::remove_reviewed(view, change)?);
         }
     }
+    ops.extend(states.ops(reader, stamp)?);
     Ok(ops)
 }

@@ -23,6 +23,7 @@ use meridian_core::{level, limits};
 
 use crate::change::diff::{Difference, diff};
 use crate::change::draft::{conflict, set, set_layer};
+use crate::change::later_edits::LaterEdits;
 use crate::change::layer_files::reapply_content;
 use crate::change::named_list::{self, Layered, Repeated, digests, merge};
 use crate::change::reapply::SamePath;
@@ -178,7 +179,7 @@ fn later_edit(
 ) -> Result<Rejection, Rejection> {
     let key = Key::Content(layer.clone());
     let since = BTreeMap::from([(key.encode(), changed_at)]);
-    Ok(history::later_edits(draft.stored(), &since)?.conflict(&key, path, changed_at).into())
+    Ok(LaterEdits::of(draft.stored(), &since)?.conflict(&key, path, changed_at).into())
 }
 
 /// The change as it waits: it restores the revision that its plan shows. A label can move until the change takes effect. Below
@@ -232,7 +233,7 @@ pub(super) fn restore(
 ) -> Result<(), Rejection> {
     let revision = history::revision_to_restore(draft.stored(), draft.stored().view(), to)?;
     let mut before = OldStates::new();
-    for (bytes, (state, _)) in history::states_at(draft, revision)? {
+    for (bytes, state) in history::states_at(draft, revision)? {
         before.insert(decode_key(&bytes)?, state);
     }
     if let Some(name) = application

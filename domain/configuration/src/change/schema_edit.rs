@@ -16,8 +16,7 @@ use crate::binding::rows::{
 use crate::change::draft::{check_base, remove, set};
 use crate::change::set::schema::SchemaEdit;
 use crate::key::{self, Key, RowKind};
-use crate::layer::Layer;
-use crate::name::{Environment, SchemaName};
+use crate::name::SchemaName;
 use crate::reader::{Draft, Rows};
 use crate::rejection::ConfigRejection;
 use crate::resolve::Resolver;
@@ -239,20 +238,4 @@ fn check_unused(
         }
     }
     Ok(())
-}
-
-/// A layer of an environment that is bound to a schema, if there is one.
-pub(super) fn binding_in(
-    draft: &Draft<'_, '_>,
-    environment: &Environment,
-) -> Result<Option<Layer>, Rejection> {
-    let place = crate::layer::Place::Environment(environment.clone());
-    for (key, _) in draft.peek(&RowKind::Binding.prefix(), true)? {
-        if let Key::Binding(layer) = key
-            && layer.place == place
-        {
-            return Ok(Some(layer));
-        }
-    }
-    Ok(None)
 }

@@ -11,7 +11,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use meridian_core::key::{KeyRange, Space};
 use meridian_core::rejection::Rejection;
+use meridian_core::view::View;
 use meridian_schema::Schema;
 use meridian_secret_value::MASK;
 use meridian_secret_value::detect::{inspect, may_be_credential};
@@ -21,7 +23,7 @@ use crate::change::diff::{Difference, diff};
 use crate::change::impact::Effect;
 use crate::change::layer_files::{FILE_PATH, diff_with_order};
 use crate::format::json;
-use crate::key::{self, Key};
+use crate::key::{self, Key, RowKind};
 use crate::layer::Layer;
 use crate::name::{Application, Document};
 use crate::pointer::Pointer;
@@ -233,6 +235,30 @@ impl Sensitive {
             && !text.contains(MASK)
             && at.steps().iter().any(|step| may_be_credential(step, text))
     }
+}
+
+/// The documents that inherit from an edited layer of all applications, and have a schema of their own.
+pub(super) fn bound_heirs(
+    view: &dyn View,
+    edited: &[ChangedRow],
+) -> Result<Vec<(Application, Document)>, Rejection> {
+    let shared = edited.iter().filter_map(|row| match Key::decode(&row.key)? {
+        Key::Content(Layer { application: None, document, .. }) => Some(document),
+        _ => None,
+    });
+    let shared: BTreeSet<Document> = shared.collect();
+    if shared.is_empty() {
+        return Ok(vec![]);
+    }
+
+    let bindings = Space::CONFIG.rows(view, KeyRange::prefix(RowKind::Binding.prefix()))?;
+    let heirs = bindings.iter().filter_map(|row| match Key::decode(&row.key)? {
+        Key::Binding(layer) if shared.contains(&layer.document) => {
+            Some((layer.application?, layer.document))
+        }
+        _ => None,
+    });
+    Ok(heirs.collect())
 }
 
 /// Whether the name of a member is itself personal, or a credential.

@@ -7,8 +7,8 @@ use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 
 use crate::change::diff::{Difference, diff};
-use crate::change::history;
 use crate::change::waiting::content_of;
+use crate::change::{history, layer_states};
 use crate::key::Key;
 use crate::reader::{Draft, Rows as _};
 use crate::value::Value;
@@ -31,10 +31,11 @@ pub(super) fn undoes_last_edits(
             wanted.insert(bytes, (key, state));
         }
     }
-    let (mut is_undone, mut records) = (true, 0);
-    history::page(draft.stored(), Revision::MAX, 1, |past| {
-        for item in &past.record.items {
+    let (view, mut is_undone) = (draft.unguarded(), true);
+    for past in history::before(view, Revision::MAX, None)?.take(RECORDS_MAX) {
+        for item in &past?.record.items {
             let Some((key, state)) = wanted.get(&item.key) else { continue };
+            let item = layer_states::load_item(view, item)?;
             let (before, after) = (item.before.as_ref(), item.after.as_ref());
             if is_same(key, before, after) {
                 continue;
@@ -44,9 +45,10 @@ pub(super) fn undoes_last_edits(
             is_undone &= !is_kept && is_same(key, before, *state);
             wanted.remove(&item.key);
         }
-        records += 1;
-        !is_undone || wanted.is_empty() || records == RECORDS_MAX
-    })?;
+        if !is_undone || wanted.is_empty() {
+            break;
+        }
+    }
     Ok(is_undone && wanted.is_empty())
 }
 

@@ -15,7 +15,7 @@ use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 
 use crate::change::draft::{apply_each, apply_edits, complete, conflict, set, set_layer, set_path};
-use crate::change::history::{self, LaterEdits};
+use crate::change::later_edits::LaterEdits;
 use crate::change::layer_files::reapply_content;
 use crate::change::named_list::Repeated;
 use crate::change::reapply::SamePath;
@@ -52,7 +52,7 @@ pub(super) fn apply(
 fn repeat_rules<'w>(
     draft: &mut Draft<'_, '_>,
     waiting: &'w WaitingChange,
-    moved: &MovedRows,
+    moved: &MovedRows<'_>,
     same_path: SamePath,
     now: &WriteStamp,
 ) -> Result<Vec<(&'w RuleIntention, Vec<Value>)>, Rejection> {
@@ -84,7 +84,7 @@ fn repeat_rules<'w>(
 fn repeat_edits(
     draft: &mut Draft<'_, '_>,
     waiting: &WaitingChange,
-    moved: &MovedRows,
+    moved: &MovedRows<'_>,
     same_path: SamePath,
     now: &WriteStamp,
 ) -> Result<(), Rejection> {
@@ -95,6 +95,7 @@ fn repeat_edits(
         return apply_edits(draft, &waiting.set.edits, now);
     }
     draft.is_revert = super::revert::is_revert(&waiting.set.edits);
+    draft.is_stop = super::kill_switch::are_switches(&waiting.set.edits);
     let repetition = Repetition::of(draft.stored(), moved, waiting, now)?;
     let changed = repetition.proposed.changed().map(|(bytes, _)| Ok((decode(bytes)?, bytes)));
     let changed: Vec<(Key, &Bytes)> = changed.collect::<Result<_, ConfigRejection>>()?;
@@ -204,9 +205,9 @@ pub(crate) fn conflicts(
 }
 
 /// The rows that were changed since a change was proposed, and that it edits.
-struct MovedRows {
+struct MovedRows<'v> {
     rows: BTreeMap<Bytes, MovedRow>,
-    later: LaterEdits,
+    later: LaterEdits<'v>,
 }
 
 struct MovedRow {
@@ -224,8 +225,8 @@ impl MovedRow {
     }
 }
 
-impl MovedRows {
-    fn of(reader: &RowReader<'_>, waiting: &WaitingChange) -> Result<Self, Rejection> {
+impl<'v> MovedRows<'v> {
+    fn of(reader: &RowReader<'v>, waiting: &WaitingChange) -> Result<Self, Rejection> {
         let mut bases: BTreeMap<Bytes, Revision> = BTreeMap::new();
         for edit in &waiting.set.edits {
             if let Some((key, Some(base))) = base_of(&mut edit.clone()) {
@@ -240,13 +241,10 @@ impl MovedRows {
                 moved.insert(bytes, base);
             }
         }
-        if moved.is_empty() {
-            return Ok(Self { rows: BTreeMap::new(), later: LaterEdits::default() });
-        }
-        let later = history::later_edits(reader, &moved)?;
+        let later = LaterEdits::of(reader, &moved)?;
         let mut rows = BTreeMap::new();
         for (bytes, base) in moved {
-            let was = later.state_at(reader, &bytes, base)?;
+            let was = later.state_at(&bytes, base)?;
             rows.insert(bytes, MovedRow { base, was });
         }
         Ok(Self { rows, later })
@@ -255,7 +253,7 @@ impl MovedRows {
 
 /// What a change did to the rows for which it was proposed, to be repeated on the present ones.
 struct Repetition<'m, 's, 'v> {
-    moved: &'m MovedRows,
+    moved: &'m MovedRows<'m>,
     waiting: &'m WaitingChange,
     edits: Vec<Edit>,
     /// The rows of that time with the edits.
@@ -265,7 +263,7 @@ struct Repetition<'m, 's, 'v> {
 impl<'m, 's, 'v> Repetition<'m, 's, 'v> {
     fn of(
         reader: &'s RowReader<'v>,
-        moved: &'m MovedRows,
+        moved: &'m MovedRows<'m>,
         waiting: &'m WaitingChange,
         now: &WriteStamp,
     ) -> Result<Self, Rejection> {

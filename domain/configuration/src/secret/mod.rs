@@ -15,7 +15,7 @@
 pub mod rejection;
 pub mod rows;
 
-mod referenced;
+pub(crate) mod referenced;
 
 pub mod detection;
 pub mod resolve;

@@ -242,7 +242,12 @@ impl MaskedDocument<'_> {
             Value::Object(object) => {
                 let mut found = Vec::with_capacity(object.len());
                 for (name, member) in object.iter() {
-                    found.push((name.clone(), self.value(&at.child(name), member)?));
+                    let masked = if has_reference(member) {
+                        self.value(&at.child(name), member)?
+                    } else {
+                        member.clone()
+                    };
+                    found.push((name.clone(), masked));
                 }
                 Value::Object(object.with_members(found))
             }

@@ -43,6 +43,18 @@ impl<'v> References<'v> {
         found
     }
 
+    /// Adds only those in members that differ from `before`.
+    fn add_edited(&mut self, at: &Pointer, before: Option<&'v Value>, after: &'v Value) {
+        let (Some(Value::Object(old)), Value::Object(new)) = (before, after) else {
+            return self.add(at, after);
+        };
+        for (name, [old, new]) in old.zip(new) {
+            if let Some(edited) = new.filter(|_| old != new) {
+                self.add_edited(&at.shared_child(name), old, edited);
+            }
+        }
+    }
+
     fn add(&mut self, at: &Pointer, value: &'v Value) {
         match value {
             Value::Text(text) => self.add_text(at, text),
@@ -184,8 +196,13 @@ pub(crate) fn check_references(
     before: Option<&Value>,
     after: &Value,
 ) -> Result<(), Rejection> {
+    let mut new = References::default();
+    new.add_edited(&Pointer::root(), before, after);
+    if new.names.is_empty() && new.wrong.is_empty() {
+        return Ok(());
+    }
+
     let known = before.map(References::of).unwrap_or_default();
-    let new = References::of(after);
     let mut wrong = new.wrong.into_iter();
     if let Some((text, (at, why))) = wrong.find(|(text, _)| !known.wrong.contains_key(text)) {
         let mut reference: String = text.chars().take(SHOWN_MAX).collect();

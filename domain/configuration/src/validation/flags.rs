@@ -54,6 +54,10 @@ impl FlagCheck {
         if document.as_str() != DOCUMENT || self.valid.as_ref() == Some(&after.value) {
             return vec![];
         }
+        if before.is_some_and(|before| only_switches_off(&before.value, &after.value)) {
+            return vec![];
+        }
+
         let checked = compile(&after.value).and_then(|definitions| {
             self.check_level(&definitions)?;
             definitions.check_numbers(|| compile(&before?.value).ok())
@@ -79,6 +83,27 @@ impl FlagCheck {
         });
         violations.collect()
     }
+}
+
+/// Whether the only differences are existing flags that are disabled. That makes no definitions invalid.
+fn only_switches_off(before: &Value, after: &Value) -> bool {
+    fn all_differences(
+        sides: [Option<&Value>; 2],
+        holds: impl Fn(&str, [Option<&Value>; 2]) -> bool,
+    ) -> bool {
+        let [Some(Value::Object(old)), Some(Value::Object(new))] = sides else { return false };
+        old.zip(new).all(|(name, [old, new])| old == new || holds(name, [old, new]))
+    }
+
+    let is_off = |field: &str, [_, new]: [Option<&Value>; 2]| {
+        matches!(
+            (field, new),
+            ("enabled", Some(Value::Bool(false))) | ("killed", Some(Value::Bool(true)))
+        )
+    };
+    all_differences([Some(before), Some(after)], |section, flags| {
+        section == "flags" && all_differences(flags, |_, fields| all_differences(fields, is_off))
+    })
 }
 
 fn compile(value: &Value) -> Result<Definitions, Problems> {

@@ -77,8 +77,8 @@ pub trait RowCache: Send + Sync {
     fn get(&self, space: Space, key: &Bytes, revision: Revision) -> Option<CachedRow>;
     /// Adds a row of `bytes` bytes.
     fn insert(&self, space: Space, key: &Bytes, revision: Revision, bytes: usize, row: CachedRow);
-    /// The place for the index of the history of configuration. It is never evicted, and is smaller than the keys of its rows.
-    fn history_index(&self) -> &OnceLock<CachedRow>;
+    /// The place for what configuration derives from its rows, such as indexes. It is never evicted, so its parts limit their own size.
+    fn derived(&self) -> &OnceLock<CachedRow>;
 }
 
 /// An immutable snapshot of the facts of the cluster.

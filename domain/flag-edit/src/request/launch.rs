@@ -69,9 +69,9 @@ impl Launch {
         if self.place == creation.place {
             created.append(&mut launched);
         }
-        let mut edits = creation.edits(call.view, created)?;
+        let mut edits = creation.edits(call.view, &created)?;
         if !launched.is_empty() {
-            edits.extend(step.edits(call.view, launched)?);
+            edits.extend(step.edits(call.view, &launched)?);
         }
         Ok(PreparedEdits { edits, notices })
     }

@@ -43,8 +43,6 @@ use crate::rule::{Rollout, RuleChange};
 use crate::switch::Switch;
 use crate::typed::{assignment, exact_value};
 
-/// The largest content of a layer that is written as a whole, in bytes of JSON. Requests have a limit of 1.5 MiB.
-const WHOLE_BYTES_MAX: usize = 512 * 1024;
 /// The maximum number of variants, users and requirements that one operation names.
 const ENTRIES_MAX: usize = 10_000;
 
@@ -136,7 +134,7 @@ impl Read for FlagEdits {
         let mut after = (*present).clone();
         difference::write(&mut after, &at, &changes, true);
         notices.extend(self.check(&after)?);
-        Ok(PreparedEdits { edits: self.edits(call.view, changes)?, notices })
+        Ok(PreparedEdits { edits: self.edits(call.view, &changes)?, notices })
     }
 
     /// A switch does not wait for the long reads of others.
@@ -359,26 +357,14 @@ impl FlagEdits {
         if problems.is_empty() { Ok(None) } else { Err(FlagRejection::Definition { problems }) }
     }
 
-    fn edits(&self, view: &dyn View, changes: Vec<FieldChange>) -> Result<Vec<Edit>, Rejection> {
+    fn edits(&self, view: &dyn View, changes: &[FieldChange]) -> Result<Vec<Edit>, Rejection> {
         let (layer, is_lowest) = (self.layer()?, self.place == Place::Defaults);
         let (mut content, revision) = match RowReader::of(view).get(&Key::Content(layer.clone()))? {
             Some(held) => ((*held.content()?).clone(), held.revision),
             None => (Value::empty(), 0),
         };
-        if json::write(&content).len() <= WHOLE_BYTES_MAX {
-            difference::write(&mut content, &self.pointer(), &changes, is_lowest);
-            return Ok(vec![Edit::SetContent {
-                layer,
-                content,
-                source: None,
-                base: Some(revision),
-            }]);
-        }
-        let edits = changes.into_iter().map(|(pointer, value)| match value {
-            None if is_lowest => Edit::UnsetPath { layer: layer.clone(), pointer },
-            _ => Edit::SetPath { layer: layer.clone(), pointer, value: value.unwrap_or_default() },
-        });
-        Ok(edits.collect())
+        difference::write(&mut content, &self.pointer(), changes, is_lowest);
+        Ok(vec![Edit::SetContent { layer, content, source: None, base: Some(revision) }])
     }
 }
 

@@ -620,7 +620,7 @@ impl AdvanceRun {
                 };
                 let reader = RowReader::of(view);
                 if read_waiting(&reader, &set.id).is_err()
-                    && history::find(&reader, &set.id).is_ok()
+                    && history::find_unloaded(&reader, &set.id).is_ok()
                 {
                     // A person has applied it.
                     return unchanged();
@@ -636,7 +636,7 @@ impl AdvanceRun {
                 let state = run.steps.get(undone as usize).map(|step| step.state.phase);
                 if state != Some(Phase::Done)
                     && let Some(set) = run.change(self.run, undone)?
-                    && history::find(&RowReader::of(view), &set.id).is_err()
+                    && history::find_unloaded(&RowReader::of(view), &set.id).is_err()
                 {
                     // It never took effect.
                     return unchanged();

@@ -55,7 +55,7 @@ impl ConfigFixture {
     /// The newest entry of the history, with its exception.
     fn last_change(&self) -> HistoryEntry {
         let rows = RowReader::of(&self.tenant);
-        let last = history::all(&rows).unwrap().into_iter().max_by_key(|it| it.revision).unwrap();
+        let last = history::before(rows.view(), i64::MAX, None).unwrap().next().unwrap().unwrap();
         let exception = exception_uses::find(&rows, &last.change, last.at_ms).unwrap();
         HistoryEntry { exception, ..last }
     }

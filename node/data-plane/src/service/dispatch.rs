@@ -31,6 +31,7 @@ use futures::future::BoxFuture;
 use http::{HeaderMap, HeaderValue, Request, Response, StatusCode, Uri, Version, header};
 use http_body::{Frame, SizeHint};
 use hyper::body::Incoming;
+use meridian_domain::limits::CHANGE_MESSAGE_BYTES_MAX;
 use meridian_http::{Respond, find_header, move_to_own_task};
 use meridian_member::authn::credentials::{Peer, PresentedToken, TOKEN_KEY};
 use meridian_member::context::{TENANT_KEY, callers_timeout, needs_leader};
@@ -285,10 +286,12 @@ impl Grpc {
             }
             return call.count(response);
         }
+        let is_change = request.uri().path().starts_with("/meridian.v1.ChangeService/");
+        let message_bytes = if is_change { CHANGE_MESSAGE_BYTES_MAX } else { self.message_bytes };
         let allows_stale = stale::is_allowed(request.headers());
         let request = request.map(Body::new);
         let Ok(mut response) = Box::pin(self.services.oneshot(request).instrument(span)).await;
-        replace_size_error(response.headers_mut(), self.message_bytes);
+        replace_size_error(response.headers_mut(), message_bytes);
         if ends_without_leader && stale::is_marked() {
             response = end_with(response, cut_off::end_of_stream(self.pipeline, allows_stale));
         } else if ends_without_leader {

@@ -4,11 +4,12 @@ use meridian_domain::access::Action;
 use meridian_domain::change::WaitingChange;
 use meridian_domain::change::history::Record;
 use meridian_domain::change::history_redaction::Cleaner;
+use meridian_domain::change::layer_states;
 use meridian_domain::config::key::{Key, RowKind};
 use meridian_domain::config::reader::{RowReader, Rows as _};
 use meridian_domain::config::visibility::Visibility;
 use meridian_domain::intent::Intent;
-use meridian_domain::secret::history::{RewriteHistory, required_to_rewrite};
+use meridian_domain::secret::history::{RewriteHistory, RewriteStates, required_to_rewrite};
 use meridian_domain::secret::read::ReadValue;
 use meridian_domain::secret::{SecretName, SecretRejection, Selector, rows};
 
@@ -37,6 +38,8 @@ impl Secrets<'_> {
         self.pipeline.permit(ctx, &tenant, Action::Prepare(&required_to_rewrite(secret))).await?;
         self.pipeline.barrier(ctx).await?;
         let cleaner = Cleaner::new(secret, self.all_values(ctx, secret).await?);
+        self.clean_states(ctx, secret, &cleaner).await?;
+
         let keys: Vec<Key> = {
             let view = tenant.view();
             let all = RowReader::of(&view).peek(&RowKind::History.prefix(), false)?;
@@ -50,7 +53,7 @@ impl Secrets<'_> {
                     return Ok(None);
                 };
                 let record = held.state::<Record>()?;
-                let cleaned = cleaner.record(&record)?;
+                let cleaned = cleaner.record(&view, &record)?;
                 Ok(cleaned.map(|record| RewriteHistory {
                     secret: secret.clone(),
                     key,
@@ -60,7 +63,7 @@ impl Secrets<'_> {
             })?;
             let Some(rewrite) = rewrite else { continue };
             // Each record is a write of its own: together they can be larger than a request.
-            let ctx = ctx.without_request_id();
+            let ctx = self.for_next_write(ctx);
             match self.pipeline.write(&ctx, Intent::feature(rewrite)).await {
                 Ok(_) => changes += 1,
                 // It expired, or another request cleans it.
@@ -91,6 +94,42 @@ impl Secrets<'_> {
             documents
         };
         Ok(CleanedHistory { changes, documents })
+    }
+
+    /// Each write has the usual time, however long the search before it has taken.
+    fn for_next_write(self, ctx: &RequestContext) -> RequestContext {
+        let mut next = ctx.without_request_id();
+        next.restart(self.pipeline.settings.request_timeout());
+        next
+    }
+
+    /// Cleans the earlier states of large layers, with one write for each series.
+    async fn clean_states(
+        self,
+        ctx: &RequestContext,
+        secret: &SecretName,
+        cleaner: &Cleaner,
+    ) -> Result<(), RequestError> {
+        /// How often a series is cleaned if others edit its layer meanwhile.
+        const ATTEMPTS_MAX: usize = 5;
+
+        let tenant = self.pipeline.known_tenant(ctx)?;
+        let all = block_in_place(|| layer_states::all_series(&tenant.view()))?;
+        for (layer, series) in all {
+            for attempt in 1..=ATTEMPTS_MAX {
+                let Some(txn) = block_in_place(|| cleaner.series(&tenant.view(), &layer, series))?
+                else {
+                    break;
+                };
+                let rewrite = Intent::feature(RewriteStates { secret: secret.clone(), txn });
+                match self.pipeline.write(&self.for_next_write(ctx), rewrite).await {
+                    Ok(_) => break,
+                    Err(error) if is_other_keys(&error) && attempt < ATTEMPTS_MAX => {}
+                    Err(error) => return Err(error),
+                }
+            }
+        }
+        Ok(())
     }
 
     /// The texts of all versions of a secret that can be decrypted. Their use is recorded like a read.

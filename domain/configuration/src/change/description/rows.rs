@@ -41,6 +41,7 @@ pub(super) fn facts(key: &Key, row: &ChangedRow, detail: &Detail) -> Vec<Fact> {
         | Key::Reference { .. }
         | Key::Applied { .. }
         | Key::History { .. }
+        | Key::LayerState(..)
         | Key::Exception { .. }
         | Key::Waiting(_)
         | Key::Withdrawal

@@ -19,7 +19,8 @@ use crate::change::impact::{Effect, Impact};
 use crate::change::sensitive::Sensitive;
 use crate::key::Key;
 use crate::layer::{Layer, Place, Target};
-use crate::name::{Application, Environment, SecretName};
+use crate::name::{Application, Environment};
+use crate::paths::environment_of;
 use crate::pointer::Pointer;
 use crate::reader::RowReader;
 use crate::row::{ChangedRow, FreezeState};
@@ -129,8 +130,9 @@ impl<'c> Selection<'c> {
                 _ => self.add_row(&mut all, key, row, detail),
             }
         }
-        let has_no_effect =
-            self.impact.is_some_and(|it| it.effects.is_empty() && it.secrets.is_empty());
+        let has_no_effect = self
+            .impact
+            .is_some_and(|it| it.effects.is_empty() && it.secrets.is_empty() && !it.is_partial);
         if has_no_effect && settings.is_empty() && !self.has_hidden {
             let (action, head) = (Action::Unchanged, "nothing changes for anybody".into());
             let fact = Fact { action, head, ..Fact::about(Subject::Nothing, None, "") };
@@ -151,17 +153,11 @@ impl<'c> Selection<'c> {
             _ => Scope::Row,
         };
         let environment = match key {
-            Key::Environment(name)
-            | Key::Refusals(name)
-            | Key::Detection(Some(name))
-            | Key::Secret(SecretName { environment: Some(name), .. })
-            | Key::Content(Layer { place: Place::Environment(name), .. })
-            | Key::Binding(Layer { place: Place::Environment(name), .. }) => Some(name.clone()),
             Key::Freeze(_) if detail.is_complete() => {
                 let [old, new] = rows::states::<FreezeState>(row);
                 new.or(old).and_then(|state| state.environment)
             }
-            _ => None,
+            _ => environment_of(key).cloned(),
         };
         all.add(key.to_string(), environment.as_ref(), &scope, || {
             let mut facts = rows::facts(key, row, detail);
@@ -235,7 +231,7 @@ impl<'c> Selection<'c> {
 
         // Most environments have the same flags, which are compared once.
         let (effort, mut known) = (Effort::new(served::STEPS_MAX), BTreeMap::new());
-        for (Effect { application, document, target, before, after }, detail) in documents {
+        for (Effect { application, document, target, before, after, .. }, detail) in documents {
             let sides = [before.as_deref(), after.as_deref()];
             let edits = || {
                 values::of_document(Some(application), document, sides, Origin::Effective, detail)

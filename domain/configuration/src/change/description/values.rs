@@ -1,6 +1,7 @@
 //! The facts about a document and its values.
 
 use std::collections::BTreeSet;
+use std::sync::LazyLock;
 
 use meridian_core::text::shorten;
 
@@ -9,7 +10,7 @@ use crate::change::diff::{Difference, diff};
 use crate::change::sensitive::masked_path;
 use crate::name::{Application, Document};
 use crate::pointer::Pointer;
-use crate::value::Value;
+use crate::value::{Object, Value};
 
 /// A value before and after a write.
 pub(super) type Sides<'v> = [Option<&'v Value>; 2];
@@ -149,8 +150,9 @@ pub(super) fn of_value(
 
 /// The members in which two objects differ.
 pub(super) fn changed_members(sides: Sides<'_>) -> impl Iterator<Item = (&str, Sides<'_>)> {
-    let names: BTreeSet<&str> = sides.into_iter().flat_map(member_names).collect();
-    let each = names.into_iter().map(move |name| (name, below(sides, name)));
+    static NONE: LazyLock<Object> = LazyLock::new(Object::default);
+    let [old, new] = sides.map(|side| side.and_then(Value::as_object).unwrap_or(&NONE));
+    let each = old.zip(new).map(|(name, sides)| (&**name, sides));
     each.filter(|(_, [before, after])| before != after).take(STATEMENTS_MAX + 1)
 }
 

@@ -88,7 +88,7 @@ fn pass(call: Call<'_>, write: &DirectWrite, txn: Txn) -> Result<Txn, Rejection>
         reached,
         ..Record::of(&stamp.author, &passage, readable_by_all_members(view, items))
     };
-    let ops = record::ops(&draft, &record, &passage, stamp)?;
+    let ops = record::ops(&draft, &record, &passage, &stamp)?;
     with_more(txn, &reader, ops)
 }
 

@@ -84,7 +84,7 @@ fn of_configuration(kind: RowKind) -> Effective {
         | RowKind::SchemaVersion
         | RowKind::Secret
         | RowKind::Setting => Effective::Always,
-        RowKind::History => Effective::OnRemoval,
+        RowKind::History | RowKind::LayerState => Effective::OnRemoval,
         // These describe changes. A rollout only distributes one that the guard lets pass.
         RowKind::Applied
         | RowKind::Waiting

@@ -153,7 +153,7 @@ impl LeaderWrite for RecordExchange {
                 let record =
                     Record::of(&self.author, &passage, readable_by_all_members(view, items));
                 let record = Record { reason, reached: scope::all(view)?, ..record };
-                let mut ops = record::ops(&Draft::over(&reader), &record, &passage, stamp)?;
+                let mut ops = record::ops(&Draft::over(&reader), &record, &passage, &stamp)?;
                 ops.extend(meridian_access::environments::changed(view));
                 ops
             }

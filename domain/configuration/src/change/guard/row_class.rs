@@ -54,6 +54,7 @@ pub(super) fn class_of(row: &ChangedRow) -> Result<RowClass, ConfigRejection> {
         | Key::Label(_)
         | Key::Applied { .. }
         | Key::History { .. }
+        | Key::LayerState(..)
         | Key::Exception { .. }
         | Key::Waiting(_)
         | Key::Withdrawal

@@ -20,6 +20,7 @@ use meridian_secret_value::{Label, Versions};
 use super::subjects::{self, Peers};
 use super::{AccessDifference, Content, Extent, Lockout, OtherSecrets, Readers};
 use crate::change::affected_environments::Sides;
+use crate::change::environment_rows;
 use crate::key::{Key, RowKind};
 use crate::layer::Target;
 use crate::name::{Application, Environment, SecretName};
@@ -49,6 +50,8 @@ pub(super) struct Comparison<'c> {
     /// The same as `application/key`, by environment.
     own_secrets: BTreeMap<Environment, BTreeSet<String>>,
     subjects: Vec<Peers>,
+    /// The further subjects, whom the moved environments cannot concern.
+    unrelated: Vec<Peers>,
     work: Cell<usize>,
     pub found: Readers,
 }
@@ -85,9 +88,19 @@ impl<'c> Comparison<'c> {
         let moved = all.filter(|(_, lineage)| lineage.iter().any(|name| edited.contains(name)));
         let moved: BTreeSet<Environment> = moved.map(|(name, _)| name.clone()).collect();
 
+        // An empty environment that is created or deleted concerns few of the subjects, and usually none.
+        let mut are_empty = true;
+        for name in &moved {
+            are_empty &= !trees.iter().all(|tree| tree.lineages.contains_key(name))
+                && environment_rows::keys(draft, RowKind::Secret, name)?.is_empty();
+        }
+        let mut subjects = subjects::all(rules, draft.at_ms)?;
+        let unrelated =
+            subjects.extract_if(.., |it| are_empty && it.are_unrelated_to(&moved)).collect();
+
         let mut applications = BTreeSet::new();
         let mut secrets: BTreeMap<_, BTreeSet<SecretName>> = BTreeMap::new();
-        if !moved.is_empty() {
+        if !moved.is_empty() && !subjects.is_empty() {
             for (key, _) in draft.peek(&RowKind::Application.prefix(), false)? {
                 if let Key::Application(name) = key {
                     applications.insert(name);
@@ -113,7 +126,7 @@ impl<'c> Comparison<'c> {
         }
 
         let (now_ms, (work, found)) = (draft.at_ms, Default::default());
-        let subjects = subjects::all(rules, now_ms)?;
+
         Ok(Self {
             rules,
             now_ms,
@@ -123,6 +136,7 @@ impl<'c> Comparison<'c> {
             secrets,
             own_secrets,
             subjects,
+            unrelated,
             work,
             found,
         })
@@ -294,7 +308,12 @@ impl<'c> Comparison<'c> {
     /// Adds the programs that are denied a document, or no longer are. A person gets it with masks instead.
     pub(super) fn add_documents(&mut self, all: &BTreeSet<OtherSecrets>) -> Result<(), Rejection> {
         let mut found = std::mem::take(&mut self.found);
-        for peers in self.subjects.iter().take_while(|_| !all.is_empty() && self.has_time()) {
+        for peers in self
+            .subjects
+            .iter()
+            .chain(&self.unrelated)
+            .take_while(|_| !all.is_empty() && self.has_time())
+        {
             let rights @ [_, present] = &self.rights(peers, None)?;
             let each = all.iter().filter_map(|one| Some((one, self.denied_secrets(rights, one)?)));
             let affected: Vec<_> = each.collect();

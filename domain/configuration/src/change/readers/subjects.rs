@@ -8,6 +8,7 @@ use meridian_access::document::{self, Location};
 use meridian_access::grant::Conditions;
 use meridian_access::identity::{Binding, Identity, Subject};
 use meridian_access::role::Assignment;
+use meridian_access::scope::Scope;
 use meridian_access::token::Token;
 use meridian_access::user::User;
 use meridian_access::{builtin, person};
@@ -16,7 +17,7 @@ use meridian_core::revision::Revision;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
-use crate::name::Application;
+use crate::name::{Application, Environment};
 
 /// The memory for a subject, in bytes.
 const SUBJECT_BYTES: usize = 256;
@@ -77,6 +78,20 @@ fn over_time(roles: Vec<Assignment>) -> Vec<Vec<Assignment>> {
 }
 
 impl Peers {
+    /// Whether it is certain that their roles do not name one of these environments, and so allow there at most what they allow in its
+    /// parent. Built-in roles treat all environments alike, and deny nothing.
+    pub(super) fn are_unrelated_to(&self, environments: &BTreeSet<Environment>) -> bool {
+        let is_name = |step: &[u8]| environments.iter().any(|it| it.as_str().as_bytes() == step);
+        self.roles.iter().all(|Assignment { role, scope, .. }| {
+            (builtin::find(role).is_some() || builtin::role(role).is_some())
+                && match scope {
+                    Scope::Tenant | Scope::Cluster => true,
+                    Scope::Path { path, .. } => !path.split(|byte| *byte == b'/').any(is_name),
+                    _ => false,
+                }
+        })
+    }
+
     /// The circumstances in which they are judged: the most favourable ones (`None`), and for each
     /// condition of their grants those in which only it holds. Otherwise, access to a parent from the
     /// office would hide a gain from everywhere.

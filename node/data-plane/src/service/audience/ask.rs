@@ -240,13 +240,9 @@ mod tests {
     fn change() -> (Vec<Effect>, DocumentVariants) {
         let Topic { application, document, target, .. } = topic(1, "limits", "prod");
         let place = (application.clone(), document.clone());
-        let effect = Effect {
-            application,
-            document,
-            target: Target { environment: target.environment, ..Target::default() },
-            before: None,
-            after: Some(Arc::new(Value::Bool(true))),
-        };
+        let general = Target { environment: target.environment, ..Target::default() };
+        let effect =
+            Effect::new(application, document, general, None, Some(Arc::new(Value::Bool(true))));
         let variants = Arc::new(vec![(None, Labels::default())]);
         (vec![effect], DocumentVariants::from([(place, variants)]))
     }

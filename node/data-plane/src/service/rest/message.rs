@@ -43,9 +43,9 @@ pub const TEXTS: &[(&str, &str)] = &[
 /// Maximum depth of a request around a document, which may have the full depth itself.
 const DEPTH: usize = 16;
 const ROOM: ParserLimits = ParserLimits {
-    bytes: MESSAGE_BYTES_MAX,
+    bytes: limits::CHANGE_MESSAGE_BYTES_MAX,
     depth: limits::CONFIG_DEPTH_MAX + DEPTH,
-    // Each node needs at least two bytes.
+    // Each node needs at least two bytes. This is also enough for the largest document.
     nodes: MESSAGE_BYTES_MAX / 2,
 };
 

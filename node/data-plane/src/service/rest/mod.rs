@@ -40,6 +40,7 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, StatusCode};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use meridian_document_http::sdk::PROCESSES_HEADER;
+use meridian_domain::limits::CHANGE_MESSAGE_BYTES_MAX;
 use meridian_member::authn::credentials::Peer;
 use meridian_member::context::{STALENESS_KEY, STALENESS_MAX_KEY};
 use meridian_member::status::problem::{HttpError, Problem};
@@ -113,7 +114,9 @@ async fn answer(
         _ => route,
     };
     let method = method(route).ok_or(HttpError::NoSuchPath)?;
-    let body = read_body(body).await?;
+    let limit =
+        if route.service == "ChangeService" { CHANGE_MESSAGE_BYTES_MAX } else { MESSAGE_BYTES_MAX };
+    let body = read_body_up_to(body, limit).await?;
     let mut query = bind::parameters(&head.uri)?;
     if route.answer == Answer::Events
         && let Some(known) = events::last_event_id(&head.headers)?

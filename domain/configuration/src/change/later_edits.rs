@@ -1,0 +1,129 @@
+//! The edits of some rows since a revision: what a waiting change or a revert has to keep, or conflicts with.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use meridian_core::actor::Actor;
+use meridian_core::rejection::Rejection;
+use meridian_core::revision::Revision;
+use meridian_core::view::View;
+
+use crate::change::reapply::has_same_parents;
+use crate::change::row_history::RowHistory;
+use crate::change::{WaitingChange, layer_states};
+use crate::key::Key;
+use crate::pointer::Pointer;
+use crate::reader::{RowReader, Rows as _};
+use crate::rejection::ConfigRejection;
+use crate::row::{ChangedRow, RowState as _};
+use crate::value::Value;
+
+/// The edits of some rows since a revision of each.
+pub(super) struct LaterEdits<'v> {
+    view: &'v dyn View,
+    /// By key, latest first.
+    edits: BTreeMap<Bytes, Vec<LaterEdit>>,
+    /// The revision of the oldest available record; zero if there is none.
+    begins: Revision,
+}
+
+struct LaterEdit {
+    revision: Revision,
+    author: Box<str>,
+    not_before_ms: u64,
+    /// Its large states are loaded when they are needed.
+    item: ChangedRow,
+}
+
+impl<'v> LaterEdits<'v> {
+    /// Finds the edits of rows after the given revision of each.
+    pub fn of(
+        reader: &RowReader<'v>,
+        since: &BTreeMap<Bytes, Revision>,
+    ) -> Result<Self, Rejection> {
+        let mut found = Self { view: reader.view(), edits: BTreeMap::new(), begins: 0 };
+        let Some(&oldest) = since.values().min() else { return Ok(found) };
+
+        let history = RowHistory::after(reader.unguarded(), oldest)?;
+        for position in
+            history.positions(since.keys()).into_iter().rev().take_while(|it| it.revision > oldest)
+        {
+            let Some(past) = history.entry(position)? else { continue };
+            let (revision, not_before_ms) = (past.revision, past.record.not_before_ms);
+            for item in past.record.items {
+                if since.get(&item.key).is_some_and(|since| revision > *since) {
+                    let (edits, author) = (
+                        found.edits.entry(item.key.clone()).or_default(),
+                        past.record.author.clone(),
+                    );
+                    edits.push(LaterEdit { revision, author, not_before_ms, item });
+                }
+            }
+        }
+        // Afterwards, because records may have expired meanwhile.
+        Ok(Self { begins: history.begins().unwrap_or(0), ..found })
+    }
+
+    /// The state that a row had at its revision `base`, `Some(None)` if it did not exist. `None`: neither the history of
+    /// configuration nor that of keys goes back that far.
+    pub fn state_at(
+        &self,
+        key: &Bytes,
+        base: Revision,
+    ) -> Result<Option<Option<Bytes>>, Rejection> {
+        if base == 0 {
+            return Ok(Some(None));
+        }
+        let oldest = self.edits.get(key).and_then(|edits| edits.last());
+        if let Some(oldest) = oldest.filter(|_| (1..=base).contains(&self.begins)) {
+            return layer_states::load(self.view, key, oldest.item.before.as_ref()).map(Some);
+        }
+        // Some rows change without a record, such as secrets.
+        let key = Key::decode(key).ok_or(ConfigRejection::Unreadable { what: "a key" })?;
+        let held = RowReader::at(self.view, base).get(&key).ok().flatten();
+        let held = held.filter(|held| held.revision == base);
+        Ok(held.map(|held| Some(held.row.state.clone())))
+    }
+
+    /// Whether only earlier steps of the plan to which a waiting change belongs have changed the value at a path of a layer:
+    /// changes that the same author has scheduled for an earlier time.
+    pub fn is_plan_of(&self, waiting: &WaitingChange, layer: &Bytes, path: &Pointer) -> bool {
+        let mut edits = self.of_path(layer, path).peekable();
+        edits.peek().is_some()
+            && edits.all(|edit| {
+                Actor::parse(&edit.author).person == Actor::parse(&waiting.author).person
+                    && (1..waiting.set.not_before_ms).contains(&edit.not_before_ms)
+            })
+    }
+
+    /// The edits of a path of a layer, latest first.
+    fn of_path<'e>(
+        &'e self,
+        layer: &Bytes,
+        path: &'e Pointer,
+    ) -> impl Iterator<Item = &'e LaterEdit> {
+        let has_changed = |edit: &&LaterEdit| {
+            let Ok(item) = layer_states::load_item(self.view, &edit.item) else { return true };
+            let [before, after] = [&item.before, &item.after]
+                .map(|state| state.as_ref().and_then(|state| Value::decode(state).ok()));
+            let at = |content: &Option<Value>| content.as_ref().and_then(|it| it.at(path)).cloned();
+            // Or something above the path was removed.
+            at(&before) != at(&after) || !has_same_parents(before.as_ref(), after.as_ref(), path)
+        };
+        self.edits.get(layer).into_iter().flatten().filter(has_changed)
+    }
+
+    /// The conflict with the latest edit of a path of a layer.
+    pub fn conflict(&self, key: &Key, path: &Pointer, expected: Revision) -> ConfigRejection {
+        let latest = self.of_path(&key.encode(), path).next();
+        ConfigRejection::Conflict {
+            what: match path.steps() {
+                [] => key.to_string(),
+                _ => format!("{:?} of {key}", path.to_string()),
+            },
+            expected,
+            found: latest.map_or(expected, |edit| edit.revision),
+            who: latest.map_or_else(|| "somebody".into(), |edit| Actor::parse(&edit.author).name()),
+        }
+    }
+}
