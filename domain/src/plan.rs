@@ -133,10 +133,10 @@ fn tenant_reserve(view: &dyn View, intent: &Intent, needs_no_space: bool) -> Opt
     let bytes = match intent {
         Intent::Access(change) => revocation_reserve(change)?,
         Intent::Feature(write) if write.is_stop() => reserve::REVOCATION_BYTES,
-        // One kill switch can exceed the reserve for records, which a removal needs afterwards.
-        Intent::Feature(write) => {
-            write.stop_reserve(view).or(needs_no_space.then_some(reserve::REPAIR_BYTES))?
+        Intent::Feature(write) if needs_no_space => {
+            write.removal_reserve().max(write.stop_reserve(view).unwrap_or_default())
         }
+        Intent::Feature(write) => write.stop_reserve(view)?,
         _ => return None,
     };
 
@@ -155,7 +155,7 @@ fn revocation_reserve(change: &AccessChange) -> Option<u64> {
         | AccessChange::UserDisable { disabled: true, .. }
         | AccessChange::Unassign { .. }
         | AccessChange::TokenRevoke { .. } => Some(reserve::REVOCATION_BYTES),
-        AccessChange::SignInEnd { .. } => Some(reserve::REPAIR_BYTES),
+        AccessChange::SignInEnd { .. } => Some(reserve::SIGN_OUT_BYTES),
         _ => None,
     }
 }

@@ -198,6 +198,11 @@ pub trait FeatureWrite: Debug + Send + Sync {
         false
     }
 
+    /// The reserve in a full tenant if this [frees space](Self::frees_space), in bytes.
+    fn removal_reserve(&self) -> u64 {
+        meridian_core::reserve::REPAIR_BYTES
+    }
+
     /// Plans the write. The caller has already been authorized.
     ///
     /// Use [`Txn::guarded`] with a compare for everything that the plan depends on. If one of them no longer holds when

@@ -5,6 +5,7 @@ use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Required};
 use meridian_core::rejection::Rejection;
+use meridian_core::reserve;
 use meridian_core::txn::Txn;
 use meridian_core::view::View;
 
@@ -58,6 +59,14 @@ impl FeatureWrite for ConfigIntent {
         let rows = RowReader::of(call.view);
         matches!(self.operation, ChangeOperation::Withdraw { .. })
             || self.has_change(&rows, |set| set.only_removes(&rows, call.now_ms))
+    }
+
+    /// Proposals can be repeated without removing anything.
+    fn removal_reserve(&self) -> u64 {
+        match self.operation {
+            ChangeOperation::Commit(_) | ChangeOperation::Apply { .. } => reserve::REMOVAL_BYTES,
+            _ => reserve::REPAIR_BYTES,
+        }
     }
 
     /// A team without emergency roles stops a feature with an approval, so all of these steps count.

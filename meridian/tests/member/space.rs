@@ -68,15 +68,22 @@ async fn everything_can_be_stopped_in_a_full_store_and_in_a_full_tenant() {
 async fn replaced_secrets_cannot_use_up_the_reserve_of_kill_switches() {
     let member = TestMember::with(&[("encryption", "true")]).await;
     run_all(&member, &["app create shop", "flag create shop/pay --default on"]).await;
+    run(&member, "config set shop/limits /max 1").await.ok();
     run_with_input(&member, "secret put shop/db", "first").await.ok();
     let mut kv = member.kv().await;
-    for number in 0..9 {
+    for number in 0..8 {
         kv.put(put(&format!("k{number}"), &"x".repeat(1 << 20))).await.unwrap();
     }
     run(&member, "tenant quota default --bytes 1000").await.ok();
 
     assert!(run_with_input(&member, "secret put shop/db", "second").await.err.contains("quota"));
     run(&member, "flag off shop/pay --everywhere -m outage").await.ok();
+    run(&member, "access token issue ci --role meridian:reader --ttl 1d").await.ok();
+
+    // Only a removal that takes effect has more space than repairs.
+    let removal = "config unset shop/limits /max";
+    assert!(run(&member, &format!("{removal} --propose")).await.err.contains("quota"));
+    run(&member, removal).await.ok();
     member.stop().await;
 }
 

@@ -34,8 +34,8 @@ pub(super) use self::commands::{
     set_json_content,
 };
 pub(super) use self::plan::{
-    effective_document_name, effects, hash_of, needs, plan, plan_json, remarks_json, violation,
-    violations,
+    INCOMPLETE, effective_document_name, effects, hash_of, is_incomplete, needs, plan, plan_json,
+    remarks_json, violation, violations,
 };
 pub(super) use self::secret_files::SecretFiles;
 pub(super) use self::show::{

@@ -12,10 +12,24 @@ use crate::failure::Failure;
 use crate::out::{Out, plain};
 use crate::person;
 
+/// The beginning of the warning of a plan in which some edits are not checked.
+pub(crate) const INCOMPLETE: &str = "this plan is incomplete";
+
+pub(crate) fn is_incomplete(plan: &api::PlanChangeResponse) -> bool {
+    plan.warnings.iter().any(|warning| warning.starts_with(INCOMPLETE))
+}
+
 /// Prints the effect of a change.
 pub(crate) fn plan(out: &mut Out, plan: &api::PlanChangeResponse) -> Result<(), Failure> {
-    out.show(&plan_json(plan), |out| {
-        if plan.items.is_empty() {
+    let mut shown = plan_json(plan);
+    if let Some(fields) = shown.as_object_mut().filter(|_| is_incomplete(plan)) {
+        fields.insert("incomplete".into(), true.into());
+    }
+
+    out.show(&shown, |out| {
+        if is_incomplete(plan) {
+            out.line(INCOMPLETE)?;
+        } else if plan.items.is_empty() {
             out.line("no changes")?;
             description::plan_hints(plan.description.as_ref()).try_for_each(|it| out.aside(it))?;
         } else if plan.description.is_some() {

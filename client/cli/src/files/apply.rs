@@ -10,7 +10,7 @@ use meridian_client::config::api;
 use meridian_client::{Client, Kind};
 use meridian_domain::flags::DOCUMENT as FLAGS;
 use meridian_domain::hex::hex;
-use meridian_domain::limits::REASON_BYTES_MAX;
+use meridian_domain::limits::{CHANGE_EDITS_MAX, REASON_BYTES_MAX};
 use serde_json::json;
 
 use super::authors::Authors;
@@ -20,11 +20,11 @@ use super::digest::hash;
 use super::markdown;
 use super::reconcile::{Outcome, Reconciliation};
 use super::state::{ClusterState, ConfigObject};
-use super::steps::{Steps, is_too_large, may_fit, preview};
+use super::steps::{Steps, is_removal, is_too_large, may_fit, preview};
 use super::switches::Switches;
 use super::texts;
 use super::tree::Tree;
-use crate::config::{ChangeMode, ChangeOptions, SecretFiles, plan, submit_files};
+use crate::config::{ChangeMode, ChangeOptions, SecretFiles, is_incomplete, plan, submit_files};
 use crate::failure::Failure;
 use crate::out::{Out, plain};
 
@@ -121,6 +121,7 @@ impl Files {
         }
         found.difference.edits.extend(self.secrets.edits()?);
         found.store = current.tree;
+        found.objects = current.stamps.into_keys().collect();
         Ok(found)
     }
 
@@ -142,6 +143,16 @@ impl Files {
 
     fn generated_name(&self) -> String {
         format!("apply-{}-{:08x}", self.owner, rand::random::<u32>())
+    }
+
+    /// Removes digests from the cluster: see [`Outcome::cleared`].
+    async fn clear(&self, client: &Client, cleared: &[api::AppliedFile]) -> Result<(), Failure> {
+        for some in cleared.chunks(DIGESTS_MAX) {
+            let change =
+                Some(self.change(&ChangeOptions::default(), &self.generated_name(), vec![], some));
+            client.change_commit(api::CommitChangeRequest { change }).await?;
+        }
+        Ok(())
     }
 
     /// Stores the digests that no change has taken along. Files that equal the store belong to the directory from then on.
@@ -174,6 +185,22 @@ fn split_digests(all: &[api::AppliedFile]) -> (&[api::AppliedFile], &[api::Appli
         is_within
     });
     all.split_at(fitting.count())
+}
+
+/// The digests that a single change takes along, and the others. A full tenant accepts a change that
+/// only prunes, unless it stores a digest.
+fn digests_of_change(found: &Outcome) -> (Vec<api::AppliedFile>, Vec<api::AppliedFile>) {
+    let only_prunes = found.difference.edits.iter().all(is_removal);
+    let (allowed, separate): (Vec<_>, Vec<_>) =
+        found.files.iter().cloned().partition(|file| !only_prunes || file.digest.is_empty());
+    let (own, rest) = split_digests(&allowed);
+    (own.to_vec(), [rest, separate.as_slice()].concat())
+}
+
+fn steps_of(found: &Outcome, files: &Tree) -> Steps {
+    let mut steps = Steps::new(found.difference.edits.clone(), files, &found.store);
+    steps.keep_whole(&found.objects);
+    steps
 }
 
 /// The digests that belong to a step, and the others. Without its digest, a merged layer would
@@ -240,10 +267,7 @@ async fn planned(
 
     let answer = match whole {
         Some(answer) => answer,
-        None => {
-            Box::pin(preview::plan(client, Steps::new(edits.clone(), files, &found.store), change))
-                .await
-        }
+        None => Box::pin(preview::plan(client, steps_of(found, files), change)).await,
     };
     let mut answer = answer.map_err(|failure| files.name_in_error(failure))?;
     files.sources.name_in_plan(out, &mut answer);
@@ -270,11 +294,10 @@ impl Plan {
             report_kept(&kept);
             if differs { plan(out, &found)? } else { report_no_differences(out, &files, &kept)? }
         }
-        Ok(ExitCode::from(match found.violations.len() {
-            0 if differs && self.exit_code => 2,
-            0 => 0,
-            _ => 1,
-        }))
+        if is_incomplete(&found) || !found.violations.is_empty() {
+            return Ok(ExitCode::FAILURE);
+        }
+        Ok(ExitCode::from(if differs && self.exit_code { 2 } else { 0 }))
     }
 }
 
@@ -311,13 +334,15 @@ impl Apply {
             return Ok(ExitCode::SUCCESS);
         }
 
-        let (digests, rest) = split_digests(&found.files);
+        let (digests, rest) = &digests_of_change(&found);
         if matches!(mode, ChangeMode::DryRun) {
             let name = self.files.generated_name();
             let change = |edits| self.change(&name, edits, digests);
             let found = planned(client, out, files, &found, change).await?;
             plan(out, &found)?;
-            return Ok(ExitCode::from(u8::from(!found.violations.is_empty())));
+            return Ok(ExitCode::from(u8::from(
+                is_incomplete(&found) || !found.violations.is_empty(),
+            )));
         }
 
         if may_fit(edits) {
@@ -336,7 +361,7 @@ impl Apply {
         eprintln!(
             "meridian: this is too large for one change, so it takes several steps and is not atomic; after an interruption, repeat the command"
         );
-        let mut steps = Steps::new(found.difference.edits, files, &found.store);
+        let mut steps = steps_of(&found, files);
         let protected = steps.protect_last(&found.store);
         if !protected.is_empty() {
             eprintln!(
@@ -346,9 +371,10 @@ impl Apply {
         }
         match mode {
             ChangeMode::Commit => {
+                self.files.clear(client, &found.cleared).await?;
                 Box::pin(self.commit_steps(client, out, files, steps, found.files)).await?;
             }
-            _ => Box::pin(self.propose_step(client, out, files, steps, &found.files)).await?,
+            _ => Box::pin(self.propose_step(client, out, files, steps, &found)).await?,
         }
         Ok(ExitCode::SUCCESS)
     }
@@ -402,7 +428,7 @@ impl Apply {
                         "meridian: stopped after {}, which stay applied; the same command continues",
                         steps.progress()
                     );
-                    return Err(files.sources.name_in_error(failure));
+                    return Err(files.sources.name_in_error(steps.explain(failure)));
                 }
             };
 
@@ -430,13 +456,18 @@ impl Apply {
         out: &mut Out,
         files: &Tree,
         mut steps: Steps,
-        digests: &[api::AppliedFile],
+        found: &Outcome,
     ) -> Result<(), Failure> {
+        steps.join_secrets();
         while let Some(edits) = steps.current() {
-            let (own, _) = digests_of_step(digests, &edits);
+            // The caller may only be allowed to propose, so the step clears as many digests as fit.
+            let (mut own, _) = digests_of_step(&found.files, &edits);
+            own.extend(digests_of_step(&found.cleared, &edits).1);
+            self.files.clear(client, &own.split_off(own.len().min(CHANGE_EDITS_MAX))).await?;
+
             let proposed = self.submit(client, out, files, edits, &own).await;
             if !(proposed.as_ref().is_err_and(is_too_large) && steps.shrink()) {
-                proposed?;
+                proposed.map_err(|failure| steps.explain(failure))?;
                 break;
             }
         }

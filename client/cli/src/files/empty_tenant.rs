@@ -78,7 +78,11 @@ impl EmptyTenant {
         };
         self.rows.extend(written);
         self.checked += impact.checked;
-        self.violations.extend(impact.violations.iter().map(violation));
+
+        // Only the cluster knows the stored keys of segments.
+        let found = impact.violations.iter().map(violation);
+        self.violations
+            .extend(found.filter(|it| !it.rule.starts_with("these keys are not stored")));
         Ok(())
     }
 }

@@ -13,7 +13,9 @@ use meridian_domain::change::sensitive::masked_path;
 use meridian_domain::config::pointer::Pointer;
 
 use super::steps::preview::NOTICE;
-use crate::config::{description, differences, effects, needs, violations};
+use crate::config::{
+    INCOMPLETE, description, differences, effects, is_incomplete, needs, violations,
+};
 use crate::failure::Failure;
 use crate::out::{Out, OutputFormat, plain};
 
@@ -39,6 +41,9 @@ pub(super) fn comment(
         }
         (count, _) => format!("rejected, {}", counted(count, "violation")),
     };
+    let title = if is_incomplete(plan) { format!("incomplete, {title}") } else { title };
+    let steps =
+        plan.warnings.iter().filter(|it| it.starts_with(NOTICE) || it.starts_with(INCOMPLETE));
     let mut text = format!("<!-- meridian plan {owner} -->\n### Meridian: {title}\n");
     let needs = needs(plan).join("\n");
     let described =
@@ -47,11 +52,7 @@ pub(super) fn comment(
     for (heading, lines, limit) in [
         ("Violations", printed(|out| violations(out, &plan.violations))?, BLOCK_BYTES_MAX),
         // The details of such a plan are cut before their notes.
-        (
-            "Steps",
-            plan.warnings.iter().filter(|it| it.starts_with(NOTICE)).cloned().collect(),
-            BLOCK_BYTES_MAX,
-        ),
+        ("Steps", steps.cloned().collect::<Vec<_>>().join("\n"), BLOCK_BYTES_MAX),
         ("Effect", described.join("\n"), BLOCK_BYTES_MAX),
         ("Conditions", needs, BLOCK_BYTES_MAX),
         ("Details", printed(|out| effect(out, plan))?, DIFFERENCES_BYTES_MAX),

@@ -28,12 +28,14 @@ mod switches;
 mod texts;
 mod tree;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
 use meridian_client::Client;
 use meridian_client::config::api;
+use meridian_domain::config::binding::rows::{SchemaRef, URN, parse_urn};
 use serde_json::json;
 
 pub(super) use self::import::{ImportFrom, exported, is_folder};
@@ -105,6 +107,18 @@ pub(super) async fn edits_for_directory(
         .edits)
 }
 
+/// The versions of schemas that a tree names and an empty tenant would lack, such as `limits/3`.
+fn later_schema_versions(tree: &Tree) -> BTreeSet<String> {
+    let bound = tree.bindings.values().filter_map(|name| match SchemaRef::parse(name) {
+        Ok(SchemaRef::Tenant(name, Some(version))) => Some((name, version)),
+        _ => None,
+    });
+    let referrers = tree.schemas.values().filter(|text| text.contains(URN));
+    let used = referrers.flat_map(|text| text.split(['"', '#'])).filter_map(parse_urn);
+    let later = bound.chain(used).filter(|(_, version)| *version > 1);
+    later.map(|(name, version)| format!("{name}/{version}")).collect()
+}
+
 impl Export {
     pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
         let current = ClusterState::fetch(client, None).await?;
@@ -113,6 +127,12 @@ impl Export {
         let files = current.tree.write(&self.directory)?;
         let outdated = outdated::remove(client, &current.tree, &self.directory).await?;
         base::note_export(&self.directory, &current, &recorded)?;
+        for version in later_schema_versions(&current.tree) {
+            eprintln!(
+                "meridian: the files name the schema version {version}, but an empty tenant gets only the latest text, as version 1; change the number before you validate them or apply them there"
+            );
+        }
+
         let secrets = current.tree.secrets();
         let json = json!({
             "files": files.count,

@@ -43,6 +43,11 @@ pub(super) struct Outcome {
     pub(super) files: Vec<api::AppliedFile>,
     /// The configuration on which the edits are based.
     pub(super) store: Tree,
+    /// All objects of the store, also those whose content was not read.
+    pub(super) objects: Vec<ConfigObject>,
+    /// Empty digests for the layers of deleted applications and environments. Once a step has
+    /// created those again, the recorded digests would make the remaining layers stay deleted.
+    pub(super) cleared: Vec<api::AppliedFile>,
 }
 
 impl Reconciliation<'_> {
@@ -66,7 +71,13 @@ impl Reconciliation<'_> {
                 && self.bases.get(&object).is_none_or(|base| base.is_recorded);
             let Some(key) = object.key() else { continue };
             keys.insert(key.clone());
-            if !is_known {
+            let is_stale = self.lacks_parent(&object) && self.recorded.of(&object).is_some();
+            if is_stale {
+                outcome
+                    .cleared
+                    .push(api::AppliedFile { object: key.clone(), ..Default::default() });
+            }
+            if !is_known || is_stale {
                 let at = if outcome.kept.len() > kept_before { 0 } else { outcome.files.len() };
                 let file =
                     api::AppliedFile { object: key, digest: digest.encode().into(), revision: 0 };
@@ -111,13 +122,19 @@ impl Reconciliation<'_> {
 
     /// Whether somebody has removed a layer whose file is unchanged. With its application, a layer is created again.
     fn stays_deleted(&self, object: &ConfigObject, file: &Digest) -> bool {
+        matches!(object, ConfigObject::Document(_))
+            && !self.options.overwrite
+            && !self.lacks_parent(object)
+            && self.recorded.of(object).is_some_and(|(known, _)| known.has_values_of(file))
+    }
+
+    /// Whether this is a layer whose application or environment is not in the store.
+    fn lacks_parent(&self, object: &ConfigObject) -> bool {
         let ConfigObject::Document((application, _, place)) = object else { return false };
         let tree = &self.current.tree;
         let environment = place.strip_prefix("environment/");
-        !self.options.overwrite
-            && (application.is_empty() || tree.applications.contains_key(application))
-            && environment.is_none_or(|name| tree.environments.contains_key(name))
-            && self.recorded.of(object).is_some_and(|(known, _)| known.has_values_of(file))
+        !application.is_empty() && !tree.applications.contains_key(application)
+            || environment.is_some_and(|name| !tree.environments.contains_key(name))
     }
 
     /// Whether the file wins for an object that is compared as a whole.

@@ -13,6 +13,7 @@ use meridian_core::level;
 use meridian_core::limits::PUT_OVERHEAD_BYTES;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::system_only;
+use meridian_core::reserve::quota_for_row;
 use meridian_core::tenant::{QuotaKind, Usage};
 use meridian_core::txn::Txn;
 use meridian_core::verb::Verb;
@@ -62,7 +63,7 @@ fn cost(key: &[u8], value: &[u8]) -> u64 {
 /// attempt would be in the log and in the audit trail. `before` and `after` are the changed rows.
 fn check_quota(view: &dyn View, before: &Usage, after: &Usage) -> Result<(), Rejection> {
     let (tenant, usage) = (view.tenant(), view.usage());
-    let quota = tenant.quota.with_reserve();
+    let quota = quota_for_row(tenant.quota, Space::ALERT, &[], view.cluster().level());
     for (kind, used, before, after, limit) in [
         (QuotaKind::Bytes, usage.bytes, before.bytes, after.bytes, quota.bytes),
         (QuotaKind::Keys, usage.keys, before.keys, after.keys, quota.keys),

@@ -153,18 +153,31 @@ impl Request<'_> {
         }
     }
 
-    /// Whether this is a stop that has got its space from the reserve of its tenant.
-    fn takes_stop_reserve(&self, tenant: &Arc<Tenant>, cost: u64) -> bool {
-        let Intent::Feature(write) = self.intent else { return false };
-        let Some(reserve) = write.stop_reserve(&tenant.view()) else { return false };
-
-        // The reserve must be complete at the moment when the store becomes full.
-        let Pipeline { settings, store, quota, .. } = self.pipeline;
-        let limit = settings.quota_bytes().unwrap_or(u64::MAX);
-        let has_space =
-            self.pipeline.exceeded_space(&self.ctx, tenant, cost, false, limit).is_none()
-                && Quota::reserve(quota, store.stored_bytes(), cost, limit).is_some();
-        !has_space && quota.stops.take(tenant.id(), cost, reserve)
+    /// Finds space for the write. A stop takes it from the reserve of its tenant if necessary.
+    async fn reserve_space(
+        &self,
+        tenant: &Arc<Tenant>,
+        cost: u64,
+        has_reserve: bool,
+    ) -> Result<Option<QuotaReservation>, RequestError> {
+        let stop_reserve = match self.intent {
+            Intent::Feature(write) if cost > 0 => write.stop_reserve(&tenant.view()),
+            _ => None,
+        };
+        if let Some(reserve) = stop_reserve {
+            // The reserve must be complete at the moment when the store becomes full.
+            let Pipeline { settings, store, quota, .. } = self.pipeline;
+            let limit = settings.quota_bytes().unwrap_or(u64::MAX);
+            if self.pipeline.exceeded_space(&self.ctx, tenant, cost, false, limit).is_none()
+                && let Some(reservation) = Quota::reserve(quota, store.stored_bytes(), cost, limit)
+            {
+                return Ok(Some(reservation));
+            }
+            if quota.stops.take(tenant.id(), cost, reserve) {
+                return Ok(None);
+            }
+        }
+        self.pipeline.reserve_quota(&self.ctx, tenant, cost, has_reserve).await
     }
 
     /// Whether the plan may take long and is not urgent.
@@ -244,11 +257,7 @@ impl Write for Request<'_> {
         let is_urgent = lane == Lane::Priority || plan.command.frees_space();
         let (cost, has_reserve) = (quota::cost(&plan), quota::has_reserve(&plan));
         let record = self.pipeline.encode(&self.ctx, tenant, &principal, self.intent, plan)?;
-        let reservation = if self.takes_stop_reserve(tenant, cost) {
-            None
-        } else {
-            self.pipeline.reserve_quota(&self.ctx, tenant, cost, has_reserve).await?
-        };
+        let reservation = self.reserve_space(tenant, cost, has_reserve).await?;
 
         // Only such a write has passed all limits. Puts are left out, so that they need no lock.
         if reservation.is_some()

@@ -15,9 +15,9 @@ pub(super) mod preview;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use meridian_client::config::api;
-use meridian_domain::limits::CHANGE_EDITS_MAX;
+use meridian_domain::limits::{CHANGE_EDITS_MAX, REQUEST_BYTES_MAX};
 
-use self::order::{Needs, Part};
+use self::order::{Needs, Part, dropped_references};
 use super::state::ConfigObject;
 use super::tree::Tree;
 use crate::failure::Failure;
@@ -25,13 +25,18 @@ use crate::failure::Failure;
 /// With the digests of its files, such a step fits the default limit of a request.
 const STEP_EDITS: usize = 1_000;
 const STEP_BYTES: usize = 512 << 10;
-/// No member accepts a larger change, so it is not sent.
-const CHANGE_BYTES_MAX: usize = 32 << 20;
+/// The record of a change has up to about three times the size of its request.
+const CHANGE_BYTES_MAX: usize = REQUEST_BYTES_MAX / 3;
 
-/// Whether a member may accept these edits as one change.
+/// Whether these edits are tried as one change. A plan has no record that a member could refuse, so
+/// all commands decide by this size.
 pub(super) fn may_fit(edits: &[api::Edit]) -> bool {
-    edits.len() <= CHANGE_EDITS_MAX
-        && edits.iter().map(api::Edit::encoded_len).sum::<usize>() <= CHANGE_BYTES_MAX
+    edits.len() == 1 || is_within(edits.iter(), CHANGE_BYTES_MAX)
+}
+
+fn is_within<'e>(edits: impl Iterator<Item = &'e api::Edit> + Clone, bytes_max: usize) -> bool {
+    edits.clone().count() <= CHANGE_EDITS_MAX
+        && edits.map(api::Edit::encoded_len).sum::<usize>() <= bytes_max
 }
 
 /// Whether a change was refused for a reason that fewer edits can remove.
@@ -39,7 +44,10 @@ pub(super) fn is_too_large(failure: &Failure) -> bool {
     // The limits of a change share their code with those of a single object, and gRPC's has none.
     let text = failure.message();
     matches!(failure.error_code(), Some("REQUEST_TOO_LARGE" | "MEMORY_LIMIT"))
-        || text.contains("too many") && text.contains("one change")
+        || text.contains("too many")
+            && text.contains("one change")
+            && !text.contains("reviews of one change")
+        || text.contains("values in the effective documents of one request")
         || text.contains("message larger than max")
 }
 
@@ -48,12 +56,16 @@ struct Item {
     part: Part,
     /// Items with the same rank are invalid or incomplete without one another.
     rank: usize,
+    /// Whether a step must not end after this item.
+    holds_next: bool,
 }
 
 struct Group {
     items: Vec<Item>,
     /// Whether it may share a step with the groups before it.
     may_join: bool,
+    /// Whether it is one of the removals that follow all other content.
+    removes: bool,
 }
 
 /// The edits that are done, and those that remain.
@@ -61,6 +73,8 @@ pub(super) struct Steps {
     done: Vec<Item>,
     groups: VecDeque<Group>,
     needs: Needs,
+    /// The needs, and the ties between the parts of each group.
+    related: Needs,
     edits_max: usize,
 }
 
@@ -73,42 +87,90 @@ impl Steps {
             .keys()
             .map(|key| Part::Document(key.0.clone(), key.1.clone()))
             .collect();
-        let (removals, others) = edits
-            .into_iter()
-            .partition(|edit| is_removal(edit) && !staying.contains(&part_of(edit)));
+        let is_late = |edit: &&api::Edit| is_removal(edit) && !staying.contains(&part_of(edit));
+        let mut late: BTreeSet<Part> = edits.iter().filter(is_late).map(part_of).collect();
 
-        let (mut groups, needs) = grouped(others, files);
-        for mut group in grouped(removals, store).0.into_iter().rev() {
-            group.items.reverse();
-            groups.push_back(group);
+        let edited: BTreeSet<Part> = edits.iter().map(part_of).collect();
+        let mut dropped = dropped_references(files, store);
+        dropped.retain(|(referrer, used)| edited.contains(referrer) && edited.contains(used));
+        exclude_referrers(&mut late, &dropped);
+        dropped.retain(|(_, used)| !late.contains(used));
+
+        let (removals, others) =
+            edits.into_iter().partition(|edit| is_removal(edit) && late.contains(&part_of(edit)));
+        let mut steps = grouped(others, files, dropped);
+        for Group { items, .. } in &mut steps.groups {
+            // An application is removed after its documents.
+            items.sort_by_key(|item| matches!(item.edit, api::Edit::RemoveApplication(_)));
         }
-        Self { done: vec![], groups, needs, edits_max: STEP_EDITS }
+        for mut group in grouped(removals, store, BTreeSet::new()).groups.into_iter().rev() {
+            group.items.reverse();
+            steps.groups.push_back(Group { removes: true, ..group });
+        }
+        steps
     }
 
-    /// Moves new demands for approvals to a last step, and returns their environments. As for a
-    /// single change, the protection before the command then applies to all of its edits.
+    /// Keeps the edits of each stored document in one step. Otherwise an environment could get new
+    /// defaults without its new override.
+    pub(super) fn keep_whole(&mut self, stored: &[ConfigObject]) {
+        let layers = stored.iter().filter(|object| matches!(object, ConfigObject::Document(_)));
+        let stored: BTreeSet<Part> = layers.map(|layer| Part::of(Some(layer.clone()))).collect();
+        for group in &mut self.groups {
+            for items in group.items.chunk_by_mut(|one, next| one.part == next.part) {
+                for item in items.iter_mut().rev().skip(1) {
+                    item.holds_next = stored.contains(&item.part);
+                }
+            }
+        }
+    }
+
+    /// Joins the secrets to the next group. They are a difference in every comparison, so a command
+    /// that takes only one step would otherwise never get past them.
+    pub(super) fn join_secrets(&mut self) {
+        let has_secrets = |group: &Group| group.items.iter().any(|it| it.part == Part::Secrets);
+        let Some(at) = self.groups.iter().position(has_secrets) else { return };
+        if let Some(next) = self.groups.remove(at + 1)
+            && let Some(group) = self.groups.get_mut(at)
+        {
+            for item in &mut group.items {
+                item.holds_next = true;
+            }
+            group.items.extend(next.items);
+            group.may_join = next.may_join;
+        }
+    }
+
+    /// Moves changes of approvals to a last step, and returns their environments. As for a single
+    /// change, the protection before the command then applies to all of its edits.
     pub(super) fn protect_last(&mut self, store: &Tree) -> Vec<String> {
         let (mut names, mut items) = (vec![], vec![]);
         for group in &mut self.groups {
             group.items.retain_mut(|item| {
                 let api::Edit::SetEnvironment(set) = &mut item.edit else { return true };
                 let (whole, stored) = (set.clone(), store.environments.get(&set.name));
-                let before = stored.map_or(0, |it| it.approvals);
-                let Some(state) = set.state.as_mut().filter(|it| it.approvals > before) else {
-                    return true;
+                let Some(state) = &mut set.state else { return true };
+
+                // Ancestors keep their approvals too, so only a move can lose inherited ones.
+                let before = match stored {
+                    Some(stored) if stored.parent == state.parent => stored.approvals,
+                    _ => effective_approvals(store, &whole.name),
                 };
+                if state.approvals == before {
+                    return true;
+                }
 
                 names.push(whole.name.clone());
                 items.push(Item {
                     edit: api::Edit::SetEnvironment(whole),
                     part: item.part.clone(),
                     rank: 0,
+                    holds_next: false,
                 });
                 state.approvals = before;
                 stored != Some(&state.clone().into())
             });
         }
-        self.groups.push_back(Group { items, may_join: false });
+        self.groups.push_back(Group { items, may_join: false, removes: false });
         self.groups.retain(|group| !group.items.is_empty());
         names
     }
@@ -117,29 +179,60 @@ impl Steps {
     pub(super) fn current(&mut self) -> Option<Vec<api::Edit>> {
         loop {
             let edits: Vec<_> = self.items().map(|item| item.edit.clone()).collect();
-            if may_fit(&edits) || !self.shrink() {
+            // What belongs together is tried as a whole if a request can hold it.
+            let is_smaller = !may_fit(&edits)
+                && (self.divide() || !is_within(edits.iter(), REQUEST_BYTES_MAX) && self.shrink());
+            if !is_smaller {
                 return Some(edits).filter(|edits| !edits.is_empty());
             }
         }
     }
 
-    /// Makes the current step smaller. False if it is a single edit.
+    /// Makes the current step smaller. False if it is indivisible.
     pub(super) fn shrink(&mut self) -> bool {
-        let middle = self.items().count() / 2;
+        self.divide() || self.cut(|one, next| one.part != next.part) || self.cut(|_, _| true)
+    }
+
+    /// The same without separating edits that need one another.
+    fn divide(&mut self) -> bool {
         if self.width() > 1 {
-            self.edits_max = middle;
+            self.edits_max = self.items().count() / 2;
             return true;
         }
+        self.cut(|one, next| one.rank != next.rank)
+    }
 
-        let Some(Group { items, .. }) = self.groups.front_mut().filter(|_| middle > 0) else {
+    /// Splits the first group at the boundary nearest to its middle. False if it has none.
+    fn cut(&mut self, is_boundary: impl Fn(&Item, &Item) -> bool) -> bool {
+        let Some(Group { items, removes, .. }) = self.groups.front_mut() else { return false };
+        let boundaries = (1..items.len()).filter(|at| {
+            let pair = items.get(at - 1).zip(items.get(*at));
+            pair.is_some_and(|(one, next)| !one.holds_next && is_boundary(one, next))
+        });
+        let Some(at) = boundaries.min_by_key(|at| at.abs_diff(items.len() / 2)) else {
             return false;
         };
-        let rank = |at: usize| items.get(at).map(|item| item.rank);
-        let boundaries = (1..items.len()).filter(|at| rank(at - 1) != rank(*at));
-        let at = boundaries.min_by_key(|at| at.abs_diff(middle)).unwrap_or(middle);
-        let items = items.split_off(at);
-        self.groups.insert(1, Group { items, may_join: false });
+
+        let rest = Group { items: items.split_off(at), may_join: false, removes: *removes };
+        self.groups.insert(1, rest);
         true
+    }
+
+    /// Adds the remedy to the refusal of a step that is too large and indivisible.
+    pub(super) fn explain(&self, failure: Failure) -> Failure {
+        let held = self.items().find(|item| item.holds_next && is_too_large(&failure));
+        match held.map(|item| &item.part) {
+            Some(Part::Document(application, document)) => {
+                let application = if application.is_empty() { "*" } else { application };
+                failure.hint(format!(
+                    "the layers of {application}/{document} only change together, because programs may use it; edit fewer of its files for each `meridian apply`, overrides before defaults"
+                ))
+            }
+            Some(_) => {
+                failure.hint("store the secrets with `meridian secret put`, and omit --secret")
+            }
+            None => failure,
+        }
     }
 
     /// Marks the current step as done.
@@ -187,7 +280,7 @@ fn part_of(edit: &api::Edit) -> Part {
     Part::of(ConfigObject::of(edit))
 }
 
-fn is_removal(edit: &api::Edit) -> bool {
+pub(super) fn is_removal(edit: &api::Edit) -> bool {
     use api::Edit;
     matches!(
         edit,
@@ -199,29 +292,73 @@ fn is_removal(edit: &api::Edit) -> bool {
     )
 }
 
+/// The most approvals that an environment or one of its ancestors demands.
+fn effective_approvals(tree: &Tree, name: &str) -> u32 {
+    let all = &tree.environments;
+    let lineage = std::iter::successors(all.get(name), |it| all.get(&it.parent));
+    lineage.take(all.len()).map(|it| it.approvals).max().unwrap_or(0)
+}
+
+/// Takes those removals out of `late` that end a reference to an earlier edit, which may drop the
+/// value. A removed application moves as a whole.
+fn exclude_referrers(late: &mut BTreeSet<Part>, dropped: &BTreeSet<(Part, Part)>) {
+    let mut count = usize::MAX;
+    while late.len() < count {
+        count = late.len();
+        for (referrer, used) in dropped {
+            if !late.contains(used)
+                && late.remove(referrer)
+                && let Part::Document(application, _) = referrer
+                && late.remove(&Part::Application(application.clone()))
+            {
+                late.retain(|it| !matches!(it, Part::Document(owner, _) if owner == application));
+            }
+        }
+    }
+}
+
 /// Sorts edits into groups, each after those that it needs in a tree.
-fn grouped(edits: Vec<api::Edit>, tree: &Tree) -> (VecDeque<Group>, Needs) {
+fn grouped(edits: Vec<api::Edit>, tree: &Tree, dropped: BTreeSet<(Part, Part)>) -> Steps {
     let mut needs = Needs::of(tree, edits.iter().map(part_of));
+    let mut related = needs.clone();
+
+    // A reference ends before its value. A referrer that still needs the document joins its group.
+    for (referrer, used) in dropped {
+        if !needs.closure(vec![&referrer]).contains(&used) {
+            needs.add(used.clone(), referrer.clone());
+        }
+        related.add(used, referrer);
+    }
+
     let ranks = needs.ranks();
     let changed = edits
         .iter()
         .filter(|edit| matches!(edit, api::Edit::PutSchema(put) if put.base != Some(0)));
-    needs.join_related(&changed.map(part_of).collect());
-    let group_ranks = needs.ranks();
+    related.join_related(&changed.map(part_of).collect());
+    let group_ranks = related.ranks();
 
     let mut groups = BTreeMap::<_, Vec<Item>>::new();
     for edit in edits {
         let part = part_of(&edit);
         let rank = ranks.get(&part).copied().unwrap_or_default();
-        groups.entry(group_ranks.get(&part)).or_default().push(Item { edit, part, rank });
+        groups.entry(group_ranks.get(&part)).or_default().push(Item {
+            edit,
+            part,
+            rank,
+            holds_next: false,
+        });
     }
 
     let groups = groups.into_values().map(|mut items| {
         // If even a document is divided, its schema applies once all layers are there.
-        items.sort_by_key(|item| {
-            (item.rank, matches!(item.edit, api::Edit::BindSchema(_) | api::Edit::UnbindSchema(_)))
+        items.sort_by_cached_key(|item| {
+            (
+                item.rank,
+                item.part.clone(),
+                matches!(item.edit, api::Edit::BindSchema(_) | api::Edit::UnbindSchema(_)),
+            )
         });
-        Group { items, may_join: true }
+        Group { items, may_join: true, removes: false }
     });
-    (groups.collect(), needs)
+    Steps { done: vec![], groups: groups.collect(), needs, related, edits_max: STEP_EDITS }
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use meridian_domain::config::binding::rows::URN;
 use meridian_domain::config::name::Document;
 use meridian_domain::config::reference::referenced_documents;
+use meridian_domain::config::value::Value;
 
 use crate::files::compare::values;
 use crate::files::state::ConfigObject;
@@ -37,7 +38,7 @@ impl Part {
 }
 
 /// For each part, those that it needs.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Needs(BTreeMap<Part, BTreeSet<Part>>);
 
 impl Needs {
@@ -140,11 +141,7 @@ impl Needs {
         found
     }
 
-    pub(super) fn has(&self, part: &Part) -> bool {
-        self.0.contains_key(part)
-    }
-
-    fn add(&mut self, part: Part, needed: Part) {
+    pub(super) fn add(&mut self, part: Part, needed: Part) {
         self.0.entry(needed.clone()).or_default();
         self.0.entry(part).or_default().insert(needed);
     }
@@ -156,6 +153,30 @@ impl Needs {
     fn direct(&self, part: &Part) -> impl Iterator<Item = &Part> {
         self.0.get(part).into_iter().flatten()
     }
+}
+
+/// Each document that loses a reference, with a document that can have the value in the store.
+pub(super) fn dropped_references(files: &Tree, store: &Tree) -> BTreeSet<(Part, Part)> {
+    fn references(json: &str) -> BTreeSet<&str> {
+        json.split("${ref:").skip(1).filter_map(|rest| Some(rest.split_once('}')?.0)).collect()
+    }
+
+    let mut found = BTreeSet::new();
+    for (key @ (application, document, _), json) in &store.documents {
+        let Ok(name) = Document::new(document) else { continue };
+        let kept = references(files.documents.get(key).map_or("", String::as_str));
+        for target in references(json).difference(&kept) {
+            let reference = Value::text(&format!("${{ref:{target}}}"));
+            for (owner, used) in referenced_documents(&reference, &name) {
+                let owner = owner.map_or_else(|| application.clone(), |it| it.to_string());
+                found.extend([owner, String::new()].map(|owner| {
+                    let referrer = Part::Document(application.clone(), document.clone());
+                    (referrer, Part::Document(owner, used.to_string()))
+                }));
+            }
+        }
+    }
+    found
 }
 
 /// The schema whose name begins a text. A version may follow it.

@@ -1,16 +1,18 @@
 //! The plan of edits that need several steps.
 //!
 //! A plan writes nothing, so each step is planned together with the earlier edits that it needs.
-//! If those are too large, the result names the objects that were not checked.
+//! If those are too large, the result is incomplete, and names the objects that were not checked.
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 
 use meridian_client::Client;
 use meridian_client::config::api;
+use meridian_domain::limits::REQUEST_BYTES_MAX;
 
-use super::order::Part;
-use super::{STEP_BYTES, Steps, is_removal, is_too_large, may_fit};
+use super::order::{Needs, Part};
+use super::{Steps, is_removal, is_too_large, is_within};
+use crate::config::INCOMPLETE;
 use crate::failure::Failure;
 use crate::files::digest::hash;
 use crate::files::state::ConfigObject;
@@ -27,54 +29,74 @@ pub(in crate::files) async fn plan(
 ) -> Result<api::PlanChangeResponse, Failure> {
     let (mut all, mut skipped) = (Combined::default(), vec![]);
     while let Some(edits) = steps.current() {
-        let mut planned = None;
-        if let Some(needed) = with_prerequisites(&steps, &edits) {
-            let request =
-                api::PlanChangeRequest { change: Some(api::Planned::Set(change(needed))) };
-            match client.change_plan(request).await.map_err(Failure::from) {
-                Ok(found) => planned = Some(found),
-                Err(failure) if !is_too_large(&failure) => return Err(failure),
-                Err(_) if steps.width() > 1 && steps.shrink() => continue,
-                Err(_) => {}
-            }
+        let related = prerequisites(&steps, &steps.related);
+        let needed = prerequisites(&steps, &steps.needs);
+        let mut planned = plan_step(client, &related, &edits, &change).await?;
+
+        // Of an application that is too large, only the documents in use can be sent along.
+        if planned.is_none() && steps.width() == 1 && needed.len() < related.len() {
+            planned = plan_step(client, &needed, &edits, &change).await?;
         }
 
+        // Fewer removals would have the same prerequisites.
+        let is_hopeless = steps.groups.front().is_some_and(|group| group.removes)
+            && !is_within(needed.iter().copied(), REQUEST_BYTES_MAX);
         match planned {
             Some(found) => all.add(found),
-            None => skipped.extend(edits.iter().filter_map(unchecked)),
+            None if !is_hopeless && steps.divide() => continue,
+            None => skipped.extend(edits.iter().map(unchecked)),
         }
         steps.advance();
         eprintln!("meridian: planned {}", steps.progress());
     }
 
-    all.plan.warnings.push(match skipped.len() {
-        0 => NOTICE.into(),
-        count => format!("{NOTICE}; {count} edits are not checked"),
-    });
-    all.plan.warnings.extend(skipped);
-    Ok(all.plan)
+    all.plan.warnings.push(NOTICE.into());
+    if !skipped.is_empty() {
+        all.plan.warnings.push(format!(
+            "{INCOMPLETE}: {} of its edits are too large to check in advance; `meridian apply` checks each step before it takes effect",
+            skipped.len()
+        ));
+    }
+    skipped.append(&mut all.plan.items);
+    Ok(api::PlanChangeResponse { items: skipped, ..all.plan })
 }
 
-/// The current edits after the earlier ones that they need; `None` if that is too much.
-fn with_prerequisites(steps: &Steps, edits: &[api::Edit]) -> Option<Vec<api::Edit>> {
-    let needed = steps.needs.closure(steps.items().map(|item| &item.part).collect());
+/// The plan of edits after some earlier ones; `None` if that is too large.
+async fn plan_step(
+    client: &Client,
+    earlier: &[&api::Edit],
+    edits: &[api::Edit],
+    change: impl Fn(Vec<api::Edit>) -> api::ChangeSet,
+) -> Result<Option<api::PlanChangeResponse>, Failure> {
+    if !is_within(earlier.iter().copied().chain(edits), REQUEST_BYTES_MAX) {
+        return Ok(None);
+    }
+
+    let set = change(earlier.iter().copied().chain(edits).cloned().collect());
+    let request = api::PlanChangeRequest { change: Some(api::Planned::Set(set)) };
+    match client.change_plan(request).await.map_err(Failure::from) {
+        Err(failure) if is_too_large(&failure) => Ok(None),
+        answer => answer.map(Some),
+    }
+}
+
+/// The earlier edits that the current step needs.
+fn prerequisites<'s>(steps: &'s Steps, needs: &Needs) -> Vec<&'s api::Edit> {
+    let parts = needs.closure(steps.items().map(|item| &item.part).collect());
     // Any earlier edit can have ended the last use of what is removed.
-    let removes = steps.items().any(|item| is_removal(&item.edit) && !steps.needs.has(&item.part));
+    let removes = steps.groups.iter().take(steps.width()).any(|group| group.removes);
     let earlier = steps.done.iter().filter(|item| {
         removes
             || matches!(item.part, Part::Environment(_) | Part::Secrets)
-            || needed.contains(&item.part)
+            || parts.contains(&item.part)
     });
-
-    let mut all: Vec<_> = earlier.map(|item| item.edit.clone()).collect();
-    let bytes: usize = all.iter().map(api::Edit::encoded_len).sum();
-    all.extend_from_slice(edits);
-    (bytes <= 2 * STEP_BYTES && may_fit(&all)).then_some(all)
+    earlier.map(|item| &item.edit).collect()
 }
 
-fn unchecked(edit: &api::Edit) -> Option<String> {
+fn unchecked(edit: &api::Edit) -> api::ChangeItem {
     let verb = if is_removal(edit) { "removed" } else { "set" };
-    Some(format!("not checked before its step: {} is {verb}", ConfigObject::of(edit)?))
+    let object = ConfigObject::of(edit).map_or_else(|| "a secret".into(), |it| it.to_string());
+    api::ChangeItem { what: format!("not checked: {object} is {verb}"), ..Default::default() }
 }
 
 #[derive(Default)]

@@ -273,7 +273,8 @@ impl ChangeSet {
 
     /// Whether the change only removes something. It frees space as soon as its record leaves the history.
     pub fn only_removes(&self, rows: &impl Rows, now_ms: u64) -> bool {
-        self.edits.iter().all(|edit| edit.removes(rows, now_ms))
+        self.files.iter().all(|file| file.digest.is_empty())
+            && self.edits.iter().all(|edit| edit.removes(rows, now_ms))
     }
 
     /// Checks that the cluster's level supports the rows that this change writes. `waits`: the change is stored for
