@@ -13,7 +13,7 @@ from cluster import Ports
 from company import COMPANIES, build
 from server import Server, start
 
-# A migration pauses between its steps.
+# Duties of the leader begin a moment after its start.
 _QUIET_SECONDS = 2.0
 
 

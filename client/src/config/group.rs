@@ -717,18 +717,22 @@ async fn follow_stream(
             prefer_newer_cache(shared, &mut events, event.read_revision).await;
         }
         if is_old_copy {
-            // The agent has started without members, from its cache. What the group has is newer.
-            let state = shared.state.borrow();
-            events.retain(|event| {
-                let name = format!("{}/{}", event.application, event.document);
-                !state.documents.contains_key(&*name)
-            });
+            drop_known(shared, &mut events);
         }
         *shared.heartbeat.lock().unwrap_or_else(PoisonError::into_inner) =
             stream.heartbeat.as_ref().map(HeartbeatGuard::heartbeat);
         let read_revision = if is_old_copy { before } else { event.read_revision };
         shared.apply(events, read_revision, trouble, new_stream);
     }
+}
+
+/// For an agent that has started without members, from its cache: what the group has is newer.
+fn drop_known(shared: &Shared, events: &mut Vec<api::WatchDocumentsResponse>) {
+    let state = shared.state.borrow();
+    events.retain(|event| {
+        let name = format!("{}/{}", event.application, event.document);
+        !state.documents.contains_key(&*name)
+    });
 }
 
 /// Uses cached documents in place of the older events of a member that is cut off.

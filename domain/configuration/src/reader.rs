@@ -50,7 +50,7 @@ const RECORDED: [RowKind; 7] = [
 ];
 
 /// From this size on, the content of a draft is kept for the row that it will become, in bytes.
-const DRAFT_KEPT_BYTES_MIN: usize = 16 << 10;
+const DRAFT_KEPT_BYTES_MIN: usize = 64 << 10;
 
 /// A decoded row with its revision.
 #[derive(Debug)]
@@ -94,6 +94,9 @@ impl DecodedRow {
 
     /// The file from which the content of a layer was read, if it is stored.
     pub fn source(&self) -> Result<Option<Source>, ConfigRejection> {
+        if !self.has_source() {
+            return Ok(None);
+        }
         Content::source_in(&self.row.state, &*self.content()?)
     }
 

@@ -410,6 +410,25 @@ impl Value {
         }
     }
 
+    /// The same value with the objects of an earlier version wherever they are identical.
+    #[must_use]
+    pub fn sharing(&self, earlier: &Self) -> Self {
+        match (self, earlier) {
+            _ if self.is_identical(earlier) => earlier.clone(),
+            (Self::Object(new), Self::Object(old)) => {
+                let members = new.zip(old).filter_map(|(name, [new, old])| {
+                    let new = new?;
+                    Some((
+                        Arc::clone(name),
+                        old.map_or_else(|| new.clone(), |old| new.sharing(old)),
+                    ))
+                });
+                Self::Object(new.with_members(members.collect()))
+            }
+            _ => self.clone(),
+        }
+    }
+
     /// The same value with all members in the order of their names.
     #[must_use]
     pub fn sorted(&self) -> Self {

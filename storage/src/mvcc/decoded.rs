@@ -25,6 +25,14 @@ const BYTES_MAX: usize = 512 * 1024;
 /// The overhead of each row, in bytes.
 const ROW_BYTES: usize = 256;
 
+/// Larger rows would evict all others and one another, so they have a list of their own. In bytes.
+const SMALL_BYTES_MAX: usize = 64 * 1024;
+
+/// The limits of that list: its rows, those of one key, and their encoded size in bytes. A change needs three versions of a layer.
+const LARGE_ROWS_MAX: usize = 8;
+const LARGE_VERSIONS_MAX: usize = 3;
+const LARGE_BYTES_MAX: usize = 14 << 20;
+
 type RowId = (Space, Bytes, Revision);
 
 /// Rows with the sizes of their encoded form.
@@ -41,6 +49,8 @@ pub struct DecodedRows {
 struct Generations {
     young: Rows,
     old: Rows,
+    /// The last one was used last.
+    large: Vec<(RowId, CachedRow, usize)>,
     /// The size of `young`.
     bytes: usize,
 }
@@ -53,6 +63,24 @@ impl std::fmt::Debug for DecodedRows {
 }
 
 impl Generations {
+    /// Adds a large row, and returns those that it evicts.
+    fn keep_large(&mut self, id: RowId, row: CachedRow, bytes: usize) -> Vec<CachedRow> {
+        let (mut kept, mut evicted) = (vec![], vec![]);
+        let (mut total, mut versions) = (bytes, 1);
+        for (other, row, bytes) in self.large.drain(..).rev() {
+            let is_version = (other.0, &other.1) == (id.0, &id.1);
+            let is_full = kept.len() + 1 >= LARGE_ROWS_MAX || total + bytes > LARGE_BYTES_MAX;
+            if other == id || is_full || is_version && versions >= LARGE_VERSIONS_MAX {
+                evicted.push(row);
+            } else {
+                (total, versions) = (total + bytes, versions + usize::from(is_version));
+                kept.push((other, row, bytes));
+            }
+        }
+        self.large.extend(kept.into_iter().rev().chain([(id, row, bytes)]));
+        evicted
+    }
+
     /// Adds a row to `young`. When `young` is full, it replaces `old`, which is returned.
     fn keep(&mut self, id: RowId, row: CachedRow, bytes: usize) -> Option<Rows> {
         self.bytes += id.1.len() + bytes + ROW_BYTES;
@@ -71,6 +99,10 @@ impl RowCache for DecodedRows {
         if let Some((row, _)) = generations.young.get(&id) {
             return Some(row.clone());
         }
+        if let Some(at) = generations.large.iter().position(|(other, ..)| *other == id) {
+            generations.large.get_mut(at..)?.rotate_left(1);
+            return generations.large.last().map(|(_, row, _)| row.clone());
+        }
         let (id, (row, bytes)) = generations.old.remove_entry(&id)?;
         let evicted = generations.keep(id, row.clone(), bytes);
         // Freed after the lock is released, because this may take long.
@@ -82,8 +114,13 @@ impl RowCache for DecodedRows {
     fn insert(&self, space: Space, key: &Bytes, revision: Revision, bytes: usize, row: CachedRow) {
         // Copied, because the key may share the memory of its complete version.
         let id = (space, Bytes::copy_from_slice(key), revision);
-        let evicted = self.generations.lock().keep(id, row, bytes);
-        drop(evicted);
+        if bytes > SMALL_BYTES_MAX {
+            let evicted = self.generations.lock().keep_large(id, row, bytes);
+            drop(evicted);
+        } else {
+            let evicted = self.generations.lock().keep(id, row, bytes);
+            drop(evicted);
+        }
     }
 
     fn derived(&self) -> &OnceLock<CachedRow> {
@@ -114,6 +151,19 @@ mod tests {
         assert!(rows.get(Space::RAW, &key, 7).is_none());
         let other = Bytes::from_static(b"b");
         assert!(rows.get(Space::CONFIG, &other, 7).is_none());
+    }
+
+    #[test]
+    fn versions_of_a_large_row_only_evict_one_another() {
+        let rows = DecodedRows::default();
+        let [small, large, edited] = ["small", "large", "edited"].map(Bytes::from);
+        insert(&rows, &small, 1, 100);
+        insert(&rows, &large, 1, 1 << 20);
+        (1..=20).for_each(|revision| insert(&rows, &edited, revision, 4 << 20));
+
+        let has = |key, revision| rows.get(Space::CONFIG, key, revision).is_some();
+        assert!(has(&small, 1) && has(&large, 1));
+        assert!((1..=20).filter(|revision| has(&edited, *revision)).eq(18..=20));
     }
 
     #[test]

@@ -86,7 +86,9 @@ fn apply_edit(draft: &mut Draft<'_, '_>, edit: &Edit, now: &WriteStamp) -> Resul
             check_base(draft, &Key::Content(layer.clone()), *base)?;
             let held = held_source(draft, layer)?;
             let source = source.clone().map(|source| source.replacing(held.as_ref())).or(held);
-            set_layer(draft, layer, Some(Content { value: content.clone(), source }), now)
+            let value = self::content(draft, layer)?
+                .map_or_else(|| content.clone(), |old| content.sharing(&old));
+            set_layer(draft, layer, Some(Content { value, source }), now)
         }
         Edit::SetPath { layer, pointer, value } => set_path(draft, layer, pointer, value, now),
         Edit::UnsetPath { layer, pointer } => unset_path(draft, layer, pointer, now),

@@ -116,18 +116,17 @@ pub(super) fn affected_flags<'v>(
 
 /// What the requirements and conditions of a flag or a segment name.
 fn references(part: &Value) -> Vec<Part<'_>> {
-    const NESTING: [&str; 6] = ["requires", "rules", "if", "all", "any", "not"];
-
     let (mut open, mut found) = (vec![part], vec![]);
     while let Some(value) = open.pop() {
         if let Value::List(elements) = value {
             open.extend(elements);
         }
         for (field, value) in value.as_object().into_iter().flatten() {
-            let kind = Kind::ALL.into_iter().find(|kind| kind.name() == &**field);
-            match (kind, value) {
-                (Some(kind), Value::Text(name)) => found.push(Part { kind, name }),
-                _ if NESTING.contains(&&**field) => open.push(value),
+            match (&**field, value) {
+                ("flag", Value::Text(name)) => found.push(Part { kind: Kind::Flag, name }),
+                ("segment", Value::Text(name)) => found.push(Part { kind: Kind::Segment, name }),
+                ("group", Value::Text(name)) => found.push(Part { kind: Kind::Group, name }),
+                ("requires" | "rules" | "if" | "all" | "any" | "not", _) => open.push(value),
                 _ => {}
             }
         }

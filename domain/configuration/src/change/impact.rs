@@ -166,7 +166,7 @@ pub fn impact(draft: &Draft<'_, '_>, may_see: MaySee<'_>) -> Result<Impact, Reje
 pub fn impact_with_notes(draft: &Draft<'_, '_>, may_see: MaySee<'_>) -> Result<Impact, Rejection> {
     let found = compare(
         draft,
-        &Request { has_notes: true, lists_implied: true, ..Request::of(draft, may_see) },
+        &Request { has_notes: true, lists_effects: true, ..Request::of(draft, may_see) },
     )?;
     found.with_sensitive(draft, &[draft.stored(), draft])
 }
@@ -200,8 +200,8 @@ pub(super) struct Request<'a> {
     pub may_see: Option<MaySee<'a>>,
     pub values_max: usize,
     pub has_notes: bool,
-    /// Whether the documents that only appear or disappear with their environment are effects.
-    pub lists_implied: bool,
+    /// Whether the answer has every effect with its differences, also the documents that only appear or disappear with their environment.
+    pub lists_effects: bool,
     /// The access rules of the time of the change. Without them, readers are not compared.
     pub rules: Option<&'a dyn View>,
     /// The rows before an applied change.
@@ -246,7 +246,9 @@ fn compare(draft: &Draft<'_, '_>, request: &Request<'_>) -> Result<Impact, Rejec
     found.violations.truncate(limits::VIOLATIONS_SHOWN_MAX);
 
     if request.has_notes {
-        draft.spend(bytes_for_showing(&compared.effects))?;
+        if request.lists_effects {
+            draft.spend(bytes_for_showing(&compared.effects))?;
+        }
         found.notes = compared.notes;
         found.environments = after.environment_tree()?.len();
         found.weakened = protection::weakened_by_moves(draft)?;
@@ -268,7 +270,7 @@ fn compare_documents(
     of_rows: &Impact,
     request: &Request<'_>,
 ) -> Result<DocumentEffects, Rejection> {
-    if !request.lists_implied && has_only_implied_effects(draft, of_rows, request.past.is_some())? {
+    if !request.lists_effects && has_only_implied_effects(draft, of_rows, request.past.is_some())? {
         return Ok(DocumentEffects::default());
     }
     let has_stored_rows =

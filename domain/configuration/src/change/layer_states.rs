@@ -371,3 +371,26 @@ pub(super) fn renewed(
     Ok((checksum != stub.checksum)
         .then(|| Stub { checksum, may_lose_links: true, ..stub }.encode()))
 }
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use super::*;
+
+    #[test]
+    fn the_stored_bytes_stay_the_same() {
+        let at = StateNumber { series: 2, number: 3 };
+        assert_eq!(
+            Stub { at, checksum: 5, may_lose_links: true }.encode(),
+            &b"\0\x02\x03\x05\x01"[..]
+        );
+        let step = Step { checksum: 5, ..Step::between(b"[10]", b"[27]") };
+        assert_eq!(step.encode(), &b"\x05\0\x0b\x03\0\0\x01\x01\x0227\0\x03\x01"[..]);
+
+        let layer = crate::paths::layer_of_path("defaults/a/d").unwrap();
+        let key = b"ia\0d\0\0\0\0\0\0\0\0\0\0\x02\0\0\0\x03";
+        assert_eq!(row_key(&layer, at), &key[..]);
+        assert_eq!(Key::decode(key), Some(Key::LayerState(layer, at)));
+    }
+}

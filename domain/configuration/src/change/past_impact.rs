@@ -27,7 +27,7 @@ pub(crate) fn impact(view: &dyn View, past: &HistoryEntry) -> Result<Impact, Rej
     compute(
         view,
         past,
-        Request { values_max: AFFECTED_VALUES_MAX, lists_implied: true, ..Request::default() },
+        Request { values_max: AFFECTED_VALUES_MAX, lists_effects: true, ..Request::default() },
     )
 }
 

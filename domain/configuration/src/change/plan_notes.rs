@@ -2,6 +2,7 @@
 //!
 //! Only plans collect notes; commits do not need them.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -93,11 +94,39 @@ impl Notes {
 
 /// Collects the notes of a draft.
 pub(super) struct Collector {
-    /// The leaves that the draft changes in each layer, and those of them that become `null`.
-    edits: BTreeMap<Layer, (Vec<Difference>, Vec<Pointer>)>,
+    edits: BTreeMap<Layer, LayerEdit>,
     /// The layers that lose their comments.
     uncommented: BTreeSet<Layer>,
     pub(super) notes: Notes,
+}
+
+/// The content of a layer before and after a draft.
+struct LayerEdit {
+    sides: [Option<Arc<Value>>; 2],
+    changed: OnceCell<Vec<Difference>>,
+}
+
+impl LayerEdit {
+    /// The leaves that differ. A new layer can have very many, and they only matter below another layer.
+    fn changed(&self) -> &[Difference] {
+        self.changed.get_or_init(|| {
+            let [before, after] = &self.sides;
+            let (mut changed, empty) =
+                (diff(before.as_deref(), after.as_deref()), Some(Value::empty()));
+            // An empty object is a leaf, but no value that could fail to arrive.
+            changed.retain(|leaf| leaf.before != empty && leaf.after != empty);
+            changed
+        })
+    }
+
+    /// The leaves that become `null`.
+    fn nulls(&self) -> impl Iterator<Item = &Pointer> {
+        let [_, after] = &self.sides;
+        let has_none =
+            after.as_deref().and_then(Value::as_object).is_some_and(|it| !it.has_special_member());
+        let changed = if has_none { &[] } else { self.changed() };
+        changed.iter().filter(|leaf| leaf.after == Some(Value::Null)).map(|leaf| &leaf.pointer)
+    }
 }
 
 impl Collector {
@@ -114,12 +143,7 @@ impl Collector {
             }
             let before = before.map(|held| held.content()).transpose()?;
             let after = after.map(|held| held.content()).transpose()?;
-            let mut changed = diff(before.as_deref(), after.as_deref());
-            // An empty object is a leaf, but no value that could fail to arrive.
-            changed.retain(|leaf| ![&leaf.before, &leaf.after].contains(&&Some(Value::empty())));
-            let nulls = changed.iter().filter(|leaf| leaf.after == Some(Value::Null));
-            let nulls = nulls.map(|leaf| leaf.pointer.clone()).collect();
-            edits.insert(layer, (changed, nulls));
+            edits.insert(layer, LayerEdit { sides: [before, after], changed: OnceCell::new() });
         }
         Ok(Self { edits, uncommented, notes: Notes::default() })
     }
@@ -152,13 +176,15 @@ impl Collector {
             note(&Pointer::root(), kind);
         }
         for (index, edited) in new.layers.iter().enumerate() {
-            let Some((changed, nulls)) = self.edits.get(&edited.layer) else { continue };
+            let Some(edit) = self.edits.get(&edited.layer) else { continue };
             if self.uncommented.contains(&edited.layer) {
                 note(&Pointer::root(), NoteKind::LosesComments { by: edited.layer.clone() });
             }
             let (lower, higher) = new.layers.split_at(index);
             for higher in higher.iter().skip(1).rev() {
-                for leaf in changed.iter().filter(|leaf| hides(&higher.content, &leaf.pointer)) {
+                for leaf in
+                    edit.changed().iter().filter(|leaf| hides(&higher.content, &leaf.pointer))
+                {
                     let stays = new.template.at(&leaf.pointer);
                     let was = old.and_then(|old| old.template.at(&leaf.pointer));
                     if old.is_some() && stays == was && stays != leaf.after.as_ref() {
@@ -170,7 +196,7 @@ impl Collector {
                     }
                 }
             }
-            for pointer in nulls.iter().filter(|pointer| new.template.at(pointer).is_none()) {
+            for pointer in edit.nulls().filter(|pointer| new.template.at(pointer).is_none()) {
                 let inherited = lower.iter().filter_map(|lower| lower.content.at(pointer));
                 note(pointer, removal(&edited.layer, inherited.collect()));
             }
@@ -186,6 +212,8 @@ fn ignored(document: &Document, before: Option<&Value>, after: &Value) -> Option
 }
 
 fn has_comments(layer: Option<&Arc<DecodedRow>>) -> Result<bool, Rejection> {
+    // Every comment begins with one of these. Without any, the file need not be parsed.
+    let layer = layer.filter(|held| b"#/!".iter().any(|mark| held.row.state.contains(mark)));
     let source = layer.map(|held| held.source()).transpose()?.flatten();
     Ok(source.is_some_and(|source| !source.comments().is_empty()))
 }

@@ -88,8 +88,16 @@ impl Selection<'_> {
         for (key, row, _) in self.rows.iter().take(EXAMINED_MAX) {
             hints.of_row(key, row);
         }
+        // Most environments share their documents, and would repeat the same hints.
+        let mut known = BTreeSet::new();
         let readable = self.notable_documents().into_iter().filter(|(_, it)| it.is_complete());
-        readable.take(EXAMINED_MAX).for_each(|(effect, _)| hints.of_document(effect));
+        for (effect, _) in readable.take(EXAMINED_MAX) {
+            let addresses =
+                [&effect.before, &effect.after].map(|side| side.as_deref().map(std::ptr::from_ref));
+            if known.insert((&effect.application, &effect.document, addresses)) {
+                hints.of_document(effect);
+            }
+        }
         for edit in edits.iter().take(EXAMINED_MAX) {
             hints.of_edit(edit);
         }

@@ -15,7 +15,7 @@ use super::{Hint, HintKind, Selection, rows};
 use crate::change::WaitingChange;
 use crate::change::flag_excerpt::{Kind, visit_with_references};
 use crate::change::kill_switch::is_off;
-use crate::change::later_switch::{is_off_in, lifted_switches};
+use crate::change::later_switch::{is_of_flags, is_off_in, lifted_switches};
 use crate::change::set::{ChangeSet, Edit};
 use crate::key::{Key, RowKind};
 use crate::layer::{Layer, Place};
@@ -55,8 +55,13 @@ impl Selection<'_> {
         own: &ChangeId,
         edits: &[Edit],
     ) -> Vec<Hint> {
+        let has_flags = edits.iter().any(|edit| edit.flag_layer().is_some())
+            || self.rows.iter().any(|(key, ..)| is_of_flags(key));
+        if !has_flags {
+            return vec![];
+        }
         // A description must not fail a write, but its reader must not conclude that nothing waits.
-        hints(call, visibility, own, &self.switches(edits)).unwrap_or_else(|_| vec![incomplete()])
+        hints(call, visibility, own, || self.switches(edits)).unwrap_or_else(|_| vec![incomplete()])
     }
 
     fn switches(&self, edits: &[Edit]) -> Vec<Switch> {
@@ -118,12 +123,24 @@ fn hints(
     call: Call<'_>,
     visibility: Visibility<'_>,
     own: &ChangeId,
-    switches: &[Switch],
+    switches: impl FnOnce() -> Vec<Switch>,
 ) -> Result<Vec<Hint>, Rejection> {
-    if switches.is_empty() {
+    let (reader, mut sets) = (RowReader::of(call.view), vec![]);
+    for (_, held) in reader.scan(&RowKind::Waiting.prefix())? {
+        let WaitingChange { set, .. } = held.state()?;
+        if set.not_before_ms != 0
+            && set.id != *own
+            && set.edits.iter().any(|edit| edit.flag_layer().is_some())
+        {
+            sets.push(set);
+        }
+    }
+    // Finding the switches parses whole layers, and usually nothing is scheduled.
+    if sets.is_empty() {
         return Ok(vec![]);
     }
-    let reader = RowReader::of(call.view);
+
+    let switches = &switches();
     let resolver = Resolver::new(&reader);
     let concerns = |switch: &Switch, edit: &Edit| {
         edit.flag_layer().is_some_and(|layer| {
@@ -132,14 +149,9 @@ fn hints(
         })
     };
 
-    let mut sets = vec![];
-    for (_, held) in reader.scan(&RowKind::Waiting.prefix())? {
-        let WaitingChange { set, .. } = held.state()?;
-        let is_near = |edit: &Edit| switches.iter().any(|switch| concerns(switch, edit));
-        if set.not_before_ms != 0 && set.id != *own && set.edits.iter().any(is_near) {
-            sets.push(set);
-        }
-    }
+    sets.retain(|set| {
+        set.edits.iter().any(|edit| switches.iter().any(|switch| concerns(switch, edit)))
+    });
     sets.sort_by_key(|set| set.not_before_ms);
 
     let mut found = vec![];

@@ -49,9 +49,8 @@ pub(super) struct Comparison<'c> {
     secrets: BTreeMap<Application, BTreeSet<SecretName>>,
     /// The same as `application/key`, by environment.
     own_secrets: BTreeMap<Environment, BTreeSet<String>>,
+    /// Those whom the moved environments can concern.
     subjects: Vec<Peers>,
-    /// The further subjects, whom the moved environments cannot concern.
-    unrelated: Vec<Peers>,
     work: Cell<usize>,
     pub found: Readers,
 }
@@ -94,13 +93,17 @@ impl<'c> Comparison<'c> {
             are_empty &= !trees.iter().all(|tree| tree.lineages.contains_key(name))
                 && environment_rows::keys(draft, RowKind::Secret, name)?.is_empty();
         }
-        let mut subjects = subjects::all(rules, draft.at_ms)?;
-        let unrelated =
-            subjects.extract_if(.., |it| are_empty && it.are_unrelated_to(&moved)).collect();
+        let subjects = if moved.is_empty() {
+            vec![]
+        } else {
+            subjects::all(rules, draft.at_ms, |roles| {
+                !(are_empty && subjects::are_unrelated_to(roles, &moved))
+            })?
+        };
 
         let mut applications = BTreeSet::new();
         let mut secrets: BTreeMap<_, BTreeSet<SecretName>> = BTreeMap::new();
-        if !moved.is_empty() && !subjects.is_empty() {
+        if !subjects.is_empty() {
             for (key, _) in draft.peek(&RowKind::Application.prefix(), false)? {
                 if let Key::Application(name) = key {
                     applications.insert(name);
@@ -136,7 +139,6 @@ impl<'c> Comparison<'c> {
             secrets,
             own_secrets,
             subjects,
-            unrelated,
             work,
             found,
         })
@@ -307,13 +309,12 @@ impl<'c> Comparison<'c> {
 
     /// Adds the programs that are denied a document, or no longer are. A person gets it with masks instead.
     pub(super) fn add_documents(&mut self, all: &BTreeSet<OtherSecrets>) -> Result<(), Rejection> {
+        if all.is_empty() {
+            return Ok(());
+        }
         let mut found = std::mem::take(&mut self.found);
-        for peers in self
-            .subjects
-            .iter()
-            .chain(&self.unrelated)
-            .take_while(|_| !all.is_empty() && self.has_time())
-        {
+        let subjects = subjects::all(self.rules, self.now_ms, |_| true)?;
+        for peers in subjects.iter().take_while(|_| self.has_time()) {
             let rights @ [_, present] = &self.rights(peers, None)?;
             let each = all.iter().filter_map(|one| Some((one, self.denied_secrets(rights, one)?)));
             let affected: Vec<_> = each.collect();

@@ -29,10 +29,17 @@ pub(super) struct Peers {
     pub members: Vec<(Subject, Box<str>)>,
 }
 
-/// All subjects with roles, except for expired tokens.
-pub(super) fn all(rules: &dyn View, now_ms: u64) -> Result<Vec<Peers>, Rejection> {
+/// All subjects with wanted roles, except for expired tokens.
+pub(super) fn all(
+    rules: &dyn View,
+    now_ms: u64,
+    is_wanted: impl Fn(&[Assignment]) -> bool,
+) -> Result<Vec<Peers>, Rejection> {
     let mut found: BTreeMap<Bytes, Peers> = BTreeMap::new();
     let mut add = |subject: Subject, holder: Option<Box<str>>, roles: Vec<Assignment>| {
+        if !is_wanted(&roles) {
+            return Ok(());
+        }
         let name = holder.unwrap_or(subject.to_string().into());
         for roles in over_time(roles).into_iter().filter(|roles| !roles.is_empty()) {
             rules.spend(SUBJECT_BYTES)?;
@@ -77,21 +84,21 @@ fn over_time(roles: Vec<Assignment>) -> Vec<Vec<Assignment>> {
     sets
 }
 
-impl Peers {
-    /// Whether it is certain that their roles do not name one of these environments, and so allow there at most what they allow in its
-    /// parent. Built-in roles treat all environments alike, and deny nothing.
-    pub(super) fn are_unrelated_to(&self, environments: &BTreeSet<Environment>) -> bool {
-        let is_name = |step: &[u8]| environments.iter().any(|it| it.as_str().as_bytes() == step);
-        self.roles.iter().all(|Assignment { role, scope, .. }| {
-            (builtin::find(role).is_some() || builtin::role(role).is_some())
-                && match scope {
-                    Scope::Tenant | Scope::Cluster => true,
-                    Scope::Path { path, .. } => !path.split(|byte| *byte == b'/').any(is_name),
-                    _ => false,
-                }
-        })
-    }
+/// Whether it is certain that roles do not name one of these environments, and so allow there at most what they allow in its
+/// parent. Built-in roles treat all environments alike, and deny nothing.
+pub(super) fn are_unrelated_to(roles: &[Assignment], environments: &BTreeSet<Environment>) -> bool {
+    let is_name = |step: &[u8]| environments.iter().any(|it| it.as_str().as_bytes() == step);
+    roles.iter().all(|Assignment { role, scope, .. }| {
+        (builtin::find(role).is_some() || builtin::role(role).is_some())
+            && match scope {
+                Scope::Tenant | Scope::Cluster => true,
+                Scope::Path { path, .. } => !path.split(|byte| *byte == b'/').any(is_name),
+                _ => false,
+            }
+    })
+}
 
+impl Peers {
     /// The circumstances in which they are judged: the most favourable ones (`None`), and for each
     /// condition of their grants those in which only it holds. Otherwise, access to a parent from the
     /// office would hide a gain from everywhere.
