@@ -42,7 +42,9 @@ fn last_transition(of: &Rollout) -> u64 {
 impl Client {
     /// Starts the rollout of a waiting change. It must have all approvals that committing it needs.
     pub async fn rollout_start(&self, request: api::StartRolloutRequest) -> Result<()> {
-        self.change(Call::write("rollout start"), request, rollout_methods::START).await.map(drop)
+        self.change(Call::planned_write("rollout start"), request, rollout_methods::START)
+            .await
+            .map(drop)
     }
 
     /// Returns the active rollout of a change, or else the last one.
@@ -81,7 +83,9 @@ impl Client {
 
     async fn resume_since(&self, change: String, seen_unix_ms: u64) -> Result<()> {
         let request = api::ResumeRolloutRequest { change, seen_unix_ms };
-        self.change(Call::write("rollout resume"), request, rollout_methods::RESUME).await.map(drop)
+        self.change(Call::planned_write("rollout resume"), request, rollout_methods::RESUME)
+            .await
+            .map(drop)
     }
 
     /// Approves the next step, if it needs an approval.
@@ -97,7 +101,7 @@ impl Client {
 
     async fn approve_since(&self, change: String, seen_unix_ms: u64) -> Result<()> {
         let request = api::ApproveRolloutRequest { change, seen_unix_ms };
-        let call = Call::write("rollout approve");
+        let call = Call::planned_write("rollout approve");
         self.change(call, request, rollout_methods::APPROVE).await.map(drop)
     }
 
@@ -112,6 +116,8 @@ impl Client {
     pub async fn rollout_finish(&self, change: impl Into<String>) -> Result<()> {
         let change = change.into();
         let request = api::FinishRolloutRequest { change };
-        self.change(Call::write("rollout finish"), request, rollout_methods::FINISH).await.map(drop)
+        self.change(Call::planned_write("rollout finish"), request, rollout_methods::FINISH)
+            .await
+            .map(drop)
     }
 }

@@ -180,9 +180,13 @@ impl TestTenant {
                 }
                 Op::Delete(delete) => {
                     let before = self.keys.len();
-                    self.keys.retain(|(space, key), _| {
-                        *space != delete.space || !delete.range.contains(key)
-                    });
+                    if delete.range.is_single() {
+                        self.keys.remove(&(delete.space, delete.range.start.clone()));
+                    } else {
+                        self.keys.retain(|(space, key), _| {
+                            *space != delete.space || !delete.range.contains(key)
+                        });
+                    }
                     changed |= self.keys.len() < before;
                     rules |= self.keys.len() < before && delete.space == Space::ACCESS;
                 }

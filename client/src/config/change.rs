@@ -34,11 +34,11 @@ calls! {
     /// Finds applied changes by words, without values.
     change_search(SearchChangesRequest) -> ChangeHistoryResponse = change_methods::SEARCH read "change history";
     /// Returns everything that has reached environments, with descriptions, one page at a time.
-    change_timeline(ChangeTimelineRequest) -> ChangeTimelineResponse = change_methods::TIMELINE read "change history";
+    change_timeline(ChangeTimelineRequest) -> ChangeTimelineResponse = change_methods::TIMELINE planned_read "change history";
     /// Returns a page of the history of changes, without values.
     change_history_page(ChangeHistoryPageRequest) -> ChangeHistoryResponse = change_methods::HISTORY_PAGE read "change history";
     /// Returns the history of changes.
-    change_history(ChangeHistoryRequest) -> ChangeHistoryResponse = change_methods::HISTORY read "change history";
+    change_history(ChangeHistoryRequest) -> ChangeHistoryResponse = change_methods::HISTORY planned_read "change history";
 }
 
 /// The responses of these methods have only the fields of the first release. [`Client::last_revision`] returns the revision.
@@ -68,7 +68,7 @@ impl Client {
         &self,
         request: api::ApproveChangeRequest,
     ) -> Result<api::ApproveChangeResponse> {
-        let call = Call::write("change approve");
+        let call = Call::planned_write("change approve");
         self.change(call, request, change_methods::APPROVE).await?;
         Ok(api::ApproveChangeResponse {})
     }

@@ -155,6 +155,15 @@ fn merge_values<'a>(
     is_own: bool,
 ) -> Option<Merged<'a>> {
     let &(layer, top) = stack.last()?;
+    if let [(_, Value::Object(object))] = stack
+        && rules.shares_objects
+        && !is_own
+        && !object.has_special_member()
+        && strategies.is_none_or(|it| it.below.is_empty() && it.any.is_none())
+    {
+        return Some(Merged::Leaf { value: top, layer });
+    }
+
     let strategy = strategies.map_or(Strategy::Deep, Strategies::merge_own_value);
     let objects = match (strategy, top) {
         (_, Value::Null) => {
@@ -166,14 +175,6 @@ fn merge_values<'a>(
         _ if rules.flat_names.is_some() => top_names(stack),
         _ => top_objects(stack),
     };
-    if let [(_, value @ Value::Object(object))] = objects
-        && rules.shares_objects
-        && !is_own
-        && !object.has_special_member()
-        && strategies.is_none_or(|it| it.below.is_empty() && it.any.is_none())
-    {
-        return Some(Merged::Leaf { value, layer });
-    }
 
     match top {
         _ if !objects.is_empty() => {

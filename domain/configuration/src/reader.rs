@@ -454,6 +454,8 @@ pub struct Draft<'s, 'v> {
     pub(crate) is_revert: bool,
     /// Whether its change only switches flags off. No limit on documents refuses it.
     pub(crate) is_stop: bool,
+    /// Whether its change sets the retention of the history, perhaps to the present one.
+    pub(crate) sets_retention: bool,
     /// The time of its change, in milliseconds since 1970-01-01T00:00:00Z. It decides which freeze windows are over.
     pub(crate) at_ms: u64,
 }
@@ -469,6 +471,7 @@ impl<'s, 'v> Draft<'s, 'v> {
             settings: vec![],
             is_revert: false,
             is_stop: false,
+            sets_retention: false,
             at_ms: 0,
         }
     }

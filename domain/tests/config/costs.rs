@@ -118,6 +118,18 @@ fn requests_read_as_many_rows_with_a_long_history_as_with_a_short_one() {
 }
 
 #[test]
+fn setting_the_retention_removes_the_older_records_and_can_be_repeated() {
+    let mut fixture = with_history(10_200);
+    let state = RetentionState { changes: 10, age_ms: 0 };
+    let first = fixture.tenant.revision;
+    for left in [203, 10, 10] {
+        fixture.commit("ann", vec![Edit::KeepHistory { state }]).unwrap();
+        assert_eq!(fixture.read(&query::History::default()).unwrap().len(), left);
+    }
+    assert_eq!(fixture.tenant.revision, first + 2);
+}
+
+#[test]
 fn the_history_is_ordered_by_revision_whatever_the_clocks_of_members_say() {
     for (kept, read_every) in [(0, 1), (7, 1), (7, 5), (7, 20), (1, 3)] {
         let mut fixture = ConfigFixture::with_sample_data();

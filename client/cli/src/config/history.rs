@@ -122,14 +122,42 @@ async fn run(
     for change in &mut changes {
         keep_edits_of(change, application, document);
     }
+    let has_others = !document.is_empty()
+        && find.is_empty()
+        && has_indirect_changes(client, application, document, before).await;
     out.show(&json, |out| {
         show_changes(out, &changes)?;
+if has_others {
+eprintln!("meridian: these are the edits of its layers; references, secrets or settings have changed it, too: add --env NAME");
+}
         if let Some(next) = next {
             let command = next_command(of, find, next);
             eprintln!("meridian: there are older changes: `{command}` shows the next {limit}, --limit 0 all");
         }
         Ok(())
     })
+}
+
+/// Whether one of the latest changes of a document has edited none of its layers.
+async fn has_indirect_changes(
+    client: &Client,
+    application: &str,
+    document: &str,
+    before_revision: i64,
+) -> bool {
+    let request = api::ChangeTimelineRequest {
+        application: application.into(),
+        document: document.into(),
+        before_revision,
+        ..Default::default()
+    };
+    let is_own = |item: &api::ChangeItem| {
+        item.layer.as_ref().is_some_and(|layer| {
+            layer.document == document && ["", application].contains(&layer.application.as_str())
+        })
+    };
+    let page = client.change_timeline(request).await.unwrap_or_default();
+    page.changes.iter().any(|change| !change.items.iter().any(is_own))
 }
 
 /// The command that continues with older changes.

@@ -127,8 +127,24 @@ impl ClusterState {
     ) {
         /// Maximum number of concurrent requests.
         const AT_ONCE: usize = 8;
+        /// For more changes than these, pages of the history cost less: they have no values.
+        const SINGLE_MAX: usize = 50;
+
         let is_generated = |name: &str| name.starts_with("c-") || name.starts_with("apply-");
-        let named: Vec<String> = changes.into_iter().filter(|name| !is_generated(name)).collect();
+        let mut named: BTreeSet<String> =
+            changes.into_iter().filter(|name| !is_generated(name)).collect();
+        let mut request = api::ChangeHistoryPageRequest { limit: 500, ..Default::default() };
+        while named.len() > SINGLE_MAX
+            && let Ok(page) = client.change_history_page(request.clone()).await
+            && let Some(last) = page.changes.last()
+            && last.revision != request.before_revision
+        {
+            request.before_revision = last.revision;
+            let owned =
+                page.changes.into_iter().filter(|it| named.remove(&it.id) && it.owner == owner);
+            self.owned.extend(owned.map(|change| change.id));
+        }
+
         let requests = stream::iter(named).map(|id| async move {
             let request = api::ChangeHistoryRequest { id, ..api::ChangeHistoryRequest::default() };
             client.change_history(request).await.map(|found| found.changes).unwrap_or_default()

@@ -52,7 +52,7 @@ pub(super) struct Extent<'e> {
     /// It has the references that were removed since.
     pub history: Option<&'e RowHistory<'e>>,
     pub focus: Option<Focus<'e>>,
-    /// Whether the authors of values matter. Then all referrers of an edited document are affected.
+    /// Whether a value also counts as edited if only its layer, and so its author, differs.
     pub counts_authors: bool,
 }
 
@@ -119,6 +119,13 @@ fn referenced<'v>(document: Option<&'v Value>, path: &Pointer) -> Option<(usize,
     path.steps().iter().try_fold((0, document?), |(depth, value), step| match value {
         Value::Text(_) => Some((depth, value)),
         _ => Some((depth + 1, value.step(step)?)),
+    })
+}
+
+/// The value of a layer at a path, or the leaf above it.
+fn leaf_or_object<'v>(content: Option<&'v Value>, path: &Pointer) -> Option<&'v Value> {
+    path.steps().iter().try_fold(content?, |value, step| {
+        value.as_object().map_or(Some(value), |object| object.get(step))
     })
 }
 
@@ -385,12 +392,25 @@ impl Search<'_, '_> {
         let Sides { before, after } = self.sides;
         // Referring documents also get the regions and labels of this one, whose number is limited.
         if paths.is_empty()
-            || self.extent.counts_authors
             || self.anywhere.contains_key(name)
             || before.variants(application, document)? != after.variants(application, document)?
         {
             paths.clear();
             return Ok(());
+        }
+
+        for (key, after) in self.draft.changed().filter(|_| self.extent.counts_authors) {
+            if let Some(ref key @ Key::Content(ref layer)) = Key::decode(key)
+                && layer.document == *document
+            {
+                let [old, new] = [self.draft.stored().get(key)?.as_ref(), after]
+                    .map(|held| held.map(|it| it.content()).transpose());
+                let (old, new) = (old?, new?);
+                // A list has one author for all of its elements.
+                paths.retain(|path| {
+                    leaf_or_object(old.as_deref(), path) == leaf_or_object(new.as_deref(), path)
+                });
+            }
         }
 
         let ((equal, variants), mut classes) =

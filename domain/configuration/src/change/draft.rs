@@ -127,7 +127,10 @@ fn apply_edit(draft: &mut Draft<'_, '_>, edit: &Edit, now: &WriteStamp) -> Resul
         Edit::RemoveFreeze { name } => {
             remove(draft, &Key::Freeze(name.clone()), "freeze window", name.as_str(), now)
         }
-        Edit::KeepHistory { state } => set(draft, &Key::Retention, Some(state.encode()), now),
+        Edit::KeepHistory { state } => {
+            draft.sets_retention = true;
+            set(draft, &Key::Retention, Some(state.encode()), now)
+        }
         Edit::SetLabel { name, revision } => set_label(draft, name, *revision, now),
         Edit::RemoveLabel { name } => {
             remove(draft, &Key::Label(name.clone()), "label", name.as_str(), now)

@@ -116,22 +116,31 @@ pub(super) fn affected_flags<'v>(
 
 /// What the requirements and conditions of a flag or a segment name.
 fn references(part: &Value) -> Vec<Part<'_>> {
-    let (mut open, mut found) = (vec![part], vec![]);
-    while let Some(value) = open.pop() {
-        if let Value::List(elements) = value {
-            open.extend(elements);
-        }
-        for (field, value) in value.as_object().into_iter().flatten() {
-            match (&**field, value) {
-                ("flag", Value::Text(name)) => found.push(Part { kind: Kind::Flag, name }),
-                ("segment", Value::Text(name)) => found.push(Part { kind: Kind::Segment, name }),
-                ("group", Value::Text(name)) => found.push(Part { kind: Kind::Group, name }),
-                ("requires" | "rules" | "if" | "all" | "any" | "not", _) => open.push(value),
-                _ => {}
+    let mut found = vec![];
+    add_references(part, &mut found);
+    found
+}
+
+fn add_references<'v>(value: &'v Value, found: &mut Vec<Part<'v>>) {
+    match value {
+        Value::List(elements) => elements.iter().for_each(|it| add_references(it, found)),
+        Value::Object(fields) => {
+            for (field, value) in fields {
+                match (&**field, value) {
+                    ("flag", Value::Text(name)) => found.push(Part { kind: Kind::Flag, name }),
+                    ("segment", Value::Text(name)) => {
+                        found.push(Part { kind: Kind::Segment, name });
+                    }
+                    ("group", Value::Text(name)) => found.push(Part { kind: Kind::Group, name }),
+                    ("requires" | "rules" | "if" | "all" | "any" | "not", _) => {
+                        add_references(value, found);
+                    }
+                    _ => {}
+                }
             }
         }
+        _ => {}
     }
-    found
 }
 
 /// Visits flags and all that they refer to, until `visit` returns false.

@@ -17,7 +17,6 @@ use bytes::Bytes;
 use meridian_core::codec::{Encoding, Reader, Writer};
 use meridian_core::key::{KeyRange, RangeEnd, Space};
 use meridian_core::kv::{Order, Range};
-use meridian_core::limits;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 use meridian_core::view::View;
@@ -283,11 +282,12 @@ pub fn revision_to_restore(
     }
 }
 
-/// The expired records that a change at `now_ms` must remove. `keep` is the retention after the change.
+/// Up to `limit` expired records that a change at `now_ms` must remove. `keep` is the retention after the change.
 pub fn expired(
     rows: &impl Rows,
     keep: &RetentionState,
     now_ms: u64,
+    limit: usize,
 ) -> Result<Vec<Key>, Rejection> {
     // A label that is set concurrently may need these records. Guard the labels, so that the change is then planned
     // again.
@@ -296,9 +296,9 @@ pub fn expired(
         oldest_labelled = oldest_labelled.min(held.state::<LabelState>()?.revision);
     }
     let index = HistoryIndex::of(rows)?;
-    let (count, oldest) = index.oldest(limits::HISTORY_REMOVED_MAX + 1);
+    let (count, oldest) = index.oldest(limit + 1);
     let next = oldest.iter().skip(1).map(|position| position.revision).chain([Revision::MAX]);
-    let candidates = oldest.iter().zip(next).take(limits::HISTORY_REMOVED_MAX);
+    let candidates = oldest.iter().zip(next).take(limit);
     let mut expired = vec![];
     for (before, (position, next)) in candidates.enumerate() {
         // Count the record of the planned change, too.

@@ -399,7 +399,7 @@ fn commit(
     {
         return Err(already_exists(&set.id).into());
     }
-    if items.is_empty() && waiting.is_none() {
+    if items.is_empty() && waiting.is_none() && !record::continues_removal(&draft)? {
         // The configuration already has the requested state.
         let txn = if files.is_empty() { Txn::default() } else { Txn::guarded(vec![], files) };
         return Ok(PlannedCommit { txn, effects: impact.effects, exception: vec![] });

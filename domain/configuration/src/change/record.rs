@@ -1,6 +1,7 @@
 //! What a write adds to the history after it has passed the guard.
 
 use meridian_core::key::Space;
+use meridian_core::limits;
 use meridian_core::rejection::Rejection;
 use meridian_core::txn::Op;
 
@@ -11,6 +12,9 @@ use crate::key::Key;
 use crate::reader::{Draft, Rows as _};
 use crate::rejection::ConfigRejection;
 use crate::row::{Row, RowState as _, WriteStamp};
+
+/// The maximum number of records that a change of the retention removes. Their keys fit into one request.
+const REMOVED_ON_REQUEST_MAX: usize = 10_000;
 
 impl Record {
     /// A record without reason, ticket, owner and schedule.
@@ -48,6 +52,15 @@ pub(super) fn changed_rows(draft: &Draft<'_, '_>) -> Result<Vec<ChangedRow>, Rej
     Ok(found)
 }
 
+/// Whether a draft asks again for a retention that the history still exceeds. One record would only make room for its own.
+pub(super) fn continues_removal(draft: &Draft<'_, '_>) -> Result<bool, Rejection> {
+    if !draft.sets_retention {
+        return Ok(false);
+    }
+    let keep = draft.state(&Key::Retention)?.unwrap_or_default();
+    Ok(history::expired(draft.stored(), &keep, draft.at_ms, 2)?.len() > 1)
+}
+
 /// The operations that store a record and the use of an exception, and remove expired records.
 pub(super) fn ops(
     draft: &Draft<'_, '_>,
@@ -66,7 +79,9 @@ pub(super) fn ops(
     let Some(keep) = draft.state(&Key::Retention)?.filter(|_| !draft.is_stop) else {
         return Ok(ops);
     };
-    let expired = history::expired(reader, &keep, now_ms)?;
+    let limit =
+        if draft.sets_retention { REMOVED_ON_REQUEST_MAX } else { limits::HISTORY_REMOVED_MAX };
+    let expired = history::expired(reader, &keep, now_ms, limit)?;
     if let Some(Key::History { at_ms, .. }) = expired.last() {
         ops.extend(scope::remove_rollouts(view, *at_ms)?);
     }

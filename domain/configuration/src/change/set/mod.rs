@@ -134,7 +134,7 @@ impl Edit {
             ) => true,
             // Otherwise each new limit would add a record.
             Self::KeepHistory { state } => {
-                history::expired(rows, state, now_ms).is_ok_and(|expired| !expired.is_empty())
+                history::expired(rows, state, now_ms, 1).is_ok_and(|expired| !expired.is_empty())
             }
             Self::SetContent { .. }
             | Self::SetPath { .. }
