@@ -9,6 +9,10 @@ use meridian_domain::config::format::encoding;
 
 use crate::failure::Failure;
 
+/// The maximum size of a file, in bytes: far above that of a document, so that the member names its
+/// own limit.
+pub(crate) const FILE_BYTES_MAX: u64 = 64 << 20;
+
 /// Reads a file, or standard input for `-`. A file with more than `bytes_max` bytes is an error.
 pub(crate) fn read(path: &Path, bytes_max: u64) -> Result<Vec<u8>, Failure> {
     let is_stdin = path == Path::new("-");

@@ -33,9 +33,6 @@ use crate::out::Out;
 /// The maximum number of secrets of one import.
 const SECRETS_MAX: usize = 100_000;
 
-/// The maximum size of a file, in bytes.
-const FILE_BYTES_MAX: u64 = 256 << 20;
-
 /// The beginning of a value that SOPS has encrypted.
 const ENCRYPTED: &str = "ENC[AES256_GCM,";
 
@@ -136,7 +133,7 @@ impl ExternalSecrets {
 
 /// Reads a file with secrets, in any encoding of documents.
 fn read_file(path: &Path) -> Result<String, Failure> {
-    let text = input::read_text(path, FILE_BYTES_MAX)?;
+    let text = input::read_text(path, input::FILE_BYTES_MAX)?;
     if text.contains(ENCRYPTED) {
         let failure = Failure::general(format!("{} is encrypted with SOPS", path.display()));
         return Err(failure.hint("import the output of `sops decrypt FILE` from standard input"));
