@@ -19,6 +19,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -48,6 +49,8 @@ type Client struct {
 	registrar registrar
 	requests  atomic.Uint64
 	failures  atomic.Uint64
+	// openFlags has each *Flags as a key.
+	openFlags sync.Map
 
 	// ctx ends with the client.
 	ctx    context.Context
@@ -89,7 +92,8 @@ func NewClient(options Options) (*Client, error) {
 	return client, nil
 }
 
-// Close ends all live values, which keep their last content, and revokes all leases.
+// Close flushes, ends all live values, which keep their last content, and revokes all leases. Unless a panic runs it as a deferred
+// call, it tells rollouts that the process has not crashed.
 // It waits for running callbacks, so do not call it in one. Afterwards the
 // client has no goroutine and no connection.
 func (c *Client) Close() {
@@ -100,6 +104,7 @@ func (c *Client) Close() {
 	}
 	c.isClosed = true
 	c.mu.Unlock()
+	followed := c.reports.followed()
 	c.cancel()
 	done := make(chan struct{})
 	go func() {
@@ -111,10 +116,22 @@ func (c *Client) Close() {
 	case <-time.After(closeTimeout):
 		c.options.Logger.Warn("meridian: the client is closed, but a callback still runs")
 	}
-	if c.options.Instance != "" {
-		c.reports.remove()
+	if c.options.Instance != "" && !isPanicking() {
+		c.reports.remove(followed)
 	}
 	c.members.close()
+}
+
+// isPanicking reports whether a panic runs the caller. recover would end that panic.
+func isPanicking() bool {
+	var callers [32]uintptr
+	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers[:])])
+	for {
+		frame, hasMore := frames.Next()
+		if isPanic := frame.Function == "runtime.gopanic"; isPanic || !hasMore {
+			return isPanic
+		}
+	}
 }
 
 // Format writes the addresses for every verb, and never the token.

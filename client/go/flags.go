@@ -36,17 +36,18 @@ func failedFlag(code, message string) Flag {
 // Flags are the feature flags of an application. Their definitions are followed like a document of the same [Config]. They are safe for
 // concurrent use.
 type Flags struct {
-	live   *Live[definitions]
-	remote *remoteFlags
-	usage  *usage
-	cancel context.CancelFunc
+	live     *Live[definitions]
+	remote   *remoteFlags
+	usage    *usage
+	tracking *tracking
+	cancel   context.CancelFunc
 }
 
 // Flags opens the flags of the application. It waits up to two seconds for a member, and then uses the cache; it fails only if ctx is
 // cancelled or the client is closed. Pass nil as the evaluator to use that of the client.
 func (c Config) Flags(ctx context.Context, evaluator Evaluator) (*Flags, error) {
 	counting, cancel := context.WithCancel(c.client.ctx)
-	flags := &Flags{remote: newRemoteFlags(c), usage: newUsage(c), cancel: cancel}
+	flags := &Flags{remote: newRemoteFlags(c), usage: newUsage(c), tracking: newTracking(c), cancel: cancel}
 	advise := sync.OnceFunc(func() {
 		c.client.log().Info("meridian: members evaluate all flags; an upgrade to 0.2 avoids these requests", "application", c.application)
 	})
@@ -65,7 +66,7 @@ func (c Config) Flags(ctx context.Context, evaluator Evaluator) (*Flags, error) 
 		cancel()
 		return nil, err
 	}
-	c.client.start(func() { flags.usage.run(counting) })
+	c.client.startSending(counting, flags)
 	return flags, nil
 }
 
@@ -134,7 +135,7 @@ func (f *Flags) Status() Status { return f.live.Status() }
 // Refresh reads the definitions now, like [Live.Refresh].
 func (f *Flags) Refresh(ctx context.Context) error { return f.live.Refresh(ctx) }
 
-// Close stops following the definitions, and reports the last evaluations in the background.
+// Close stops following the definitions, and sends the last events and usage in the background.
 func (f *Flags) Close() {
 	f.cancel()
 	f.live.Close()

@@ -273,6 +273,7 @@ func (f *follower) lost(err error, named State) {
 		f.setState(Stale)
 	}
 	if isNew {
+		f.client.reports.changed()
 		f.log().Warn("meridian: a document cannot be followed; the last value stays", "document", f.document.String(), "error", err)
 	}
 }

@@ -134,12 +134,8 @@ func (r *reporter) run() {
 	}
 }
 
-// collect returns the documents of each application, also of those that have none any more.
-func (r *reporter) collect() map[string][]reportedDocument {
-	found := map[string][]reportedDocument{}
-	for application := range r.reported {
-		found[application] = nil
-	}
+// followed returns the live values of each reported document.
+func (r *reporter) followed() [][]*follower {
 	r.client.mu.Lock()
 	var documents [][]*follower
 	for _, feed := range r.client.feeds {
@@ -150,7 +146,16 @@ func (r *reporter) collect() map[string][]reportedDocument {
 		}
 	}
 	r.client.mu.Unlock()
-	for _, followers := range documents {
+	return documents
+}
+
+// collect returns the documents of each application, also of those that have none any more.
+func (r *reporter) collect() map[string][]reportedDocument {
+	found := map[string][]reportedDocument{}
+	for application := range r.reported {
+		found[application] = nil
+	}
+	for _, followers := range r.followed() {
 		application := followers[0].document.config.application
 		found[application] = append(found[application], reportOf(followers))
 	}
@@ -182,6 +187,8 @@ func (f *follower) reported() reportedDocument {
 		status = "rejected"
 	} else if f.callbacks.trouble != nil {
 		status, rejected, place = "failed", f.report.revision, "callback"
+	} else if f.hasContent && !f.isCurrent() {
+		place = "stream"
 	}
 	return reportedDocument{
 		Document:         f.document.name,
@@ -233,8 +240,13 @@ func (r *reporter) send(ctx context.Context, applications map[string][]reportedD
 }
 
 // remove tells the cluster that this instance has ended.
-func (r *reporter) remove() {
+func (r *reporter) remove(followed [][]*follower) {
 	<-r.done
+	// Also before the first report, because members know the process from its stream.
+	for _, followers := range followed {
+		r.reported[followers[0].document.config.application] = true
+	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), lastReportTimeout)
 	defer cancel()
 	ended := map[string][]reportedDocument{}

@@ -40,17 +40,8 @@ func (u *usage) counter(flag, variant string) *atomic.Uint64 {
 	return found
 }
 
-func (u *usage) run(ctx context.Context) {
-	for sleep(ctx, usageInterval) {
-		u.report(ctx)
-	}
-	ending, cancel := context.WithTimeout(context.Background(), lastReportTimeout)
-	defer cancel()
-	u.report(ending)
-}
-
-// report keeps the counts if it fails.
-func (u *usage) report(ctx context.Context) {
+// report keeps the counts if it fails, and returns an error if no member has answered.
+func (u *usage) report(ctx context.Context) error {
 	type fields = map[string]any
 	taken, variants := map[*atomic.Uint64]uint64{}, map[string][]fields{}
 	u.mu.Lock()
@@ -66,7 +57,7 @@ func (u *usage) report(ctx context.Context) {
 		flags = append(flags, fields{"flag": flag, "variants": counts})
 	}
 	if len(flags) == 0 {
-		return
+		return nil
 	}
 	path := "/v1/applications/" + url.PathEscape(u.config.application) + "/flag-usage"
 	call := jsonRequest(http.MethodPost, path, fields{"environment": u.config.target.Environment, "flags": flags})
@@ -75,5 +66,9 @@ func (u *usage) report(ctx context.Context) {
 		for counter, count := range taken {
 			counter.Add(count)
 		}
+		if !asError(err).isLasting() {
+			return err
+		}
 	}
+	return nil
 }

@@ -47,6 +47,10 @@ type command struct {
 	Page        int             `json:"page"`
 	Expected    int64           `json:"expected"`
 	TTL         float64         `json:"ttl"`
+	Users       []string        `json:"users"`
+	Flag        string          `json:"flag"`
+	Amount      float64         `json:"amount"`
+	How         string          `json:"how"`
 }
 
 func (c *command) target() meridian.Target {
@@ -145,6 +149,12 @@ func main() {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}
+		if next.Command == "exit" {
+			if next.How == "crash" {
+				panic("the program crashes")
+			}
+			return
+		}
 		answer, err := a.run(&next)
 		if err != nil {
 			answer = problem(err)
@@ -169,6 +179,10 @@ func (a *adapter) run(c *command) (fields, error) {
 	switch c.Command {
 	case "open":
 		return a.open(c)
+	case "track":
+		return a.track(c)
+	case "flush":
+		return a.flush()
 	case "get":
 		return a.get(c)
 	case "refresh":

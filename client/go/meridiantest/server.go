@@ -54,6 +54,9 @@ func NewServer(t testing.TB) *Server {
 	routes.HandleFunc("POST /v1/secrets/get", s.secret)
 	routes.HandleFunc("POST /flags/{application}/ofrep/v1/evaluate/flags/{flag}", s.flag)
 	routes.HandleFunc("POST /flags/{application}/{environment}/ofrep/v1/evaluate/flags/{flag}", s.flag)
+	routes.HandleFunc("POST /flags/{application}/{environment}/ofrep/v1/track", func(w http.ResponseWriter, _ *http.Request) {
+		writeJSON(w, map[string]int{"counted": 0})
+	})
 	routes.HandleFunc("POST /v1/applications/{application}/flag-usage", func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, struct{}{}) })
 	routes.HandleFunc("PUT /v1/applications/{application}/instances/{instance}", s.report)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -14,7 +14,7 @@ import (
 
 // NewProvider returns OpenFeature's provider for OFREP, whose requests are answered in the program.
 //
-// Deprecated: use [New], which is faster and tells OpenFeature about changes.
+// Deprecated: use [New], which is faster, tracks events and tells OpenFeature about changes.
 func NewProvider(config meridian.Config) *ofrep.Provider {
 	return ofrep.NewProvider(config.FlagsURL(), ofrep.WithClient(&http.Client{Transport: localOFREP{New(config)}}))
 }

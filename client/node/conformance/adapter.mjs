@@ -163,6 +163,15 @@ const commands = {
     for (const one of order.cases) results.push(await evaluate(flags, one));
     return { results };
   },
+  async track(order) {
+    const { application, environment, users, flag, name, amount } = order;
+    const flags = await flagsOf(order);
+    for (const targetingKey of users) {
+      client.config(application, { environment }).trackExposure(flag, { targetingKey });
+      flags.track(name, { targetingKey }, { value: amount });
+    }
+  },
+  flush: () => client.flush(),
   async kv_get({ key }) {
     const entry = await client.kv.get(key);
     return { entry: entry ? entryOf(entry) : null };
@@ -233,9 +242,17 @@ const commands = {
   close: ({ id }) => (id ? opened.get(id) : client).close(),
 };
 
+/** @param {string} how */
+function end(how) {
+  if (how === 'crash') throw new Error('the program crashes');
+  if (how !== 'return') process.exit(how === 'exit' ? 0 : 1);
+  process.stdin.destroy();
+}
+
 async function serve() {
   for await (const line of createInterface({ input: process.stdin })) {
     const order = JSON.parse(line);
+    if (order.command === 'exit') return end(order.how);
     try {
       write({ n: order.n, ...(await commands[order.command]?.(order)) });
     } catch (error) {
@@ -244,6 +261,7 @@ async function serve() {
     }
   }
   cluster.disconnect();
+  await client.close();
 }
 
 /** @param {{ order: any, number: number, stay: boolean }} task */
@@ -263,4 +281,3 @@ async function work({ order, number, stay }) {
 }
 
 await (cluster.isWorker ? work(JSON.parse(process.env.CONFORMANCE_WORKER ?? '')) : serve());
-await client.close();

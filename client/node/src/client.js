@@ -5,6 +5,7 @@ const { ALLOW_STALE, isFromCutOffMember } = require('./connection/stale.js');
 const { Configuration } = require('./configuration.js');
 const { jsonOf } = require('./connection/answer.js');
 const { MeridianError } = require('./errors.js');
+const { closeAtExit } = require('./exit/hook.js');
 const { Keys } = require('./keys/keys.js');
 const { addressOfSecret } = require('./live/address.js');
 const { Live } = require('./live/live.js');
@@ -26,6 +27,7 @@ class Client {
    */
   constructor(options = {}, session = undefined) {
     this.#session = session instanceof Session ? session : new Session(new Settings(options));
+    if (this.#session !== session) closeAtExit(this.#session);
     /**
      * Plain keys, their watches and leases.
      * @readonly
@@ -90,7 +92,21 @@ class Client {
     this.#session.reports.count(hasFailed);
   }
 
-  /** Revokes leases, reports the usage of flags, and ends all connections. Live values keep their last value. */
+  /**
+   * Waits until all documents, secrets and flags have all changes up to now: for programs that are frozen between calls.
+   * @param {{ timeoutMs?: number }} [options] default: the time of the client
+   */
+  async refresh(options = {}) {
+    checkOptions('refresh', options, ['timeoutMs']);
+    await Promise.all(this.#session.feeds.followers.map((follower) => new Live(follower).refresh(options)));
+  }
+
+  /** Sends the events of experiments and the usage of flags now. Fails if they still wait for a member. */
+  flush() {
+    return this.#session.flush();
+  }
+
+  /** Flushes, revokes leases, and ends all connections. Live values keep their last value. */
   close() {
     return this.#session.close();
   }

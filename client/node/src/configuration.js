@@ -180,7 +180,7 @@ class Document {
     checkOptions('live', options, ['default', 'check', 'timeoutMs']);
     const name = nameOf(this.#address);
     /** @param {import('./live/follower.js').Content} content */
-    const parse = (content) => parseDocument(content, name, parser, options.check);
+    const parse = (content) => parseDocument(content, name, parser, options.check, true);
     const binding = { session: this.#session, address: this.#address, parse };
     const follower = createFollower(/** @type {T} */ (options.default), binding, this.#cache);
     await open(follower, { hasDefault: 'default' in options, timeoutMs: options.timeoutMs });

@@ -4,7 +4,8 @@
 const { randomBytes } = require('node:crypto');
 
 const { Members } = require('./connection/members.js');
-const { MeridianError, closed } = require('./errors.js');
+const { MeridianError, closed, unavailable } = require('./errors.js');
+const { forgetAtExit } = require('./exit/hook.js');
 const { CacheWriter } = require('./live/cache-writer.js');
 const { Feeds } = require('./live/feeds.js');
 const { awaitStream } = require('./live/opening.js');
@@ -104,15 +105,23 @@ class Session {
     this.#resources.delete(resource);
   }
 
+  async flush() {
+    if (this.isClosed) throw closed();
+    const sent = await Promise.all([...this.flags.values()].map((flags) => flags.flush()));
+    if (sent.includes(false)) throw unavailable('events or the usage of flags still wait for a member');
+  }
+
   close() {
     return (this.#closing ??= this.#close());
   }
 
   async #close() {
     const closing = [...this.#resources].map((resource) => resource.close());
+    this.reports.noteFollowed();
     await this.feeds.close();
     await Promise.all([...closing, this.cacheWriter.flush(), this.reports.end()]);
     this.members.close();
+    forgetAtExit(this);
   }
 }
 

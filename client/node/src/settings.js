@@ -42,6 +42,7 @@ const CONSOLE = {
 
 /** The settings of a client. */
 class Settings {
+  #addresses;
   /** @type {string | undefined} */
   #token;
   /** @type {string | undefined} */
@@ -59,6 +60,7 @@ class Settings {
     const given = options.endpoints ?? variable('ENDPOINTS') ?? DEFAULT_ENDPOINT;
     const addresses = (typeof given === 'string' ? given.split(',') : given).filter((address) => address.trim());
     if (addresses.length === 0) throw new TypeError('a client needs at least one endpoint');
+    this.#addresses = addresses;
     this.endpoints = addresses.map(endpointOf);
     this.tenant = options.tenant ?? variable('TENANT');
     // A file wins over a token, and both in the code win over the variables.
@@ -69,12 +71,22 @@ class Settings {
       cert: options.cert ?? variable('CERT'),
       key: options.key ?? variable('KEY'),
     };
+    if (!this.files.cert !== !this.files.key) {
+      throw new TypeError('a client certificate needs both files: the certificate and its key');
+    }
     this.instance = instanceName(options.instance ?? variable('INSTANCE') ?? hostname());
     this.timeoutMs = options.timeoutMs ?? 10_000;
     this.logger = options.logger ?? { ...CONSOLE };
     this.environment = variable('ENVIRONMENT') ?? '';
     this.region = variable('REGION') ?? '';
     this.cache = variable('CACHE');
+  }
+
+  /** The settings with which another thread reaches the same members. */
+  forThread() {
+    const { ca: cacert, cert, key } = this.files;
+    const credentials = { token: this.#token, tokenFile: this.#tokenFile, cacert, cert, key };
+    return { options: { endpoints: this.#addresses, tenant: this.tenant, ...credentials }, region: this.region };
   }
 
   /** How messages name the token; undefined if there is none. */

@@ -40,7 +40,16 @@ export class Client {
      * @param {boolean} [hasFailed]
      */
     countRequest(hasFailed?: boolean): void;
-    /** Revokes leases, reports the usage of flags, and ends all connections. Live values keep their last value. */
+    /**
+     * Waits until all documents, secrets and flags have all changes up to now: for programs that are frozen between calls.
+     * @param {{ timeoutMs?: number }} [options] default: the time of the client
+     */
+    refresh(options?: {
+        timeoutMs?: number;
+    }): Promise<void>;
+    /** Sends the events of experiments and the usage of flags now. Fails if they still wait for a member. */
+    flush(): Promise<void>;
+    /** Flushes, revokes leases, and ends all connections. Live values keep their last value. */
     close(): Promise<void>;
     [Symbol.asyncDispose](): Promise<void>;
     #private;

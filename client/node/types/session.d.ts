@@ -54,6 +54,7 @@ export class Session {
     own(resource: Resource): void;
     /** @param {Resource} resource */
     release(resource: Resource): void;
+    flush(): Promise<void>;
     close(): Promise<void>;
     #private;
 }

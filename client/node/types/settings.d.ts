@@ -66,6 +66,19 @@ export class Settings {
     environment: string;
     region: string;
     cache: string | undefined;
+    /** The settings with which another thread reaches the same members. */
+    forThread(): {
+        options: {
+            token: string | undefined;
+            tokenFile: string | undefined;
+            cacert: string | undefined;
+            cert: string | undefined;
+            key: string | undefined;
+            endpoints: string[];
+            tenant: string | undefined;
+        };
+        region: string;
+    };
     /** How messages name the token; undefined if there is none. */
     get tokenName(): string | undefined;
     /** The token. Its file is read each time, because it may have been replaced. */

@@ -180,6 +180,19 @@ class Adapter:
     def flags(self, order: Order) -> Order:
         return {"results": [self.evaluate(self.provider(order), case) for case in order["cases"]]}
 
+    def track(self, order: Order) -> Order:
+        from openfeature.evaluation_context import EvaluationContext
+        from openfeature.track import TrackingEventDetails
+
+        for user in order["users"]:
+            self.configuration(order).expose(order["flag"], {"targetingKey": user})
+            self.provider(order).track(order["name"], EvaluationContext(user), TrackingEventDetails(order["amount"]))
+        return {}
+
+    def flush(self, _: Order) -> Order:
+        self.client.flush(2.0)
+        return {}
+
     def kv_get(self, order: Order) -> Order:
         entry = self.client.kv.get(order["key"])
         return {"entry": entry and entry_fields(entry)}
@@ -277,6 +290,13 @@ class Adapter:
         return {}
 
 
+def end(how: str) -> None:
+    if how == "crash":
+        raise RuntimeError("the program crashes")
+    if how != "return":
+        sys.exit(0 if how == "exit" else 1)
+
+
 def main() -> None:
     logger = logging.getLogger("meridian")
     logger.setLevel(logging.DEBUG)
@@ -284,6 +304,9 @@ def main() -> None:
     adapter = Adapter()
     for line in sys.stdin:
         order = json.loads(line)
+        if order["command"] == "exit":
+            end(order["how"])
+            return
         try:
             answer = getattr(adapter, order["command"])(order)
         except meridian.MeridianError as error:

@@ -15,6 +15,7 @@ const { requestedPause } = require('./rotation.js');
  */
 
 const PERMANENT_PAUSE_MS = 5_000;
+const RESTART_MS = 1_000;
 // How long a stream must work until the next pause is short again.
 const LASTING_MS = 5_000;
 // How long the next attempt may take before a broken stream counts as lost.
@@ -71,6 +72,19 @@ class StreamLoop {
   }
 
   async #run() {
+    while (!this.#isClosed) {
+      try {
+        await this.#keepOpen();
+      } catch (error) {
+        // Not through the logger of the program, which may be the cause. The message can contain a value.
+        process.emitWarning(`meridian: a stream starts again after an unexpected ${Object(error).name}`);
+        if (!this.#isClosed) this.#abort = new AbortController();
+        await pause(RESTART_MS, this.#abort.signal);
+      }
+    }
+  }
+
+  async #keepOpen() {
     while (!this.#isClosed) {
       await this.#followed.gather?.();
       if (this.#isClosed) return;

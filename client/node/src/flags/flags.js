@@ -111,9 +111,17 @@ class Flags {
     return this.#ask(name, context, flag?.attributes);
   }
 
-  /** Sends the counts and events that are waiting. */
+  get usage() {
+    return this.#usage;
+  }
+
+  /** Sends the counts and events that are waiting. Returns false if no member has answered. */
+  async flush() {
+    return (await Promise.all([this.#usage.flush(), this.tracking.flush()])).every(Boolean);
+  }
+
   async close() {
-    await Promise.all([this.#usage.flush(), this.tracking.flush()]);
+    await this.flush();
   }
 
   /**

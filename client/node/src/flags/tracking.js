@@ -21,7 +21,7 @@ class Tracking {
   #bytes = 0;
   /** @type {NodeJS.Timeout | undefined} */
   #timer;
-  #sending = Promise.resolve();
+  #sending = Promise.resolve(true);
   #isWarned = false;
 
   /**
@@ -48,8 +48,34 @@ class Tracking {
     }
   }
 
+  /** Returns false if events still wait for a member. */
   flush() {
     return (this.#sending = this.#sending.then(() => this.#sendAll()));
+  }
+
+  /** The requests for all events that no member has confirmed. */
+  lastCalls() {
+    return this.#batches().map((events) => this.#call(events));
+  }
+
+  #batches() {
+    /** @type {object[][]} */
+    const batches = [];
+    let room = 0;
+    for (const { event, bytes } of this.#waiting) {
+      if (bytes > room) {
+        batches.push([]);
+        room = BATCH_BYTES_MAX;
+      }
+      batches.at(-1)?.push(event);
+      room -= bytes;
+    }
+    return batches;
+  }
+
+  /** @param {object[]} events */
+  #call(events) {
+    return { method: 'POST', path: `${this.#path}/track`, body: { events }, timeoutMs: TIMEOUT_MS };
   }
 
   #schedule() {
@@ -58,16 +84,15 @@ class Tracking {
 
   async #sendAll() {
     clearTimeout(this.#timer);
-    for (let rest = this.#waiting.length; rest > 0;) {
-      let bytes = 0;
-      const end = this.#waiting.findIndex((one, place) => (bytes += one.bytes) > BATCH_BYTES_MAX && place > 0);
-      const batch = this.#waiting.slice(0, end < 0 ? undefined : end);
-      if (!(await this.#send(batch.map(({ event }) => event)))) break;
+    let isSent = true;
+    for (const batch of this.#batches()) {
+      isSent = await this.#send(batch);
+      if (!isSent) break;
       for (const sent of this.#waiting.splice(0, batch.length)) this.#bytes -= sent.bytes;
-      rest -= batch.length;
     }
     this.#timer = undefined;
     if (this.#waiting.length > 0) this.#schedule();
+    return isSent;
   }
 
   /**
@@ -76,8 +101,7 @@ class Tracking {
    */
   async #send(events) {
     try {
-      const path = `${this.#path}/track`;
-      await this.#session.members.request({ method: 'POST', path, body: { events }, timeoutMs: TIMEOUT_MS });
+      await this.#session.members.request(this.#call(events));
       this.#isWarned = false;
     } catch (caught) {
       const error = asMeridianError(caught);

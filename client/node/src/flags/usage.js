@@ -17,7 +17,7 @@ class Usage {
   #intervalMs = 60_000;
   /** @type {NodeJS.Timeout | undefined} */
   #timer;
-  #sending = Promise.resolve();
+  #sending = Promise.resolve(true);
 
   /**
    * @param {import('../session.js').Session} session
@@ -43,31 +43,45 @@ class Usage {
     if (before !== undefined || variants.size < VARIANTS_MAX) variants.set(variant, (before ?? 0) + times);
   }
 
+  /** Returns false if no member has answered. */
   flush() {
     return (this.#sending = this.#sending.then(() => this.#send()));
   }
 
-  async #send() {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
-    if (this.#counts.size === 0) return;
+  /** The request for the counts that are not on their way yet. */
+  lastCalls() {
+    return this.#counts.size === 0 ? [] : [this.#takeCall()];
+  }
+
+  #takeCall() {
     const flags = [...this.#counts].map(([flag, variants]) => {
       return { flag, variants: [...variants].map(([variant, count]) => ({ variant, count })) };
     });
     this.#counts = new Map();
     const { application, target } = this.#address;
+    return {
+      method: 'POST',
+      path: `/v1/applications/${encodeURIComponent(application)}/flag-usage`,
+      body: { environment: target.environment, flags },
+      timeoutMs: TIMEOUT_MS,
+    };
+  }
+
+  async #send() {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    if (this.#counts.size === 0) return true;
+
+    const call = this.#takeCall();
     try {
-      const { text } = await this.#session.members.request({
-        method: 'POST',
-        path: `/v1/applications/${encodeURIComponent(application)}/flag-usage`,
-        body: { environment: target.environment, flags },
-        timeoutMs: TIMEOUT_MS,
-      });
+      const { text } = await this.#session.members.request(call);
       this.#intervalMs = (jsonOf(text)?.interval_seconds || 60) * 1_000;
+      return true;
     } catch (error) {
       this.#session.logger.debug(`the usage of flags is not reported: ${asMeridianError(error).message}`);
-      for (const { flag, variants } of flags)
+      for (const { flag, variants } of call.body.flags)
         for (const { variant, count } of variants) this.count(flag, variant, count);
+      return !asMeridianError(error).isUnavailable;
     }
   }
 }

@@ -385,12 +385,13 @@ class Follower {
     if (kind === 'flags' && (!(this.#isKept || rejected) || this.link?.trouble?.status === 403)) return undefined;
     const failed = this.#failed?.content;
     const used = failed ?? this.#applied;
+    const isStale = ['stale', 'from-cache'].includes(this.presentStatus.state);
     return {
       status: rejected ? 'rejected' : failed ? 'failed' : 'applied',
       revision: used?.revision ?? 0,
       sha256: used?.sha256 ?? '',
       rejected_revision: (rejected ?? failed)?.revision ?? 0,
-      place: rejected ? rejected.pointer.slice(0, 80) : failed ? 'callback' : '',
+      place: rejected ? rejected.pointer.slice(0, 80) : failed ? 'callback' : isStale ? 'stream' : '',
       since_unix_ms: this.#appliedMs,
       prepared_revision: this.#prepared,
     };

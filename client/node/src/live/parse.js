@@ -3,6 +3,7 @@
 
 const { InvalidDocument, namesOf } = require('../errors.js');
 const { within } = require('../time.js');
+const { freezeData } = require('./freeze.js');
 const { parseJson } = require('./json.js');
 
 /**
@@ -47,9 +48,10 @@ function checkParser(parser) {
  * @param {string} name the document, for errors
  * @param {Parser<T>} parser
  * @param {(value: T) => unknown} [check]
+ * @param {boolean} [isShared] whether several readers get the value
  * @returns {Promise<T>}
  */
-async function parseDocument({ text, masked: [masked] }, name, parser, check) {
+async function parseDocument({ text, masked: [masked] }, name, parser, check, isShared = false) {
   if (masked !== undefined) throw new InvalidDocument(namesOf(masked), 'the caller may not read this secret', name);
   const parse = async () => {
     const json = parseJson(text);
@@ -57,6 +59,8 @@ async function parseDocument({ text, masked: [masked] }, name, parser, check) {
     if ('issues' in result && result.issues) throw result;
     const { value } = /** @type {{ value: T }} */ (result);
     await check?.(value);
+    // The result of a function can refer to objects of the program, so only its parts from the document are frozen.
+    if (isShared) freezeData('~standard' in parser ? value : json);
     return { value };
   };
   const parsed = await within(CHECK_MS, parse()).catch((error) => {

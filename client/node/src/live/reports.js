@@ -57,6 +57,40 @@ class Reports {
     if (!this.#session.members.isAway) await this.#sendAll({ timeoutMs: LAST_TIMEOUT_MS, began: performance.now() });
   }
 
+  /** Members know a process from its streams, so it needs a last report even if it ends before its first one. */
+  noteFollowed() {
+    if (this.#session.settings.instance) for (const name of this.#collect().keys()) this.#reported.add(name);
+  }
+
+  /** The requests that remove this process from its instance. */
+  lastCalls() {
+    if (this.#session.members.isAway) return [];
+    this.noteFollowed();
+    return [...this.#reported].map((application) => this.#call(application, [], false, this.#nextNumber()));
+  }
+
+  #nextNumber() {
+    return (this.#number = Math.max(Date.now() * 1_000, this.#number + 1));
+  }
+
+  /**
+   * @param {string} application
+   * @param {object[]} documents
+   * @param {boolean} takesPart
+   * @param {number} number
+   * @returns {import('../connection/members.js').Call}
+   */
+  #call(application, documents, takesPart, number) {
+    const { settings, process } = this.#session;
+    return {
+      method: 'PUT',
+      path: `/v1/applications/${encodeURIComponent(application)}/instances/${encodeURIComponent(settings.instance)}`,
+      headers: { 'Meridian-Process': process },
+      body: { documents, number, requests: this.#requests, errors: this.#errors, takes_part: takesPart },
+      field: 'interval_seconds',
+    };
+  }
+
   /** @param {number} ms */
   #schedule(ms) {
     const dueAt = performance.now() + ms;
@@ -83,8 +117,7 @@ class Reports {
    * @param {Partial<import('../connection/members.js').Call>} timing
    */
   async #sendAll(timing) {
-    this.#number = Math.max(Date.now() * 1_000, this.#number + 1);
-    const number = this.#number;
+    const number = this.#nextNumber();
     let pauseMs = Infinity;
     for (const [application, report] of this.#collect()) {
       try {
@@ -126,19 +159,12 @@ class Reports {
    * @param {Partial<import('../connection/members.js').Call>} timing
    */
   async #send(application, { documents, takesPart }, number, timing) {
-    const { members, settings } = this.#session;
     // Problems come first, because a report has room for only some of many documents.
     const rank = (/** @type {{ status: string }} */ { status }) => Number(status === 'applied');
     const listed = [...documents.values()].sort((one, other) => rank(one) - rank(other)).slice(0, DOCUMENTS_MAX);
     this.#reported.add(application);
-    const { headers, text } = await members.request({
-      method: 'PUT',
-      path: `/v1/applications/${encodeURIComponent(application)}/instances/${encodeURIComponent(settings.instance)}`,
-      headers: { 'Meridian-Process': this.#session.process },
-      body: { documents: listed, number, requests: this.#requests, errors: this.#errors, takes_part: takesPart },
-      field: 'interval_seconds',
-      ...timing,
-    });
+    const call = this.#call(application, listed, takesPart, number);
+    const { headers, text } = await this.#session.members.request({ ...call, ...timing });
     if (documents.size === 0) this.#reported.delete(application);
     if (!headers['meridian-processes'] && /** @type {any} */ (require('node:cluster')).isWorker) {
       const advice = 'upgrade them, or give each worker its own instance name';

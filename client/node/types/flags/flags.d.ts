@@ -31,8 +31,11 @@ export class Flags {
      * @returns {FlagAnswer | Promise<FlagAnswer>}
      */
     evaluate(name: string, context: FlagContext): FlagAnswer | Promise<FlagAnswer>;
-    /** Sends the counts and events that are waiting. */
+    get usage(): Usage;
+    /** Sends the counts and events that are waiting. Returns false if no member has answered. */
+    flush(): Promise<boolean>;
     close(): Promise<void>;
     #private;
 }
 import { Tracking } from "./tracking.js";
+import { Usage } from "./usage.js";

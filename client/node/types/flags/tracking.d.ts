@@ -11,6 +11,16 @@ export class Tracking {
         context: import("./context.js").FlagContext;
         details?: object;
     }): void;
-    flush(): Promise<void>;
+    /** Returns false if events still wait for a member. */
+    flush(): Promise<boolean>;
+    /** The requests for all events that no member has confirmed. */
+    lastCalls(): {
+        method: string;
+        path: string;
+        body: {
+            events: object[];
+        };
+        timeoutMs: number;
+    }[];
     #private;
 }

@@ -17,5 +17,9 @@ export class Reports {
     changed(): void;
     /** Removes this process from its instance, when the client is closed. */
     end(): Promise<void>;
+    /** Members know a process from its streams, so it needs a last report even if it ends before its first one. */
+    noteFollowed(): void;
+    /** The requests that remove this process from its instance. */
+    lastCalls(): import("../connection/members.js").Call[];
     #private;
 }

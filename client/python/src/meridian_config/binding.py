@@ -290,6 +290,8 @@ class Binding(Generic[T]):
             self._warn_of_trouble(error)
         with self._changed:
             state = state or (State.STALE if self.status.state is State.CONNECTED else self.status.state)
+            if state is not self.status.state:
+                self._report()
             self.set_status(state=state)
             self.has_answer = self.has_answer or not isinstance(error, Unavailable)
         self._notify()

@@ -6,7 +6,7 @@ import warnings
 from collections.abc import Mapping, Sequence
 from typing import Any, Self, cast
 
-from . import fork
+from . import fork, shutdown
 from .address import SECRETS, Address, Content, Kind, Target
 from .awaiting import awaitable, in_thread
 from .binding import Binding
@@ -123,13 +123,19 @@ class Client:
 
     refresh_async = awaitable(refresh)
 
+    def flush(self, timeout: float | None = None) -> None:
+        """Sends the events of experiments and the usage of flags now. Raises `Unavailable` if they still wait for a member."""
+        self._session.flush(timeout)
+
+    flush_async = awaitable(flush)
+
     def count_request(self, has_failed: bool = False) -> None:
         """Counts a request of the program. A rollout is aborted if instances with new values have more failures."""
         fork.notice()
         self._session.reports.count(has_failed)
 
     def close(self) -> None:
-        """Revokes the leases, and ends all threads and connections. Live values keep their last value."""
+        """Flushes, revokes the leases, and ends all threads and connections, as the end of the program does. Live values stay."""
         self._session.close()
 
     close_async = awaitable(close)
@@ -137,14 +143,14 @@ class Client:
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, *_: object) -> None:
-        self.close()
+    def __exit__(self, kind: object = None, error: BaseException | None = None, *_: object) -> None:
+        self._session.close(has_crashed=shutdown.is_crash(error))
 
     async def __aenter__(self) -> Self:
         return self
 
-    async def __aexit__(self, *_: object) -> None:
-        await self.close_async()
+    async def __aexit__(self, kind: object = None, error: BaseException | None = None, *_: object) -> None:
+        await in_thread(lambda: self.__exit__(kind, error))
 
     def __repr__(self) -> str:
         return f"<Client {self._session.members.addresses()}>"

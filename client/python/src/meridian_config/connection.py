@@ -1,5 +1,6 @@
 """Connections to an endpoint: direct, through a proxy, or over a Unix socket."""
 
+import _socket
 import base64
 import contextlib
 import http.client
@@ -51,9 +52,13 @@ class Connection:
     def interrupt(self) -> None:
         """Wakes the thread that reads, unlike `close`."""
         if (found := self._socket or self._http.sock) is not None:
-            # The method of the base class does the same with TLS.
-            with contextlib.suppress(OSError):
-                socket.socket.shutdown(found, socket.SHUT_RDWR)
+            # Below TLS, which the reader still uses, and below the wrappers of gevent and eventlet.
+            with contextlib.suppress(*BROKEN):
+                plain = _socket.socket(fileno=found.fileno())
+                try:
+                    plain.shutdown(socket.SHUT_RDWR)
+                finally:
+                    plain.detach()
 
     def abandon(self) -> None:
         """Closes only this process's copy of the socket, without sending anything."""

@@ -14,10 +14,10 @@ import typing
 from collections import abc
 from collections.abc import Callable, Hashable
 from decimal import Decimal
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Any, TypeVar
 
-from . import scalars
+from . import models, scalars
 from .callback import is_async
 from .errors import InvalidDocument
 from .scalars import Place, mismatch
@@ -57,7 +57,7 @@ def parse(text: str, target: Callable[[Any], T]) -> T:
     """Parses a document as the program's type. Raises `InvalidDocument` with the place of the problem."""
     if _is_model(target):
         # From the text, so that strict models accept dates, and fractions stay exact.
-        value = _call(typing.cast(Any, target).model_validate_json, text, ())
+        value = _call(partial(models.validate, target), text, ())
     else:
         value = _convert(json.loads(text, parse_float=Decimal), target, ())
     return typing.cast(T, value)
@@ -118,7 +118,7 @@ def _instance(value: Any, kind: Any, arguments: tuple[Any, ...], place: Place) -
     if kind in _COLLECTIONS:
         return _call(_COLLECTIONS[kind], _items(value, kind, arguments, place), place)
     if _is_model(kind):
-        return _call(kind.model_validate_json, json.dumps(_plain(value, place)), place)
+        return _call(partial(models.validate, kind), json.dumps(_plain(value, place)), place)
     if dataclasses.is_dataclass(kind):
         return _dataclass(value, kind, arguments, place)
     if _is_typed_dict(kind):

@@ -1,6 +1,7 @@
 """A thread that keeps a stream open: the base of feeds and of watches of keys."""
 
 import logging
+import os
 import random
 import threading
 import time
@@ -17,6 +18,7 @@ from .worker import join, stack_of
 log = logging.getLogger("meridian")
 
 _PERMANENT_PAUSE_SECONDS = 5.0
+_RESTART_SECONDS = 1.0
 # How long a stream must work until the next pause is short again.
 _LASTING_SECONDS = 5.0
 
@@ -45,8 +47,9 @@ class Follower(ABC):
         """Starts the thread if it does not run."""
         with self._condition:
             if self._thread is None and not self._is_closed:
-                self._thread = threading.Thread(target=self._run, name=self._thread_name, daemon=True)
-                self._thread.start()
+                thread = threading.Thread(target=self._run, args=(os.getpid(),), name=self._thread_name, daemon=True)
+                thread.start()
+                self._thread = thread
 
     def close(self) -> None:
         """Tells the thread to end."""
@@ -85,11 +88,26 @@ class Follower(ABC):
                 stream.close()
         return stream
 
-    def _run(self) -> None:
+    def _run(self, pid: int) -> None:
+        while not self._is_closed:
+            try:
+                self._keep_open(pid)
+                return
+            except (GeneratorExit, KeyboardInterrupt):
+                raise
+            except BaseException as error:
+                # Parsers and checks of the program run here, and can raise even `SystemExit`.
+                if type(error).__name__ == "GreenletExit":
+                    raise
+                log.error("%s starts again after %s", self._thread_name, stack_of(error))
+                time.sleep(_RESTART_SECONDS)
+
+    def _keep_open(self, pid: int) -> None:
         # Streams that have ended since one has lasted.
         ended, pauses = 0, Pauses()
         has_new_token = False
-        while self._prepare():
+        # Unlike a thread, a greenlet survives a fork, after which it has a successor.
+        while self._prepare() and os.getpid() == pid:
             generation = self._generation
             works_since: float | None = None
             error: MeridianError | None = None
@@ -106,10 +124,11 @@ class Follower(ABC):
                 log.debug("an unexpected answer: %s", stack_of(caught))
                 error = MeridianError(f"an unexpected answer: {type(caught).__name__}", code="INVALID_ANSWER")
             finally:
-                self._drop_stream()
+                if os.getpid() == pid:
+                    self._drop_stream()
             if works_since and time.monotonic() - works_since >= _LASTING_SECONDS:
                 ended, pauses = 0, Pauses()
-            if self._generation != generation:
+            if self._generation != generation or os.getpid() != pid:
                 continue
             if error is not None and error.status == 401 and not has_new_token:
                 # The file with the token may have been replaced.
@@ -121,9 +140,9 @@ class Follower(ABC):
 
     def _drop_stream(self) -> None:
         with self._condition:
-            if self._stream is not None:
-                self._stream.close()
-            self._stream = None
+            stream, self._stream = self._stream, None
+            if stream is not None:
+                stream.close()
 
     def _pause(self, error: MeridianError | None, seconds: float, generation: int) -> None:
         if error is not None and not isinstance(error, Unavailable):

@@ -2,8 +2,12 @@
 
 `os.fork` runs hooks. A server that forks in C, such as uWSGI, does not. So every use of a client compares the id of the process, and
 uWSGI's own hook starts workers that only have callbacks.
+
+With gevent or eventlet, gunicorn replaces threads, locks and sockets after the fork. Old and new ones do not work together, so such a
+worker continues when gevent has finished, or else at the first use.
 """
 
+import importlib
 import logging
 import os
 import sys
@@ -27,6 +31,9 @@ class Heir(Protocol):
     def catch_up(self, deadline: float) -> None:
         """Waits until the values are current."""
 
+    def close(self, *, has_crashed: bool = False, is_exit: bool = False) -> None:
+        """Ends the threads."""
+
 
 heirs: "weakref.WeakSet[Heir]" = weakref.WeakSet()
 _pid = _resuming_pid = os.getpid()
@@ -43,6 +50,11 @@ def notice() -> None:
             heir.catch_up(deadline)
 
 
+def running_heirs() -> list[Heir]:
+    """Those that run in this process. After an unnoticed fork, all still belong to the parent."""
+    return list(heirs) if os.getpid() == _pid else []
+
+
 def _resume(number: int) -> bool:
     """Returns whether this call was the first one in the process."""
     global _pid, _resuming_pid
@@ -57,6 +69,20 @@ def _resume(number: int) -> bool:
         finally:
             _pid = pid
     return True
+
+
+def _after_fork() -> None:
+    # Workers fork, too, and nobody patches their children again.
+    is_patched = time.sleep.__module__ != "time"
+    if not is_patched and "gunicorn.workers.ggevent" in sys.modules:
+        importlib.import_module("gevent.events").subscribers.append(_after_gevent_event)
+    elif is_patched or "gunicorn.workers.geventlet" not in sys.modules:
+        _resume(_forks)
+
+
+def _after_gevent_event(event: object) -> None:
+    if type(event).__name__ == "GeventDidPatchAllEvent":
+        _resume(_forks)
 
 
 def _count() -> None:
@@ -84,5 +110,5 @@ def _chain_uwsgi_hook() -> None:
 
 
 if hasattr(os, "register_at_fork"):
-    os.register_at_fork(before=_count, after_in_child=lambda: _resume(_forks))
+    os.register_at_fork(before=_count, after_in_child=_after_fork)
 _chain_uwsgi_hook()

@@ -12,6 +12,7 @@ from .binding import Binding
 from .errors import MeridianError, Unavailable
 from .members import requested_pause
 from .request import Request
+from .status import State
 
 if TYPE_CHECKING:
     from .session import Session
@@ -47,10 +48,6 @@ class Reports:
 
     def after_fork(self, number: int) -> None:
         self._begin_process(number)
-        # Also a worker that ends before its first report must say that it has not crashed.
-        if self.instance:
-            sources = [binding.source for binding in self._session.bindings() if binding.is_reported()]
-            self._reported = {source.address.application for source in sources if source}
         self._rename()
 
     def _rename(self) -> bool:
@@ -72,11 +69,20 @@ class Reports:
             self._session.background.submit(self, self._report, self._spread * random.uniform(0.5, 1.0))
 
     def _report(self) -> None:
+        pauses = [_PAUSE_AFTER_ERROR_SECONDS]
+        try:
+            pauses = self._send_all()
+        finally:
+            if pauses:
+                self._session.background.submit(self, self._report, min(pauses))
+
+    def _send_all(self) -> list[float]:
+        """Returns the seconds until the next report of each application."""
         pauses = []
         with self._sending:
             for application, body in self._bodies().items():
                 if self._session.is_closed:
-                    return
+                    return []
                 try:
                     pauses.append(self._send(application, body, _TIMEOUT_SECONDS) * random.uniform(0.9, 1.0))
                 except MeridianError as error:
@@ -86,14 +92,16 @@ class Reports:
                     if not self._is_warned:
                         self._is_warned = True
                         log.warning("cannot report which configuration this instance uses: %s", error)
-        if pauses:
-            self._session.background.submit(self, self._report, min(pauses))
+        return pauses
 
-    def end(self, timeout: float) -> None:
-        """Removes this process, when the client is closed."""
+    def end(self, bindings: list[Binding[Any]], timeout: float) -> None:
+        """Removes this process, when the client is closed with these values."""
         if self._session.members.is_away or not self._sending.acquire(timeout=timeout):
             return
         try:
+            # Also before the first report, because members know the process from its stream.
+            sources = [binding.source for binding in bindings if self.instance and binding.is_reported()]
+            self._reported |= {source.address.application for source in sources if source}
             for application, body in self._bodies().items():
                 self._send(application, body, timeout)
         except MeridianError as error:
@@ -153,6 +161,8 @@ def document_message(binding: Binding[Any]) -> dict[str, Any]:
         status, problem_revision, place = "rejected", rejected.revision, rejected.pointer
     elif failure:
         status, problem_revision, place = "failed", revision, "callback"
+    elif binding.present_status().state in (State.STALE, State.FROM_CACHE):
+        place = "stream"
     return {
         "document": binding.source.address.document,
         "target": binding.source.address.target.message(),

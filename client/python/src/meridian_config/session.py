@@ -13,7 +13,7 @@ from . import fork
 from .address import Address, Content, Kind
 from .binding import Binding
 from .cache import CacheError, Entry
-from .errors import MeridianError, closed
+from .errors import MeridianError, Unavailable, closed
 from .feed import Feed
 from .keys.registrar import Registrar
 from .members import Members
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 log = logging.getLogger("meridian")
 
 _CLOSE_SECONDS = 5.0
-# The time for the last requests of each kind.
+_LAST_EVENTS_SECONDS = 2.0
 _FAREWELL_SECONDS = 1.0
 _CALLBACK_THREADS_MAX = 64
 _REQUEST_THREADS_MAX = 32
@@ -180,7 +180,16 @@ class Session:
                 log.warning("%s: the last valid value is not cached: %s", binding.name, trouble)
         binding.set_status(cache_trouble=trouble)
 
-    def close(self) -> None:
+    def flush(self, timeout: float | None) -> None:
+        self.ensure_open()
+        deadline = time.monotonic() + (self.settings.timeout if timeout is None else timeout)
+        sent = [flags.flush(deadline) for flags in list(self.flags.values())]
+        if not all(sent):
+            message = f"events or the usage of flags still wait for a member at {self.members.addresses()}"
+            raise Unavailable(message, code="UNAVAILABLE")
+
+    def close(self, *, has_crashed: bool = False, is_exit: bool = False) -> None:
+        """After a crash, the process stays in the reports. At its exit, it waits for no callback."""
         fork.notice()
         with self.lock:
             if self.is_closed:
@@ -196,6 +205,8 @@ class Session:
             watch.close()
         self.registrar.close()
         self._say_farewell()
+        if not has_crashed:
+            self.reports.end(bindings, _FAREWELL_SECONDS)
         for feed in feeds:
             feed.close()
         for binding in bindings:
@@ -203,25 +214,24 @@ class Session:
         self.members.close()
         deadline = time.monotonic() + _CLOSE_SECONDS
         for follower in (*feeds, *watches, self.registrar.watch):
-            follower.join(deadline)
+            follower.join(0.0 if is_exit else deadline)
         unwritten = self.disk.close()
         self.disk.join(deadline)
         # The next start may need the last documents.
         for write in unwritten:
             write()
         for worker in workers:
-            worker.join(deadline)
+            worker.join(0.0 if is_exit else deadline)
 
     def _say_farewell(self) -> None:
-        """Revokes the leases, sends the usage of flags, and removes this process from the reports."""
+        """Revokes the leases, and sends events and the usage of flags."""
         # Leases get time to find another member, because their keys would stay until they expire.
         deadline = time.monotonic() + _CLOSE_SECONDS
         for lease in list(self.leases):
             lease._end(deadline - time.monotonic())
-        deadline = time.monotonic() + _FAREWELL_SECONDS
+        deadline = time.monotonic() + _LAST_EVENTS_SECONDS
         for flags in list(self.flags.values()):
-            flags.close(deadline)
-        self.reports.end(_FAREWELL_SECONDS)
+            flags.flush(deadline)
 
     def after_fork(self, number: int) -> None:
         """Continues in a forked process, as another process of the same instance. ``number`` distinguishes it from its siblings."""

@@ -96,6 +96,8 @@ class Settings:
             raise ValueError("a client needs at least one endpoint")
         # A file wins over a token, and both in the code win over the variables.
         token_file = choose("token_file") if given["token"] is None or given["token_file"] is not None else None
+        if choose("key") and not choose("cert"):
+            raise ValueError("a client certificate needs both files: the certificate and its key")
         if instance is None:
             instance = os.environ.get("MERIDIAN_INSTANCE") or platform.node()
         return cls(
@@ -126,7 +128,8 @@ class Settings:
     def tls(self) -> ssl.SSLContext:
         """The context for connections. Certificates are read again when their files have changed."""
         files = [path for path in (self.cacert, self.cert, self.key) if path]
-        state = tuple((path, Path(path).stat().st_mtime_ns) for path in files)
+        # gevent and eventlet replace the class, and a context of the earlier one would block them.
+        state = (ssl.SSLContext, *((path, Path(path).stat().st_mtime_ns) for path in files))
         if self._tls is None or self._tls[0] != state:
             context = ssl.create_default_context(cafile=self.cacert)
             if self.cert:

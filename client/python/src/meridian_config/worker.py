@@ -2,6 +2,7 @@
 
 import logging
 import math
+import os
 import threading
 import time
 import traceback
@@ -30,6 +31,7 @@ class Worker:
 
     def __init__(self, name: str, threads_max: int) -> None:
         self._name = name
+        self._pid = os.getpid()
         self._threads_max = threads_max
         self._condition = threading.Condition()
         self._pending: dict[Hashable, tuple[float, Callable[[], object]]] = {}
@@ -88,7 +90,7 @@ class Worker:
             key, run = found
             try:
                 run()
-            except Exception as error:
+            except (Exception, SystemExit) as error:
                 log.error("%s: ignored %s", self._name, stack_of(error))
             finally:
                 with self._condition:
@@ -97,7 +99,8 @@ class Worker:
 
     def _next(self) -> tuple[Hashable, Callable[[], object]] | None:
         with self._condition:
-            while True:
+            # A greenlet survives a fork, but its work belongs to the parent.
+            while os.getpid() == self._pid:
                 now, soonest = time.monotonic(), math.inf
                 for key, (due, run) in self._pending.items():
                     if key in self._running:
@@ -116,3 +119,4 @@ class Worker:
                     self._condition.notify()
                     return None
                 self._condition.wait(soonest - now)
+        return None

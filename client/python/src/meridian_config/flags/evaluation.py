@@ -154,10 +154,10 @@ class Flags:
         result.count()
         return result
 
-    def close(self, deadline: float) -> None:
-        """Sends what was counted and tracked."""
-        self._usage.send(max(deadline - time.monotonic(), 0.0))
-        self.tracking.send(max(deadline - time.monotonic(), 0.0))
+    def flush(self, deadline: float) -> bool:
+        """Sends what was tracked and counted. Returns false if something still waits for a member."""
+        are_events_sent = self.tracking.send(max(deadline - time.monotonic(), 0.0))
+        return self._usage.send(max(deadline - time.monotonic(), 0.0)) and are_events_sent
 
     def after_fork(self) -> None:
         self._opening = threading.Lock()

@@ -3,6 +3,7 @@
 import logging
 import math
 import secrets
+import threading
 import time
 from collections import deque
 from typing import TYPE_CHECKING, Any
@@ -38,6 +39,8 @@ class Tracking:
         """The parent sends its own events."""
         self._events: deque[dict[str, Any]] = deque(maxlen=_WAITING_MAX)
         self._is_due = False
+        # A flush also waits for the batch that another thread is sending.
+        self._sending = threading.Lock()
 
     def add_named(self, name: str, context: Context, value: float | None) -> None:
         has_value = value is not None and math.isfinite(value)
@@ -47,6 +50,9 @@ class Tracking:
         fork.notice()
         if not self._address.target.environment:
             self._warn("experiments need an environment")
+            return
+        if self._session.is_closed:
+            self._warn("the client is closed")
             return
         if len(self._events) == _WAITING_MAX:
             self._warn(f"more than {_WAITING_MAX} are waiting for a member")
@@ -60,19 +66,33 @@ class Tracking:
             self._is_due = True
             self._session.background.submit(self, lambda: self.send(_TIMEOUT_SECONDS), seconds)
 
-    def send(self, timeout: float) -> None:
-        self._is_due = False
+    def send(self, timeout: float) -> bool:
+        """Returns false if events still wait for a member."""
+        self._is_due = is_sent = False
         deadline = time.monotonic() + timeout
+        if self._sending.acquire(timeout=timeout):
+            try:
+                is_sent = self._send_batches(deadline)
+            finally:
+                self._sending.release()
+
+        if not is_sent and self._session.is_closed:
+            self._warn("no member has answered before the client was closed")
+        elif not is_sent:
+            self._send_after(_RETRY_SECONDS)
+        return is_sent
+
+    def _send_batches(self, deadline: float) -> bool:
         while batch := self._take():
             request = Request("POST", ofrep_path(self._address, "track"), {"events": batch}, expects="counted")
             try:
                 self._session.request(request, deadline - time.monotonic())
             except Unavailable:
                 self._events.extendleft(reversed(batch[: _WAITING_MAX - len(self._events)]))
-                self._send_after(_RETRY_SECONDS)
-                return
+                return False
             except MeridianError as error:
                 self._warn(str(error))
+        return True
 
     def _take(self) -> list[dict[str, Any]]:
         batch: list[dict[str, Any]] = []

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from urllib.parse import quote
 
 from ..address import Address
-from ..errors import MeridianError
+from ..errors import MeridianError, Unavailable
 from ..request import Request
 
 if TYPE_CHECKING:
@@ -63,12 +63,15 @@ class Usage:
             counter.settled += count
 
     def _report(self) -> None:
-        self.send(_TIMEOUT_SECONDS)
-        self.start()
+        try:
+            self.send(_TIMEOUT_SECONDS)
+        finally:
+            self.start()
 
-    def send(self, timeout: float) -> None:
+    def send(self, timeout: float) -> bool:
+        """Returns false if no member has answered."""
         if not self._sending.acquire(timeout=timeout):
-            return
+            return False
         try:
             flags: dict[str, list[tuple[str, int]]] = {}
             for (flag, variant), counter in self._counters.copy().items():
@@ -79,8 +82,10 @@ class Usage:
                 self._send(listed[first : first + _FLAGS_PER_REPORT], timeout)
         except MeridianError as error:
             log.debug("the usage of %s is not reported yet: %s", self._address, error)
+            return not isinstance(error, Unavailable)
         finally:
             self._sending.release()
+        return True
 
     def _send(self, flags: list[tuple[str, list[tuple[str, int]]]], timeout: float) -> None:
         listed = [

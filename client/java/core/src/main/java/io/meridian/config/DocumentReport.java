@@ -76,7 +76,7 @@ final class DocumentReport {
     preparedRevision = revision;
   }
 
-  Entry entry(Document document) {
+  Entry entry(Document document, boolean isStale) {
     Use shown = failed == null ? applied : failed;
     // A rejected content is newer than the one whose callback has failed.
     boolean isRejected = rejectedRevision != 0;
@@ -88,7 +88,7 @@ final class DocumentReport {
     fields.put("revision", shown.revision);
     fields.put("sha256", shown.digest);
     fields.put("rejected_revision", isFailed ? shown.revision : rejectedRevision);
-    fields.put("place", isRejected ? place : isFailed ? "callback" : "");
+    fields.put("place", isRejected ? place : isFailed ? "callback" : isStale ? "stream" : "");
     fields.put("prepared_revision", preparedRevision);
     fields.put("since_unix_ms", shown.sinceMillis);
     return new Entry(document, isFailed ? 2 : isRejected ? 1 : 0, shown.revision, fields);

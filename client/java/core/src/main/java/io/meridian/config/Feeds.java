@@ -44,7 +44,7 @@ final class Feeds {
       feed = new Feed(client, this, document, areSingle && document.kind() != Document.Kind.SECRET);
       feeds.put(key, feed);
       feed.add(follower);
-      client.threads().create("meridian-stream", feed).start();
+      client.threads().keepRunning("meridian-stream", feed);
       return;
     }
     if (feed.size() >= DOCUMENTS_MAX) {

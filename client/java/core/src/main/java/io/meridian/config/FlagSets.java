@@ -1,5 +1,6 @@
 package io.meridian.config;
 
+import java.lang.System.Logger.Level;
 import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.List;
@@ -44,13 +45,20 @@ final class FlagSets {
   }
 
   /** Sends the last counts and events. */
-  void flush(long millis) {
+  void flushLast(long millis) {
+    if (!flush(millis)) {
+      Log.write(Level.WARNING, "the last events of experiments or the usage of flags are lost: no member has answered");
+    }
+  }
+
+  /** Returns false if counts or events still wait for a member. */
+  boolean flush(long millis) {
     List<Flags> open;
     synchronized (this) {
       open = List.copyOf(sets.values());
     }
     Deadline deadline = Deadline.after(millis);
-    open.forEach(flags -> flags.flush(deadline));
+    return open.stream().map(flags -> flags.flush(deadline)).reduce(true, Boolean::logicalAnd);
   }
 
   void close(long millis) {

@@ -51,18 +51,24 @@ final class FlagUsage {
     client.flags().after(
         intervalMillis,
         () -> {
-          send(Deadline.after(Members.REQUEST_MILLIS));
-          start();
+          try {
+            send(Deadline.after(Members.REQUEST_MILLIS));
+          } finally {
+            start();
+          }
         });
   }
 
-  void send(Deadline deadline) {
+  /** Returns false if no member has answered. */
+  boolean send(Deadline deadline) {
     try {
       while (deadline.leftMillis() > 0 && sendSome(deadline) == COUNTERS_PER_REQUEST) {
         // There may be more.
       }
+      return deadline.leftMillis() > 0;
     } catch (MeridianException error) {
       Log.write(Level.DEBUG, "cannot report the usage of flags: " + error.getMessage());
+      return error.isLasting();
     }
   }
 

@@ -1,6 +1,7 @@
 package io.meridian.config;
 
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -166,6 +167,15 @@ public final class Flags {
     tracking.add(Map.of("flag", flag), context);
   }
 
+  /**
+   * Reads the definitions now, like {@link Live#refresh}: for programs that are frozen between calls.
+   *
+   * @param timeout the longest wait
+   */
+  public void refresh(Duration timeout) {
+    definitions.refresh(timeout);
+  }
+
   /** Whether a member has answered that it sends no definitions. The problem may be null. */
   static boolean isRefusal(MeridianException problem) {
     return problem != null && problem.isLasting() && problem.status() != 401 && !problem.code().equals("AGENT_CREDENTIAL");
@@ -193,8 +203,8 @@ public final class Flags {
   }
 
   /** Sends what members do not have yet. */
-  void flush(Deadline deadline) {
-    tracking.send(deadline);
-    usage.send(deadline);
+  boolean flush(Deadline deadline) {
+    boolean areEventsSent = tracking.send(deadline);
+    return usage.send(deadline) && areEventsSent;
   }
 }

@@ -84,13 +84,13 @@ final class Follower<T> {
   synchronized DocumentReport.Entry report() {
     boolean isRefused = condition.problem() != null && condition.problem().status() == 403;
     boolean isReported = document.kind() == Document.Kind.PLAIN || document.kind() == Document.Kind.FLAGS && hasReceived && !isRefused;
-    return isReported ? report.entry(document) : null;
+    return isReported ? report.entry(document, hasReceived && !isCurrent()) : null;
   }
 
   private void reportIfChanged() {
     DocumentReport.Entry entry = report();
     if (entry != null && !entry.equals(reported)) {
-      client.reports().changed();
+      client.reports().changed(document.application());
     }
     reported = entry;
   }
@@ -301,6 +301,7 @@ final class Follower<T> {
       }
       if (condition.connected(source) && report() != null) {
         // A member that was restarted has no reports.
+        reported = null;
         client.reports().changed();
       }
       answered();
@@ -311,6 +312,9 @@ final class Follower<T> {
   synchronized void lost(MeridianException why) {
     stopPulse();
     condition.lost(why);
+    if (hasReceived) {
+      reportIfChanged();
+    }
     if (why.isLasting()) {
       answered();
     }

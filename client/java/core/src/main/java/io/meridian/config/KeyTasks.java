@@ -31,7 +31,7 @@ final class KeyTasks {
     synchronized (this) {
       if (!isClosed && tasks.size() < TASKS_MAX) {
         tasks.add(task);
-        threads.create(name, task).start();
+        threads.keepRunning(name, task);
         return;
       }
       String problem = "a client has at most " + TASKS_MAX + " watches and leases: close some, watch a prefix, or share a lease";

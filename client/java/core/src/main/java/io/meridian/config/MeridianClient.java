@@ -3,6 +3,7 @@ package io.meridian.config;
 import java.lang.System.Logger.Level;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -35,6 +36,7 @@ public final class MeridianClient implements AutoCloseable {
   private final CacheWriter cache;
   private final KeyTasks keyTasks;
   private final Registrar registrar;
+  private final ExitHook exitHook;
   private final Threads threads = new Threads();
   private final Timers timers = new Timers(threads);
   private final Callbacks callbacks = new Callbacks(timers);
@@ -57,6 +59,7 @@ public final class MeridianClient implements AutoCloseable {
     cache = new CacheWriter(members);
     keyTasks = new KeyTasks(members, threads);
     registrar = new Registrar(this);
+    exitHook = new ExitHook(this);
   }
 
   /**
@@ -155,6 +158,18 @@ public final class MeridianClient implements AutoCloseable {
   }
 
   /**
+   * Sends the events of experiments and the usage of flags now. Closing the client and the shutdown of the JVM do this, too.
+   *
+   * @param timeout the longest wait
+   * @throws MeridianException if they still wait for a member
+   */
+  public void flush(Duration timeout) {
+    if (!flags.flush(timeout.toMillis())) {
+      throw new MeridianException(MeridianException.UNAVAILABLE, "events or the usage of flags still wait for a member", null);
+    }
+  }
+
+  /**
    * Ends all live values, which keep their last content, and revokes all leases. Afterwards the client has no thread and no connection.
    */
   @Override
@@ -163,12 +178,13 @@ public final class MeridianClient implements AutoCloseable {
     feeds.close();
     callbacks.close(CLOSE_MILLIS);
     cache.close(CLOSE_MILLIS);
-    flags.flush(CLOSE_MILLIS);
+    flags.flushLast(CLOSE_MILLIS);
     reports.close();
     timers.close();
     members.close();
     flags.close(CLOSE_MILLIS);
     threads.join(CLOSE_MILLIS);
+    exitHook.remove();
   }
 
   Settings settings() {

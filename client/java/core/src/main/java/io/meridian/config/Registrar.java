@@ -54,7 +54,7 @@ final class Registrar implements KeyTasks.Task {
       throw MeridianException.invalidSettings("a client has at most " + CLAIMS_MAX + " registrations: close some", null);
     } else if (!isStarted) {
       client.keyTasks().start("meridian-registrations", this);
-      client.threads().create("meridian-registered-keys", watch).start();
+      client.threads().keepRunning("meridian-registered-keys", watch);
       isStarted = true;
     }
     Claim claim = claims.computeIfAbsent(name, absent -> new Claim(key));

@@ -53,9 +53,17 @@ final class Reporter implements Runnable {
     isChanged = true;
     if (!isStarted && !isClosed && !client.settings().instance().isEmpty()) {
       isStarted = true;
-      threads.create("meridian-reports", this).start();
+      threads.keepRunning("meridian-reports", this);
     }
     notifyAll();
+  }
+
+  /** Members know a process from its streams, so it needs a last report even if it ends before its first one. */
+  synchronized void changed(String application) {
+    if (!isClosed && !client.settings().instance().isEmpty()) {
+      reported.add(application);
+    }
+    changed();
   }
 
   @Override

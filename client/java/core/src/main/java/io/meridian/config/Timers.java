@@ -23,7 +23,16 @@ final class Timers {
 
   /** Repeats a task until it is cancelled. */
   Future<?> every(long millis, Runnable task) {
-    return executor.scheduleWithFixedDelay(task, millis, millis, TimeUnit.MILLISECONDS);
+    // The executor would never repeat a task that has failed.
+    Runnable guarded =
+        () -> {
+          try {
+            task.run();
+          } catch (RuntimeException | Error error) {
+            Log.failure("an internal task failed", error);
+          }
+        };
+    return executor.scheduleWithFixedDelay(guarded, millis, millis, TimeUnit.MILLISECONDS);
   }
 
   void close() {

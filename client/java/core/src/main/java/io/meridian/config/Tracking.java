@@ -50,26 +50,40 @@ final class Tracking {
   }
 
   private void sendAndContinue() {
-    send(Deadline.after(Members.REQUEST_MILLIS));
-    synchronized (this) {
-      isScheduled = false;
-      schedule();
+    try {
+      send(Deadline.after(Members.REQUEST_MILLIS));
+    } finally {
+      synchronized (this) {
+        isScheduled = false;
+        schedule();
+      }
     }
   }
 
-  void send(Deadline deadline) {
-    for (List<Map<String, Object>> batch = next(); !batch.isEmpty() && deadline.leftMillis() > 0; batch = next()) {
+  /** Sends the events that are waiting now. Returns false if no member has answered in time. */
+  boolean send(Deadline deadline) {
+    for (int left = size(); left > 0; left -= BATCH_MAX) {
+      List<Map<String, Object>> batch = next();
+      if (batch.isEmpty() || deadline.leftMillis() <= 0) {
+        return batch.isEmpty();
+      }
+
       MeridianException refusal = null;
       try {
         client.members().send(Request.json("POST", path, Map.of("events", batch)).expecting(""), deadline.leftMillis());
       } catch (MeridianException error) {
         if (!error.isLasting()) {
-          return;
+          return false;
         }
         refusal = error;
       }
       finish(batch, refusal);
     }
+    return true;
+  }
+
+  private synchronized int size() {
+    return waiting.size();
   }
 
   private synchronized List<Map<String, Object>> next() {

@@ -83,6 +83,10 @@ public final class Adapter {
     BufferedReader input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
     for (String line = input.readLine(); line != null; line = input.readLine()) {
       JsonNode command = JSON.readTree(line);
+      if (text(command, "command").equals("exit")) {
+        end(text(command, "how"));
+        return;
+      }
       Map<String, Object> answer = new LinkedHashMap<>();
       try {
         answer.putAll(adapter.run(command));
@@ -94,6 +98,14 @@ public final class Adapter {
       write(answer);
     }
     adapter.client.close();
+  }
+
+  private static void end(String how) {
+    if (how.equals("crash")) {
+      throw new IllegalStateException("the program crashes");
+    } else if (!how.equals("return")) {
+      System.exit(how.equals("exit") ? 0 : 1);
+    }
   }
 
   static synchronized void write(Map<String, ?> line) {
@@ -143,6 +155,11 @@ public final class Adapter {
       case "get" -> get(live(id), command.path("times").asInt());
       case "refresh" -> {
         live(id).refresh(Duration.ofSeconds(2));
+        yield Map.of();
+      }
+      case "track" -> flags.track(command);
+      case "flush" -> {
+        client.flush(Duration.ofSeconds(2));
         yield Map.of();
       }
       case "status" -> status(live(id).status());

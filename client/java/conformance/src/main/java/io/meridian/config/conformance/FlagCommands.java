@@ -9,6 +9,7 @@ import dev.openfeature.sdk.EvaluationContext;
 import dev.openfeature.sdk.FlagEvaluationDetails;
 import dev.openfeature.sdk.ImmutableContext;
 import dev.openfeature.sdk.ImmutableStructure;
+import dev.openfeature.sdk.MutableTrackingEventDetails;
 import dev.openfeature.sdk.OpenFeatureAPI;
 import dev.openfeature.sdk.Value;
 import io.meridian.config.MeridianClient;
@@ -58,6 +59,15 @@ final class FlagCommands {
     Map<String, Object> answer = evaluate(flags, command);
     answer.put("provider", flags.getProviderState().name().toLowerCase(Locale.ROOT));
     return answer;
+  }
+
+  Map<String, Object> track(JsonNode command) {
+    var details = new MutableTrackingEventDetails(command.get("amount").doubleValue());
+    for (JsonNode user : command.get("users")) {
+      Adapter.scope(client, command).flags().trackExposure(text(command, "flag"), Map.of("targetingKey", user.asText()));
+      provider(command).track(text(command, "name"), new ImmutableContext(user.asText()), details);
+    }
+    return Map.of();
   }
 
   Map<String, Object> many(JsonNode command) {

@@ -1,0 +1,61 @@
+package io.meridian.config;
+
+import java.lang.System.Logger.Level;
+import java.util.Arrays;
+
+/**
+ * Flushes a client that is still open when the JVM shuts down, and reports a normal end.
+ *
+ * <p>The client stays open, because the hooks of the program run at the same time and may still serve requests.
+ */
+final class ExitHook {
+  private static final long FLUSH_MILLIS = 2_000;
+
+  private static volatile boolean hasMainFailed;
+
+  static {
+    Thread.getAllStackTraces().keySet().stream().filter(thread -> thread.getName().equals("main")).forEach(ExitHook::observe);
+  }
+
+  private final Thread thread;
+
+  ExitHook(MeridianClient client) {
+    thread = new Thread(() -> run(client), "meridian-exit");
+    try {
+      Runtime.getRuntime().addShutdownHook(thread);
+    } catch (IllegalStateException shuttingDown) {
+      Log.write(Level.DEBUG, "the JVM is shutting down, so only closing the client flushes it");
+    }
+  }
+
+  void remove() {
+    try {
+      Runtime.getRuntime().removeShutdownHook(thread);
+    } catch (IllegalStateException shuttingDown) {
+      // The hook runs already, and repeats nothing that was sent.
+    }
+  }
+
+  private static void observe(Thread main) {
+    Thread.UncaughtExceptionHandler earlier = main.getUncaughtExceptionHandler();
+    main.setUncaughtExceptionHandler(
+        (thread, error) -> {
+          hasMainFailed = true;
+          earlier.uncaughtException(thread, error);
+        });
+  }
+
+  private static void run(MeridianClient client) {
+    client.flags().flushLast(FLUSH_MILLIS);
+    // A hook cannot learn the status of System.exit, and a missed crash would let a harmful rollout continue.
+    if (!hasMainFailed && !isExitCalled()) {
+      client.reports().close();
+    }
+  }
+
+  private static boolean isExitCalled() {
+    return Thread.getAllStackTraces().values().stream()
+        .flatMap(Arrays::stream)
+        .anyMatch(frame -> frame.getClassName().equals(Runtime.class.getName()) && frame.getMethodName().equals("exit"));
+  }
+}
