@@ -76,8 +76,8 @@ async fn send(
     if forwarded.process != 0 {
         sent.headers_mut().insert("meridian-process", http::HeaderValue::from(forwarded.process));
     }
-    std::future::poll_fn(|cx| channel.poll_ready(cx)).await.map_err(unreachable)?;
-    let answered = channel.call(sent).await.map_err(unreachable)?;
+    std::future::poll_fn(|cx| channel.poll_ready(cx)).await.map_err(Status::from_error)?;
+    let answered = channel.call(sent).await.map_err(Status::from_error)?;
     let (head, body) = answered.into_parts();
     let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await;
     let body = body.map_err(|error| Status::unavailable(error.to_string()))?.to_bytes();
@@ -113,10 +113,6 @@ fn failure(code: Code, headers: &HeaderMap, body: &[u8]) -> Status {
         metadata.insert("grpc-retry-pushback-ms", ms);
     }
     Status::with_metadata(code, message, metadata)
-}
-
-fn unreachable(error: tonic::transport::Error) -> Status {
-    Status::from_error(error.into())
 }
 
 /// The headers that the HTTP API converts to this metadata.

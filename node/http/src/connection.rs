@@ -18,7 +18,6 @@ use std::time::Duration;
 use axum::body::Body;
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, TryFutureExt as _};
-use http::header::CONTENT_TYPE;
 use http::{Request, Response, StatusCode, Version};
 use hyper::body::Incoming;
 use hyper::rt::Timer;
@@ -29,6 +28,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::byte_stream::ByteStream;
 use crate::caller::WatchedRequest;
+use crate::grpc;
 use crate::header::{HeaderWatch, ObservedBody, ObservedStream};
 use crate::heartbeat::{self, HeartbeatTimer, SharedStream};
 use crate::joined::JoinedWrites;
@@ -90,18 +90,20 @@ impl Respond {
             if request.version() > Version::HTTP_11 {
                 headers.end();
                 // Saves an allocation for each call. gRPC has pings instead of heartbeats.
-                let kind = request.headers().get(CONTENT_TYPE);
-                if kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc")) {
+                if grpc::is_grpc(request.headers()) {
                     return (self.respond)(request);
                 }
             }
             let chunked = (request.version() == Version::HTTP_11).then(|| stream.clone());
             let (open, headers) = (headers.begin_request(), headers.clone());
             let timer = self.heartbeats.clone();
+            let loses_trailers = grpc::loses_trailers(&request);
             let observed = (self.respond)(request).map_ok(move |response| {
                 if response.status() == StatusCode::SWITCHING_PROTOCOLS {
                     headers.end();
                 }
+                let response =
+                    if loses_trailers { grpc::move_trailers(response) } else { response };
                 let response = heartbeat::add(response, &timer, chunked.as_ref());
                 response.map(|body| Body::new(ObservedBody { body, _open: open }))
             });

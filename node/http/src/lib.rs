@@ -6,6 +6,7 @@
 mod byte_stream;
 mod caller;
 mod connection;
+mod grpc;
 mod header;
 mod heartbeat;
 mod joined;

@@ -22,7 +22,7 @@ use prost::Message;
 use tonic::Status;
 use tonic::codec::{BufferSettings, Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 
-pub use self::channel::Channel;
+pub use self::channel::{Channel, Fallback};
 
 /// All methods of all services. The [descriptors](crate::DESCRIPTORS) have them too, but need several MB of memory.
 pub const METHODS: &[MethodName] = include!(concat!(env!("OUT_DIR"), "/methods.rs"));
