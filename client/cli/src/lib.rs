@@ -34,6 +34,7 @@ mod overview;
 pub mod password;
 mod person;
 mod renewal;
+mod sdk_variables;
 mod stored_login;
 mod synonyms;
 mod table;
