@@ -15,6 +15,7 @@ use http::{HeaderValue, Response, StatusCode, header};
 use meridian_client::config::Live;
 use meridian_client::config::live::State;
 use meridian_client::{Client, Kind};
+use meridian_document_http::placement::Placement;
 use meridian_document_http::response::{is_known, tag};
 use meridian_domain::flags::protocol::ErrorCode;
 use meridian_domain::flags::protocol::ofrep::{self, Answer};
@@ -24,22 +25,31 @@ use meridian_runtime::clock::unix_s;
 use serde_json::json;
 
 use crate::answer::{Problem, is_unreachable, json_response, with_source};
+use crate::query::completed_placement;
 use crate::refusal::{Refusal, is_refusal};
 use crate::settings::Target;
 
-/// Maximum number of applications and environments whose flags the agent follows.
+/// Maximum number of applications and targets whose flags the agent follows.
 const SETS_MAX: usize = 256;
 /// How long the first request waits for a member before the cache is used. Clients give up after two seconds.
 const CACHE_WAIT: Duration = Duration::from_secs(1);
 
-/// The flags of an application in an environment. A task opens them, so a request that is given up does not end the attempt.
+/// An application and the target of its flags.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub struct SetName {
+    pub application: String,
+    pub environment: String,
+    pub placement: Placement,
+}
+
+/// The flags of an application for a target. A task opens them, so a request that is given up does not end the attempt.
 type Set = Shared<BoxFuture<'static, Result<Live<FlagSet>, Problem>>>;
 
 /// The definitions that the agent follows.
 pub struct FlagSets {
     client: Client,
     cache: Option<PathBuf>,
-    all: Mutex<HashMap<(String, String), Set>>,
+    all: Mutex<HashMap<SetName, Set>>,
 }
 
 fn has_failed(set: &Set) -> bool {
@@ -47,40 +57,50 @@ fn has_failed(set: &Set) -> bool {
 }
 
 impl FlagSets {
-    /// Begins to open the flags among the documents `prefetch`, for the agent's own environment.
+    /// Begins to open the flags among the documents `prefetch`, for the agent's own target.
     pub fn new(client: Client, own: &Target, prefetch: &[String]) -> Self {
         let sets = Self { client, cache: own.cache.clone(), all: Mutex::default() };
         for name in prefetch {
-            if let Some((application, DOCUMENT)) = name.split_once('/') {
+            if let Some((application, DOCUMENT)) = name.split_once('/')
+                && let Ok(placement) = completed_placement(Placement::default(), own)
+            {
+                let (application, environment) = (application.to_owned(), own.environment.clone());
                 // Requests report it if there is no room.
-                let _ = sets.of(application, &own.environment);
+                let _ = sets.of(SetName { application, environment, placement });
             }
         }
         sets
     }
 
     /// Finds the flags, or begins to open them.
-    fn of(&self, application: &str, environment: &str) -> Result<Set, Problem> {
-        let name = (application.to_owned(), environment.to_owned());
+    fn of(&self, name: SetName) -> Result<Set, Problem> {
         let mut all = self.all.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(set) = all.get(&name).filter(|set| !has_failed(set)) {
             return Ok(set.clone());
         }
         all.retain(|_, set| !has_failed(set));
         if all.len() >= SETS_MAX {
-            let text = format!("the agent follows the flags of {SETS_MAX} environments already");
+            let text = format!("the agent follows the flags of {SETS_MAX} targets already");
             return Err(Problem::new(StatusCode::TOO_MANY_REQUESTS, "TOO_MANY_DOCUMENTS", text));
         }
-        let set = self.open(application, environment);
+        let set = self.open(&name);
         all.insert(name, set.clone());
         Ok(set)
     }
 
-    fn open(&self, application: &str, environment: &str) -> Set {
-        let mut configuration = self.client.config(application).environment(environment);
+    fn open(&self, name: &SetName) -> Set {
+        let mut configuration =
+            self.client.config(&name.application).environment(&name.environment);
+        if let Some(region) = &name.placement.region {
+            configuration = configuration.region(region.as_str());
+        }
+        for (label, value) in name.placement.labels.iter() {
+            configuration = configuration.label(label.as_str(), value.as_str());
+        }
         if let Some(folder) = &self.cache {
             configuration = configuration.cache(folder);
         }
+
         let has_cache = self.cache.is_some();
         let opening = tokio::spawn(async move {
             if has_cache {
@@ -101,8 +121,8 @@ impl FlagSets {
         opened.boxed().shared()
     }
 
-    async fn get(&self, application: &str, environment: &str) -> Result<Live<FlagSet>, Problem> {
-        self.of(application, environment)?.await
+    async fn get(&self, name: SetName) -> Result<Live<FlagSet>, Problem> {
+        self.of(name)?.await
     }
 
     /// Whether some flags are not followed because the credential was rejected.
@@ -115,8 +135,7 @@ impl FlagSets {
     /// Serves an evaluation of one flag or of all flags.
     pub async fn evaluate(
         &self,
-        application: &str,
-        environment: &str,
+        name: SetName,
         flag: Option<&str>,
         head: &Parts,
         body: &[u8],
@@ -130,7 +149,7 @@ impl FlagSets {
                 return failure(&problem, flag);
             }
         };
-        let flags = match self.get(application, environment).await {
+        let flags = match self.get(name).await {
             Ok(flags) => flags,
             Err(problem) => return failure(&problem, flag),
         };

@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use http::request::Parts;
 use http::{HeaderMap, StatusCode, Uri};
 use meridian_client::config::group::GroupTarget;
+use meridian_document_http::placement::Placement;
 use meridian_domain::config::layer::Labels;
 use meridian_domain::config::name::{Application, Document, Environment, Region};
 use percent_encoding::percent_decode_str;
@@ -59,6 +61,24 @@ pub fn target(
         labels: labels.unwrap_or_else(|| own.labels.clone()),
         ..GroupTarget::default()
     })
+}
+
+/// The region and labels of a request for flags. Parts that it does not name are those of the agent.
+pub fn placement(head: &Parts, own: &Target) -> Result<Placement, Problem> {
+    let named = Placement::read(head.uri.query(), &head.headers).map_err(invalid)?;
+    completed_placement(named, own)
+}
+
+pub fn completed_placement(mut named: Placement, own: &Target) -> Result<Placement, Problem> {
+    if named.region.is_none() && !own.region.is_empty() {
+        named.region = Some(Region::new(&own.region).map_err(invalid)?);
+    }
+    if named.labels.is_empty() {
+        let pairs: Vec<_> =
+            own.labels.iter().map(|(name, value)| format!("{name}={value}")).collect();
+        named.labels = Labels::parse(&pairs.join(",")).map_err(invalid)?;
+    }
+    Ok(named)
 }
 
 /// The random number of the process that sends a request; zero if it has none.

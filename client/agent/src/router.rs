@@ -28,7 +28,7 @@ use crate::definitions::{Converter, FlagForm};
 use crate::documents;
 use crate::events::{EventStream, Form, Subscription};
 use crate::feeds::{Feeds, is_secret};
-use crate::flags::FlagSets;
+use crate::flags::{FlagSets, SetName};
 use crate::keys::{ServedKeys, gateway, read_only};
 use crate::probes::{self, Counters};
 use crate::query::{self, DocumentQuery, decode, document_name, invalid};
@@ -242,24 +242,19 @@ impl Router {
         };
         self.served(application, "flags")?;
         let environment = query::target(environment, None, None, &self.own)?.environment;
+        let placement = query::placement(head, &self.own)?;
         match rest {
             ["evaluate", "flags", flag @ ..] if flag.len() < 2 => {
                 let flag = flag.first().filter(|flag| !flag.is_empty());
                 let flag = flag.map(|flag| decode(flag)).transpose()?;
                 let (flag, body) = (flag.as_deref(), read_body(body).await?);
-                let answer = self.flags.evaluate(
-                    application,
-                    &environment,
-                    flag,
-                    head,
-                    &body,
-                    &self.refusal,
-                );
-                Ok(answer.await)
+                let name = SetName { application: application.to_owned(), environment, placement };
+                Ok(self.flags.evaluate(name, flag, head, &body, &self.refusal).await)
             }
             ["track"] if environment.is_empty() => Err(invalid("events need an environment")),
             ["track"] => {
-                let path = format!("/flags/{application}/{environment}/ofrep/v1/track");
+                let mut path = format!("/flags/{application}/{environment}/ofrep/v1/track");
+                placement.append_to(&mut path);
                 self.relay.count(&path, read_body(body).await?).await
             }
             _ => Err(no_such_path(head)),

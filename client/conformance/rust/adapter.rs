@@ -46,6 +46,9 @@ fn configuration(client: &Client, command: &Value) -> Configuration {
     if let Some(name) = command["environment"].as_str() {
         configuration = configuration.environment(name);
     }
+    for (name, value) in command["labels"].as_object().into_iter().flatten() {
+        configuration = configuration.label(name, value.as_str().unwrap_or_default());
+    }
     if let Some(name) = command["region"].as_str() {
         configuration = configuration.region(name);
     }
@@ -100,6 +103,7 @@ impl Adapter {
                 json!({"value": value, "shown": format!("{secret:?}")})
             }
             ("flag", Some(client)) => self.providers.flag(&client, command, command).await,
+            ("all_flags", Some(client)) => self.providers.all(&client, command).await?,
             ("flags", Some(client)) => self.providers.flags(&client, command).await,
             ("callbacks", _) => {
                 self.values.set_behaviour(command);

@@ -53,6 +53,18 @@ impl Providers {
         self.0.get(&key_of(command)).map(|(_, flags)| flags.clone())
     }
 
+    /// The values of all flags for each context.
+    pub async fn all(&mut self, client: &Client, command: &Value) -> Result<Value, Error> {
+        self.open(client, command).await?;
+        let flags = self.opened(command);
+        let contexts = command["contexts"].as_array().into_iter().flatten();
+        let results = contexts.map(|given| {
+            let context = serde_json::from_value(given.clone()).ok()?;
+            Some(flags.as_ref()?.with_context(context).all())
+        });
+        Ok(json!({"results": results.collect::<Vec<_>>()}))
+    }
+
     pub async fn flags(&mut self, client: &Client, command: &Value) -> Value {
         let mut results = vec![];
         for case in command["cases"].as_array().into_iter().flatten() {

@@ -1,6 +1,8 @@
 //! Converting evaluation contexts.
 
-use meridian_client::flags::Context;
+use std::sync::Once;
+
+use meridian_client::flags::{Context, Instant};
 use open_feature::{EvaluationContext, EvaluationContextFieldValue, StructValue};
 use serde_json::Value;
 
@@ -15,12 +17,17 @@ pub fn context(base: &Context, evaluated_for: &EvaluationContext) -> Context {
     for (name, value) in &evaluated_for.custom_fields {
         if let Some(value) = attribute(value) {
             context.set(name, value);
+        } else {
+            static WARNING: Once = Once::new();
+            WARNING.call_once(|| {
+                tracing::warn!("flags ignore the attribute `{name}`; pass it as a `StructValue` or a JSON value");
+            });
         }
     }
     context
 }
 
-/// Times are seconds since 1970. Structures must be a [`StructValue`] or a JSON value; the provider does not know the fields of
+/// Times are texts of RFC 3339. Structures must be a [`StructValue`] or a JSON value; the provider does not know the fields of
 /// others.
 fn attribute(value: &EvaluationContextFieldValue) -> Option<Value> {
     Some(match value {
@@ -28,7 +35,10 @@ fn attribute(value: &EvaluationContextFieldValue) -> Option<Value> {
         EvaluationContextFieldValue::Int(value) => Value::from(*value),
         EvaluationContextFieldValue::Float(value) => Value::from(*value),
         EvaluationContextFieldValue::String(value) => Value::from(value.as_str()),
-        EvaluationContextFieldValue::DateTime(time) => Value::from(time.unix_timestamp()),
+        EvaluationContextFieldValue::DateTime(time) => {
+            let unix_ms = time.unix_timestamp() * 1_000 + i64::from(time.millisecond());
+            Instant::from_unix_ms(unix_ms)?.to_string().into()
+        }
         EvaluationContextFieldValue::Struct(value) => {
             if let Some(value) = value.downcast_ref::<Value>() {
                 value.clone()

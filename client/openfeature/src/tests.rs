@@ -1,10 +1,15 @@
 //! The provider as OpenFeature's client uses it.
 
+use std::time::{Duration, UNIX_EPOCH};
+
 use meridian_client::config::Live;
 use meridian_client::flags::{Context, FlagSet, Flags};
 use meridian_domain::flags::Definitions;
 use open_feature::provider::FeatureProvider as _;
-use open_feature::{EvaluationContext, EvaluationErrorCode, EvaluationReason, StructValue, Value};
+use open_feature::{
+    EvaluationContext, EvaluationContextFieldValue, EvaluationErrorCode, EvaluationReason,
+    StructValue, Value,
+};
 
 use crate::MeridianProvider;
 
@@ -16,6 +21,10 @@ const DEFINITIONS: &str = r#"{
                 {"attribute": "team", "equals": "qa"}, {"attribute": "org.plan", "equals": "pro"},
                 {"attribute": "region", "equals": "eu"}
             ]}, "serve": "new"}]
+        },
+        "recent": {
+            "variants": {"on": true, "off": false}, "default": "off",
+            "rules": [{"name": "r", "if": {"attribute": "created", "laterThan": "2024-01-01T00:00:00Z"}, "serve": "on"}]
         },
         "limits": {"variants": {"a": {"max": 3, "names": ["x", null]}}, "default": "a"},
         "off": {"variants": {"a": 1.5}, "enabled": false}
@@ -61,4 +70,17 @@ async fn values_have_their_types_and_errors_their_codes() {
     assert_eq!(missing.code, EvaluationErrorCode::FlagNotFound);
     let disabled = provider.resolve_float_value("off", &context).await.unwrap_err();
     assert!(matches!(disabled.code, EvaluationErrorCode::General(_)));
+}
+
+#[tokio::test]
+async fn a_time_is_compared_to_the_millisecond() {
+    for (unix_ms, expected) in [(1_704_067_200_000, false), (1_704_067_200_001, true)] {
+        let time = UNIX_EPOCH + Duration::from_millis(unix_ms);
+        let time = EvaluationContextFieldValue::DateTime(time.into());
+        let context = EvaluationContext::default().with_custom_field("created", time);
+        assert_eq!(
+            provider().resolve_bool_value("recent", &context).await.unwrap().value,
+            expected
+        );
+    }
 }

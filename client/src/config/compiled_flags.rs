@@ -4,9 +4,9 @@
 //! It lacks the flags that only the complete definitions decide exactly, such as those with stored keys. They are withheld.
 
 use meridian_flags::definition::FlagDefinition;
-use meridian_flags::{Definitions, Hashing, flagd};
+use meridian_flags::{Definitions, flagd};
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 const WHY_WITHHELD: &str =
     "the flag has rules that a program only gets with the permissions `read` and `watch`";
@@ -15,6 +15,9 @@ const WHY_WITHHELD: &str =
 struct Compiled {
     /// `None` if the definitions are invalid.
     flagd: Option<Value>,
+    /// More flags, which earlier clients cannot evaluate.
+    #[serde(default)]
+    extended: Map<String, Value>,
     /// The place of their first problem.
     #[serde(default)]
     invalid: String,
@@ -35,10 +38,14 @@ pub(crate) fn definitions(body: &[u8]) -> Result<Definitions, String> {
     // The errors of the parsers can contain values.
     let damaged = "the compiled definitions cannot be read";
     let compiled: Compiled = serde_json::from_slice(body).map_err(|_| damaged)?;
-    let Some(logic) = compiled.flagd else {
+    let Some(mut logic) = compiled.flagd else {
         return Err(format!("{}: the definitions are invalid", compiled.invalid));
     };
-    let read = flagd::read(&logic.to_string(), Hashing::default());
+    if let Some(flags) = logic.get_mut("flags").and_then(Value::as_object_mut) {
+        flags.extend(compiled.extended);
+    }
+
+    let read = flagd::read_for_sdk(&logic.to_string());
     let mut definitions = read.map_err(|_| damaged)?.definitions;
     for name in &compiled.disabled {
         if let Some(flag) = definitions.flags.get_mut(name).filter(|flag| flag.is_on()) {
@@ -85,7 +92,7 @@ mod tests {
         let body = flagd::for_sdk(&text);
         assert!(is_compiled(body.as_bytes()) && !is_compiled(text.as_bytes()));
         let complete = FlagSet::compile(&Definitions::parse(&text).unwrap()).unwrap();
-        let compiled = FlagSet::compile(&definitions(body.as_bytes()).unwrap()).unwrap();
+        let compiled = FlagSet::compile_for_sdk(&definitions(body.as_bytes()).unwrap()).unwrap();
         for user in (0..200).map(|number| Context::new(&format!("user-{number}"))) {
             let variant =
                 |flags: &FlagSet| flags.evaluate("part", &user, 0).unwrap().value().cloned();

@@ -1,5 +1,6 @@
 //! Definitions of feature flags that follow their document.
 
+use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
 use meridian_flags::evaluate::Explanation;
@@ -10,6 +11,7 @@ use meridian_runtime::clock::unix_s;
 use serde_json::Value;
 
 use super::usage::UsageReporter;
+use super::warnings::{self, Mistake};
 use crate::config::live::LiveBuilder;
 use crate::config::{Configuration, Live, compiled_flags};
 use crate::segment::LoadedKeys;
@@ -57,7 +59,7 @@ fn compile(
     keys: KeySource<'_>,
 ) -> Result<FlagSet, String> {
     if compiled_flags::is_compiled(document) {
-        let flags = FlagSet::compile(&compiled_flags::definitions(document)?);
+        let flags = FlagSet::compile_for_sdk(&compiled_flags::definitions(document)?);
         return flags.map_err(|problems| first(&problems));
     }
     let text = std::str::from_utf8(document).map_err(|error| error.to_string())?;
@@ -105,7 +107,23 @@ impl Live<FlagSet> {
         let flags = self.get();
         // Reading the clock takes a good part of an evaluation.
         let now_s = if flags.depends_on_time() { unix_s() } else { 0 };
-        read(flags.evaluate(flag, context, now_s))
+        let result = flags.evaluate(flag, context, now_s);
+        // Without definitions, all flags are unknown, and the log has the reason already.
+        if flags.revision() != 0 || !flags.is_empty() {
+            warnings::check(flag, context, &result);
+        }
+        read(result)
+    }
+
+    /// The values of all flags, for example for a web page. Flags without a value are left out.
+    /// It counts neither as usage of a flag nor as an exposure.
+    pub fn all(&self, context: &Context) -> BTreeMap<String, Value> {
+        let flags = self.get();
+        let values = flags.evaluate_all(context, unix_s()).filter_map(|(flag, result)| {
+            warnings::check(flag, context, &result);
+            Some((flag.to_owned(), result.ok()?.value()?.clone()))
+        });
+        values.collect()
     }
 
     /// Explains the variant of a context.
@@ -119,7 +137,13 @@ impl Live<FlagSet> {
         context: &Context,
         convert: impl FnOnce(&Value) -> Option<T>,
     ) -> Option<T> {
-        self.details(flag, context, |result| convert(result.ok()?.value()?))
+        self.details(flag, context, |result| {
+            let value = convert(result.ok()?.value()?);
+            if value.is_none() {
+                warnings::warn(flag, Mistake::Type);
+            }
+            value
+        })
     }
 }
 

@@ -20,13 +20,16 @@
 mod edit;
 mod live;
 mod usage;
+mod warnings;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::future::IntoFuture;
 use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
 
+pub use meridian_flags::definition::Instant;
 pub use meridian_flags::evaluate::Explanation;
 pub use meridian_flags::{Context, Evaluation, EvaluationError, FlagSet, Reason, Variant};
 
@@ -179,6 +182,12 @@ impl Flags {
         read: impl FnOnce(std::result::Result<Evaluation<'_>, EvaluationError>) -> T,
     ) -> T {
         self.live.details(flag, &self.context, read)
+    }
+
+    /// The values of all flags, for example for a web page. Flags without a value are left out.
+    /// It counts neither as usage of a flag nor as an exposure.
+    pub fn all(&self) -> BTreeMap<String, serde_json::Value> {
+        self.live.all(&self.context)
     }
 
     /// Evaluates a flag, and says whether the result may be outdated.

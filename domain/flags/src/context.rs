@@ -3,6 +3,7 @@
 use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, Visitor};
 use serde_json::{Map, Value};
 
+use crate::key::WHOLE_MAX;
 use crate::limits;
 
 /// The attribute that identifies the user or service (OpenFeature's targeting key).
@@ -65,6 +66,7 @@ impl Context {
     }
 
     pub fn set(&mut self, name: &str, value: Value) {
+        let value = exact(name, value);
         match self.get_mut(name) {
             Some(held) => *held = value,
             None => self.attributes.push((Name::new(name), value)),
@@ -92,7 +94,11 @@ impl Context {
         if count > limits::ATTRIBUTES_MAX {
             return Err(ContextError::TooManyAttributes { count });
         }
-        let attributes = attributes.map(|(name, value)| (Name::new(name), value));
+        let attributes = attributes.map(|(name, value)| {
+            let name = Name::new(name);
+            let value = exact(&name.text, value);
+            (name, value)
+        });
         Ok(Self { attributes: attributes.collect() })
     }
 
@@ -141,6 +147,12 @@ impl Context {
     }
 }
 
+/// Converts a targeting key above 2^53 to its text, because conditions round such numbers.
+fn exact(name: &str, value: Value) -> Value {
+    let is_large = !value.is_f64() && value.as_f64().is_some_and(|number| number.abs() > WHOLE_MAX);
+    if is_large && name == TARGETING_KEY { value.to_string().into() } else { value }
+}
+
 /// Reads the form of OFREP, as [`Context::from_json`], without a sorted map in between: members read one for each evaluation.
 impl<'de> Deserialize<'de> for Context {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
@@ -165,6 +177,7 @@ impl<'de> Visitor<'de> for Attributes {
             if count > limits::ATTRIBUTES_MAX {
                 continue;
             }
+            let value = exact(&name, value);
             match context.get_mut(&name) {
                 Some(held) => *held = value,
                 None => context.attributes.push((Name::new(name), value)),
@@ -193,6 +206,12 @@ impl Attribute {
 
     pub fn path(&self) -> &str {
         &self.path
+    }
+
+    /// The text of this attribute's value, if it is a numeric targeting key.
+    pub fn key_text(&self, value: &Value) -> Option<Value> {
+        let is_key = value.is_number() && *self.path == *TARGETING_KEY;
+        is_key.then(|| crate::key::digits(value)).flatten()
     }
 
     /// The value in a context. None if it is missing or null.

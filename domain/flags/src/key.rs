@@ -33,6 +33,11 @@ impl<'v> Key<'v> {
     }
 }
 
+/// The text of a key that is a whole number.
+pub(crate) fn digits(value: &Value) -> Option<Value> {
+    Digits::of(value.as_f64()?).map(|digits| digits.text().into())
+}
+
 /// The number that is the same key as a text.
 pub(crate) fn number(text: &str) -> Option<i64> {
     let number: i64 = text.parse().ok()?;

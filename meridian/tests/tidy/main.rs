@@ -98,7 +98,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("client/openfeature", &["client"]),
     ("proto/private-file", &[]),
     ("node/http", &[]),
-    ("node/document-http", &["proto"]),
+    ("node/document-http", &["domain", "proto"]),
     ("node/write", &["domain", "proto", "storage", "raft"]),
     (
         "node/member",

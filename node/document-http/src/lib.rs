@@ -11,5 +11,6 @@
 pub mod event_id;
 pub mod events;
 pub mod media;
+pub mod placement;
 pub mod response;
 pub mod sdk;

@@ -3,11 +3,23 @@
 use super::Compiler;
 use super::references::Node;
 use crate::context::Attribute;
-use crate::definition::{AttributeTest, Condition, Relation, Scalar};
+use crate::definition::{AttributeTest, Condition, Definitions, Relation, Scalar};
 use crate::limits;
-use crate::logic::Expression;
+use crate::logic::{Dialect, Expression};
 use crate::problem::{Location, list};
 use crate::set::{FlagTest, Test, ValueList};
+
+impl Test {
+    /// Compiles a condition on an attribute, which needs no other definitions.
+    pub(crate) fn of_attribute(condition: &Condition) -> Option<Self> {
+        let definitions = Definitions::default();
+        Compiler::new(Dialect::Flagd, &definitions, &|_| None).condition(
+            condition,
+            &Location::ROOT,
+            0,
+        )
+    }
+}
 
 impl Compiler<'_> {
     pub(super) fn condition(
@@ -55,7 +67,8 @@ impl Compiler<'_> {
             Condition::Before(time) => Some(Test::Not(Box::new(Test::After(time.unix_s)))),
             Condition::Logic(expression) => {
                 let place = place.member("logic");
-                let expression = Expression::parse(expression, &place, &mut self.problems)?;
+                let expression =
+                    Expression::parse(expression, self.dialect, &place, &mut self.problems)?;
                 self.count(expression.size);
                 Some(Test::Logic(expression))
             }

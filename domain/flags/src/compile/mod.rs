@@ -21,6 +21,7 @@ use crate::definition::{Definitions, FlagDefinition, GroupDefinition, KeyList, S
 use crate::hashed_keys::KeySource;
 use crate::hashing::Draw;
 use crate::limits;
+use crate::logic::Dialect;
 use crate::problem::{Location, Problems};
 use crate::set::usage::Counters;
 use crate::set::{FlagSet, Group, Observer, Segment};
@@ -34,6 +35,19 @@ impl FlagSet {
 
     /// Checks and compiles definitions with the stored keys of their segments.
     pub fn compile_with(definitions: &Definitions, keys: KeySource<'_>) -> Result<Self, Problems> {
+        Self::compile_in(Dialect::Flagd, definitions, keys)
+    }
+
+    /// Compiles the result of [`crate::flagd::read_for_sdk`].
+    pub fn compile_for_sdk(definitions: &Definitions) -> Result<Self, Problems> {
+        Self::compile_in(Dialect::Sdk, definitions, &|_| None)
+    }
+
+    pub(crate) fn compile_in(
+        dialect: Dialect,
+        definitions: &Definitions,
+        keys: KeySource<'_>,
+    ) -> Result<Self, Problems> {
         let Definitions { flags, segments, groups, metadata, sample_contexts, withheld } =
             definitions;
         let mut problems = Problems::default();
@@ -45,19 +59,7 @@ impl FlagSet {
             return Err(problems);
         }
 
-        let metadata = metadata.iter();
-        let metadata = metadata.map(|(name, value)| (name.clone(), Value::from(value.clone())));
-        let mut compiler = Compiler {
-            definitions,
-            keys,
-            flags: indexes(flags),
-            segments: indexes(segments),
-            groups: indexes(groups),
-            metadata: metadata.collect(),
-            references: References::new(segments.len(), flags.len()),
-            current: Node::Segment(0),
-            problems,
-        };
+        let mut compiler = Compiler::new(dialect, definitions, keys);
         let index = indexes(flags).into_iter();
         let on = flags.values().map(FlagDefinition::is_on).collect();
         let groups = compiler.each("groups", groups, Compiler::group);
@@ -98,6 +100,7 @@ fn indexes<V>(named: &BTreeMap<String, V>) -> HashMap<&str, usize> {
 }
 
 struct Compiler<'d> {
+    dialect: Dialect,
     definitions: &'d Definitions,
     keys: KeySource<'d>,
     flags: HashMap<&'d str, usize>,
@@ -108,6 +111,26 @@ struct Compiler<'d> {
     /// The definition that is being compiled.
     current: Node,
     problems: Problems,
+}
+
+impl<'d> Compiler<'d> {
+    fn new(dialect: Dialect, definitions: &'d Definitions, keys: KeySource<'d>) -> Self {
+        let Definitions { flags, segments, groups, metadata, .. } = definitions;
+        let metadata = metadata.iter();
+        let metadata = metadata.map(|(name, value)| (name.clone(), Value::from(value.clone())));
+        Self {
+            dialect,
+            definitions,
+            keys,
+            flags: indexes(flags),
+            segments: indexes(segments),
+            groups: indexes(groups),
+            metadata: metadata.collect(),
+            references: References::new(segments.len(), flags.len()),
+            current: Node::Segment(0),
+            problems: Problems::default(),
+        }
+    }
 }
 
 impl<'d> Compiler<'d> {

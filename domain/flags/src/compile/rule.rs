@@ -80,7 +80,8 @@ impl<'d> Compiler<'d> {
             }
             (None, None, Some(expression)) => {
                 let place = place.member("logic");
-                let expression = Expression::parse(expression, &place, &mut self.problems)?;
+                let expression =
+                    Expression::parse(expression, self.dialect, &place, &mut self.problems)?;
                 self.count(expression.size);
                 Some(Outcome::Logic(expression))
             }

@@ -73,7 +73,7 @@ pub enum AttributeTest {
 
 impl AttributeTest {
     /// Whether versions up to 0.1.1 reject definitions with this test.
-    fn is_recent(&self) -> bool {
+    pub(crate) fn is_recent(&self) -> bool {
         matches!(
             self,
             Self::EarlierThan(_) | Self::LaterThan(_) | Self::Element(_) | Self::AsNumber(_)
@@ -342,7 +342,7 @@ impl TryFrom<Form> for Condition {
 }
 
 /// Tests as the members of an object.
-struct Tests<'t>(&'t [AttributeTest]);
+pub(crate) struct Tests<'t>(pub &'t [AttributeTest]);
 
 impl Tests<'_> {
     fn add_to<M: SerializeMap>(&self, map: &mut M) -> Result<(), M::Error> {

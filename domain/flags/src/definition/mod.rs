@@ -39,6 +39,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+pub(crate) use self::condition::Tests;
 pub use self::condition::{AttributeTest, Condition, Relation, VersionRange};
 pub use self::flag::{FlagDefinition, PUBLIC, Requirement};
 pub use self::group::GroupDefinition;

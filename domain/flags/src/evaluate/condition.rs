@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::{EvaluationError, Evaluator, ignore};
+use crate::context::Attribute;
 use crate::definition::Instant;
 use crate::key::Key;
 use crate::set::{Flag, FlagTest, Segment, Test, ValueList};
@@ -32,7 +33,8 @@ impl<'s> Evaluator<'s, '_> {
             Test::Exists(attribute) => attribute.find(self.context).is_some(),
             Test::In(attribute, values) => {
                 let value = self.find(attribute)?;
-                value.is_some_and(|value| is_in(value, values))
+                value
+                    .is_some_and(|value| is_in(value, values) || key_passes(attribute, value, test))
             }
             Test::Number(attribute, ..) => {
                 attribute.find(self.context).is_some_and(|value| passes(value, test))
@@ -43,9 +45,9 @@ impl<'s> Evaluator<'s, '_> {
             | Test::Version(attribute, _)
             | Test::Time(attribute, ..)
             | Test::Element(attribute, _)
-            | Test::AsNumber(attribute, _) => {
-                self.find(attribute)?.is_some_and(|value| passes(value, test))
-            }
+            | Test::AsNumber(attribute, _) => self
+                .find(attribute)?
+                .is_some_and(|value| passes(value, test) || key_passes(attribute, value, test)),
             Test::Segment(at) => match self.set.segments.get(*at) {
                 Some(segment) => self.is_in_segment(segment, flag)?,
                 None => false,
@@ -103,8 +105,13 @@ impl<'s> Evaluator<'s, '_> {
     }
 }
 
+/// Whether a numeric targeting key passes a test as text: 42 is also the user "42".
+pub(crate) fn key_passes(attribute: &Attribute, value: &Value, test: &Test) -> bool {
+    attribute.key_text(value).is_some_and(|text| passes(&text, test))
+}
+
 /// Whether the value of an attribute, or one of its elements, passes a test.
-fn passes(value: &Value, test: &Test) -> bool {
+pub(crate) fn passes(value: &Value, test: &Test) -> bool {
     match (test, value) {
         (Test::All(tests), _) => tests.iter().all(|test| passes(value, test)),
         (Test::Not(test), _) => !passes(value, test),

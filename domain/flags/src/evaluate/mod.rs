@@ -7,6 +7,7 @@ mod explain;
 
 use serde_json::Value;
 
+pub(crate) use self::condition::{key_passes, passes};
 pub use self::explain::{Decision, ExplainedStep, Explanation};
 use crate::context::{Attribute, Context, TARGETING_KEY};
 use crate::key::Key;
@@ -22,6 +23,8 @@ pub struct Evaluation<'s> {
     pub reason: Reason,
     /// The rule that decided.
     pub rule: Option<&'s str>,
+    /// Whether a percentage or split was skipped, because the context identifies no unit for it.
+    pub lacks_unit: bool,
     /// Of the variant.
     pub(crate) index: Option<VariantIndex>,
 }
@@ -165,6 +168,7 @@ impl<'s, 'c> Evaluator<'s, 'c> {
             variant: variant.and_then(|index| flag.variant(index)),
             reason,
             rule: None,
+            lacks_unit: false,
             index: variant,
         };
         if !self.set.is_on(flag) {
@@ -183,6 +187,8 @@ impl<'s, 'c> Evaluator<'s, 'c> {
         if let Some(variant) = self.individual_variant(flag)? {
             return Ok(serve(Some(variant), Reason::TargetingMatch));
         }
+
+        let mut lacks_unit = false;
         for rule in &flag.rules {
             let applied = self.apply(flag, rule)?;
             observe(Step::Rule(rule, applied));
@@ -190,11 +196,13 @@ impl<'s, 'c> Evaluator<'s, 'c> {
                 Applied::Serves(variant, reason) => {
                     return Ok(Evaluation {
                         rule: Some(&rule.name),
+                        lacks_unit,
                         ..serve(Some(variant), reason)
                     });
                 }
                 Applied::Default => break,
-                Applied::Disabled | Applied::Mismatch | Applied::NoUnit | Applied::Excluded => {}
+                Applied::NoUnit => lacks_unit = true,
+                Applied::Disabled | Applied::Mismatch | Applied::Excluded => {}
             }
         }
         let reason = if flag.is_static() && flag.default.is_some() {
@@ -202,7 +210,7 @@ impl<'s, 'c> Evaluator<'s, 'c> {
         } else {
             Reason::Default
         };
-        Ok(serve(flag.default, reason))
+        Ok(Evaluation { lacks_unit, ..serve(flag.default, reason) })
     }
 
     fn individual_variant(&self, flag: &Flag) -> Result<Option<VariantIndex>, EvaluationError> {

@@ -4,7 +4,7 @@ mod read;
 mod sdk;
 mod write;
 
-pub use self::read::{Import, read};
+pub use self::read::{Import, read, read_for_sdk};
 pub use self::sdk::for_sdk;
 pub use self::write::{Export, Reader, write};
 

@@ -17,7 +17,7 @@ use crate::definition::{Condition, Definitions, FlagDefinition, RuleDefinition, 
 use crate::evaluate::name_of;
 use crate::hashing::Hashing;
 use crate::limits;
-use crate::logic::Expression;
+use crate::logic::{Dialect, Expression};
 use crate::problem::{Location, Problem, Problems};
 use crate::set::FlagSet;
 use crate::source;
@@ -32,11 +32,24 @@ pub struct Import {
 
 /// Reads definitions. `hashing` is the algorithm of the programs that evaluate them at present.
 pub fn read(text: &str, hashing: Hashing) -> Result<Import, Problem> {
+    read_in(Dialect::Flagd, text, hashing)
+}
+
+/// Reads flags that [`super::for_sdk`] has written. [`FlagSet::compile_for_sdk`] compiles them.
+pub fn read_for_sdk(text: &str) -> Result<Import, Problem> {
+    read_in(Dialect::Sdk, text, Hashing::default())
+}
+
+fn read_in(dialect: Dialect, text: &str, hashing: Hashing) -> Result<Import, Problem> {
     let document: Map<String, Value> = source::read(text, text, "")?;
     let evaluators = document.get("$evaluators").and_then(Value::as_object);
     let empty = Map::new();
-    let mut reader =
-        Reader { evaluators: evaluators.unwrap_or(&empty), hashing, notes: Problems::of_import() };
+    let mut reader = Reader {
+        dialect,
+        evaluators: evaluators.unwrap_or(&empty),
+        hashing,
+        notes: Problems::of_import(),
+    };
     let mut definitions = Definitions::default();
     let root = Location::ROOT;
     for (name, value) in &document {
@@ -68,6 +81,7 @@ pub fn read(text: &str, hashing: Hashing) -> Result<Import, Problem> {
 }
 
 struct Reader<'r> {
+    dialect: Dialect,
     evaluators: &'r Map<String, Value>,
     hashing: Hashing,
     notes: Problems,
@@ -85,7 +99,7 @@ impl Reader<'_> {
             flags: BTreeMap::from([(key.to_owned(), flag)]),
             ..Definitions::default()
         };
-        match FlagSet::compile(&alone) {
+        match FlagSet::compile_in(self.dialect, &alone, &|_| None) {
             Ok(_) => to.flags.extend(alone.flags),
             Err(problems) => {
                 for problem in &problems {
@@ -167,7 +181,8 @@ impl Reader<'_> {
         let mut resolver =
             Resolver { evaluators: self.evaluators, open: vec![], room: limits::STEPS_MAX };
         let resolved = resolver.resolve(targeting);
-        let Some(resolved) = resolved.filter(Expression::is_valid) else {
+        let Some(resolved) = resolved.filter(|logic| Expression::is_valid(logic, self.dialect))
+        else {
             let message = "the rule has an unknown operator or reference, or is nested too deeply: evaluating the flag \
                            fails, as in flagd";
             self.notes.add(place, message);

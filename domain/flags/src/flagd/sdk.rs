@@ -2,10 +2,15 @@
 //!
 //! ```text
 //!   {"disabled": ["pay"],                   the flags that are killed or disabled, which can look like constants
+//!    "extended": {"new": {..}},            more flags in flagd's format, which need the operator `passes`
 //!    "flagd":    {"flags": {..}, ..},       the flags for which the engines have the results of a server
 //!    "needs":    {"basket": {..}},          what the rules of each of them read
-//!    "remote":   ["beta"]}                  all others: the SDK asks a member
+//!    "remote":   ["beta"]}                  all that `flagd` lacks: the SDK asks a member
 //! ```
+//!
+//! `{"passes": [PATH, TEST]}` holds if the attribute exists and passes a test in the syntax of
+//! conditions, such as `{"laterThan": TIME}`. Earlier SDKs lack it. They ignore `extended`, and find
+//! its flags in `remote`.
 //!
 //! With `needs`, an SDK knows which attributes its engine must get, and when a result can be used again.
 
@@ -32,10 +37,10 @@ pub fn for_sdk(text: &str) -> String {
 }
 
 fn convert(definitions: &Definitions) -> Value {
-    let flagd = write_exact(definitions).document;
+    let mut flagd = write_exact(definitions).document;
     let evaluators = flagd.get("$evaluators").and_then(Value::as_object);
     let mut search = Search { evaluators, known: BTreeMap::new() };
-    let (mut needs, mut remote) = (Map::new(), vec![]);
+    let (mut needs, mut remote, mut extended) = (Map::new(), vec![], vec![]);
     for name in definitions.flags.keys() {
         let Some(flag) = flagd.get("flags").and_then(|flags| flags.get(name)) else {
             remote.push(name);
@@ -45,10 +50,17 @@ fn convert(definitions: &Definitions) -> Value {
         let mut found = Needs::default();
         search.visit(targeting, &mut found);
         needs.insert(name.clone(), json!(found));
+        if found.is_extended {
+            remote.push(name);
+            extended.push(name);
+        }
     }
+
+    let take = |name: &String| flagd.get_mut("flags")?.as_object_mut()?.remove_entry(name);
+    let extended: Map<String, Value> = extended.into_iter().filter_map(take).collect();
     let disabled = definitions.flags.iter().filter(|(_, flag)| !flag.is_on());
     let disabled: Vec<&String> = disabled.map(|(name, _)| name).collect();
-    json!({"disabled": disabled, "flagd": flagd, "needs": needs, "remote": remote})
+    json!({"disabled": disabled, "extended": extended, "flagd": flagd, "needs": needs, "remote": remote})
 }
 
 /// What an expression reads.
@@ -58,6 +70,8 @@ struct Needs<'e> {
     attributes: BTreeSet<&'e str>,
     hashing: bool,
     time: bool,
+    #[serde(skip)]
+    is_extended: bool,
 }
 
 impl<'e> Needs<'e> {
@@ -65,6 +79,7 @@ impl<'e> Needs<'e> {
         self.attributes.extend(&other.attributes);
         self.hashing |= other.hashing;
         self.time |= other.time;
+        self.is_extended |= other.is_extended;
     }
 
     fn add_variable(&mut self, path: &'e str) {
@@ -91,6 +106,11 @@ impl<'e> Search<'e> {
             match (operator.as_str(), arguments) {
                 ("var", Value::String(path)) => needs.add_variable(path),
                 ("$ref", Value::String(name)) => needs.add(self.evaluator(name)),
+                ("passes", _) => {
+                    needs.is_extended = true;
+                    needs
+                        .add_variable(arguments.get(0).and_then(Value::as_str).unwrap_or_default());
+                }
                 ("fractional", _) => needs.hashing = true,
                 _ => {}
             }
@@ -164,6 +184,9 @@ mod tests {
         assert_eq!(found["remote"], json!(["logic", "older", "some", "time"]));
         let local: Vec<&String> = found["flagd"]["flags"].as_object().unwrap().keys().collect();
         assert_eq!(local, ["killed"]);
+        let extended: Vec<&String> = found["extended"].as_object().unwrap().keys().collect();
+        assert_eq!(extended, ["some", "time"]);
+        assert_eq!(found["needs"]["time"]["attributes"], json!(["t"]));
     }
 
     #[test]

@@ -7,8 +7,9 @@ use serde_json::{Map, Value, json};
 use super::coercion::{is_truthy, to_number, to_text};
 use super::fractional::fractional;
 use super::{Budget, Expression, LogicError, Node, Operator, operation};
-use crate::context::{Context, descend};
+use crate::context::{Context, TARGETING_KEY, descend};
 use crate::hashing::Hashing;
+use crate::key;
 
 /// What an expression depends on in addition to its text.
 pub(crate) struct Environment<'e> {
@@ -69,6 +70,7 @@ impl<'s> Scope<'s> {
         match node {
             Node::Constant(value) => Ok(Cow::Borrowed(value)),
             Node::Variable(path) => Ok(self.variable(path)?.unwrap_or_default()),
+            Node::Sdk(call) => Ok(call.evaluate(self.environment.context)),
             Node::List(nodes) => {
                 let values = nodes.iter().map(|node| self.own(self.value(node)?));
                 Ok(Cow::Owned(Value::Array(values.collect::<Result<_, _>>()?)))
@@ -162,6 +164,11 @@ impl<'s> Scope<'s> {
             }
             (Data::Context, first) => {
                 let attribute = self.environment.context.get(first);
+                if let Some(text) =
+                    attribute.filter(|_| path == TARGETING_KEY).and_then(key::digits)
+                {
+                    return Ok(Some(Cow::Owned(text)));
+                }
                 attribute.and_then(|value| descend(value, below))
             }
             (Data::Element(element), _) if path.is_empty() => Some(element),

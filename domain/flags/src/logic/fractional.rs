@@ -5,6 +5,8 @@ use std::borrow::Cow;
 use serde_json::Value;
 
 use super::evaluate::Environment;
+use crate::context::TARGETING_KEY;
+use crate::key::Key;
 use crate::limits;
 
 /// Chooses the result for the unit, or for the targeting key if there is no unit. Returns `null` for invalid arguments.
@@ -17,8 +19,8 @@ fn choose(arguments: &[Cow<'_, Value>], environment: &Environment<'_>) -> Option
     let (first, rest) = arguments.split_first()?;
     let (hash, parts) = match first.as_ref() {
         Value::Array(_) => {
-            let key = environment.context.targeting_key()?;
-            (hashing.hash_targeting_key(environment.flag, key), arguments)
+            let key = Key::of(environment.context.get(TARGETING_KEY)?)?;
+            (hashing.hash_targeting_key(environment.flag, key.text()), arguments)
         }
         unit => (hashing.hash_value(unit)?, rest),
     };

@@ -19,6 +19,9 @@ mod coercion;
 mod evaluate;
 mod fractional;
 mod operation;
+mod sdk;
+
+use std::sync::Arc;
 
 use serde_json::Value;
 
@@ -26,6 +29,14 @@ pub(crate) use self::budget::Budget;
 pub(crate) use self::evaluate::Environment;
 use crate::limits;
 use crate::problem::{Location, Problems};
+
+/// The author of an expression, on which its operators depend.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Dialect {
+    Flagd,
+    /// A member has written it for SDKs. Stored definitions never have this dialect.
+    Sdk,
+}
 
 /// A parsed expression.
 #[derive(Clone, Debug)]
@@ -40,6 +51,7 @@ enum Node {
     Constant(Value),
     /// `{"var": "user.country"}`, the most frequent call.
     Variable(Box<str>),
+    Sdk(Arc<sdk::Call>),
     List(Box<[Node]>),
     Call(Operator, Box<[Node]>),
 }
@@ -133,21 +145,23 @@ impl Expression {
     /// Parses an expression. Problems are added with their places.
     pub(crate) fn parse(
         value: &Value,
+        dialect: Dialect,
         place: &Location<'_>,
         problems: &mut Problems,
     ) -> Option<Self> {
-        let mut parser = Parser { problems, size: 0, failed: false };
+        let mut parser = Parser { dialect, problems, size: 0, failed: false };
         let root = parser.node(value, place, 0);
         (!parser.failed).then_some(Self { root, size: parser.size })
     }
 
     /// Whether an expression can be parsed.
-    pub(crate) fn is_valid(value: &Value) -> bool {
-        Self::parse(value, &Location::ROOT, &mut Problems::default()).is_some()
+    pub(crate) fn is_valid(value: &Value, dialect: Dialect) -> bool {
+        Self::parse(value, dialect, &Location::ROOT, &mut Problems::default()).is_some()
     }
 }
 
 struct Parser<'p> {
+    dialect: Dialect,
     problems: &'p mut Problems,
     size: u32,
     failed: bool,
@@ -190,6 +204,12 @@ impl Parser<'_> {
     }
 
     fn call(&mut self, name: &str, arguments: &Value, place: &Location<'_>, depth: usize) -> Node {
+        if self.dialect == Dialect::Sdk
+            && let Some(call) = sdk::Call::parse(name, arguments)
+        {
+            return Node::Sdk(Arc::new(call));
+        }
+
         let Some(operator) = Operator::named(name) else {
             let message = format!(
                 "`{name}` is not an operator of JSON logic in flagd's dialect; an object with one member is a call"

@@ -10,7 +10,7 @@ fn evaluate(expression: &Value, context: Value) -> Result<Value, LogicError> {
         panic!("a context is an object");
     };
     let mut problems = Problems::default();
-    let parsed = Expression::parse(expression, &Location::ROOT, &mut problems);
+    let parsed = Expression::parse(expression, Dialect::Flagd, &Location::ROOT, &mut problems);
     let parsed = parsed.unwrap_or_else(|| panic!("{problems}"));
     let environment = Environment {
         context: &Context::from_json(context).unwrap(),
@@ -101,7 +101,7 @@ fn the_cost_of_an_expression_is_limited() {
     for _ in 0..100 {
         deep = json!({"!": [deep]});
     }
-    assert!(!Expression::is_valid(&deep));
+    assert!(!Expression::is_valid(&deep, Dialect::Flagd));
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn errors_are_reported_and_not_converted() {
     assert_eq!(evaluate(&json!({"$invalid": {"foo": 1}}), json!({})), Err(LogicError::Invalid));
     let mut problems = Problems::default();
     let unknown = json!({"if": [{"equals": [1, 1]}, "on"]});
-    assert!(Expression::parse(&unknown, &Location::ROOT, &mut problems).is_none());
+    assert!(Expression::parse(&unknown, Dialect::Flagd, &Location::ROOT, &mut problems).is_none());
     let problem = problems.iter().next().unwrap();
     assert_eq!(problem.pointer, "/if/0/equals");
 }

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
+use meridian_data_plane::service::flags::Placement;
 use meridian_data_plane::service::flags::compiled::{CompiledSets, SetName};
 use meridian_domain::config::name::{Application, Environment};
 use meridian_domain::experiment::collect::{
@@ -71,6 +72,8 @@ pub fn work_on<T: Send>(events: usize, work: impl FnOnce() -> T + Send) -> T {
 pub struct Report {
     pub application: Application,
     pub environment: Environment,
+    /// The flags of this region and these labels decide the variant of a user.
+    pub placement: Placement,
     pub events: Vec<Event>,
     /// The number of the request, if the sender numbers them. Then the answer waits until the events are committed.
     pub batch: Option<BatchId>,
@@ -140,6 +143,7 @@ impl Collection {
         let name = SetName {
             application: report.application.clone(),
             environment: Some(report.environment.clone()),
+            placement: report.placement.clone(),
         };
         // Only the names of variants are counted, so that the program needs no permission for secrets.
         let flags = self.sets.masked(ctx, &name, Consistency::Serializable).await;

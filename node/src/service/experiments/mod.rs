@@ -13,6 +13,7 @@ pub mod tracking;
 
 use std::sync::Arc;
 
+use meridian_data_plane::service::flags::Placement;
 use meridian_domain::config::name::{Application, Environment};
 use meridian_domain::experiment::collect::BatchId;
 use meridian_domain::experiment::{
@@ -193,6 +194,7 @@ impl ExperimentService for Experiments {
             events.collect::<Result<Vec<_>, ExperimentRejection>>()
         });
         let report = Report {
+            placement: Placement::default(),
             application,
             environment,
             events: events?,

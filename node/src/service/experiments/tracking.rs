@@ -17,6 +17,7 @@ use axum::routing::post_service;
 use http::header::{CONTENT_TYPE, WWW_AUTHENTICATE};
 use http::{HeaderValue, Request, Response, StatusCode};
 use meridian_data_plane::service::caller::HttpCallers;
+use meridian_data_plane::service::flags::Placement;
 use meridian_data_plane::service::rest::read_body_up_to;
 use meridian_domain::experiment::ExperimentRejection;
 use meridian_domain::experiment::collect::{Event, EventKind, Outcome};
@@ -125,6 +126,7 @@ impl Tracking {
         let (application, environment) = place(application, environment)?;
         let body = body?;
         let report = Report {
+            placement: Placement::read(head.uri.query(), &head.headers)?,
             application,
             environment,
             events: work_on(body.len() / EVENT_BYTES, || read_events(&body))?,

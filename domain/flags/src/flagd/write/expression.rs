@@ -16,7 +16,7 @@ use serde_json::{Map, Number, Value, json};
 
 use super::javascript;
 use crate::context::TARGETING_KEY;
-use crate::definition::{AttributeTest, Part, Relation, Scalar};
+use crate::definition::{AttributeTest, Part, Relation, Scalar, Tests};
 use crate::set::Share;
 
 /// The largest whole number that identifies a unit: 2^53 - 1.
@@ -69,6 +69,21 @@ pub(super) fn is_one_of(path: &str, texts: &[&str]) -> Value {
         [text] => json!({"===": [value, text]}),
         _ => all(vec![is_text(&value), json!({"in": [value, texts]})]),
     }
+}
+
+/// The test for Meridian's SDKs, which have the operator `passes` for tests that JSON logic lacks.
+pub(super) fn exact_attribute(path: &str, test: &AttributeTest) -> Option<Value> {
+    let is_numeric = match test {
+        AttributeTest::Number(..) | AttributeTest::Equals(Scalar::Number(_)) => true,
+        AttributeTest::In(values) => matches!(values.first(), Some(Scalar::Number(_))),
+        _ => false,
+    };
+
+    // `var` reads a numeric targeting key as text.
+    if test.is_recent() || (is_numeric && path == TARGETING_KEY) {
+        return Some(json!({"passes": [path, Tests(std::slice::from_ref(test))]}));
+    }
+    attribute(path, test)
 }
 
 /// None if the engines cannot evaluate the test.

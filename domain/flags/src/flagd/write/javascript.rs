@@ -96,7 +96,13 @@ mod tests {
         let reference = json!({"$ref": name}).to_string();
         let text = head.to_string().replace(&reference, &characters.to_string());
         let logic = serde_json::from_str(&text).unwrap();
-        let parsed = Expression::parse(&logic, &Location::ROOT, &mut Problems::default()).unwrap();
+        let parsed = Expression::parse(
+            &logic,
+            crate::logic::Dialect::Flagd,
+            &Location::ROOT,
+            &mut Problems::default(),
+        )
+        .unwrap();
         let environment = Environment {
             context: &Context::default().with(by, unit),
             flag: "flag",

@@ -50,7 +50,7 @@ pub fn write(definitions: &Definitions, reader: Reader) -> Export {
     write_flags(definitions, reader, false)
 }
 
-/// Also leaves out the flags for which an engine that hashes like `fractional-v3` could have another result than a server.
+/// Writes for Meridian's SDKs, and leaves out the flags for which they could have another result than a server.
 pub(super) fn write_exact(definitions: &Definitions) -> Export {
     write_flags(definitions, Reader::Any, true)
 }

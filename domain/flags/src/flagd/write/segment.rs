@@ -4,7 +4,7 @@
 
 use serde_json::{Number, Value, json};
 
-use super::expression::{self, all, attribute, call, not};
+use super::expression::{self, all, attribute, call, exact_attribute, not};
 use super::{Inside, Refusal, Writer};
 use crate::context::TARGETING_KEY;
 use crate::definition::{AttributeTest, Condition, KeyList, Scalar, SegmentDefinition, only_part};
@@ -41,12 +41,9 @@ impl<'d> Writer<'d> {
             Condition::All(conditions) => call("and", self.conditions(conditions, inside)?),
             Condition::Any(conditions) => call("or", self.conditions(conditions, inside)?),
             Condition::Not(condition) => not(self.condition(condition, inside)?),
-            // The expression for `some` does not recognize a list that begins with `null`.
-            Condition::Attribute { .. } if self.is_exact && condition.has_recent_test() => {
-                return Err(Refusal::Test);
-            }
             Condition::Attribute { name, tests } => {
-                let each: Option<_> = tests.iter().map(|test| attribute(name, test)).collect();
+                let write = if self.is_exact { exact_attribute } else { attribute };
+                let each: Option<_> = tests.iter().map(|test| write(name, test)).collect();
                 let written = all(each.ok_or(Refusal::Test)?);
                 self.spend(written.to_string().len())?;
                 written

@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
 use arc_swap::ArcSwapOption;
 use http::StatusCode;
+use meridian_document_http::placement::Placement;
 use meridian_domain::config::format::json;
 use meridian_domain::config::layer::Target;
 use meridian_domain::config::name::{Application, Document, Environment};
@@ -40,6 +41,8 @@ use super::secrets::RevealedSets;
 /// The maximum number of sets of one tenant, and of all.
 const TENANT_SETS_MAX: usize = 32;
 const SETS_MAX: usize = 1_024;
+/// Sets with a region or labels have their own limit in a tenant, so that they displace no others.
+const TENANT_PLACED_SETS_MAX: usize = 128;
 
 /// Names a set of flags of a tenant.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -47,6 +50,7 @@ pub struct SetName {
     pub application: Application,
     /// None: the defaults of all environments.
     pub environment: Option<Environment>,
+    pub placement: Placement,
 }
 
 impl SetName {
@@ -57,7 +61,8 @@ impl SetName {
     /// The document with the definitions, and for what it is resolved.
     pub fn document(&self) -> Result<Effective, RequestError> {
         let document = Document::new(DOCUMENT)?;
-        let target = Target { environment: self.environment.clone(), ..Target::default() };
+        let Placement { region, labels } = self.placement.clone();
+        let target = Target { environment: self.environment.clone(), region, labels };
         Ok(Effective::now(&self.application, &document, &target))
     }
 }
@@ -153,10 +158,16 @@ impl CompiledSets {
         if let Some(result) = entry.known(revision, outcome) {
             return result;
         }
-        let result = match outcome.value() {
-            Ok((value, _)) => self.compile_value(tenant, name, value),
+
+        let siblings = self.siblings(tenant, name).into_iter();
+        let mut compiled = siblings.filter_map(|sibling| sibling.compiled.load_full());
+        let same =
+            compiled.find(|held| held.result.is_ok() && has_same_value(&held.outcome, outcome));
+        let result = match (same, outcome.value()) {
+            (Some(same), _) => same.result.clone(),
+            (None, Ok((value, _))) => self.compile_value(tenant, name, value),
             // The document was deleted.
-            Err(_) => Ok(Arc::default()),
+            (None, Err(_)) => Ok(Arc::default()),
         };
         entry.compiled.store(Some(Arc::new(CompiledSet {
             outcome: Arc::clone(outcome),
@@ -193,6 +204,13 @@ impl CompiledSets {
             return Ok(Arc::clone(part));
         }
 
+        let same = self.siblings(tenant.id(), name).iter().find_map(|sibling| {
+            sibling.public.try_lock().ok()?.clone().filter(|(of, _)| Arc::ptr_eq(of, &all))
+        });
+        if let Some(same) = same {
+            return Ok(Arc::clone(&last.insert(same).1));
+        }
+
         let places = outcome.secrets().into_iter().flat_map(|secrets| secrets.places());
         let secrets: Vec<_> = places.map(|(pointer, _)| pointer.steps()).collect();
         let keys = segment::source(tenant.view());
@@ -214,6 +232,18 @@ impl CompiledSets {
         Arc::new(flags)
     }
 
+    /// The sets of the same application and environment. Most regions and labels have no flags of
+    /// their own, so they can share one compilation.
+    fn siblings(&self, tenant: TenantId, name: &SetName) -> Vec<Arc<Entry>> {
+        let by_name = self.by_name.lock();
+        let siblings = by_name.iter().filter(|((owner, held), _)| {
+            *owner == tenant
+                && held.application == name.application
+                && held.environment == name.environment
+        });
+        siblings.map(|(_, entry)| Arc::clone(entry)).collect()
+    }
+
     fn find(&self, key: &(TenantId, SetName)) -> Option<Arc<Entry>> {
         let entry = self.by_name.lock().get(key).cloned()?;
         self.use_entry(&entry);
@@ -231,9 +261,11 @@ impl CompiledSets {
             return entry;
         }
         let mut by_name = self.by_name.lock();
-        let own = |held: &TenantId| *held == key.0;
-        let of_tenant = by_name.keys().filter(|(held, _)| own(held)).count();
-        if of_tenant >= TENANT_SETS_MAX {
+        let is_plain = key.1.placement.is_empty();
+        let own =
+            |held: &(TenantId, SetName)| held.0 == key.0 && held.1.placement.is_empty() == is_plain;
+        let limit = if is_plain { TENANT_SETS_MAX } else { TENANT_PLACED_SETS_MAX };
+        if by_name.keys().filter(|held| own(held)).count() >= limit {
             remove_oldest(&mut by_name, own);
         } else if by_name.len() >= SETS_MAX {
             remove_oldest(&mut by_name, |_| true);
@@ -246,9 +278,9 @@ impl CompiledSets {
 
 fn remove_oldest(
     by_name: &mut HashMap<(TenantId, SetName), Arc<Entry>>,
-    of: impl Fn(&TenantId) -> bool,
+    of: impl Fn(&(TenantId, SetName)) -> bool,
 ) {
-    let candidates = by_name.iter().filter(|((tenant, _), _)| of(tenant));
+    let candidates = by_name.iter().filter(|(key, _)| of(key));
     let oldest = candidates.min_by_key(|(_, entry)| entry.last_use.load(Ordering::Relaxed));
     if let Some(key) = oldest.map(|(key, _)| key.clone()) {
         by_name.remove(&key);

@@ -86,6 +86,7 @@ pub fn with_query(name: &SetName, query: &str) -> EventStream {
     }
     path.push_str("/ofrep/v1/events");
     path.push_str(query);
+    name.placement.append_to(&mut path);
     EventStream {
         kind: "sse",
         endpoint: EventEndpoint { request_uri: path },

@@ -12,7 +12,7 @@
 //!                  compiled definitions [`compiled`], with secrets [`secrets`], followed by [`feed`]
 //! ```
 //!
-//! The definitions are the document `flags` of an application, resolved for an environment. All clients need the permission
+//! The definitions are the document `flags` of an application, resolved for a target. All clients need the permission
 //! `evaluate` on it. Paths or a selector name the application and the environment; the ports for flags ([`port`]) have
 //! defaults for clients that can set neither.
 
@@ -32,6 +32,7 @@ mod trial;
 use std::sync::Arc;
 
 use axum::Router;
+pub use meridian_document_http::placement::Placement;
 use meridian_flagd::Source;
 
 use self::compiled::CompiledSets;

@@ -21,6 +21,7 @@ use bytes::Bytes;
 use http::header::{CONTENT_TYPE, ETAG, IF_NONE_MATCH, WWW_AUTHENTICATE};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode};
+use meridian_document_http::placement::Placement;
 use meridian_domain::config::name::{Application, Environment};
 use meridian_domain::flags::protocol::ErrorCode;
 use meridian_domain::flags::protocol::ofrep::{self, Answer};
@@ -298,18 +299,20 @@ pub fn parameter<'p>(path: &'p RawPathParams, name: &str) -> Option<&'p str> {
 
 /// The flags that the path of a request names, or its headers.
 pub fn set_name(head: &Parts, names: Names<'_>) -> Result<SetName, Problem> {
+    let placement = Placement::read(head.uri.query(), &head.headers)?;
     let Some(application) = names.application else {
-        return selected(&head.headers, "");
+        return Ok(SetName { placement, ..selected(&head.headers, "")? });
     };
     let application = Application::new(application).map_err(rejected)?;
     if let Some(environment) = names.environment {
         return Ok(SetName {
             application,
             environment: Some(Environment::new(environment).map_err(rejected)?),
+            placement,
         });
     }
     let selector = Selector { application: Some(application), environment: None };
-    complete(selector, &head.headers)
+    Ok(SetName { placement, ..complete(selector, &head.headers)? })
 }
 
 fn rejected(rejection: impl Into<Rejection>) -> Problem {

@@ -15,6 +15,7 @@ use axum::body::Body;
 use http::header::{AUTHORIZATION, ORIGIN};
 use http::request::Parts;
 use http::{HeaderMap, Response, StatusCode};
+use meridian_document_http::placement::Placement;
 use meridian_domain::access::public::Public;
 use meridian_domain::config::name::{Application, Environment};
 use meridian_domain::flags::protocol::ofrep::{self, Answer};
@@ -186,7 +187,16 @@ fn own_flags(public: &Public, head: &Parts, names: Names<'_>) -> Result<SetName,
             format!("this public token is only for the flags of {application} in {environment}");
         return Err(forbidden("PERMISSION_DENIED", &message));
     }
-    Ok(SetName { application, environment: Some(environment) })
+
+    // Labels select instances, such as canaries, whose values are not meant for visitors.
+    let placement = Placement::read(head.uri.query(), &head.headers)?;
+    if !placement.labels.is_empty() {
+        return Err(forbidden(
+            "PERMISSION_DENIED",
+            "a public token can name a region, but no labels",
+        ));
+    }
+    Ok(SetName { application, environment: Some(environment), placement })
 }
 
 fn forbidden(code: &'static str, message: &str) -> Problem {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use http::HeaderMap;
+use meridian_document_http::placement::Placement;
 use meridian_flagd::selector::{self, Selector};
 use meridian_flagd::{FlagStream, Flags, Source};
 use meridian_member::authn::credentials::Peer;
@@ -62,7 +63,7 @@ pub fn complete(selector: Selector, headers: &HeaderMap) -> Result<SetName, Prob
         missing: None,
         hint: None,
     })?;
-    Ok(SetName { application, environment })
+    Ok(SetName { application, environment, placement: Placement::read(None, headers)? })
 }
 
 /// The gRPC status of a problem. Unlike those of etcd's API, it distinguishes missing credentials from invalid requests,

@@ -128,6 +128,10 @@ impl Flags {
         call: &Call,
         edits: &[serde_json::Value],
     ) -> Result<Option<Compiled>, Problem> {
+        if !call.name.placement.is_empty() {
+            return Err(invalid("edits are tested for an environment; omit the region and labels"));
+        }
+
         let pipeline = &self.shared.lock_queue.pipeline;
         let tenant = pipeline.known_tenant(&call.ctx)?;
         let set = read_edits(edits).map_err(|error| invalid(&error))?;

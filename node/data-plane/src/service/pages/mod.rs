@@ -37,7 +37,7 @@ const ALLOWED_METHODS: HeaderValue = HeaderValue::from_static("POST, GET, OPTION
 const ALLOWED_HEADERS: HeaderValue = HeaderValue::from_static(
     "accept, content-type, authorization, x-api-key, if-match, if-none-match, last-event-id, meridian-tenant, \
      meridian-request-id, meridian-reason, meridian-ticket, meridian-propose, meridian-break-glass, flagd-selector, \
-     connect-protocol-version, connect-timeout-ms",
+     connect-protocol-version, connect-timeout-ms, meridian-region, meridian-labels",
 );
 /// Headers of responses that pages of other origins may read.
 const EXPOSED_HEADERS: HeaderValue = HeaderValue::from_static("etag, retry-after");
