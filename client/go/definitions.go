@@ -30,7 +30,8 @@ type wireFlag struct {
 // localFlag is prepared at its first evaluation, because a program uses only some of the flags.
 type localFlag struct {
 	// prepare returns nil if only a member can evaluate it.
-	prepare func() *preparedFlag
+	prepare  func() *preparedFlag
+	readsKey bool
 }
 
 type preparedFlag struct {
@@ -45,14 +46,17 @@ type countedResult struct {
 	count *atomic.Uint64
 }
 
-func readDefinitions(body []byte, evaluator Evaluator, usage *usage) (*definitions, error) {
+func readDefinitions(body []byte, evaluator Evaluator, usage *usage, mistakes *mistakes) (*definitions, error) {
 	var found struct {
 		Flagd *struct {
 			Flags    map[string]wireFlag `json:"flags"`
 			Shared   map[string]any      `json:"$evaluators"`
 			Metadata map[string]any      `json:"metadata"`
 		} `json:"flagd"`
-		Remote []string `json:"remote"`
+		// Extended has more flags, with an operator that only the client's own evaluator knows. Remote names them, too.
+		Extended map[string]wireFlag                      `json:"extended"`
+		Needs    map[string]struct{ Attributes []string } `json:"needs"`
+		Remote   []string                                 `json:"remote"`
 		// Disabled has the flags that are killed or disabled. For flagd, those with an `off` variant are constants.
 		Disabled []string `json:"disabled"`
 		Invalid  *string  `json:"invalid"`
@@ -66,16 +70,20 @@ func readDefinitions(body []byte, evaluator Evaluator, usage *usage) (*definitio
 	if found.Flagd == nil {
 		return &definitions{sum: sha256.Sum256(body)}, nil
 	}
+
+	compiler := &rules.Compiler{Shared: found.Flagd.Shared, Warn: mistakes.ofAttribute}
+	own := func(targeting any, _ map[string]any) (Rules, error) { return compiler.Compile(targeting) }
 	if evaluator == nil {
-		compiler := &rules.Compiler{Shared: found.Flagd.Shared}
-		evaluator = func(targeting any, _ map[string]any) (Rules, error) { return compiler.Compile(targeting) }
+		evaluator = own
 	}
+
 	flags := map[string]*localFlag{}
 	for _, name := range found.Remote {
 		flags[name] = &localFlag{prepare: func() *preparedFlag { return nil }}
 	}
-	for name, flag := range found.Flagd.Flags {
-		flags[name] = &localFlag{prepare: sync.OnceValue(func() *preparedFlag {
+	add := func(name string, flag wireFlag, evaluator Evaluator) {
+		readsKey := slices.Contains(found.Needs[name].Attributes, rules.TargetingKey)
+		flags[name] = &localFlag{readsKey: readsKey, prepare: sync.OnceValue(func() *preparedFlag {
 			var prepared preparedFlag
 			if flag.Targeting != nil {
 				var err error
@@ -86,6 +94,13 @@ func readDefinitions(body []byte, evaluator Evaluator, usage *usage) (*definitio
 			prepared.results = flag.results(name, slices.Contains(found.Disabled, name), found.Flagd.Metadata, usage)
 			return &prepared
 		})}
+	}
+
+	for name, flag := range found.Flagd.Flags {
+		add(name, flag, evaluator)
+	}
+	for name, flag := range found.Extended {
+		add(name, flag, own)
 	}
 	return &definitions{flags, sha256.Sum256(body)}, nil
 }
@@ -124,20 +139,17 @@ func flagValue(text json.RawMessage) (value any) {
 }
 
 // evaluate returns false if a member has to be asked.
-func (f *localFlag) evaluate(attributes map[string]any) (Flag, bool) {
+func (f *localFlag) evaluate(attributes map[string]any) (countedResult, bool) {
 	prepared, variant := f.prepare(), ""
 	if prepared == nil {
-		return Flag{}, false
+		return countedResult{}, false
 	}
 	if prepared.rules != nil {
 		var err error
 		if variant, err = prepared.rules(attributes); err != nil {
-			return Flag{}, false
+			return countedResult{}, false
 		}
 	}
 	result, exists := prepared.results[variant]
-	if exists {
-		result.count.Add(1)
-	}
-	return result.Flag, exists
+	return result, exists
 }

@@ -2,8 +2,11 @@ package meridian
 
 import (
 	"context"
+	"maps"
 	"net/http"
 	"sync"
+
+	"git.example.com/meridian.git/client/go/internal/rules"
 )
 
 const flagsDocument = "flags"
@@ -38,6 +41,7 @@ func failedFlag(code, message string) Flag {
 type Flags struct {
 	live     *Live[definitions]
 	remote   *remoteFlags
+	mistakes *mistakes
 	usage    *usage
 	tracking *tracking
 	cancel   context.CancelFunc
@@ -47,12 +51,12 @@ type Flags struct {
 // cancelled or the client is closed. Pass nil as the evaluator to use that of the client.
 func (c Config) Flags(ctx context.Context, evaluator Evaluator) (*Flags, error) {
 	counting, cancel := context.WithCancel(c.client.ctx)
-	flags := &Flags{remote: newRemoteFlags(c), usage: newUsage(c), tracking: newTracking(c), cancel: cancel}
+	flags := &Flags{remote: newRemoteFlags(c), mistakes: newMistakes(c), usage: newUsage(c), tracking: newTracking(c), cancel: cancel}
 	advise := sync.OnceFunc(func() {
 		c.client.log().Info("meridian: members evaluate all flags; an upgrade to 0.2 avoids these requests", "application", c.application)
 	})
 	parse := func(body []byte) (*definitions, error) {
-		found, err := readDefinitions(body, evaluator, flags.usage)
+		found, err := readDefinitions(body, evaluator, flags.usage, flags.mistakes)
 		if err == nil {
 			flags.live.follower.isReported.Store(found.flags != nil)
 			if found.flags == nil {
@@ -76,6 +80,10 @@ func (f *Flags) Evaluate(ctx context.Context, name string, attributes map[string
 	// Read first, so that it cannot belong to later definitions than the result.
 	isStale := f.IsStale()
 	result := f.evaluate(ctx, name, attributes)
+	// Outages have their own warning.
+	if result.ErrorCode != "" && result.ErrorCode != "GENERAL" {
+		f.mistakes.ofFlag(name, result.ErrorMessage)
+	}
 	result.Stale = isStale || result.Reason == "STALE"
 	return result
 }
@@ -99,8 +107,9 @@ func (f *Flags) evaluate(ctx context.Context, name string, attributes map[string
 	version := f.live.current.Load()
 	all := version.value
 	if flag, exists := all.flags[name]; exists {
-		if result, isExact := flag.evaluate(attributes); isExact {
-			return result
+		if result, isExact := f.decide(name, flag, attributes); isExact {
+			result.count.Add(1)
+			return result.Flag
 		}
 	} else if all.flags != nil {
 		return notFound(name)
@@ -111,15 +120,56 @@ func (f *Flags) evaluate(ctx context.Context, name string, attributes map[string
 			return notFound(name)
 		}
 	}
+
+	if (attributes[rules.TargetingKey] != nil || attributes["targeting_key"] != nil) && !rules.HasKey(attributes) {
+		f.mistakes.ofFlag(name, noKey)
+	}
 	return f.remote.evaluate(ctx, *version, name, attributes)
+}
+
+// decide returns false if a member has to be asked.
+func (f *Flags) decide(name string, flag *localFlag, attributes map[string]any) (countedResult, bool) {
+	if flag.readsKey && !rules.HasKey(attributes) {
+		f.mistakes.ofFlag(name, noKey)
+	}
+	return flag.evaluate(attributes)
+}
+
+// All returns the values of all flags for a user, with at most one request. Flags without a value are left out. It counts neither as usage
+// nor as an exposure. Do not write to the lists and objects among the values.
+func (f *Flags) All(ctx context.Context, attributes map[string]any) map[string]any {
+	version := f.live.current.Load()
+	values, needsMember := map[string]any{}, version.value.flags == nil
+	for name, flag := range version.value.flags {
+		if result, isExact := f.decide(name, flag, attributes); isExact {
+			values[name] = result.Value
+		} else {
+			needsMember = true
+		}
+	}
+
+	if needsMember {
+		answer := f.remote.evaluate(ctx, *version, allFlags, attributes)
+		if asked, isAnswer := answer.Value.(map[string]any); isAnswer {
+			maps.Copy(asked, values)
+			values = asked
+		} else {
+			f.mistakes.ofFlag("*", "All leaves flags out: "+answer.ErrorMessage)
+		}
+	}
+	maps.DeleteFunc(values, func(_ string, value any) bool { return value == nil })
+	return values
 }
 
 func notFound(name string) Flag { return failedFlag("FLAG_NOT_FOUND", "there is no flag "+name) }
 
 // Bool returns the value of a flag, or fallback if it has none or one of another type.
 func (f *Flags) Bool(ctx context.Context, name string, fallback bool, attributes map[string]any) bool {
-	if value, isBool := f.Evaluate(ctx, name, attributes).Value.(bool); isBool {
+	found := f.Evaluate(ctx, name, attributes).Value
+	if value, isBool := found.(bool); isBool {
 		return value
+	} else if found != nil {
+		f.mistakes.ofFlag(name, "its value is no bool, so the program's default applies")
 	}
 	return fallback
 }

@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -32,8 +33,10 @@ func openFlags(t *testing.T, isAway *atomic.Bool) (*Flags, func(revision int64))
 	}
 	t.Cleanup(client.Close)
 	config := client.Config("shop", Target{})
-	flags := &Flags{remote: newRemoteFlags(config), usage: newUsage(config)}
-	parse := func(body []byte) (*definitions, error) { return readDefinitions(body, nil, flags.usage) }
+	flags := &Flags{remote: newRemoteFlags(config), mistakes: newMistakes(config), usage: newUsage(config)}
+	parse := func(body []byte) (*definitions, error) {
+		return readDefinitions(body, nil, flags.usage, flags.mistakes)
+	}
 	flags.live = newLive(Document{config: config, name: flagsDocument, kind: flagsKind}, parse, liveOptions[definitions]{})
 	return flags, func(revision int64) {
 		flags.live.follower.accept(&content{body: []byte(someFlags), revision: revision}, 0)
@@ -50,6 +53,17 @@ func TestOnlyUnknownRulesAreLeftToMembers(t *testing.T) {
 		if found := flags.Evaluate(t.Context(), name, map[string]any{"plan": "pro"}); found.Reason != reason || found.Stale {
 			t.Errorf("%s: %+v", name, found)
 		}
+	}
+}
+
+func TestFlagsURLKeepsTheWholeTarget(t *testing.T) {
+	config := Config{application: "shop", target: Target{Environment: "prod", Region: "eu", Labels: map[string]string{"tier": "a"}}}
+	address, err := url.Parse(config.FlagsURL())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if path := requestPath(*address.JoinPath("ofrep")); path != "/flags/shop/prod/ofrep?labels=tier%3Da&region=eu" {
+		t.Error(path)
 	}
 }
 

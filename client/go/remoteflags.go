@@ -9,6 +9,8 @@ import (
 	"net/url"
 	"sync"
 	"time"
+
+	"git.example.com/meridian.git/client/go/internal/rules"
 )
 
 const (
@@ -17,6 +19,8 @@ const (
 	// probeInterval is the time between requests while members are away. Evaluations do not wait for those.
 	probeInterval = time.Second
 	resultsMax    = 10_000
+	// allFlags in place of a name asks for the values of all flags. They are too large to be remembered.
+	allFlags = ""
 )
 
 // remoteFlags asks members for the flags that the program cannot evaluate, and remembers the results for an outage. A result is used
@@ -60,11 +64,9 @@ func newRemoteFlags(config Config) *remoteFlags {
 }
 
 func (r *remoteFlags) evaluate(ctx context.Context, version revised[definitions], name string, attributes map[string]any) Flag {
-	if attributes == nil {
-		attributes = map[string]any{}
-	}
-	body, err := json.Marshal(map[string]any{"context": attributes})
-	if err != nil {
+	converted, isValid := rules.Context(attributes)
+	body, err := json.Marshal(map[string]any{"context": converted})
+	if !isValid || err != nil {
 		return failedFlag("INVALID_CONTEXT", "an attribute of the context cannot be written as JSON")
 	}
 	generation, _ := r.config.client.members.epoch.current()
@@ -131,18 +133,34 @@ func (r *remoteFlags) ask(key resultKey, body []byte, answered chan<- Flag) {
 	defer close(answered)
 	ctx, cancel := context.WithTimeout(r.config.client.ctx, flagTimeout)
 	defer cancel()
-	call := jsonRequest(http.MethodPost, r.config.flagsPath()+"/ofrep/v1/evaluate/flags/"+url.PathEscape(key.flag), json.RawMessage(body))
+	call := jsonRequest(http.MethodPost, r.config.ofrepPath("evaluate/flags/"+url.PathEscape(key.flag)), json.RawMessage(body))
 	call.expects, call.isImpatient = `"reason"`, true
+	if key.flag == allFlags {
+		call.expects = `"flags"`
+	}
+
 	found, err := r.config.client.members.do(ctx, call)
 	var result struct {
 		Value           json.RawMessage
 		Variant, Reason string
 		Metadata        map[string]any
+		Flags           []struct {
+			Key   string
+			Value json.RawMessage
+		}
 	}
 	if err == nil {
 		err = json.Unmarshal(found.body, &result)
 	}
 	flag := Flag{Value: flagValue(result.Value), Variant: result.Variant, Reason: result.Reason, Metadata: result.Metadata}
+	if key.flag == allFlags {
+		values := map[string]any{}
+		for _, each := range result.Flags {
+			values[each.Key] = flagValue(each.Value)
+		}
+		flag.Value = values
+	}
+
 	if err != nil {
 		problem := asError(err)
 		// A rejected credential says nothing about this flag.
@@ -175,7 +193,7 @@ func (r *remoteFlags) remember(key resultKey, flag Flag) {
 	r.trouble = nil
 	r.forget(key)
 	r.forget(key.forAll())
-	if flag.ErrorCode != "" {
+	if flag.ErrorCode != "" || key.flag == allFlags {
 		return
 	}
 	if flag.Reason == "STATIC" || flag.Reason == "DISABLED" {

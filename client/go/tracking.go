@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"git.example.com/meridian.git/client/go/internal/rules"
 )
 
 const (
@@ -49,15 +51,14 @@ func newTracking(config Config) *tracking {
 func (t *tracking) add(event, attributes map[string]any) {
 	// With its id, a repeated event counts once.
 	event["id"], event["timestamp"] = fmt.Sprintf("%016x%08x", rand.Uint64(), rand.Uint32()), time.Now().UnixMilli()
-	if attributes != nil {
-		event["context"] = attributes
-	}
+	converted, isValid := rules.Context(attributes)
+	event["context"] = converted
 	text, err := json.Marshal(event)
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch {
-	case err != nil:
+	case !isValid || err != nil:
 		t.warn("the value or an attribute cannot be written as JSON")
 	case t.config.target.Environment == "":
 		t.warn("they need an environment in the target")
@@ -87,7 +88,7 @@ func (t *tracking) send(ctx context.Context) error {
 		for ; count < len(events) && bytes+len(events[count]) <= eventBatchBytesMax; count++ {
 			bytes += len(events[count])
 		}
-		call := jsonRequest(http.MethodPost, t.config.flagsPath()+"/ofrep/v1/track", map[string]any{"events": events[:count]})
+		call := jsonRequest(http.MethodPost, t.config.ofrepPath("track"), map[string]any{"events": events[:count]})
 		call.expects = "counted"
 		if _, err := t.config.client.members.do(ctx, call); err == nil {
 			t.isWarned.Store(false)

@@ -45,6 +45,10 @@ class Flags:
     def evaluate_all(self, cases: list[dict[str, Any]]) -> list[dict[str, Any]]:
         return list(self.adapter.do("flags", cases=cases, **self._fields)["results"])
 
+    def values(self, contexts: list[dict[str, Any]]) -> list[dict[str, Any]]:
+        """All flags for each context."""
+        return list(self.adapter.do("all_flags", contexts=contexts, **self._fields)["results"])
+
     def usual_seconds(self, name: str, context: dict[str, Any]) -> float:
         """The median time of an evaluation."""
         return float(sorted(self.evaluate(name, False, context)["seconds"] for _ in range(9))[4])

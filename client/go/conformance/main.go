@@ -22,39 +22,41 @@ import (
 
 // command is one line of the standard input.
 type command struct {
-	N           int64           `json:"n"`
-	Command     string          `json:"command"`
-	ID          string          `json:"id"`
-	Application string          `json:"application"`
-	Document    string          `json:"document"`
-	Type        string          `json:"type"`
-	Environment string          `json:"environment"`
-	Region      string          `json:"region"`
-	Cache       string          `json:"cache"`
-	Default     json.RawMessage `json:"default"`
-	Beside      string          `json:"beside"`
-	Times       int             `json:"times"`
-	Name        string          `json:"name"`
-	Context     map[string]any  `json:"context"`
-	Sleep       float64         `json:"sleep"`
-	Fail        bool            `json:"fail"`
-	BesideFlag  string          `json:"beside_flag"`
-	Cases       []command       `json:"cases"`
-	Key         string          `json:"key"`
-	Value       string          `json:"value"`
-	Lease       string          `json:"lease"`
-	Prefix      bool            `json:"prefix"`
-	Page        int             `json:"page"`
-	Expected    int64           `json:"expected"`
-	TTL         float64         `json:"ttl"`
-	Users       []string        `json:"users"`
-	Flag        string          `json:"flag"`
-	Amount      float64         `json:"amount"`
-	How         string          `json:"how"`
+	N           int64             `json:"n"`
+	Command     string            `json:"command"`
+	ID          string            `json:"id"`
+	Application string            `json:"application"`
+	Document    string            `json:"document"`
+	Type        string            `json:"type"`
+	Environment string            `json:"environment"`
+	Region      string            `json:"region"`
+	Cache       string            `json:"cache"`
+	Default     json.RawMessage   `json:"default"`
+	Beside      string            `json:"beside"`
+	Times       int               `json:"times"`
+	Name        string            `json:"name"`
+	Context     map[string]any    `json:"context"`
+	Sleep       float64           `json:"sleep"`
+	Fail        bool              `json:"fail"`
+	BesideFlag  string            `json:"beside_flag"`
+	Cases       []command         `json:"cases"`
+	Key         string            `json:"key"`
+	Value       string            `json:"value"`
+	Lease       string            `json:"lease"`
+	Prefix      bool              `json:"prefix"`
+	Page        int               `json:"page"`
+	Expected    int64             `json:"expected"`
+	Labels      map[string]string `json:"labels"`
+	Contexts    json.RawMessage   `json:"contexts"`
+	TTL         float64           `json:"ttl"`
+	Users       []string          `json:"users"`
+	Flag        string            `json:"flag"`
+	Amount      float64           `json:"amount"`
+	How         string            `json:"how"`
 }
 
 func (c *command) target() meridian.Target {
-	return meridian.Target{Environment: c.Environment, Region: c.Region, Cache: c.Cache}
+	return meridian.Target{Environment: c.Environment, Region: c.Region, Labels: c.Labels, Cache: c.Cache}
 }
 
 type limits struct {
@@ -117,6 +119,9 @@ type openValue struct {
 }
 
 type adapter struct {
+	// ownFlags are opened without OpenFeature, by the first command that needs them.
+	ownFlags *meridian.Flags
+
 	client *meridian.Client
 
 	mu     sync.Mutex
@@ -199,6 +204,8 @@ func (a *adapter) run(c *command) (fields, error) {
 		return fields{"value": string(secret.Value()), "shown": fmt.Sprintf("%v %+v %#v %s", secret, secret, secret, secret)}, nil
 	case "flag":
 		return a.flag(c)
+	case "all_flags", "native_flags":
+		return a.allFlags(c)
 	case "flags":
 		return a.flags(c)
 	case "open_secret":

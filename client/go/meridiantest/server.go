@@ -52,8 +52,8 @@ func NewServer(t testing.TB) *Server {
 	routes.HandleFunc("GET /v1/config/{application}/{document}", s.get)
 	routes.HandleFunc("POST /v1/config/watch", s.watch)
 	routes.HandleFunc("POST /v1/secrets/get", s.secret)
-	routes.HandleFunc("POST /flags/{application}/ofrep/v1/evaluate/flags/{flag}", s.flag)
-	routes.HandleFunc("POST /flags/{application}/{environment}/ofrep/v1/evaluate/flags/{flag}", s.flag)
+	routes.HandleFunc("POST /flags/{application}/ofrep/v1/evaluate/flags/{flag...}", s.flag)
+	routes.HandleFunc("POST /flags/{application}/{environment}/ofrep/v1/evaluate/flags/{flag...}", s.flag)
 	routes.HandleFunc("POST /flags/{application}/{environment}/ofrep/v1/track", func(w http.ResponseWriter, _ *http.Request) {
 		writeJSON(w, map[string]int{"counted": 0})
 	})
@@ -263,8 +263,23 @@ func (s *Server) secret(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, map[string]any{"name": request.Name, "value": []byte(value), "version": 1})
 }
 
+func (s *Server) allFlags(w http.ResponseWriter) {
+	s.mu.Lock()
+	answers := []any{}
+	for name, value := range s.flags {
+		answers = append(answers, map[string]any{"key": name, "value": value, "reason": "STATIC"})
+	}
+	s.mu.Unlock()
+	writeJSON(w, map[string]any{"flags": answers})
+}
+
 func (s *Server) flag(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("flag")
+	if name == "" {
+		s.allFlags(w)
+		return
+	}
+
 	s.mu.Lock()
 	value, exists := s.flags[name]
 	s.mu.Unlock()

@@ -26,7 +26,10 @@ func (l localOFREP) RoundTrip(call *http.Request) (*http.Response, error) {
 	var request struct {
 		Context map[string]any `json:"context"`
 	}
-	if err := json.NewDecoder(call.Body).Decode(&request); err != nil {
+	decoder := json.NewDecoder(call.Body)
+	// A float would round a large targeting key.
+	decoder.UseNumber()
+	if err := decoder.Decode(&request); err != nil {
 		return nil, err
 	}
 	_, name, _ := strings.Cut(call.URL.Path, "/ofrep/v1/evaluate/flags/")

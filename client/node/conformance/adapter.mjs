@@ -11,6 +11,7 @@ import { OpenFeature } from '@openfeature/server-sdk';
 import { z } from 'zod';
 
 import { Client, MeridianError, Secret } from '../src/index.js';
+import { CONTEXTS } from './native.mjs';
 
 /** @typedef {import('../src/index.js').Live<any>} AnyLive */
 
@@ -81,13 +82,13 @@ function follow(id, value, further) {
 }
 
 /** @param {any} order */
-async function flagsOf({ application, environment, cache }) {
+async function flagsOf({ application, environment, cache, labels }) {
   const domain = JSON.stringify([application, environment, cache]);
   const flags = providers.get(domain) ?? OpenFeature.getClient(domain);
   if (!providers.has(domain)) {
     await OpenFeature.setProviderAndWait(
       domain,
-      client.config(application, { environment, cache }).openFeatureProvider(),
+      client.config(application, { environment, cache, labels }).openFeatureProvider(),
     );
     providers.set(domain, flags);
   }
@@ -107,6 +108,17 @@ async function evaluate(flags, { name, type, default: fallback, context = {} }) 
   };
   const { value, variant = null, reason, errorCode = null } = await methods[/** @type {keyof methods} */ (type)]();
   return { value, variant, reason, error: errorCode };
+}
+
+/**
+ * @param {any} order
+ * @param {object[]} contexts
+ */
+async function allFlags({ application, environment, region, labels }, contexts) {
+  const configuration = client.config(application, { environment, region, labels });
+  const results = [];
+  for (const context of contexts) results.push(await configuration.allFlags(context));
+  return { results };
 }
 
 /** @param {any} order */
@@ -172,6 +184,8 @@ const commands = {
     }
   },
   flush: () => client.flush(),
+  all_flags: (order) => allFlags(order, order.contexts),
+  native_flags: (order) => allFlags(order, CONTEXTS),
   async kv_get({ key }) {
     const entry = await client.kv.get(key);
     return { entry: entry ? entryOf(entry) : null };

@@ -83,8 +83,10 @@ class Configuration {
    * @returns {Promise<FlagValue<T>>}
    */
   async flag(name, fallback, context = {}) {
-    const answer = this.#flags.evaluate(name, context);
-    return detailsOf(name, /** @type {any} */ (fallback), answer instanceof Promise ? await answer : answer).value;
+    const found = this.#flags.evaluate(name, context);
+    const details = detailsOf(name, /** @type {any} */ (fallback), found instanceof Promise ? await found : found);
+    if (details.errorCode === 'TYPE_MISMATCH') this.#flags.warn(name, details.errorMessage ?? '');
+    return details.value;
   }
 
   /**
@@ -98,6 +100,15 @@ class Configuration {
   async flagDetails(name, fallback, context = {}) {
     const details = detailsOf(name, /** @type {any} */ (fallback), await this.#flags.evaluate(name, context));
     return details.reason === 'STALE' || this.#flags.follower.staleness ? { ...details, isStale: true } : details;
+  }
+
+  /**
+   * The values of all flags for a user. Flags without a value are left out. It counts neither as usage nor as an
+   * exposure, and the promise is never rejected.
+   * @param {FlagContext} [context]
+   */
+  allFlags(context = {}) {
+    return this.#flags.values(context);
   }
 
   /**

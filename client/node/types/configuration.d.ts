@@ -93,6 +93,12 @@ export class Configuration {
      */
     flagDetails<T>(name: string, fallback: T, context?: FlagContext): Promise<import("./flags/answer.js").FlagDetails<FlagValue<T>>>;
     /**
+     * The values of all flags for a user. Flags without a value are left out. It counts neither as usage nor as an
+     * exposure, and the promise is never rejected.
+     * @param {FlagContext} [context]
+     */
+    allFlags(context?: FlagContext): Promise<Record<string, any>>;
+    /**
      * Reports an event for experiments, in the background.
      * @param {string} name
      * @param {FlagContext} context

@@ -88,7 +88,7 @@ class Adapter:
         self.pipe = os.pipe()
 
     def configuration(self, order: Order) -> meridian.Configuration:
-        options = {name: order[name] for name in ("environment", "region", "cache") if name in order}
+        options = {name: order[name] for name in ("environment", "region", "labels", "cache") if name in order}
         return self.client.config(order["application"], **options)
 
     def open(self, order: Order) -> Order:
@@ -192,6 +192,15 @@ class Adapter:
     def flush(self, _: Order) -> Order:
         self.client.flush(2.0)
         return {}
+
+    def all_flags(self, order: Order) -> Order:
+        return {"results": [self.configuration(order).all_flags(context) for context in order["contexts"]]}
+
+    def native_flags(self, order: Order) -> Order:
+        # Importing pydantic would slow down the start of every adapter.
+        from native import CONTEXTS
+
+        return self.all_flags(order | {"contexts": CONTEXTS})
 
     def kv_get(self, order: Order) -> Order:
         entry = self.client.kv.get(order["key"])

@@ -1,6 +1,7 @@
 """Flags: contexts of Python's types, the provider's events, and what is sent in the background."""
 
 import asyncio
+import logging
 import queue
 import threading
 import uuid
@@ -78,6 +79,25 @@ class Flags(WithMember):
                     self.assertIs(self.checkout.flag(name, not expected, {"value": value}), expected)
         self.assertTrue(self.checkout.flag("key", False, {"targetingKey": 42}))
         self.assertFalse([path for path in self.server.paths if "ofrep" in path])
+
+    def test_an_unusable_context_logs_one_warning_without_values(self) -> None:
+        logging.disable(logging.NOTSET)
+        cycle: dict[str, Any] = {"name": "private"}
+        cycle["self"] = cycle
+        contexts = {"stored": cycle, "true": "private", "equal": {"value": object()}, "adult": {"value": -(2**60)}}
+        for name, context in contexts.items():
+            with self.subTest(name), self.assertLogs("meridian", "WARNING") as logs:
+                self.assertEqual([self.checkout.flag(name, False, context) for _ in range(2)], [False, False])
+                [line] = logs.output
+                self.assertIn(f"flag {name}", line)
+                self.assertNotIn("private", line)
+
+    def test_warnings_are_limited(self) -> None:
+        logging.disable(logging.NOTSET)
+        with self.assertLogs("meridian", "WARNING") as logs:
+            for number in range(300):
+                self.checkout.evaluate_flag(f"unknown-{number}", {})
+        self.assertEqual(len(logs.output), 100)
 
     def test_an_unknown_operator_is_left_to_a_member(self) -> None:
         self.server.replies[f"{_OFREP}/evaluate/flags/newer"] = lambda _: Reply(200, {"value": True, "reason": "SPLIT"})

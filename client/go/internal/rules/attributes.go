@@ -1,64 +1,83 @@
 package rules
 
 import (
-	"encoding/json"
 	"math"
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 )
 
 // variable is the operator `var`.
-func variable(path string) node {
+func (c *Compiler) variable(path string) node {
 	switch {
 	case path == "$flagd.timestamp":
 		return func(map[string]any) any { return float64(time.Now().Unix()) }
 	case path == "" || strings.HasPrefix(path, "$flagd"):
 		return nil
-	case path == "targetingKey":
-		return unary(finder(path), func(value any) any {
-			// The rules expect a text.
-			if _, isText := value.(string); !isText && value != nil {
-				return errInexact
-			}
-			return value
-		})
-	case strings.HasSuffix(path, ".0"):
-		// The rules ask for the first element to find out whether they have a list, which fails if that element is null.
-		return binary(finder(path), finder(strings.TrimSuffix(path, ".0")), func(first, whole any) any {
-			if list, _ := whole.([]any); first == nil && len(list) > 0 {
-				return errInexact
-			}
-			return first
-		})
+	case path == TargetingKey:
+		return func(attributes map[string]any) any { return keyText(keyAsJSON(attributes[path])) }
 	}
-	return finder(path)
+	return c.finder(path)
 }
 
 // finder follows dots into objects and lists, unless an attribute has the whole path as its name.
-func finder(path string) node {
+func (c *Compiler) finder(path string) node {
+	if path == TargetingKey {
+		return func(attributes map[string]any) any { return keyAsJSON(attributes[path]) }
+	}
+
 	steps := strings.Split(path, ".")
 	return func(attributes map[string]any) any {
-		if value, exists := attributes[path]; exists || len(steps) == 1 {
-			return asJSON(value)
-		}
-		value := attributes[steps[0]]
-		for _, step := range steps[1:] {
-			members, isObject := value.(map[string]any)
-			if !isObject {
-				value = asJSON(value)
-				members, _ = value.(map[string]any)
-			}
-			if items, isList := value.([]any); isList {
-				value = element(items, step)
-			} else if !hasFailed(value) {
-				value = members[step]
-			} else {
+		value, exists := attributes[path]
+		if !exists && len(steps) > 1 {
+			if value = c.descend(path, attributes[steps[0]], steps[1:]); hasFailed(value) {
 				return value
 			}
 		}
-		return asJSON(value)
+
+		value = asJSON(value, 0)
+		if number, isNumber := value.(float64); isNumber && math.Abs(number) > wholeMax {
+			c.warn(path, "an integer above 2^53 is rounded and identifies nobody; pass an id as text")
+		}
+		return value
+	}
+}
+
+func (c *Compiler) descend(path string, value any, steps []string) any {
+	isConverted := false
+	for _, step := range steps {
+		if _, isObject := value.(map[string]any); !isObject && !isConverted {
+			value, isConverted = asJSON(value, 0), true
+		}
+
+		switch holder := value.(type) {
+		case []any:
+			value = element(holder, step)
+		case map[string]any:
+			if value = holder[step]; value == nil && isConverted && hasOtherSpelling(holder, step) {
+				c.warn(path, "a field has this name in another case; give it a `json` tag")
+			}
+		case error:
+			return value
+		default:
+			return nil
+		}
+	}
+	return value
+}
+
+func hasOtherSpelling(members map[string]any, wanted string) bool {
+	for name := range members {
+		if name != wanted && strings.EqualFold(name, wanted) {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *Compiler) warn(path, problem string) {
+	if c.Warn != nil {
+		c.Warn(path, problem)
 	}
 }
 
@@ -67,29 +86,4 @@ func element(items []any, step string) any {
 		return items[at]
 	}
 	return nil
-}
-
-// asJSON returns a value as a member would get it: times and UUIDs are texts, and structs are objects.
-func asJSON(value any) any {
-	switch typed := value.(type) {
-	case nil, bool:
-		return value
-	case int:
-		return float64(typed)
-	case int64:
-		return float64(typed)
-	case float64:
-		if !math.IsNaN(typed) && !math.IsInf(typed, 0) {
-			return value
-		}
-	case string:
-		if utf8.ValidString(typed) {
-			return value
-		}
-	}
-	var converted any
-	if text, err := json.Marshal(value); err != nil || json.Unmarshal(text, &converted) != nil {
-		return errInexact
-	}
-	return converted
 }

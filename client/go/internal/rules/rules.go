@@ -19,6 +19,8 @@ type node func(attributes map[string]any) any
 type Compiler struct {
 	// Shared has the expressions to which flags refer.
 	Shared map[string]any
+	// Warn gets the path of an attribute that rules cannot use. It may be nil.
+	Warn func(path, problem string)
 
 	mu sync.Mutex
 	// compiled has the shared expressions, because many flags can refer to one large segment.
@@ -70,7 +72,13 @@ func (c *Compiler) call(operator string, arguments []any) node {
 	values, hasList := arguments[len(arguments)-1].([]any)
 	switch count := len(arguments); {
 	case operator == "var" && count == 1 && isName:
-		return variable(name)
+		return c.variable(name)
+	case operator == "passes" && count == 2 && isName:
+		return c.passes(name, arguments[1])
+	case operator == "and" && count == 2 && isGuardedSearch(arguments[0], arguments[1]):
+		return c.compile(arguments[1])
+	case operator == "!!" && count == 1 && operand(arguments[0], "var") == TargetingKey:
+		return func(attributes map[string]any) any { return HasKey(attributes) }
 	case operator == "$ref" && count == 1 && isName:
 		return c.reference(name)
 	case operator == "in" && count == 2 && hasList:
@@ -87,6 +95,21 @@ func (c *Compiler) call(operator string, arguments []any) node {
 		}
 	}
 	return apply(operator, nodes)
+}
+
+// isGuardedSearch recognises the condition `contains`. Its guard is for other engines, and misses a list that begins with null.
+func isGuardedSearch(guard, search any) bool {
+	_, isSearch := operand(search, "in").(string)
+	return isSearch && operand(guard, "or") != nil
+}
+
+// operand returns the first argument of an expression, or nil if it has another operator.
+func operand(expression any, operator string) any {
+	call, _ := expression.(map[string]any)
+	if arguments, _ := call[operator].([]any); len(arguments) > 0 {
+		return arguments[0]
+	}
+	return call[operator]
 }
 
 func apply(operator string, nodes []node) node {

@@ -22,10 +22,13 @@ func evaluate(t *testing.T, logic string, attributes map[string]any) any {
 func TestOperatorsHaveTheResultsOfMembers(t *testing.T) {
 	attributes := map[string]any{
 		"id": int64(9_007_199_254_740_991), "list": []any{[]any{1}, "a"}, "text": "17", "yes": true,
-		"a": map[string]any{"b": "nested", "c": []int{4}}, "a.b": "flat",
+		"a": map[string]any{"b": "nested", "c": []int{4}}, "a.b": "flat", "targetingKey": 42,
+		"user": struct{ Roles map[string]struct{} }{map[string]struct{}{"qa": {}}},
 	}
 	for logic, expected := range map[string]any{
 		`{"cat": ["seed", {"$ref": "id"}]}`:           "seed9007199254740991",
+		`{"var": "targetingKey"}`:                     "42",
+		`{"in": ["qa", {"var": "user.Roles"}]}`:       true,
 		`{"var": "a.b"}`:                              "flat",
 		`{"var": "a.c.0"}`:                            4.0,
 		`{"var": "a.c.1"}`:                            nil,
@@ -44,9 +47,9 @@ func TestOperatorsHaveTheResultsOfMembers(t *testing.T) {
 }
 
 func TestWhatCouldDifferIsLeftToMembers(t *testing.T) {
-	attributes := map[string]any{"targetingKey": 42, "tags": []any{nil, "a"}, "function": t.Name}
+	attributes := map[string]any{"function": t.Name}
 	for _, logic := range []string{
-		`{"!": [{"var": "targetingKey"}]}`, `{"and": [{"var": "tags.0"}, false]}`, `{"var": "function.a"}`, `{"==": [1, "1"]}`,
+		`{"passes": ["a", {"some": {"matches": "a+"}}]}`, `{"var": "function.a"}`, `{"==": [1, "1"]}`,
 		`{"$ref": "cycle"}`, `{"$ref": "missing"}`, `{"fractional": ["a"]}`, `{"sem_ver": ["1", "^", "1"]}`, `{"if": []}`, `{}`,
 	} {
 		if found := evaluate(t, logic, attributes); !hasFailed(found) {

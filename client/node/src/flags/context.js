@@ -1,10 +1,16 @@
 /** Contexts of evaluations, read as a member reads their JSON. */
 'use strict';
 
+const { isMap, isSet, isTypedArray } = require('node:util').types;
+
 /**
- * The attributes of a user or request. `targetingKey` identifies the user. Dates count as their ISO text.
- * @typedef {{ targetingKey?: string | undefined, [attribute: string]: unknown }} FlagContext
+ * The attributes of a user or request. `targetingKey` identifies the user. Dates count as their ISO text, sets as
+ * lists, and maps as objects. The values are `any`, because TypeScript accepts an `interface` only then.
+ * @typedef {{ targetingKey?: string | number | bigint | undefined, [attribute: string]: any }} FlagContext
  */
+
+const TARGETING_KEY = 'targetingKey';
+const DEPTH_MAX = 32;
 
 /**
  * A value as JSON has it, without converting its parts. Undefined if JSON omits it.
@@ -21,10 +27,51 @@ function plain(value) {
     case 'bigint':
       return Number(value);
     case 'object':
-      return typeof value?.toJSON === 'function' ? value.toJSON() : value;
+      return value === null || Array.isArray(value) ? value : plainObject(value);
     default:
       return undefined;
   }
+}
+
+/** @param {any} value */
+function plainObject(value) {
+  if (typeof value.toJSON === 'function') {
+    // The JSON of decimal.js, big.js and Prisma's decimals is a text.
+    return typeof value.toNumber === 'function' ? plain(Number(value.toNumber())) : value.toJSON();
+  }
+  if (!(Symbol.iterator in value)) return value;
+  if (isMap(value)) return Object.fromEntries(value);
+  return isSet(value) || isTypedArray(value) ? [...value] : value;
+}
+
+/**
+ * The user that a targeting key identifies, if any.
+ * @param {unknown} given
+ * @returns {string | undefined}
+ */
+function keyText(given) {
+  if (typeof given === 'bigint') return String(given);
+  const key = plain(given);
+  return (typeof key === 'string' && key) || (Number.isSafeInteger(key) ? String(key) : undefined);
+}
+
+/**
+ * The plain targeting key. A large BigInt is a text, because a number would be rounded.
+ * @param {FlagContext} context
+ */
+function keyOf(context) {
+  const key = partOf(context, TARGETING_KEY) ?? null;
+  return typeof key === 'number' && !Number.isSafeInteger(key) ? (keyText(context.targetingKey) ?? key) : key;
+}
+
+/**
+ * The names of the getters that the class of an object has. Models often keep their fields behind them.
+ * @param {object} holder
+ */
+function gettersOf(holder) {
+  const kind = Object.getPrototypeOf(holder);
+  if (kind === null || Object.getPrototypeOf(kind) === null) return [];
+  return Object.getOwnPropertyNames(kind).filter((name) => Object.getOwnPropertyDescriptor(kind, name)?.get);
 }
 
 /**
@@ -34,7 +81,8 @@ function plain(value) {
 function partOf(holder, name) {
   if (typeof holder !== 'object' || holder === null) return undefined;
   if (Array.isArray(holder)) return /^\+?\d+$/.test(name) ? plain(holder[Number(name)]) : undefined;
-  return Object.hasOwn(holder, name) ? plain(holder[name]) : undefined;
+  const exists = Object.hasOwn(holder, name) || (name in holder && gettersOf(holder).includes(name));
+  return exists ? plain(holder[name]) : undefined;
 }
 
 /**
@@ -44,6 +92,7 @@ function partOf(holder, name) {
  * @returns {(context: FlagContext) => any}
  */
 function finderOf(path) {
+  if (path === TARGETING_KEY) return keyOf;
   const names = path.split('.');
   if (names.length === 1) return (context) => partOf(context, path) ?? null;
   return (context) => {
@@ -58,7 +107,24 @@ function finderOf(path) {
  * @returns {Record<string, unknown>}
  */
 function jsonContext(context) {
-  return JSON.parse(JSON.stringify(context ?? {}, (_, value) => (typeof value === 'bigint' ? Number(value) : value)));
+  const given = plain(context) ?? {};
+  const [copy, key] = [toJson(given, 0), keyOf(given)];
+  return key === null ? copy : { ...copy, targetingKey: toJson(key, 1) };
 }
 
-module.exports = { finderOf, jsonContext, plain };
+/**
+ * @param {any} value a plain value
+ * @param {number} depth
+ * @returns {any}
+ */
+function toJson(value, depth) {
+  if (typeof value !== 'object' || value === null) return value;
+  if (depth > DEPTH_MAX) throw new TypeError(`the context has more than ${DEPTH_MAX} levels, or contains itself`);
+  if (Array.isArray(value)) return Array.from(value, (element) => toJson(plain(element), depth + 1) ?? null);
+
+  const names = [...Object.keys(value), ...gettersOf(value)];
+  const entries = names.map((name) => [name, toJson(plain(value[name]), depth + 1)]);
+  return Object.fromEntries(entries.filter(([, part]) => part !== undefined));
+}
+
+module.exports = { TARGETING_KEY, finderOf, jsonContext, keyText, plain };

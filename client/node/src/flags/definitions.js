@@ -42,15 +42,18 @@ class Flag {
   /**
    * Undefined if only a member knows the result.
    * @param {import('./context.js').FlagContext} context
+   * @param {string} name
+   * @param {import('./mistakes.js').Warn} warn
    */
-  evaluate(context) {
-    const variant = (this.#rules ??= this.#compile())(context);
+  evaluate(context, name, warn) {
+    const variant = (this.#rules ??= this.#compile(warn.bind(null, name)))(context);
     return variant === undefined ? undefined : this.#answers.get(variant);
   }
 
-  #compile() {
+  /** @param {(problem: string) => void} warn */
+  #compile(warn) {
     try {
-      return compileRules(this.#definition.targeting, this.#evaluators);
+      return compileRules(this.#definition.targeting, this.#evaluators, warn);
     } catch {
       // Later versions of members can write logic of another form.
     }
@@ -63,14 +66,14 @@ class Definitions {
   flags = new Map();
 
   /** @param {any} json */
-  constructor({ flagd, needs = {}, remote = [], disabled = [] }) {
+  constructor({ flagd, extended = {}, needs = {}, remote = [], disabled = [] }) {
     /**
      * The flags that only a member evaluates exactly.
      * @type {Set<string>}
      */
-    this.remote = new Set(remote);
+    this.remote = new Set(remote.filter((/** @type {string} */ name) => !Object.hasOwn(extended, name)));
     const disabledNames = new Set(disabled);
-    for (const [name, flag] of Object.entries(flagd.flags ?? {})) {
+    for (const [name, flag] of Object.entries({ ...flagd.flags, ...extended })) {
       this.flags.set(name, new Flag(flag, flagd, needs[name]?.attributes, disabledNames.has(name)));
     }
   }
@@ -93,4 +96,4 @@ function parseDefinitions({ text }) {
   return new Definitions(json);
 }
 
-module.exports = { Definitions, parseDefinitions };
+module.exports = { Definitions, Flag, parseDefinitions };

@@ -5,10 +5,13 @@
  */
 'use strict';
 
+const { ofrepPathOf } = require('../live/address.js');
 const { createFollower, open } = require('../live/opening.js');
 const { failure } = require('./answer.js');
+const { keyText, plain } = require('./context.js');
 const { parseDefinitions } = require('./definitions.js');
-const { RemoteFlags } = require('./remote.js');
+const { NO_KEY, warningOnce } = require('./mistakes.js');
+const { ALL_FLAGS, RemoteFlags } = require('./remote.js');
 const { Tracking } = require('./tracking.js');
 const { Usage } = require('./usage.js');
 
@@ -17,6 +20,8 @@ const { Usage } = require('./usage.js');
 /** @typedef {import('../live/address.js').Address} Address */
 /** @typedef {import('../session.js').Session} Session */
 
+const NO_JSON = 'the context cannot be converted to JSON';
+const NO_OBJECT = 'the context is ignored; pass an object such as { targetingKey }';
 const UPGRADE = 'each evaluation needs a request; an upgrade of members and agents to version 0.2 avoids this';
 
 class Flags {
@@ -54,14 +59,12 @@ class Flags {
    * @param {string | undefined} cache
    */
   constructor(session, address, cache) {
-    const { application, target } = address;
-    const place = [application, target.environment].filter(Boolean).map(encodeURIComponent).join('/');
-    const path = `/flags/${place}/ofrep/v1`;
     this.#session = session;
     this.follower = createFollower(undefined, { session, address, parse: parseDefinitions, isKept: Boolean }, cache);
-    this.#remote = new RemoteFlags(session, path, this.follower.name);
+    this.warn = warningOnce(session, this.follower.name);
+    this.#remote = new RemoteFlags(session, address, this.follower.name);
     this.#usage = new Usage(session, address);
-    this.tracking = new Tracking(session, target.environment ? path : undefined);
+    this.tracking = new Tracking(session, address.target.environment ? ofrepPathOf(address, 'track') : undefined);
     /** @type {import('../live/follower.js').Link | undefined} */
     let known;
     this.follower.observers.add(() => {
@@ -100,15 +103,39 @@ class Flags {
       const { link, absence } = this.follower;
       const trouble = link?.trouble ?? absence;
       const code = trouble?.code === 'CONFIG_NOT_FOUND' ? 'FLAG_NOT_FOUND' : 'GENERAL';
+      if (code === 'FLAG_NOT_FOUND') this.warn(name, `there are no flags: ${trouble?.message}`);
       return failure(`there are no definitions of flags: ${trouble?.message}`, code);
     }
     const flag = definitions.flags.get(name);
     if (!flag && !definitions.remote.has(name)) {
+      this.warn(name, "it does not exist, so the program's default applies");
       return failure(`${this.follower.name} has no flag '${name}'`, 'FLAG_NOT_FOUND');
     }
     const answer = this.#evaluateHere(name, flag, context);
     if (answer) return answer;
     return this.#ask(name, context, flag?.attributes);
+  }
+
+  /**
+   * The values of all flags, with at most one request. Nothing is counted.
+   * @param {FlagContext} context
+   * @returns {Promise<Record<string, any>>}
+   */
+  async values(context) {
+    await this.open();
+    const definitions = this.follower.value;
+    /** @type {Map<string, FlagAnswer | undefined>} */
+    const answers = new Map();
+    for (const [name, flag] of definitions?.flags ?? []) answers.set(name, this.#decide(name, flag, context));
+
+    if (!definitions || definitions.remote.size > 0 || [...answers.values()].includes(undefined)) {
+      const { value: asked = [], errorDetails } = await this.#ask(ALL_FLAGS, context);
+      if (errorDetails) this.warn('*', `'allFlags' leaves flags out: ${errorDetails}`);
+      for (const answer of asked) answers.set(answer.key, answers.get(answer.key) ?? answer);
+    }
+
+    // The program may change the copy, in which flags without a value are absent.
+    return JSON.parse(JSON.stringify(Object.fromEntries([...answers].map(([name, answer]) => [name, answer?.value]))));
   }
 
   get usage() {
@@ -126,15 +153,26 @@ class Flags {
 
   /**
    * @param {string} name
-   * @param {{ evaluate(context: FlagContext): FlagAnswer | undefined } | undefined} flag
+   * @param {import('./definitions.js').Flag | undefined} flag
    * @param {FlagContext} context
    */
   #evaluateHere(name, flag, context) {
+    const answer = this.#decide(name, flag, context);
+    if (answer && !answer.errorCode) this.#usage.count(name, answer.variant);
+    return answer;
+  }
+
+  /**
+   * @param {string} name
+   * @param {import('./definitions.js').Flag | undefined} flag
+   * @param {FlagContext} context
+   */
+  #decide(name, flag, context) {
     try {
-      const answer = flag?.evaluate(context);
-      if (answer) this.#usage.count(name, answer.variant);
-      return answer;
+      if (typeof context !== 'object' || context instanceof Promise) this.warn(name, NO_OBJECT);
+      return flag?.evaluate(plain(context), name, this.warn);
     } catch {
+      this.warn(name, NO_JSON);
       return invalidContext();
     }
   }
@@ -158,6 +196,12 @@ class Flags {
    */
   async #ask(name, context, attributes) {
     const answer = await this.#remote.evaluate(name, context, attributes).catch(invalidContext);
+    if (answer.errorCode && answer.errorCode !== 'GENERAL') {
+      this.warn(name || '*', answer.errorDetails ?? answer.errorCode);
+    } else if ((context?.targetingKey ?? context?.['targeting_key']) !== undefined && !keyText(context.targetingKey)) {
+      this.warn(name || '*', NO_KEY);
+    }
+
     // Members count the evaluations that they answer.
     if (answer.reason === 'STALE') this.#usage.count(name, answer.variant);
     return answer;
@@ -171,7 +215,7 @@ class Flags {
 }
 
 function invalidContext() {
-  return failure('the context cannot be converted to JSON', 'INVALID_CONTEXT');
+  return failure(NO_JSON, 'INVALID_CONTEXT');
 }
 
 module.exports = { Flags };

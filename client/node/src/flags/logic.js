@@ -4,9 +4,10 @@
  */
 'use strict';
 
-const { finderOf, plain } = require('./context.js');
+const { RELATIONS, compileTests, versionTest } = require('./conditions.js');
+const { TARGETING_KEY, finderOf, keyText, plain } = require('./context.js');
 const { hashText } = require('./hashing.js');
-const { compareVersions, parseVersion } = require('./version.js');
+const { NO_KEY } = require('./mistakes.js');
 
 /** @typedef {(attributes: unknown[]) => any} Expression */
 
@@ -15,40 +16,44 @@ const { compareVersions, parseVersion } = require('./version.js');
  * @typedef {(context: import('./context.js').FlagContext) => string | null | undefined} Rules
  */
 
-const INEXACT = Symbol('inexact');
-
-/** @type {Record<string, (one: number, other: number) => boolean>} */
-const RELATIONS = {
-  '<': (one, other) => one < other,
-  '<=': (one, other) => one <= other,
-  '=': (one, other) => one === other,
-  '>=': (one, other) => one >= other,
-  '>': (one, other) => one > other,
-};
-
 /**
  * Fails for an unknown operator.
  * @param {unknown} targeting
  * @param {Record<string, unknown>} evaluators the targets of `$ref`
+ * @param {(problem: string) => void} warn
  * @returns {Rules}
  */
-function compileRules(targeting, evaluators) {
+function compileRules(targeting, evaluators, warn) {
   /** @type {string[]} */
   const paths = [];
+  const indexOf = (/** @type {string} */ path) => (paths.includes(path) ? paths.indexOf(path) : paths.push(path) - 1);
+
   /** @type {(logic: any) => Expression} */
   const compile = (logic) => {
     if (typeof logic !== 'object' || logic === null) return () => logic;
     const [[operator, operands] = ['', undefined]] = Object.entries(logic);
     if (operator === '$ref') return compile(evaluators[operands] ?? {});
+    if (operator === 'passes') return passes(operands[0], indexOf(operands[0]), compileTests(operands[1]));
     if (operator !== 'var') return operation(operator, operands, compile);
-    const index = paths.includes(operands) ? paths.indexOf(operands) : paths.push(operands) - 1;
-    return (attributes) => attributes[index];
+    const index = indexOf(operands);
+    return operands === TARGETING_KEY ? (found) => keyText(found[index]) ?? found[index] : (found) => found[index];
   };
+
   const variant = compile(targeting);
-  const readers = paths.map(readerOf);
-  return (context) => {
-    const attributes = readers.map((read) => read(context));
-    return attributes.includes(INEXACT) ? undefined : variant(attributes);
+  const readers = paths.map((path) => readerOf(path, warn));
+  return (context) => variant(readers.map((read) => read(context)));
+}
+
+/**
+ * @param {string} path
+ * @param {number} index
+ * @param {import('./conditions.js').Test} test
+ * @returns {Expression}
+ */
+function passes(path, index, test) {
+  return (found) => {
+    const value = found[index];
+    return value !== null && (test(value) || (path === TARGETING_KEY && test(keyText(value) ?? value)));
   };
 }
 
@@ -61,6 +66,11 @@ function compileRules(targeting, evaluators) {
 function operation(operator, operands, compile) {
   const holds = Object.hasOwn(RELATIONS, operator) && RELATIONS[operator];
   if (holds) return order(holds, operands.map(compile));
+
+  // The guard before a search is for other engines, and misses a list that begins with null.
+  if (operator === 'and' && operands.length === 2 && operands[0]?.or && typeof operands[1]?.in?.[0] === 'string') {
+    return compile(operands[1]);
+  }
   if (['if', 'and', 'or', 'cat'].includes(operator)) {
     const parts = operands.map(compile);
     if (operator === 'if') return branches(parts);
@@ -76,19 +86,25 @@ function operation(operator, operands, compile) {
       return (typeof searched === 'string' || Array.isArray(searched)) && searched.includes(first);
     };
   }
+
   const value = compile(first);
   if (operator === 'fractional') return fractional(value, operands.slice(1));
   if (operator === 'in' && Array.isArray(second)) {
     const listed = new Set(second);
     return (found) => listed.has(value(found));
   }
-  if (operator === 'sem_ver') return version(value, second, third);
+  if (operator === 'sem_ver') {
+    const test = versionTest(second, third);
+    return (found) => test(value(found));
+  }
+
   if (typeof second === 'object' && second !== null) throw new Error(`'${operator}' needs a constant`);
   switch (operator) {
     case '!':
       return (found) => !value(found);
     case '!!':
-      return (found) => Boolean(value(found));
+      // Members write it only to ask whether there is a targeting key.
+      return (found) => keyText(value(found)) !== undefined;
     case '===':
       return (found) => value(found) === second;
     case '!==':
@@ -129,21 +145,6 @@ function order(holds, parts) {
 }
 
 /**
- * @param {Expression} value
- * @param {string} relation
- * @param {string} text
- * @returns {Expression}
- */
-function version(value, relation, text) {
-  const [holds, bound] = [RELATIONS[relation], parseVersion(text)];
-  if (!holds || !bound) throw new Error('the comparison of versions is unknown');
-  return (found) => {
-    const given = parseVersion(value(found));
-    return given !== undefined && holds(compareVersions(given, bound), 0);
-  };
-}
-
-/**
  * @param {Expression} unit
  * @param {[string, number][]} parts names with their weights
  * @returns {Expression}
@@ -161,21 +162,21 @@ function fractional(unit, parts) {
 
 /**
  * @param {string} path
+ * @param {(problem: string) => void} warn
  * @returns {(context: import('./context.js').FlagContext) => unknown}
  */
-function readerOf(path) {
+function readerOf(path, warn) {
   if (path === '$flagd.timestamp') return () => Math.floor(Date.now() / 1_000);
   const find = finderOf(path);
-  // The logic expects text there, whereas members also take a number for a key.
-  const isKey = path === 'targetingKey';
+  const isKey = path === TARGETING_KEY;
   return (context) => {
     const value = find(context);
-    if (typeof value === 'string' || value === null) return value;
-    if (isKey) return INEXACT;
-    if (!Array.isArray(value)) return value;
-    const elements = value.map(plain);
-    // The logic recognises a list by its first element.
-    return elements.length > 1 && (elements[0] ?? null) === null ? INEXACT : elements;
+    if (isKey && keyText(value) === undefined) {
+      warn(NO_KEY);
+    } else if (typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER) {
+      warn(`'${path}' is an integer above 2^53, which is rounded and identifies nobody; pass an id as text`);
+    }
+    return Array.isArray(value) ? Array.from(value, (element) => plain(element) ?? null) : value;
   };
 }
 

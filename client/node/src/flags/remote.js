@@ -10,12 +10,15 @@ const { createHash } = require('node:crypto');
 
 const { errorOfAnswer, jsonOf } = require('../connection/answer.js');
 const { MeridianError, asMeridianError, unavailable } = require('../errors.js');
+const { ofrepPathOf } = require('../live/address.js');
 const { within } = require('../time.js');
 const { failure } = require('./answer.js');
 const { jsonContext } = require('./context.js');
 
 /** @typedef {import('./answer.js').FlagAnswer} FlagAnswer */
 
+// In place of a name, asks for the values of all flags. They are too large to be remembered.
+const ALL_FLAGS = '';
 const TIMEOUT_MS = 2_000;
 // How long to wait for a member if there is a last result.
 const PATIENCE_MS = 300;
@@ -30,7 +33,7 @@ class RemoteFlags {
   /** Whether the permission for all flags may be missing. Otherwise, status 403 is about the secret of one flag. */
   mayBeDenied = false;
   #session;
-  #path;
+  #address;
   #name;
   /**
    * The least recently used result comes first.
@@ -50,12 +53,12 @@ class RemoteFlags {
 
   /**
    * @param {import('../session.js').Session} session
-   * @param {string} path that of OFREP for the application
+   * @param {import('../live/address.js').Address} address
    * @param {string} name for the log
    */
-  constructor(session, path, name) {
+  constructor(session, address, name) {
     this.#session = session;
-    this.#path = path;
+    this.#address = address;
     this.#name = name;
   }
 
@@ -114,14 +117,16 @@ class RemoteFlags {
     const results = this.#results;
     this.#requests += 1;
     try {
-      const path = `${this.#path}/evaluate/flags/${encodeURIComponent(name)}`;
-      const limits = { timeoutMs: TIMEOUT_MS, cannotWait: true, accept: [400, 404, 500], field: 'key' };
+      const path = ofrepPathOf(this.#address, `evaluate/flags/${encodeURIComponent(name)}`);
+      const field = name === ALL_FLAGS ? 'flags' : 'key';
+      const limits = { timeoutMs: TIMEOUT_MS, cannotWait: true, accept: [400, 404, 500], field };
       const found = await this.#session.request({ method: 'POST', path, body: { context }, ...limits });
       const answer = jsonOf(found.text);
       // Otherwise it is not about the flag, for example because the agent does not serve this path.
       if (!answer || (found.status !== 200 && !answer.errorCode)) throw errorOfAnswer(found);
       this.#trouble = undefined;
       this.#isWarned = false;
+      if (name === ALL_FLAGS && !answer.errorCode) return { value: answer.flags };
       if (results !== this.#results) return answer;
       // A constant, such as that of a killed flag, replaces the results for all contexts.
       const isConstant = ['STATIC', 'DISABLED'].includes(answer.reason);
@@ -181,4 +186,4 @@ function keyOf(name, context, attributes) {
   return key.length > KEY_LENGTH_MAX ? createHash('sha256').update(key).digest('base64') : key;
 }
 
-module.exports = { RemoteFlags };
+module.exports = { ALL_FLAGS, RemoteFlags };

@@ -26,7 +26,7 @@ class Tracking {
 
   /**
    * @param {import('../session.js').Session} session
-   * @param {string | undefined} path that of OFREP for the application; undefined without an environment
+   * @param {string | undefined} path for events; undefined without an environment
    */
   constructor(session, path) {
     this.#session = session;
@@ -35,8 +35,9 @@ class Tracking {
 
   /** @param {{ name?: string, flag?: string, context: import('./context.js').FlagContext, details?: object }} given */
   add(given) {
+    const context = jsonContext(given.context);
     // With the id, members recognise an event that is sent again.
-    const event = jsonContext({ ...given, id: randomUUID(), timestamp: Date.now() });
+    const event = jsonContext({ ...given, context, id: randomUUID(), timestamp: Date.now() });
     const bytes = Buffer.byteLength(JSON.stringify(event));
     if (this.#path === undefined) this.#warn('they need the option `environment` of `config`');
     else if (this.#session.isClosed) this.#warn('the client is closed');
@@ -75,7 +76,7 @@ class Tracking {
 
   /** @param {object[]} events */
   #call(events) {
-    return { method: 'POST', path: `${this.#path}/track`, body: { events }, timeoutMs: TIMEOUT_MS };
+    return { method: 'POST', path: this.#path ?? '', body: { events }, timeoutMs: TIMEOUT_MS };
   }
 
   #schedule() {

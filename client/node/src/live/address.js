@@ -33,10 +33,25 @@ function targetMessage({ environment, region, labels }) {
  * @param {Address} address
  */
 function pathOf({ application, document, target }) {
+  return `/v1/config/${encodeURIComponent(application)}/${encodeURIComponent(document)}${queryOf(target)}`;
+}
+
+/**
+ * The path of an operation of OFREP.
+ * @param {Address} address
+ * @param {string} operation
+ */
+function ofrepPathOf({ application, target }, operation) {
+  const place = [application, target.environment].filter(Boolean).map(encodeURIComponent).join('/');
+  return `/flags/${place}/ofrep/v1/${operation}${queryOf({ ...target, environment: '' })}`;
+}
+
+/** @param {Target} target */
+function queryOf(target) {
   const labels = Object.entries(target.labels).map(([name, value]) => `${name}=${value}`);
   const given = Object.entries({ environment: target.environment, region: target.region, labels: labels.join() });
   const query = new URLSearchParams(given.filter(([, value]) => value)).toString();
-  return `/v1/config/${encodeURIComponent(application)}/${encodeURIComponent(document)}${query && `?${query}`}`;
+  return query && `?${query}`;
 }
 
 /**
@@ -49,4 +64,4 @@ function cacheIdentity(tenant, { kind, application, document, target }) {
   return [tenant, application, name, target.environment, target.region, ...Object.entries(target.labels).flat()];
 }
 
-module.exports = { addressOfSecret, cacheIdentity, nameOf, pathOf, targetMessage };
+module.exports = { addressOfSecret, cacheIdentity, nameOf, ofrepPathOf, pathOf, targetMessage };

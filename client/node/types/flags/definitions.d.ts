@@ -1,7 +1,7 @@
 export type FlagAnswer = import("./answer.js").FlagAnswer;
 export class Definitions {
     /** @param {any} json */
-    constructor({ flagd, needs, remote, disabled }: any);
+    constructor({ flagd, extended, needs, remote, disabled }: any);
     /** @type {Map<string, Flag>} */
     flags: Map<string, Flag>;
     /**
@@ -10,16 +10,9 @@ export class Definitions {
      */
     remote: Set<string>;
 }
-/**
- * Null for the plain document, which members and agents before version 0.2 send.
- * @param {{ text: string }} content
- */
-export function parseDefinitions({ text }: {
-    text: string;
-}): Definitions | null;
 /** @typedef {import('./answer.js').FlagAnswer} FlagAnswer */
 /** A flag in flagd's format. It is compiled at its first evaluation. */
-declare class Flag {
+export class Flag {
     /**
      * @param {any} definition
      * @param {any} flagd the document that contains it
@@ -32,8 +25,16 @@ declare class Flag {
     /**
      * Undefined if only a member knows the result.
      * @param {import('./context.js').FlagContext} context
+     * @param {string} name
+     * @param {import('./mistakes.js').Warn} warn
      */
-    evaluate(context: import("./context.js").FlagContext): import("./answer.js").FlagAnswer | undefined;
+    evaluate(context: import("./context.js").FlagContext, name: string, warn: import("./mistakes.js").Warn): import("./answer.js").FlagAnswer | undefined;
     #private;
 }
-export {};
+/**
+ * Null for the plain document, which members and agents before version 0.2 send.
+ * @param {{ text: string }} content
+ */
+export function parseDefinitions({ text }: {
+    text: string;
+}): Definitions | null;

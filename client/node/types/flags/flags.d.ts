@@ -21,6 +21,7 @@ export class Flags {
      * @type {import('../live/follower.js').Follower<import('./definitions.js').Definitions | null | undefined>}
      */
     follower: import("../live/follower.js").Follower<import("./definitions.js").Definitions | null | undefined>;
+    warn: import("./mistakes.js").Warn;
     tracking: Tracking;
     /** Waits up to 2 seconds for the definitions, and never fails. */
     open(): Promise<void>;
@@ -31,6 +32,12 @@ export class Flags {
      * @returns {FlagAnswer | Promise<FlagAnswer>}
      */
     evaluate(name: string, context: FlagContext): FlagAnswer | Promise<FlagAnswer>;
+    /**
+     * The values of all flags, with at most one request. Nothing is counted.
+     * @param {FlagContext} context
+     * @returns {Promise<Record<string, any>>}
+     */
+    values(context: FlagContext): Promise<Record<string, any>>;
     get usage(): Usage;
     /** Sends the counts and events that are waiting. Returns false if no member has answered. */
     flush(): Promise<boolean>;

@@ -1,11 +1,13 @@
 export type FlagAnswer = import("./answer.js").FlagAnswer;
+/** @typedef {import('./answer.js').FlagAnswer} FlagAnswer */
+export const ALL_FLAGS: "";
 export class RemoteFlags {
     /**
      * @param {import('../session.js').Session} session
-     * @param {string} path that of OFREP for the application
+     * @param {import('../live/address.js').Address} address
      * @param {string} name for the log
      */
-    constructor(session: import("../session.js").Session, path: string, name: string);
+    constructor(session: import("../session.js").Session, address: import("../live/address.js").Address, name: string);
     /** Whether the permission for all flags may be missing. Otherwise, status 403 is about the secret of one flag. */
     mayBeDenied: boolean;
     /**

@@ -32,6 +32,12 @@ export function cacheIdentity(tenant: string, { kind, application, document, tar
 /** @param {Address} address */
 export function nameOf({ kind, application, document, target }: Address): string;
 /**
+ * The path of an operation of OFREP.
+ * @param {Address} address
+ * @param {string} operation
+ */
+export function ofrepPathOf({ application, target }: Address, operation: string): string;
+/**
  * The path at which a document is read once.
  * @param {Address} address
  */

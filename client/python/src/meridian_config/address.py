@@ -18,6 +18,12 @@ class Target:
     labels: tuple[tuple[str, str], ...] = ()
     committed_only: bool = False
 
+    def parameters(self) -> dict[str, str]:
+        """Those of a query, without empty ones."""
+        labels = ",".join(f"{name}={value}" for name, value in self.labels)
+        parameters = {"environment": self.environment, "region": self.region, "labels": labels}
+        return {name: value for name, value in parameters.items() if value}
+
     def message(self) -> dict[str, Any]:
         return {"environment": self.environment, "region": self.region, "labels": dict(self.labels)}
 
@@ -39,10 +45,7 @@ class Address:
     kind: Kind = Kind.DOCUMENT
 
     def path(self) -> str:
-        target = self.target
-        labels = ",".join(f"{name}={value}" for name, value in target.labels)
-        parameters = {"environment": target.environment, "region": target.region, "labels": labels}
-        query = urlencode({name: value for name, value in parameters.items() if value})
+        query = urlencode(self.target.parameters())
         return f"/v1/config/{quote(self.application, safe='')}/{quote(self.document, safe='')}" + (
             f"?{query}" if query else ""
         )

@@ -161,7 +161,8 @@ class MeridianProvider(AbstractProvider):
 def _attributes(context: Given) -> Context:
     if context is None:
         return {}
-    return {**context.attributes, TARGETING_KEY: context.targeting_key} if context.targeting_key else context.attributes
+    key = context.targeting_key
+    return context.attributes if key in (None, "") else {**context.attributes, TARGETING_KEY: key}
 
 
 def _details(name: str, default: T, result: Result, kind: type) -> FlagResolutionDetails[T]:

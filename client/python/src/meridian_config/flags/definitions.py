@@ -3,11 +3,13 @@
 import json
 import logging
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from ..errors import InvalidDocument, MeridianError
 from .context import Context
 from .logic import Rules
+from .mistakes import Mistakes
 from .result import NO_VALUE, Result
 from .usage import Usage
 
@@ -24,7 +26,7 @@ def _ask_member(_: Context) -> None:
 class Definitions:
     """One version of the definitions. Each flag is prepared at its first evaluation."""
 
-    def __init__(self, text: str, usage: Usage) -> None:
+    def __init__(self, text: str, usage: Usage, mistakes: Mistakes) -> None:
         fields = json.loads(text)
         # Members and agents of version 0.1 send the document as it was written.
         self.is_plain = not isinstance(fields, dict) or "flagd" not in fields
@@ -33,14 +35,17 @@ class Definitions:
             raise InvalidDocument.at(
                 tuple(str(fields.get("invalid", "")).split("/")[1:]), "the definitions are invalid"
             )
-        self._flags: dict[str, Any] = fields["flagd"].get("flags", {})
+        self._flags: dict[str, Any] = fields["flagd"].get("flags", {}) | fields.get("extended", {})
+        # Earlier members do not take the key 42 for "42" in all rules.
+        self.has_numeric_keys = "extended" in fields
         self._evaluators = fields["flagd"].get("$evaluators", {})
         self._metadata = fields["flagd"].get("metadata", {})
         self._needs: dict[str, Any] = fields.get("needs", {})
-        self._remote = frozenset(fields.get("remote", ()))
+        self._remote = frozenset(fields.get("remote", ())) - self._flags.keys()
         # For flagd, a disabled flag with an `off` variant is a constant.
         self._disabled = frozenset(fields.get("disabled", ()))
         self._usage = usage
+        self._mistakes = mistakes
         self._prepared: dict[str, Evaluate] = {}
 
     def evaluate(self, name: str, context: Context) -> Result | None:
@@ -51,6 +56,9 @@ class Definitions:
                 return None if self.is_plain else not_found(name)
             evaluate = self._prepared[name] = self._prepare(name)
         return evaluate(context)
+
+    def names(self) -> list[str]:
+        return sorted(self._flags.keys() | self._remote)
 
     def attributes(self, name: str) -> list[str] | None:
         """The attributes on which the result of a flag depends, if they are known."""
@@ -84,7 +92,7 @@ class Definitions:
     def _with_rules(self, name: str) -> Evaluate:
         flag = self._flags[name]
         try:
-            variant_of = Rules(flag["targeting"], self._evaluators).variant
+            variant_of = Rules(flag["targeting"], self._evaluators, partial(self._mistakes.warn, name)).variant
         except Exception as error:
             # For example an operator of a newer member.
             log.debug("flag %s is evaluated by a member: preparing it raised %s", name, type(error).__name__)

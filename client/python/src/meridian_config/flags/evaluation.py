@@ -2,7 +2,6 @@
 
 import asyncio
 import concurrent.futures
-import logging
 import threading
 import time
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -12,10 +11,11 @@ from ..address import Address
 from ..awaiting import in_thread
 from ..errors import MeridianError, PermissionDenied
 from ..opening import Opening, source_of
-from .context import Context
+from .context import TARGETING_KEY, Context, InvalidContext, as_context, for_member, key_text
 from .definitions import Definitions, not_found
 from .followed import FollowedDefinitions
-from .remote import Question, Remote
+from .mistakes import NO_KEY, Mistakes
+from .remote import ALL_FLAGS, Question, Remote
 from .result import NO_VALUE, Result
 from .tracking import Tracking
 from .usage import Usage
@@ -24,10 +24,8 @@ if TYPE_CHECKING:
     from ..session import Session
 
 T = TypeVar("T")
-log = logging.getLogger("meridian")
 
 _DENIED_PAUSE_SECONDS = 1.0
-_WARNINGS_MAX = 100
 
 
 class Flags:
@@ -38,16 +36,16 @@ class Flags:
         self._usage = usage = Usage(session, address)
         self._remote = Remote(session, address, usage)
         self.tracking = Tracking(session, address)
+        self._mistakes = mistakes = Mistakes(str(address))
 
         def parse(text: str) -> Definitions | None:
-            return Definitions(text, usage)
+            return Definitions(text, usage, mistakes)
 
         self.definitions = FollowedDefinitions(source_of(session, address, parse, cache), self._remote)
         self._is_open = False
         self._opening = threading.Lock()
         # Until when the last definitions answer without asking whether the permission is back.
         self._denied_until = 0.0
-        self._warned: set[str] = set()
 
     @classmethod
     def of(cls, session: "Session", address: Address, cache: str) -> "Flags":
@@ -67,47 +65,82 @@ class Flags:
                 self._usage.start()
                 self._is_open = True
 
-    def evaluate(self, name: str, context: Context) -> Result:
+    def evaluate(self, name: str, given: object) -> Result:
         """Raises `MeridianError` if the flag needs a member that does not answer, and has no last result."""
         fork.notice()
         if not self._is_open:
             self.open()
-        if (result := self._local(name, context)) is not None:
-            return result
-        try:
-            if isinstance(question := self._ask(name, context), Result):
-                return question
-            concurrent.futures.wait([question.answer], question.seconds)
-            return self._remote.conclude(question)
-        except MeridianError as error:
-            return self._after_failure(name, context, error)
 
-    async def evaluate_async(self, name: str, context: Context) -> Result:
+        try:
+            context = given if type(given) is dict else as_context(given)
+            result = self._local(name, context) or self._wait(self._ask(name, context))
+        except InvalidContext as error:
+            result = _invalid(error)
+        except MeridianError as error:
+            result = self._after_failure(name, context, error)
+        if result.error:
+            self._mistakes.warn(name, result.details)
+        return result
+
+    async def evaluate_async(self, name: str, given: object) -> Result:
         fork.notice()
         if not self._is_open:
             await in_thread(self.open)
-        if (result := self._local(name, context)) is not None:
-            return result
+
         try:
-            if isinstance(question := self._ask(name, context), Result):
-                return question
-            await asyncio.wait([asyncio.wrap_future(question.answer)], timeout=question.seconds)
-            return self._remote.conclude(question)
+            context = given if type(given) is dict else as_context(given)
+            result = self._local(name, context) or self._ask(name, context)
+            if isinstance(result, Question):
+                await asyncio.wait([asyncio.wrap_future(result.answer)], timeout=result.seconds)
+                result = self._remote.conclude(result)
+        except InvalidContext as error:
+            result = _invalid(error)
         except MeridianError as error:
-            return self._after_failure(name, context, error)
+            result = self._after_failure(name, context, error)
+        if result.error:
+            self._mistakes.warn(name, result.details)
+        return result
+
+    def values(self, given: object) -> dict[str, Any]:
+        """The values of all flags, with at most one request. Nothing is counted."""
+        self.open()
+        definitions = self.definitions.held.value
+        results: dict[str, Result | None] = {}
+        try:
+            context = as_context(given)
+            if definitions is not None:
+                results = {name: definitions.evaluate(name, context) for name in definitions.names()}
+            is_known = not definitions.is_plain if definitions else self.definitions.is_missing
+            if not is_known or not all(results.values()):
+                results |= {name: results.get(name) or Result(value) for name, value in self._ask_all(context).items()}
+        except (InvalidContext, MeridianError) as error:
+            self._mistakes.warn("*", f"`all_flags` leaves flags out: {error}")
+        return {name: one.typed(type(None)) for name, one in results.items() if one and one.value is not NO_VALUE}
+
+    def _ask_all(self, context: Context) -> dict[str, Any]:
+        result = self._wait(self._ask(ALL_FLAGS, context))
+        if result.error:
+            raise MeridianError(result.details, code=result.error)
+        return dict(result.value)
+
+    def _wait(self, question: Result | Question) -> Result:
+        if isinstance(question, Result):
+            return question
+        concurrent.futures.wait([question.answer], question.seconds)
+        return self._remote.conclude(question)
 
     def answer(self, name: str, result: Result) -> dict[str, Any]:
         """The answer of OFREP, with ``stale`` if it may be out of date."""
         is_stale = result.reason == "STALE" or self.definitions.staleness() is not None
         return result.answer(name) | ({"stale": True} if is_stale else {})
 
-    def value(self, name: str, default: T, context: Context) -> T:
+    def value(self, name: str, default: T, context: object) -> T:
         try:
             return self._value(name, default, self.evaluate(name, context))
         except MeridianError as error:
             return self._value(name, default, failed(error))
 
-    async def value_async(self, name: str, default: T, context: Context) -> T:
+    async def value_async(self, name: str, default: T, context: object) -> T:
         try:
             return self._value(name, default, await self.evaluate_async(name, context))
         except MeridianError as error:
@@ -118,12 +151,9 @@ class Flags:
         if value is not None:
             typed: T = value
             return typed
-        # The caller gets no error, so a misspelt name would go unnoticed.
-        is_wrong = result.error or result.value is not NO_VALUE
-        if is_wrong and name not in self._warned and len(self._warned) < _WARNINGS_MAX:
-            self._warned.add(name)
+        if result.error or result.value is not NO_VALUE:
             problem = result.details or f"its value is no {type(default).__name__}"
-            log.warning("%s: flag %s has the program's default: %s", self.definitions.name, name, problem)
+            self._mistakes.warn(name, f"it has the program's default: {problem}")
         return default
 
     def _local(self, name: str, context: Context) -> Result | None:
@@ -142,7 +172,10 @@ class Flags:
     def _ask(self, name: str, context: Context) -> Result | Question:
         definitions = self.definitions.held.value
         is_current = definitions is not None and not self.definitions.is_refused
-        return self._remote.ask(name, context, definitions.attributes(name) if definitions and is_current else None)
+        sent = for_member(context, has_text_key=not (definitions and definitions.has_numeric_keys))
+        if sent.keys() & {TARGETING_KEY, "targeting_key"} and key_text(sent.get(TARGETING_KEY)) is None:
+            self._mistakes.warn(name or "*", NO_KEY)
+        return self._remote.ask(name, sent, definitions.attributes(name) if definitions and is_current else None)
 
     def _after_failure(self, name: str, context: Context, error: MeridianError) -> Result:
         """The last definitions stay if the program loses its permission, as documents do."""
@@ -171,6 +204,10 @@ class Flags:
             self._usage.start()
             # The providers check the heartbeats with a timer.
             self.definitions._notify()
+
+
+def _invalid(error: InvalidContext) -> Result:
+    return Result(error="INVALID_CONTEXT", details=str(error))
 
 
 def failed(error: MeridianError) -> Result:

@@ -12,25 +12,22 @@ from functools import partial
 from typing import Any
 
 from .attributes import FALSE, TRUE, Attributes, Inexact, Reader, number
-from .context import Context
+from .conditions import NUMBERS, ORDERS, VERSION_RELATIONS, Relation, Test, compile_tests
+from .context import TARGETING_KEY, Context, key_text
 from .hashing import hash_text
+from .mistakes import Warn
 from .version import precedence
 
 Expression = Callable[[Attributes], Any]
-Relation = Callable[[Any, Any], bool]
-
-_NUMBERS = (int, float)
-_ORDERS: dict[str, Relation] = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
-_VERSION_RELATIONS = _ORDERS | {"=": operator.eq, "!=": operator.ne}
 
 
 class Rules:
     """The logic that a member has compiled from the rules of a flag. Any thread may evaluate it."""
 
-    def __init__(self, targeting: dict[str, Any], evaluators: Mapping[str, Any]) -> None:
+    def __init__(self, targeting: dict[str, Any], evaluators: Mapping[str, Any], warn: Warn) -> None:
         compiler = _Compiler(evaluators)
         self._variant = compiler.compile(targeting)
-        self._read = Reader(compiler.paths).read
+        self._read = Reader(compiler.paths, compiler.tested, warn).read
 
     def variant(self, context: Context) -> object:
         """The name of the variant; None for the default variant."""
@@ -42,6 +39,7 @@ class _Compiler:
 
     def __init__(self, evaluators: Mapping[str, Any]) -> None:
         self.paths: set[str] = set()
+        self.tested: set[str] = set()
         self._evaluators = evaluators
         self._references: dict[str, Expression] = {}
 
@@ -57,6 +55,14 @@ class _Compiler:
             if arguments not in self._references:
                 self._references[arguments] = self.compile(self._evaluators[arguments])
             return self._references[arguments]
+        if name == "passes":
+            self.tested.add(arguments[0])
+            return _passes(arguments[0], compile_tests(arguments[1]))
+
+        match logic:
+            case {"and": [{"or": _}, {"in": [str(), _]} as search]}:
+                # The guard before a search is for other engines, and misses a list that begins with null.
+                return self.compile(search)
         if name in _WITH_EXPRESSIONS:
             return _WITH_EXPRESSIONS[name](*map(self.compile, arguments))
         if name == "in" and isinstance(arguments[0], str):
@@ -71,7 +77,17 @@ def _constant(value: Any) -> Any:
         raise Inexact
     if isinstance(value, list):
         return frozenset(map(_constant, value))
-    return number(value) if type(value) in _NUMBERS else value
+    return number(value) if type(value) in NUMBERS else value
+
+
+def _passes(path: str, test: Test) -> Expression:
+    def evaluate(attributes: Attributes) -> bool:
+        value = attributes[path,]
+        if path == TARGETING_KEY and type(value) in NUMBERS and (key := key_text(value)) and test(key):
+            return True
+        return value is not None and test(value)
+
+    return evaluate
 
 
 def _if(*parts: Expression) -> Expression:
@@ -110,7 +126,7 @@ def _or(*conditions: Expression) -> Expression:
 def _order(holds: Relation, left: Expression, right: Expression, last: Expression | None = None) -> Expression:
     def evaluate(attributes: Attributes) -> bool:
         first, second = left(attributes), right(attributes)
-        return type(first) in _NUMBERS and type(second) in _NUMBERS and holds(first, second)
+        return type(first) in NUMBERS and type(second) in NUMBERS and holds(first, second)
 
     return evaluate if last is None else _and(evaluate, _order(holds, right, last))
 
@@ -142,11 +158,11 @@ def _affix(has: Callable[[str, str], bool], value: Expression, part: str) -> Exp
 
 
 def _remainder(value: Expression, divisor: int) -> Expression:
-    return lambda attributes: found % divisor if type(found := value(attributes)) in _NUMBERS else None
+    return lambda attributes: found % divisor if type(found := value(attributes)) in NUMBERS else None
 
 
 def _sem_ver(value: Expression, relation: str, bound: str) -> Expression:
-    holds, limit = _VERSION_RELATIONS[relation], precedence(bound)
+    holds, limit = VERSION_RELATIONS[relation], precedence(bound)
 
     def evaluate(attributes: Attributes) -> bool:
         text = value(attributes)
@@ -166,9 +182,10 @@ _WITH_EXPRESSIONS: dict[str, Callable[..., Expression]] = {
     "and": _and,
     "or": _or,
     "!": lambda value: lambda attributes: not value(attributes),
-    "!!": lambda value: lambda attributes: bool(value(attributes)),
+    # Members write it only to ask whether there is a targeting key.
+    "!!": lambda value: lambda attributes: type(key := value(attributes)) is str and key != "",
     "cat": _cat,
-    **{name: partial(_order, holds) for name, holds in _ORDERS.items()},
+    **{name: partial(_order, holds) for name, holds in ORDERS.items()},
 }
 # Only the first argument of these operators is an expression.
 _WITH_CONSTANTS: dict[str, Callable[..., Expression]] = {

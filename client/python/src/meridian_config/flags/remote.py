@@ -16,12 +16,11 @@ from collections import OrderedDict
 from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
-from urllib.parse import quote
+from urllib.parse import quote, urlencode
 
 from ..address import Address
 from ..errors import MeridianError, PermissionDenied, Unauthenticated, Unavailable, closed, error_of_answer
 from ..request import Request
-from .context import Context, to_json
 from .result import Result
 from .usage import Usage
 
@@ -29,6 +28,9 @@ if TYPE_CHECKING:
     from ..session import Session
 
 log = logging.getLogger("meridian")
+
+# In place of a name, asks for the values of all flags. They are too large to be remembered.
+ALL_FLAGS = ""
 
 _RESULTS_MAX = 10_000
 _REQUESTS_MAX = 1_000
@@ -43,7 +45,8 @@ _Key = tuple[int, str, bytes]
 
 def ofrep_path(address: Address, operation: str) -> str:
     place = [quote(part, safe="") for part in (address.application, address.target.environment) if part]
-    return f"/flags/{'/'.join(place)}/ofrep/v1/{operation}"
+    query = urlencode({name: value for name, value in address.target.parameters().items() if name != "environment"})
+    return f"/flags/{'/'.join(place)}/ofrep/v1/{operation}" + (f"?{query}" if query else "")
 
 
 @dataclass(frozen=True)
@@ -101,9 +104,8 @@ class Remote:
             self._is_warned = True
             log.warning("%s: flags keep their last values until a member answers: %s", self._address, error)
 
-    def ask(self, name: str, context: Context, attributes: list[str] | None) -> Result | Question:
+    def ask(self, name: str, sent: dict[str, Any], attributes: list[str] | None) -> Result | Question:
         """Starts a request, or answers at once. Raises `MeridianError` if there is neither a member nor a last result."""
-        sent = to_json(context)
         digest = _digest(sent, attributes)
         with self._lock:
             key = (self._number, name, digest)
@@ -178,19 +180,22 @@ class Remote:
         except Exception as error:
             answer = MeridianError(f"an unexpected answer: {type(error).__name__}", code="INVALID_ANSWER")
         with self._lock:
-            if isinstance(answer, Result):
+            if isinstance(answer, Result) and key[1] != ALL_FLAGS:
                 self._remember(key, answer)
             future = self._asked.pop(key)
         future.set_result(answer)
 
     def _request(self, name: str, context: dict[str, Any]) -> Result:
         path = ofrep_path(self._address, f"evaluate/flags/{quote(name, safe='')}")
-        request = Request("POST", path, {"context": context}, expects="reason", accept=(400, 404), is_hasty=True)
+        field = "flags" if name == ALL_FLAGS else "reason"
+        request = Request("POST", path, {"context": context}, expects=field, accept=(400, 404), is_hasty=True)
         answer = self._session.request(request, _TIMEOUT_SECONDS)
         fields = answer.json()
         if answer.status != 200 and "errorCode" not in fields:
             # It is not about the flag, for example because the agent does not serve the application.
             raise error_of_answer(answer.status, fields)
+        if "flags" in fields:
+            return Result({one["key"]: one["value"] for one in fields["flags"] if "value" in one}, reason="UNKNOWN")
         return Result.of_answer(fields)
 
     def _remember(self, key: _Key, result: Result) -> None:

@@ -12,7 +12,7 @@ from .. import fork
 from ..address import Address
 from ..errors import MeridianError, Unavailable
 from ..request import Request
-from .context import Context, to_json
+from .context import InvalidContext, for_member, to_json
 from .remote import ofrep_path
 
 if TYPE_CHECKING:
@@ -42,11 +42,11 @@ class Tracking:
         # A flush also waits for the batch that another thread is sending.
         self._sending = threading.Lock()
 
-    def add_named(self, name: str, context: Context, value: float | None) -> None:
+    def add_named(self, name: str, context: object, value: float | None) -> None:
         has_value = value is not None and math.isfinite(value)
         self.add({"name": name} | ({"details": {"value": to_json(value)}} if has_value else {}), context)
 
-    def add(self, event: dict[str, Any], context: Context) -> None:
+    def add(self, event: dict[str, Any], context: object) -> None:
         fork.notice()
         if not self._address.target.environment:
             self._warn("experiments need an environment")
@@ -56,8 +56,14 @@ class Tracking:
             return
         if len(self._events) == _WAITING_MAX:
             self._warn(f"more than {_WAITING_MAX} are waiting for a member")
+        try:
+            sent = for_member(context, has_text_key=True)
+        except InvalidContext as error:
+            self._warn(str(error))
+            return
+
         # With its id, a repeated event counts once.
-        known = {"id": secrets.token_hex(12), "timestamp": int(time.time() * 1_000), "context": to_json(context)}
+        known = {"id": secrets.token_hex(12), "timestamp": int(time.time() * 1_000), "context": sent}
         self._events.append(event | known)
         self._send_after(_DELAY_SECONDS)
 

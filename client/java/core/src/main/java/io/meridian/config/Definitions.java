@@ -1,15 +1,18 @@
 package io.meridian.config;
 
 import io.meridian.config.rules.Interpreter;
+import io.meridian.config.rules.Values;
 import java.nio.charset.StandardCharsets;
 import java.util.Collections;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BiConsumer;
 import java.util.function.Function;
 import java.util.stream.Collectors;
 
@@ -18,6 +21,7 @@ import java.util.stream.Collectors;
  *
  * <pre>
  *   {"flagd":  {"flags": {..}, "$evaluators": {..}, "metadata": {..}},    flagd's definitions
+ *    "extended": {"new": {..}},                                           more flags; "remote" names them for earlier clients
  *    "needs":  {"basket": {"attributes": ["plan"]}},                      what the rules of each flag read
  *    "disabled": ["pay"],                                                 flags that are killed or disabled
  *    "remote": ["beta"]}                                                  flags that only members evaluate exactly
@@ -30,9 +34,14 @@ final class Definitions {
    * @param otherwise the result if no rule applies; null if a member has to evaluate the flag
    * @param rules null for a constant
    * @param attributes those that the result depends on; null if unknown
+   * @param readsKey whether the targeting key is one of them
    */
-  record Prepared(Outcome otherwise, Interpreter rules, Map<String, Outcome> variants, Set<String> attributes) {
+  record Prepared(Outcome otherwise, Interpreter rules, Map<String, Outcome> variants, Set<String> attributes, boolean readsKey) {
     static final Prepared REMOTE = new Prepared(null, null, Map.of(), null);
+
+    Prepared(Outcome otherwise, Interpreter rules, Map<String, Outcome> variants, Set<String> attributes) {
+      this(otherwise, rules, variants, attributes, attributes != null && attributes.contains(Values.TARGETING_KEY));
+    }
 
     /** Returns null if a member has to be asked. */
     Outcome evaluate(Map<String, ?> context) {
@@ -40,7 +49,7 @@ final class Definitions {
         return otherwise;
       }
       try {
-        String variant = rules.variant(name -> Contexts.plain(context.get(name)));
+        String variant = rules.variant(name -> Contexts.attribute(context, name));
         return variant == null ? otherwise : variants.get(variant);
       } catch (RuntimeException inexact) {
         return null;
@@ -52,7 +61,7 @@ final class Definitions {
   record Outcome(Flag flag, FlagUsage.Counter counter) {}
 
   /** The default of the live value. */
-  static final Definitions NONE = new Definitions(Map.of(), null);
+  static final Definitions NONE = new Definitions(Map.of(), null, null);
 
   private final Map<String, String> flagd;
   private final Map<String, String> flags;
@@ -71,28 +80,40 @@ final class Definitions {
 
   private final Map<String, Prepared> prepared = new ConcurrentHashMap<>();
 
-  private Definitions(Map<String, String> fields, FlagUsage usage) {
+  private Definitions(Map<String, String> fields, FlagUsage usage, BiConsumer<String, String> warn) {
     this.usage = usage;
     flagd = Json.membersOrNone(fields.get("flagd"));
-    flags = Json.membersOrNone(flagd.get("flags"));
+    flags = new HashMap<>(Json.membersOrNone(flagd.get("flags")));
+    flags.putAll(Json.membersOrNone(fields.get("extended")));
     needs = Json.membersOrNone(fields.get("needs"));
     areAllRemote = "true".equals(fields.get("remote"));
-    remote = areAllRemote ? Set.of() : texts(fields.get("remote"));
+    remote = new HashSet<>(areAllRemote ? Set.of() : texts(fields.get("remote")));
+    remote.removeIf(flags::containsKey);
     disabled = texts(fields.get("disabled"));
     Map<String, String> shared = Json.membersOrNone(flagd.get("$evaluators"));
-    compiler = Interpreter.compiler(name -> Json.tree(shared.get(name)));
+    compiler = Interpreter.compiler(name -> Json.tree(shared.get(name)), warn);
   }
 
-  static Definitions parse(byte[] json, FlagUsage usage) throws InvalidDocumentException {
+  static Definitions parse(byte[] json, FlagUsage usage, Mistakes mistakes) throws InvalidDocumentException {
     Map<String, String> fields = Json.members(new String(json, StandardCharsets.UTF_8));
     if (!fields.getOrDefault("flagd", "").startsWith("{")) {
       throw new InvalidDocumentException(Json.text(fields.get("invalid")), "the definitions of the flags are invalid");
     }
-    return new Definitions(fields, usage);
+    return new Definitions(fields, usage, mistakes::ofAttribute);
   }
 
   private static Set<String> texts(String list) {
     return Json.items(list).stream().map(Json::text).collect(Collectors.toSet());
+  }
+
+  /** The flags whose rules the program has. */
+  Set<String> localNames() {
+    return flags.keySet();
+  }
+
+  /** Whether there can be others. */
+  boolean hasRemoteFlags() {
+    return this == NONE || areAllRemote || !remote.isEmpty();
   }
 
   /** Returns null if there is no such flag. */

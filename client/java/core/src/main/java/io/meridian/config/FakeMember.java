@@ -252,7 +252,7 @@ public final class FakeMember implements AutoCloseable {
   }
 
   private Answer flag(String name) {
-    String found = flags.get(name);
+    String found = name.equals(RemoteFlags.ALL) ? "{\"flags\":[" + String.join(",", flags.values()) + "]}" : flags.get(name);
     return found == null ? Answer.of(404, Map.of("key", name, "errorCode", "FLAG_NOT_FOUND")) : new Answer(200, "", found);
   }
 

@@ -4,7 +4,9 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
@@ -25,6 +27,7 @@ public final class Flags {
   private final Document document;
   private final FlagUsage usage;
   private final RemoteFlags remote;
+  private final Mistakes mistakes;
   private final Tracking tracking;
   private final List<Consumer<Boolean>> staleListeners = new CopyOnWriteArrayList<>();
   private final Lane staleLane;
@@ -44,15 +47,16 @@ public final class Flags {
     String environment = target.environment().isEmpty() ? "" : "/" + Document.encoded(target.environment());
     String protocol = "/flags/" + Document.encoded(application) + environment + "/ofrep/v1";
     usage = new FlagUsage(client, application, target.environment());
-    remote = new RemoteFlags(client, document, protocol + "/evaluate/flags/");
-    tracking = new Tracking(client, protocol + "/track");
+    remote = new RemoteFlags(client, document, protocol + "/evaluate/flags/", target.flagsQuery());
+    mistakes = new Mistakes(document);
+    tracking = new Tracking(client, protocol + "/track" + target.flagsQuery());
     staleLane = client.callbacks().lane(this::tellStaleListeners);
   }
 
   /** Starts to follow the definitions, unless that was done before. */
   synchronized void open() {
     if (definitions == null) {
-      definitions = Live.open(document, json -> Definitions.parse(json, usage), Definitions.NONE, this::observe);
+      definitions = Live.open(document, json -> Definitions.parse(json, usage, mistakes), Definitions.NONE, this::observe);
       usage.start();
       client.timers().every(STALE_MILLIS, this::noticeStale);
     }
@@ -62,14 +66,56 @@ public final class Flags {
    * Evaluates a flag. Programs usually use OpenFeature, whose provider calls this.
    *
    * @param name the name of the flag
-   * @param context attributes of the user; {@code targetingKey} identifies the user. Dates and other objects count as their texts
+   * @param context attributes of the user; {@code targetingKey} identifies the user. Records count as maps, other objects as texts
    * @throws MeridianException with the code of OpenFeature, such as {@code FLAG_NOT_FOUND}, or if there is no result during an outage
    */
   public Flag evaluate(String name, Map<String, ?> context) {
     // Read first, so that it cannot belong to later definitions than the result.
     boolean isStale = isStale();
-    Flag flag = evaluate(definitions.current(), name, context);
-    return isStale ? flag.asStale() : flag;
+    try {
+      Flag flag = evaluate(definitions.current(), name, context == null ? Map.of() : context);
+      return isStale ? flag.asStale() : flag;
+    } catch (MeridianException error) {
+      // OpenFeature turns the error into the default. Outages have their own warning.
+      if (error.code().equals(NOT_FOUND) || error.code().equals("INVALID_CONTEXT")) {
+        mistakes.ofFlag(name, error.getMessage());
+      }
+      throw error;
+    }
+  }
+
+  /**
+   * Returns the values of all flags for a user, with at most one request. Flags without a value are left out. It counts neither as usage
+   * nor as an exposure.
+   *
+   * @param context as for {@link #evaluate}
+   */
+  public Map<String, Object> all(Map<String, ?> context) {
+    Live.Current<Definitions> version = definitions.current();
+    Map<String, Object> values = new TreeMap<>();
+    boolean needsMember = version.value().hasRemoteFlags();
+    for (String name : version.value().localNames()) {
+      Definitions.Prepared flag = version.value().find(name);
+      mistakes.checkKey(name, flag, context);
+      Definitions.Outcome outcome = flag.evaluate(context);
+      if (outcome == null) {
+        needsMember = true;
+      } else {
+        values.put(name, outcome.flag().forCaller().value());
+      }
+    }
+
+    try {
+      for (Object one : needsMember ? (List<?>) remote.evaluate(version, RemoteFlags.ALL, context, null).value() : List.of()) {
+        if (one instanceof Map<?, ?> answer && answer.get("key") instanceof String name && !values.containsKey(name)) {
+          values.put(name, answer.get("value"));
+        }
+      }
+    } catch (MeridianException error) {
+      mistakes.ofFlag("*", "`all` leaves flags out: " + error.getMessage());
+    }
+    values.values().removeIf(Objects::isNull);
+    return values;
   }
 
   private Flag evaluate(Live.Current<Definitions> version, String name, Map<String, ?> context) {
@@ -91,6 +137,8 @@ public final class Flags {
     if (flag == null) {
       throw notFound(name, "");
     }
+
+    mistakes.checkKey(name, flag, context);
     Definitions.Outcome outcome = flag.evaluate(context);
     if (outcome == null) {
       return remote.evaluate(version, name, context, flag.attributes());

@@ -37,6 +37,9 @@ final class RemoteFlags {
    */
   private record Version(long number, long revision, long generation) {}
 
+  /** In place of a name, asks for the answers about all flags, as a list. It is too large to be remembered. */
+  static final String ALL = "";
+
   private static final int RESULTS_MAX = 10_000;
   private static final long REQUEST_MILLIS = 2_000;
 
@@ -49,6 +52,7 @@ final class RemoteFlags {
   private final MeridianClient client;
   private final Document document;
   private final String path;
+  private final String query;
 
   /** The least recently used comes first. Guarded by this object, like all that follows. */
   private final Map<Key, Flag> results = new LinkedHashMap<>(16, 0.75f, true);
@@ -63,10 +67,11 @@ final class RemoteFlags {
   /** At a rate limit, refusals and answers alternate. They count as one outage. */
   private Deadline quietUntil = Deadline.after(0);
 
-  RemoteFlags(MeridianClient client, Document document, String path) {
+  RemoteFlags(MeridianClient client, Document document, String path, String query) {
     this.client = client;
     this.document = document;
     this.path = path;
+    this.query = query;
   }
 
   /** {@code needed} are the attributes that the result depends on; null if that is unknown. */
@@ -75,8 +80,8 @@ final class RemoteFlags {
     Version version = new Version(definitions.number(), definitions.revision(), client.members().epoch.generation());
     Key key = new Key(version, name, hash(attributes, needed));
     Request request =
-        Request.json("POST", path + Document.encoded(name), Map.of("context", attributes))
-            .expecting("key").repeated(Request.Repetition.IMMEDIATE);
+        Request.json("POST", path + Document.encoded(name) + query, Map.of("context", attributes))
+            .expecting(name.equals(ALL) ? "flags" : "key").repeated(Request.Repetition.IMMEDIATE);
     Flag last;
     MeridianException why;
     synchronized (this) {
@@ -142,7 +147,12 @@ final class RemoteFlags {
 
   private Flag ask(Key key, Request request) {
     try {
-      Flag flag = Flag.of(client.members().send(request, REQUEST_MILLIS).fields());
+      Map<String, String> fields = client.members().send(request, REQUEST_MILLIS).fields();
+      if (key.flag().equals(ALL)) {
+        return new Flag(Json.tree(fields.getOrDefault("flags", "[]")), "", "UNKNOWN", Map.of());
+      }
+
+      Flag flag = Flag.of(fields);
       remember(key, flag);
       return flag;
     } catch (IllegalArgumentException invalid) {

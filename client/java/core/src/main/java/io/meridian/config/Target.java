@@ -5,6 +5,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.SortedMap;
+import java.util.StringJoiner;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
 
@@ -27,6 +28,18 @@ record Target(String environment, String region, SortedMap<String, String> label
 
   String labelText() {
     return labels.entrySet().stream().map(label -> label.getKey() + "=" + label.getValue()).collect(Collectors.joining(","));
+  }
+
+  /** The query of requests for flags, whose path has the environment. */
+  String flagsQuery() {
+    StringJoiner query = new StringJoiner("&", "?", "").setEmptyValue("");
+    if (!region.isEmpty()) {
+      query.add("region=" + Document.encoded(region));
+    }
+    if (!labels.isEmpty()) {
+      query.add("labels=" + Document.encoded(labelText()));
+    }
+    return query.toString();
   }
 
   Map<String, Object> json() {

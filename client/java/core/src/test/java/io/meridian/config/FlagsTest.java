@@ -72,11 +72,17 @@ class FlagsTest extends FakeMemberTest {
   }
 
   @Test
+  void theFakeMemberHasAllFlags() {
+    member.setFlag("beta", true);
+    assertEquals(Map.of("beta", true), client.config("shop").region("eu").flags().all(Map.of()));
+  }
+
+  @Test
   void contextsBecomeJson() {
     Map<String, Object> context =
         Map.of("id", new UUID(0, 1), "day", LocalDate.of(2030, 1, 2), "share", 0.1f, "none", Double.NaN, "sizes", new int[] {1, 2});
     assertEquals(
-        Map.of("id", "00000000-0000-0000-0000-000000000001", "day", "2030-01-02", "share", 0.1, "sizes", List.of(1, 2)),
+        Map.of("id", "00000000-0000-0000-0000-000000000001", "day", "2030-01-02T00:00:00Z", "share", 0.1, "sizes", List.of(1, 2)),
         Contexts.attributes(context));
   }
 }

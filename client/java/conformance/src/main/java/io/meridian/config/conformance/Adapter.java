@@ -142,6 +142,9 @@ public final class Adapter {
     ConfigScope found = client.config(text(command, "application"));
     found = command.hasNonNull("environment") ? found.environment(text(command, "environment")) : found;
     found = command.hasNonNull("region") ? found.region(text(command, "region")) : found;
+    for (Map.Entry<String, JsonNode> label : command.path("labels").properties()) {
+      found = found.label(label.getKey(), label.getValue().asText());
+    }
     return command.hasNonNull("cache") ? found.cache(Path.of(text(command, "cache"))) : found;
   }
 
@@ -168,6 +171,7 @@ public final class Adapter {
         yield Map.of("value", secret.text(), "shown", secret.toString());
       }
       case "flag" -> flags.one(command);
+      case "all_flags", "native_flags" -> AllFlags.run(scope(client, command).flags(), command);
       case "flags" -> flags.many(command);
       case "callbacks" -> {
         if (id.isEmpty()) {

@@ -5,6 +5,7 @@ import io.meridian.config.rules.Interpreter.Operator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.BiConsumer;
 import java.util.function.Function;
 import java.util.stream.Stream;
 
@@ -17,7 +18,8 @@ final class Compiler {
   private static final Map<String, Operator> UNARY =
       Map.of(
           "!", (arguments, attributes) -> !Operators.isTruthy(arguments[0].run(attributes)),
-          "!!", (arguments, attributes) -> Operators.isTruthy(arguments[0].run(attributes)));
+          // Members write it only to ask whether there is a targeting key.
+          "!!", (arguments, attributes) -> arguments[0].run(attributes) instanceof String key && !key.isEmpty());
 
   private static final Map<String, Operator> BINARY =
       Map.of(
@@ -33,6 +35,7 @@ final class Compiler {
           "ends_with", Operators::endsWith);
 
   private final Function<String, Object> shared;
+  private final BiConsumer<String, String> warn;
 
   /** Many flags can refer to one large segment. */
   private final Map<String, Call> compiled = new HashMap<>();
@@ -40,7 +43,8 @@ final class Compiler {
   /** Prevents cycles. Members write no references in shared expressions. */
   private boolean isInShared;
 
-  Compiler(Function<String, Object> shared) {
+  Compiler(Function<String, Object> shared, BiConsumer<String, String> warn) {
+    this.warn = warn;
     this.shared = shared;
   }
 
@@ -62,7 +66,12 @@ final class Compiler {
   private Call compile(String name, List<?> arguments) {
     Object first = arguments.get(0);
     if (name.equals("var") && arguments.size() == 1) {
-      return node(Variable.of((String) first));
+      return node(Variable.of((String) first, warn));
+    } else if (name.equals("passes")) {
+      return node(new Variable((String) first, warn).passes(Conditions.compile(arguments.get(1))));
+    } else if (name.equals("and") && arguments.size() == 2 && operand(first, "or") != null && operand(arguments.get(1), "in") instanceof String) {
+      // The guard before a search is for other engines, and misses a list that begins with null.
+      return compile(arguments.get(1));
     } else if (name.equals("$ref")) {
       return reference((String) first);
     } else if (name.equals("fractional")) {
@@ -80,6 +89,11 @@ final class Compiler {
       throw new Inexact();
     }
     return node(operator, arguments.toArray());
+  }
+
+  /** The first argument of an expression; null if it has another operator. */
+  private static Object operand(Object logic, String operator) {
+    return logic instanceof Map<?, ?> call && call.get(operator) instanceof List<?> arguments ? arguments.get(0) : null;
   }
 
   private Call node(Operator operator, Object... arguments) {

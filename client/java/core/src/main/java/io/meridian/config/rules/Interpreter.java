@@ -1,5 +1,6 @@
 package io.meridian.config.rules;
 
+import java.util.function.BiConsumer;
 import java.util.function.Function;
 
 /**
@@ -21,6 +22,9 @@ public final class Interpreter {
     }
   }
 
+  /** An attribute that is null, as opposed to a missing one. */
+  public static final Object NULL = new Object();
+
   private final Call root;
 
   Interpreter(Call root) {
@@ -33,7 +37,17 @@ public final class Interpreter {
    * @param shared returns an expression of {@code $evaluators} by its name
    */
   public static Function<Object, Interpreter> compiler(Function<String, Object> shared) {
-    Compiler compiler = new Compiler(shared);
+    return compiler(shared, (path, problem) -> {});
+  }
+
+  /**
+   * The same with warnings.
+   *
+   * @param shared returns an expression of {@code $evaluators} by its name
+   * @param warn gets the path of an attribute that rules cannot use, and the reason
+   */
+  public static Function<Object, Interpreter> compiler(Function<String, Object> shared, BiConsumer<String, String> warn) {
+    Compiler compiler = new Compiler(shared, warn);
     return targeting -> new Interpreter(compiler.compile(targeting));
   }
 

@@ -39,7 +39,21 @@ final class Operators {
   static Object contains(Call[] arguments, Function<String, Object> attributes) {
     String part = (String) arguments[0].run(attributes);
     Object within = arguments[1].run(attributes);
-    return within instanceof String text ? text.contains(part) : within instanceof List<?> items && items.contains(part);
+    return within instanceof String text ? text.contains(part) : within instanceof List<?> items && hasText(items, part);
+  }
+
+  private static boolean hasText(List<?> items, String text) {
+    for (Object item : items) {
+      if (text.equals(Values.compared(item))) {
+        return true;
+      }
+    }
+    return false;
+  }
+
+  /** Only these values are hashed, because lists and maps can contain themselves. */
+  static boolean isScalar(Object value) {
+    return value instanceof String || value instanceof Number || value instanceof Boolean;
   }
 
   static Object startsWith(Call[] arguments, Function<String, Object> attributes) {
@@ -74,7 +88,10 @@ final class Operators {
       }
       set.add(Variable.normalised(value));
     }
-    return (arguments, attributes) -> set.contains(arguments[0].run(attributes));
+    return (arguments, attributes) -> {
+      Object value = arguments[0].run(attributes);
+      return isScalar(value) && set.contains(value);
+    };
   }
 
   /** Has conditions and results in turn, and optionally a last result. */

@@ -3,6 +3,7 @@ package io.meridian.config.rules;
 import java.util.Arrays;
 import java.util.List;
 import java.util.function.IntPredicate;
+import java.util.function.Predicate;
 
 /**
  * A semantic version as flagd's operator {@code sem_ver} reads it: {@code v1.2} is {@code 1.2.0}, and build metadata has no effect.
@@ -13,6 +14,11 @@ import java.util.function.IntPredicate;
 record Version(long[] numbers, List<String> preRelease) {
   /** The operator that compares its argument with a bound. It is false for everything but a valid version. */
   static Interpreter.Operator comparison(String relation, String bound) {
+    Predicate<Object> test = test(relation, bound);
+    return (arguments, attributes) -> test.test(arguments[0].run(attributes));
+  }
+
+  static Predicate<Object> test(String relation, String bound) {
     IntPredicate holds =
         switch (relation) {
           case "<" -> order -> order < 0;
@@ -26,8 +32,8 @@ record Version(long[] numbers, List<String> preRelease) {
     if (other == null) {
       throw new Inexact();
     }
-    return (arguments, attributes) -> {
-      Version found = arguments[0].run(attributes) instanceof String text ? parse(text) : null;
+    return value -> {
+      Version found = value instanceof String text ? parse(text) : null;
       return found != null && holds.test(found.compare(other));
     };
   }

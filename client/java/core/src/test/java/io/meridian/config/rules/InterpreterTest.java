@@ -11,7 +11,6 @@ import io.meridian.config.MeridianClient;
 import io.meridian.config.Parser;
 import java.nio.charset.StandardCharsets;
 import java.time.LocalDate;
-import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
@@ -19,7 +18,7 @@ import org.junit.jupiter.api.Test;
 class InterpreterTest {
   private static Object evaluate(String logic, Map<String, Object> context) throws Exception {
     Object tree = Parser.tree().parse(logic.replace('\'', '"').getBytes(StandardCharsets.UTF_8));
-    return new Compiler(name -> Map.of("var", name)).compile(tree).run(context::get);
+    return new Compiler(name -> Map.of("var", name), (path, problem) -> {}).compile(tree).run(context::get);
   }
 
   @Test
@@ -51,8 +50,7 @@ class InterpreterTest {
 
   @Test
   void whatCouldDifferIsLeftToMembers() {
-    assertThrows(Inexact.class, () -> evaluate("{'var': 'targetingKey'}", Map.of("targetingKey", 42)));
-    assertThrows(Inexact.class, () -> evaluate("{'var': 'tags.0'}", Map.of("tags", Arrays.asList(null, "a"))));
+    assertThrows(Inexact.class, () -> evaluate("{'passes': ['a', {'some': {'matches': 'a+'}}]}", Map.of()));
     assertThrows(Inexact.class, () -> evaluate("{'==': [1, '1']}", Map.of()));
   }
 

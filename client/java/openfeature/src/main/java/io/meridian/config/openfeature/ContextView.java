@@ -29,6 +29,11 @@ final class ContextView extends AbstractMap<String, Object> {
   }
 
   @Override
+  public boolean containsKey(Object name) {
+    return context.getValue((String) name) != null || get(name) != null;
+  }
+
+  @Override
   public Set<Entry<String, Object>> entrySet() {
     Map<String, Object> all = members(context);
     if (context.getTargetingKey() != null) {
