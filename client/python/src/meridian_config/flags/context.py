@@ -5,7 +5,7 @@ import datetime
 import enum
 import math
 import numbers
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence, Set, ValuesView
 from decimal import Decimal
 from types import SimpleNamespace
 from typing import Any
@@ -80,7 +80,10 @@ def plain(value: Any) -> Any:
     if (names := _field_names(value)) is not None:
         is_id = len(names) == 1 and "__str__" in vars(type(value))
         return str(value) if is_id else {name: getattr(value, name, None) for name in names}
-    return list(value) if isinstance(value, Collection) else str(value)
+    if hasattr(type(value), "tolist"):
+        # Arrays and scalars of NumPy.
+        return plain(value.tolist())
+    return list(value) if isinstance(value, Sequence | Set | ValuesView) else str(value)
 
 
 def _number(value: Any) -> int | float | None:
