@@ -9,6 +9,7 @@ use meridian_client::config::api;
 use meridian_domain::config::binding::{compile_catalogue, violations};
 use meridian_domain::rejection::Detail;
 use meridian_domain::schema::catalogue::ENTRIES;
+use meridian_domain::schema::{catalogue, drafts, keyword};
 use serde_json::{Value, json};
 
 use super::config::{
@@ -136,8 +137,17 @@ fn urn(schema: &str) -> Result<String, Failure> {
 /// JSON Schema ignores unknown keywords, so that a misspelt one checks nothing.
 fn note_unknown_keywords(body: &[u8], format: &str) {
     let text = super::config::document_json(body, format).unwrap_or_default();
-    let unknown =
-        meridian_domain::schema::keyword::unknown(&serde_json::from_str(&text).unwrap_or_default());
+    let stored = drafts::converted(&text).ok().flatten();
+    let stored = serde_json::from_str(stored.as_ref().unwrap_or(&text)).unwrap_or_default();
+    // A reference to the catalogue enables the checks.
+    if meridian_domain::schema::format::is_undecided(&stored) && !text.contains(catalogue::PREFIX) {
+        eprintln!(
+            "meridian: `format` is only an annotation in this draft; to check it, add \"{}\": \"assert\" at the top of the schema",
+            keyword::FORMATS
+        );
+    }
+
+    let unknown = keyword::unknown(&serde_json::from_str(&text).unwrap_or_default());
     if !unknown.is_empty() {
         eprintln!(
             "meridian: unknown keywords have no effect: {}",
@@ -162,6 +172,10 @@ fn schema_text(
         Some(file) => {
             let (body, format) = read_content(file, None)?;
             let read = super::config::document_json(&body, &format)?;
+            // Older drafts ignore all keywords next to the `$ref` that is added below.
+            let converted =
+                drafts::converted(&read).map_err(|error| Failure::general(error.to_string()))?;
+            let read = converted.unwrap_or(read);
             serde_json::from_str(&read).map_err(|error| Failure::general(error.to_string()))?
         }
     };

@@ -1,7 +1,11 @@
-//! Recognising the documents that Meridian itself reads. [`crate::validation::purpose`] checks their fields.
+//! Recognising the documents that Meridian itself reads. [`crate::validation::purpose`] checks
+//! their fields.
+//!
+//! The content of a document never decides: the same fields occur in files of other programs.
 
+use crate::binding::rows::CATALOGUE;
+use crate::binding::{BoundSchema, CompiledSchema};
 use crate::name::Document;
-use crate::value::{Object, Value};
 
 /// What Meridian uses a document for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,8 +42,14 @@ impl Purpose {
         }
     }
 
-    /// The purpose of a document that somebody writes; `None` if only programs of the tenant read it.
-    pub fn of(document: &Document, content: &Value) -> Option<Self> {
+    /// The purpose that the name or a schema of a document declares.
+    pub fn of(document: &Document, bound: &[BoundSchema]) -> Option<Self> {
+        Self::of_name(document)
+            .or_else(|| bound.iter().find_map(|it| Self::of_schema(&it.compiled)))
+    }
+
+    /// The purpose of a document that Meridian finds by its name.
+    pub fn of_name(document: &Document) -> Option<Self> {
         let named = [
             Self::AlertRules,
             Self::NotificationChannels,
@@ -48,29 +58,15 @@ impl Purpose {
             Self::PredictiveScaling,
             Self::CostAllocation,
         ];
-        let named = named.into_iter().find(|purpose| purpose.schema() == document.as_str());
-        named.or_else(|| Self::of_content(content.as_object()?))
+        named.into_iter().find(|purpose| purpose.schema() == document.as_str())
     }
 
-    /// The form of the lists is so particular that documents of other programs do not have it by chance.
-    fn of_content(content: &Object) -> Option<Self> {
-        let has = |list: &str, fields: &[&str]| {
-            let Some(Value::List(elements)) = content.get(list) else {
-                return false;
-            };
-            let mut elements = elements.iter().filter_map(Value::as_object);
-            elements.any(|element| fields.iter().all(|field| element.get(field).is_some()))
-        };
-        if has("steps", &["setWeight"]) {
-            Some(Self::RolloutPlan)
-        } else if has("procedures", &["id", "steps"]) {
-            Some(Self::Runbooks)
-        } else if has("experiments", &["name", "kind", "duration"]) {
-            Some(Self::ChaosExperiments)
-        } else if has("severities", &["level", "criteria"]) {
-            Some(Self::IncidentPolicy)
-        } else {
-            None
-        }
+    /// The purpose of a document of any name whose schema is that of the catalogue, or extends it.
+    pub(crate) fn of_schema(compiled: &CompiledSchema) -> Option<Self> {
+        let all = [Self::RolloutPlan, Self::Runbooks, Self::ChaosExperiments, Self::IncidentPolicy];
+        all.into_iter().find(|purpose| {
+            let noun = purpose.schema();
+            compiled.name.strip_prefix(CATALOGUE) == Some(noun) || compiled.schema.extends(noun)
+        })
     }
 }

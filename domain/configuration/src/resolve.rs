@@ -307,12 +307,18 @@ impl<'r> Resolver<'r> {
         let has_flags = document.as_str() == meridian_flags::DOCUMENT;
         strategies.sorts_members = has_flags || self.rows.level() < level::LAYER_SOURCES;
         // The program that read the file saw its nulls. Layers without a file, and Meridian's own readers, never had any.
-        strategies.keeps_nulls = layers.first().is_some_and(|lowest| {
-            !has_flags
-                && lowest.held.has_source()
-                && Purpose::of(document, &lowest.content).is_none()
-        });
-        let revision = revision.max(strategies_revision);
+        strategies.keeps_nulls = !has_flags
+            && layers.first().is_some_and(|lowest| lowest.held.has_source())
+            && Purpose::of_name(document).is_none();
+        let mut revision = revision.max(strategies_revision);
+        if strategies.keeps_nulls
+            && let Some((schema, bound_at)) = self.schemas.at_defaults(application, document)?
+            && Purpose::of_schema(&schema).is_some()
+        {
+            strategies.keeps_nulls = false;
+            revision = revision.max(bound_at);
+        }
+
         self.rows.spend(TARGET_BYTES)?;
         let mixed = self.shared.merge(layers, strategies)?;
         if let Some(mixed) = &mixed {

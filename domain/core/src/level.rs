@@ -228,6 +228,9 @@ features! {
 
     /// Kill switches, revocations and aborts may exceed the quota of their tenant. Older members would reject them in apply.
     STOP_RESERVE = 6, "kill switches in a tenant that has reached its quota";
+
+    /// Patterns of schemas can look ahead and behind. Older members cannot compile such schemas.
+    LOOK_AROUND = 6, "look-ahead and look-behind in the patterns of schemas";
 }
 
 /// The highest level that this program supports.

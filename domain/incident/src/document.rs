@@ -12,6 +12,9 @@ use meridian_configuration::format::json;
 use meridian_configuration::layer::Target;
 use meridian_configuration::name::{Application, Document, Environment};
 use meridian_configuration::query::Effective;
+use meridian_configuration::reader::RowReader;
+use meridian_configuration::resolve::Resolver;
+use meridian_configuration::validation::purpose::Purpose;
 use meridian_configuration::value::{Object, Value};
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
@@ -65,6 +68,14 @@ impl Source {
     /// The effective document.
     pub(crate) fn value(&self, view: &dyn View) -> Result<Value, Rejection> {
         Ok(Arc::unwrap_or_clone(self.read().value(view)?))
+    }
+
+    /// The purpose that the name or a schema of the document declares.
+    pub(crate) fn purpose(&self, view: &dyn View) -> Result<Option<Purpose>, Rejection> {
+        let target = Target { environment: self.environment.clone(), ..Target::default() };
+        let rows = RowReader::of(view);
+        let bound = Resolver::new(&rows).bound(&self.application, &self.document, &target)?;
+        Ok(Purpose::of(&self.document, &bound))
     }
 
     /// The part of a document at which something is wrong.

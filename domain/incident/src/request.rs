@@ -14,6 +14,7 @@ use meridian_access::request::{AnsweredWrite, Call, FeatureWrite, Read, Required
 use meridian_configuration::change::plan::author;
 use meridian_configuration::name::{ChangeId, Environment};
 use meridian_configuration::paths::path;
+use meridian_configuration::validation::purpose::Purpose;
 use meridian_core::codec::StoredRow as _;
 use meridian_core::key::KeyRange;
 use meridian_core::level;
@@ -148,6 +149,14 @@ struct Log<'a> {
 }
 
 impl Log<'_> {
+    /// Notes the first unknown field of a policy. It must not prevent the work on an incident.
+    fn check_policy(&mut self, view: &dyn View, policy: &Source) -> Result<(), Rejection> {
+        match Purpose::IncidentPolicy.unknown_fields(&policy.value(view)?)?.first() {
+            Some(field) => self.add(EntryKind::Status, format!("problem in {policy}{field}")),
+            None => Ok(()),
+        }
+    }
+
     fn add(&mut self, kind: EntryKind, text: impl Into<Box<str>>) -> Result<(), Rejection> {
         if self.incident.entries >= ENTRIES_MAX {
             let (what, limit) = ("entries in the log of an incident", ENTRIES_MAX as usize);
@@ -262,6 +271,10 @@ impl FeatureWrite for OpenIncident {
             Log { number, incident: &mut incident, author, now_ms: call.now_ms, ops: vec![] };
         let opened = format!("opened as {}: {}", self.severity, self.title);
         log.add(EntryKind::Status, opened)?;
+        if let Some(source) = &self.policy {
+            log.check_policy(view, source)?;
+        }
+
         let mut txn = if self.freezes || policy.freezes {
             log.add(EntryKind::Status, "froze the configuration")?;
             self.freeze(call)?
@@ -290,6 +303,7 @@ impl UpdateIncident {
             log.incident.severity = severity;
             if let Some(source) = &changes.policy {
                 log.incident.targets = policy::read(call.view, source, severity)?.targets;
+                log.check_policy(call.view, source)?;
             }
             log.add(EntryKind::Status, format!("{before} became {severity}"))?;
         }

@@ -5,6 +5,8 @@
 //!   items: [..]  additionalItems      prefixItems  items
 //!   dependencies                      dependentSchemas  dependentRequired
 //!   $id: "#name"                      $anchor
+//!   $id: "#/properties/a"             removed: it only repeats the position
+//!   format                            x-meridian-formats: assert, up to draft-07, which checks it
 //!   $recursiveRef: "#"                $ref
 //!   keywords next to $ref             removed up to draft-07, which ignores them
 //!   exclusiveMinimum: true            exclusiveMinimum: the minimum       (draft-04)
@@ -16,7 +18,7 @@
 use serde_json::{Map, Value};
 
 use crate::invalid::Invalid;
-use crate::{keyword, source};
+use crate::{format, keyword, pattern, source};
 
 /// The `$schema` of the draft in which schemas are stored.
 pub const NEWEST: &str = "https://json-schema.org/draft/2020-12/schema";
@@ -55,7 +57,13 @@ pub fn converted(text: &str) -> Result<Option<String>, Invalid> {
         return Ok(None);
     };
     let converter = Converter { draft };
-    let schema = converter.schema(&schema, &schema, "")?;
+    let mut schema = converter.schema(&schema, &schema, "")?;
+    if draft <= Draft::Seven
+        && format::is_undecided(&schema)
+        && let Value::Object(fields) = &mut schema
+    {
+        fields.insert(keyword::FORMATS.into(), "assert".into());
+    }
     Ok(Some(schema.to_string()))
 }
 
@@ -136,7 +144,7 @@ impl Converter {
         let ignores_siblings = self.draft <= Draft::Seven && fields.contains_key("$ref");
         let has_id = |name: &str| {
             let id = fields.get(name).and_then(Value::as_str);
-            id.is_some_and(|id| !id.starts_with('#'))
+            id.is_some_and(|id| !split_id(id, path).0.is_empty())
         };
         let is_resource = has_id("$id") || (self.draft == Draft::Four && has_id("id"));
         let resource = if is_resource && !ignores_siblings { schema } else { resource };
@@ -170,15 +178,19 @@ impl Converter {
             "$id" | "id"
                 if value.is_string() && (keyword == "$id" || self.draft == Draft::Four) =>
             {
-                let (name, anchor) = text.split_once('#').unwrap_or((text, ""));
+                let parent = path.rsplit_once('/').map_or("", |(parent, _)| parent);
+                let (name, anchor) = split_id(text, parent);
                 if !name.is_empty() {
                     to.insert("$id".into(), name.into());
                 }
                 if !anchor.is_empty() {
-                    to.insert("$anchor".into(), anchor.into());
+                    to.insert("$anchor".into(), anchor_name(anchor).into());
                 }
             }
             "$ref" => drop(to.insert("$ref".into(), reference(resource, text).into())),
+            "pattern" if value.is_string() => {
+                to.insert(keyword.into(), pattern::escape_hyphens(text).into());
+            }
             "$recursiveRef" => drop(to.insert("$ref".into(), "#".into())),
             "$recursiveAnchor" if *value == Value::Bool(true) => {
                 return Err(Invalid::Keyword {
@@ -225,7 +237,10 @@ impl Converter {
                 let mut converted = Map::new();
                 for (name, schema) in schemas {
                     let at = format!("{path}/{}", keyword::escape_token(name));
-                    converted.insert(name.clone(), self.schema(schema, resource, &at)?);
+                    let is_pattern = path.ends_with("/patternProperties");
+                    let name =
+                        if is_pattern { pattern::escape_hyphens(name) } else { name.clone() };
+                    converted.insert(name, self.schema(schema, resource, &at)?);
                 }
                 Value::Object(converted)
             }
@@ -255,6 +270,26 @@ impl Converter {
         }
         Ok(())
     }
+}
+
+/// The resource and the anchor that the `$id` of the schema at `path` declares; both can be empty.
+fn split_id<'i>(id: &'i str, path: &str) -> (&'i str, &'i str) {
+    match id.split_once('#').unwrap_or((id, "")) {
+        (name, pointer) if pointer.starts_with('/') => {
+            (if path.is_empty() { name } else { "" }, "")
+        }
+        parts => parts,
+    }
+}
+
+/// Escapes the characters that 2020-12 does not allow in an anchor, as in `#root/items`.
+fn anchor_name(fragment: &str) -> String {
+    let escaped = fragment.char_indices().map(|(at, character)| match character {
+        'A'..='Z' | 'a'..='z' | '_' => character.to_string(),
+        '0'..='9' | '-' | '.' if at > 0 => character.to_string(),
+        _ => format!("_{:x}_", u32::from(character)),
+    });
+    escaped.collect()
 }
 
 /// Sets a keyword. Two keywords of the older draft can become the same keyword; their values are merged.
@@ -326,6 +361,9 @@ fn reference(resource: &Value, reference: &str) -> String {
     let id = resource.get("$id").or(resource.get("id"));
     let id = id.and_then(Value::as_str).unwrap_or_default();
     let is_own = name.is_empty() || name == id.trim_end_matches('#');
+    if !fragment.is_empty() && !fragment.starts_with(['/', '%']) {
+        return format!("{name}#{}", anchor_name(fragment));
+    }
     if !is_own || !fragment.starts_with('/') {
         return reference.to_owned();
     }

@@ -13,7 +13,7 @@ use jsonschema::paths::Location;
 use jsonschema::{Keyword, ValidationError};
 use serde_json::{Map, Value};
 
-use crate::keyword::{MAXIMUM, MINIMUM};
+use crate::keyword::{FORMATS, MAXIMUM, MINIMUM};
 
 const UNITS: &[(&str, u64)] = &[
     ("ns", 1),
@@ -257,6 +257,24 @@ const STANDARD: &[&str] = &[
     "uri-template",
     "uuid",
 ];
+
+/// Whether a schema has standard formats, but does not say whether they are checked.
+pub fn is_undecided(schema: &Value) -> bool {
+    schema.get(FORMATS).is_none() && has_standard_format(schema)
+}
+
+/// Also searches below unknown keywords, because references can point there.
+fn has_standard_format(value: &Value) -> bool {
+    match value {
+        Value::Array(items) => items.iter().any(has_standard_format),
+        Value::Object(fields) => {
+            let own = fields.get("format").and_then(Value::as_str);
+            own.is_some_and(|name| STANDARD.contains(&name))
+                || fields.values().any(has_standard_format)
+        }
+        _ => false,
+    }
+}
 
 /// Adds the formats and keywords of this module to the options of a validator; `asserts` enables checks of the standard
 /// formats.

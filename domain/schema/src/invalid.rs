@@ -57,7 +57,7 @@ pub enum Invalid {
         path: String,
         limit: u64,
     },
-    /// A pattern that is invalid, too large, or cannot be matched in linear time.
+    /// A pattern that is invalid, too large, or too costly to match.
     #[error("{path}: the pattern {pattern:?} is invalid: {why}")]
     Pattern {
         /// The path in the schema.

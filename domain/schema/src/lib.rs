@@ -17,8 +17,8 @@
 //! | `x-meridian-minimum`, `-maximum` | bounds of durations and quantities ([`mod@format`]) |
 //! | `x-meridian-formats` | at the root: `assert` checks `format`; otherwise it is an annotation, as in the standard |
 //!
-//! Schemas are user input, so everything about them is bounded: size, depth, subschemas, patterns (which run in linear
-//! time) and rules (which have a budget). A reference can point to the schema itself, to another schema of the tenant
+//! Schemas are user input, so everything about them is bounded: size, depth, subschemas, and the work of patterns
+//! and rules. A reference can point to the schema itself, to another schema of the tenant
 //! or to the [`catalogue`]; nothing is ever fetched. The formats defined here are always checked.
 //!
 //! Deliberately absent: which document has which schema in which version, and storage; these are up to the caller. This
@@ -36,6 +36,7 @@ pub mod resources;
 
 mod complexity;
 pub mod format;
+mod pattern;
 pub mod rule;
 mod validator;
 pub mod violation;

@@ -7,10 +7,10 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use regex::Regex;
 use serde_json::{Map, Value};
 
 use crate::keyword::{references, same_value_subschemas};
+use crate::pattern::Pattern;
 use crate::resources::{References, Resources};
 
 /// A schema with the data that is needed to look up subschemas.
@@ -18,7 +18,7 @@ use crate::resources::{References, Resources};
 pub struct SchemaLookup<'s> {
     pub root: &'s Value,
     /// Its compiled patterns.
-    pub patterns: &'s BTreeMap<String, Regex>,
+    pub patterns: &'s BTreeMap<String, Pattern>,
     /// Whether to include subschemas that apply only under conditions.
     include_conditional: bool,
     references: References<'s>,
@@ -58,7 +58,7 @@ impl<'s> SchemaLookup<'s> {
     pub fn new(
         root: &'s Value,
         resources: &'s Resources,
-        patterns: &'s BTreeMap<String, Regex>,
+        patterns: &'s BTreeMap<String, Pattern>,
         include_conditional: bool,
     ) -> Self {
         let references = References::new(resources);
@@ -84,7 +84,7 @@ impl<'s> SchemaLookup<'s> {
             found.extend(named.map(|field| (*root, field)));
             if let Some(Value::Object(patterns)) = schema.get("patternProperties") {
                 let matches = |pattern| {
-                    let regex: Option<&Regex> = self.patterns.get(pattern);
+                    let regex: Option<&Pattern> = self.patterns.get(pattern);
                     regex.is_some_and(|p| p.is_match(name))
                 };
                 let matching = patterns.iter().filter(|(pattern, _)| matches(*pattern));

@@ -14,10 +14,11 @@ use crate::invalid::Invalid;
 use crate::keyword::{self, FORMATS, MERGE, RULES};
 use crate::lookup::{ApplicableSchemas, SchemaLookup};
 use crate::merge::Merge;
+use crate::pattern::{self, Pattern};
 use crate::resources::{self, Resources, SchemaPath};
 use crate::rule::{self, Converted, Evaluator, Rule, Verdict};
 use crate::violation::{self, Place, Violation};
-use crate::{complexity, defaults, drafts, source, validator};
+use crate::{catalogue, complexity, defaults, drafts, source, validator};
 
 /// A compiled schema. It is compiled once per version and shared; checks take `&self` and no lock.
 #[derive(Debug)]
@@ -25,7 +26,8 @@ use crate::{complexity, defaults, drafts, source, validator};
 pub struct Schema {
     root: Arc<Value>,
     resources: Resources,
-    patterns: BTreeMap<String, Regex>,
+    patterns: BTreeMap<String, Pattern>,
+    has_look_around: bool,
     validator: Validator,
     /// The compiled rules, by the address of their JSON list, which is stable as long as `root` and `resources` live.
     pub(crate) rules: BTreeMap<usize, Vec<Rule>>,
@@ -65,13 +67,16 @@ impl Schema {
         let patterns = compile_patterns(&root, &named)?;
         let asserts =
             asserts_formats(&root) || named.iter().any(|(_, document)| asserts_formats(document));
-        let validator = validator::build(&root, resources, asserts)?;
+        let (validator, mut has_look_around) = validator::build(&root, resources, asserts)?;
+        has_look_around |= patterns.values().any(|it| matches!(it, Pattern::LookAround(_)));
+
         let mut compiled = Self {
             asserts_formats: asserts,
             reportable_depth,
             root,
             resources: named,
             patterns,
+            has_look_around,
             validator,
             rules: BTreeMap::new(),
             rule_patterns: Arc::default(),
@@ -94,6 +99,19 @@ impl Schema {
         &self.resources
     }
 
+    /// Whether the catalogue's schema `noun` always applies to the whole document.
+    pub fn extends(&self, noun: &str) -> bool {
+        self.resources.iter().any(|(name, base)| {
+            name.strip_prefix(catalogue::PREFIX) == Some(noun)
+                && self.lookup(false).whole().iter().any(|(_, it)| base.as_object() == Some(*it))
+        })
+    }
+
+    /// Whether a pattern looks ahead or behind.
+    pub fn has_look_around(&self) -> bool {
+        self.has_look_around
+    }
+
     /// Returns at most [`VIOLATIONS_MAX`] violations, sorted by path; an empty list if the document is valid. Rules are
     /// evaluated only if the document is valid otherwise, because they rely on it.
     pub fn check(&self, value: &Value) -> Vec<Violation> {
@@ -111,6 +129,12 @@ impl Schema {
                 format!("a document nests at most {SCHEMA_DEPTH_MAX} levels deep"),
             )];
         }
+        if self.has_look_around && !pattern::is_affordable(value) {
+            let why = "the texts are too long or too many for a schema with look-around; \
+                       split the document, or replace the look-around by `not` and `allOf`";
+            return vec![whole_document("pattern", why.into())];
+        }
+
         // `is_valid` caches results behind references; `iter_errors` does not.
         if !self.validator.is_valid(value) {
             if depth > self.reportable_depth {
@@ -258,6 +282,7 @@ impl Schema {
             return Ok(());
         }
         let mut invalid = None;
+        let backtracks = self.has_look_around && pattern::is_affordable(&self.root);
         let mut subschemas_left = DEFAULT_SUBSCHEMAS_MAX;
         let shape = self.lookup(true);
         resources::for_each_subschema(&self.root, &mut |path, schema| {
@@ -275,7 +300,7 @@ impl Schema {
             }
             subschemas_left -= subschemas;
             let default_validator =
-                validator::options(self.asserts_formats).offline().build(schema);
+                validator::options(self.asserts_formats, backtracks).offline().build(schema);
             if let Ok(default_validator) = default_validator
                 && let Some(error) = default_validator.iter_errors(default).next()
             {
@@ -460,7 +485,7 @@ fn check_dialect(schema: &Value, resources: &Resources) -> Result<(), Invalid> {
 fn compile_patterns(
     root: &Value,
     resources: &Resources,
-) -> Result<BTreeMap<String, Regex>, Invalid> {
+) -> Result<BTreeMap<String, Pattern>, Invalid> {
     let mut compiled = BTreeMap::new();
     let mut error = None;
     let documents = resources.iter().map(|(_, document)| document);
@@ -468,7 +493,7 @@ fn compile_patterns(
         resources::for_each_subschema(document, &mut |path, schema| {
             let fields = schema.get("patternProperties").and_then(Value::as_object);
             for pattern in fields.into_iter().flatten().map(|(pattern, _)| pattern) {
-                match rule::pattern(pattern) {
+                match Pattern::new(pattern) {
                     Ok(regex) => {
                         compiled.insert(pattern.clone(), regex);
                     }

@@ -155,6 +155,9 @@ fn message(error: &ValidationError<'_>, sensitive: bool) -> String {
         ValidationErrorKind::Format { format } => {
             format!("value is not {}", describe_format(format))
         }
+        ValidationErrorKind::BacktrackLimitExceeded { .. } => {
+            "the pattern takes too many steps for this value; simplify the pattern".into()
+        }
         ValidationErrorKind::FalseSchema => "nothing is allowed here".into(),
         ValidationErrorKind::PropertyNames { error } => {
             format!("a name here is not allowed: {}", error.masked_with("it"))

@@ -141,7 +141,9 @@ async fn find_plan(client: &Client, place: &str) -> Result<(String, RolloutPlan)
             let found = client.config_get(request).await?;
             let value = Format::Json.read(&found.body);
             let value = value.map_err(|error| Failure::usage(format!("{place}: {error}")))?;
-            // Members reject new ones, so an earlier version has stored them.
+            for field in Purpose::RolloutPlan.new_ignored_fields(None, &value) {
+                eprintln!("meridian: {place}: Meridian ignores {field}");
+            }
             for field in unknown_fields(place, &value)? {
                 eprintln!("meridian: problem in {place}{field}");
             }

@@ -107,19 +107,30 @@ impl<'r> SchemaReader<'r> {
         document: &Document,
         contents: &[&Value],
     ) -> Result<(Strategies, Revision), Rejection> {
+        Ok(match self.at_defaults(application, document)? {
+            Some((known, revision)) if known.schema.has_merge_strategies() => {
+                (strategy::from_schema(&known.schema, contents), revision)
+            }
+            _ => (Strategies::default(), 0),
+        })
+    }
+
+    /// The schema of the lowest layer, with the newest revision of the schema and its binding.
+    pub(crate) fn at_defaults(
+        &self,
+        application: &Application,
+        document: &Document,
+    ) -> Result<Option<(Arc<CompiledSchema>, Revision)>, Rejection> {
         let own = self.bindings(Some(application), document)?;
         let all = self.bindings(None, document)?;
         let at_defaults = |binding: &&Binding| binding.0.place == Place::Defaults;
         let own_binding = own.iter().find(at_defaults);
         let Some((_, to, revision)) = own_binding.or_else(|| all.iter().find(at_defaults)) else {
-            return Ok((Strategies::default(), 0));
+            return Ok(None);
         };
         let known = self.schema(to)?;
-        if !known.schema.has_merge_strategies() {
-            return Ok((Strategies::default(), 0));
-        }
-        let strategies = strategy::from_schema(&known.schema, contents);
-        Ok((strategies, known.revision.max(*revision)))
+        let revision = known.revision.max(*revision);
+        Ok(Some((known, revision)))
     }
 
     /// Reads and compiles a schema.

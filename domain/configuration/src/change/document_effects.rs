@@ -21,6 +21,7 @@ use crate::change::plan_notes::{Collector, Notes};
 use crate::change::readers::OtherSecrets;
 use crate::layer::Target;
 use crate::name::{Application, Document, Environment};
+use crate::purpose::Purpose;
 use crate::reader::{Draft, Rows as _};
 use crate::rejection::{ConfigRejection, Violation};
 use crate::resolve::{Effective, Resolver};
@@ -153,7 +154,9 @@ impl Comparison<'_, '_> {
         self.draft.spend(EFFECT_BYTES)?;
 
         if let Some(notes) = &mut self.notes {
-            notes.add(application, document, &target, old.as_ref(), new.as_ref());
+            let bound = schemas_or_none(self.after.bound(application, document, &target))?;
+            let purpose = Purpose::of(document, &bound);
+            notes.add(application, document, purpose, &target, old.as_ref(), new.as_ref());
             if let (Some(old), Some(new)) = (old, new) {
                 let (name, environment) = ((application, document), target.environment.as_ref());
                 OtherSecrets::collect(&mut self.found.other_secrets, name, environment, [old, new]);
@@ -354,7 +357,7 @@ const FIELDS: &str = "the document would have a field that Meridian does not kno
 const HIDDEN: &str = "hidden";
 
 /// The schemas of an effective document; none if its environment does not exist any more.
-fn schemas_or_none(
+pub(super) fn schemas_or_none(
     found: Result<Vec<BoundSchema>, Rejection>,
 ) -> Result<Vec<BoundSchema>, Rejection> {
     match found {

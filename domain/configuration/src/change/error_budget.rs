@@ -25,6 +25,7 @@ use meridian_core::view::View;
 use serde_json::Value as Json;
 
 use crate::change::diff::Difference;
+use crate::change::document_effects::schemas_or_none;
 use crate::change::impact::{Effect, Impact};
 use crate::change::protection::lineage;
 use crate::change::undo::undoes_last_edits;
@@ -129,7 +130,8 @@ pub(super) fn of_change(
         let place = (&effect.application, effect.target.environment.as_ref());
         if !known.contains(&place)
             && let Some(restriction) = find_in(draft, place.0, place.1)?
-            && !is_free(effect)
+            && !is_remedy(effect)
+            && !is_read_by_meridian(draft, effect)?
         {
             known.insert(place);
             found.push((place.1.cloned(), restriction));
@@ -144,15 +146,21 @@ pub(super) fn of_change(
     Ok(found)
 }
 
-/// Whether an effect is a remedy, or concerns a document that Meridian itself reads.
-fn is_free(effect: &Effect) -> bool {
-    // Both sides: some documents are recognised by their content, which a change can add to any document.
-    let mut sides = effect.before.iter().chain(&effect.after);
+/// Whether Meridian itself reads a document. A change cannot exempt itself by adding a binding.
+fn is_read_by_meridian(draft: &Draft<'_, '_>, effect: &Effect) -> Result<bool, Rejection> {
+    let has_purpose = |resolver: Resolver<'_>| {
+        let bound = resolver.bound(&effect.application, &effect.document, &effect.target);
+        schemas_or_none(bound).map(|bound| Purpose::of(&effect.document, &bound).is_some())
+    };
+    Ok((effect.before.is_none() || has_purpose(Resolver::new(draft.stored()))?)
+        && (effect.after.is_none() || has_purpose(Resolver::new(draft))?))
+}
+
+/// Whether an effect only switches flags off or adds replicas.
+fn is_remedy(effect: &Effect) -> bool {
     let is_flags = effect.document.as_str() == meridian_flags::DOCUMENT;
-    let is_remedy = |it: &Difference| if is_flags { disables_flag(it) } else { adds_replicas(it) };
-    sides.all(|content| Purpose::of(&effect.document, content).is_some())
-        || (effect.differences().iter().all(is_remedy)
-            && super::kill_switch::release([effect]).is_none())
+    let helps = |it: &Difference| if is_flags { disables_flag(it) } else { adds_replicas(it) };
+    effect.differences().iter().all(helps) && super::kill_switch::release([effect]).is_none()
 }
 
 /// Whether a difference in the document of flags switches one off.

@@ -153,6 +153,7 @@ impl Collector {
         &mut self,
         application: &Application,
         document: &Document,
+        purpose: Option<Purpose>,
         target: &Target,
         old: Option<&Effective>,
         new: Option<&Effective>,
@@ -172,7 +173,8 @@ impl Collector {
             note(&Pointer::root(), NoteKind::BecomesEmpty);
         }
         let Some(new) = new else { return };
-        if let Some(kind) = ignored(document, old.map(|old| &*old.template), &new.template) {
+        if let Some(kind) = ignored(document, purpose, old.map(|old| &*old.template), &new.template)
+        {
             note(&Pointer::root(), kind);
         }
         for (index, edited) in new.layers.iter().enumerate() {
@@ -204,9 +206,14 @@ impl Collector {
     }
 }
 
-fn ignored(document: &Document, before: Option<&Value>, after: &Value) -> Option<NoteKind> {
+fn ignored(
+    document: &Document,
+    purpose: Option<Purpose>,
+    before: Option<&Value>,
+    after: &Value,
+) -> Option<NoteKind> {
     let figures = Some(Purpose::KeyFigures).filter(|it| it.schema() == document.as_str());
-    let purpose = Purpose::of(document, after).or(figures)?;
+    let purpose = purpose.or(figures)?;
     let fields = purpose.new_ignored_fields(before, after);
     (!fields.is_empty()).then_some(NoteKind::Ignored { schema: purpose.schema(), fields })
 }
@@ -280,8 +287,9 @@ impl Note {
                 )
             }
             NoteKind::RemovesNothing { by } => format!(
-                "{at} has no value at {} and removes nothing: {document} has no such key {places}",
-                by.place
+                "{at} has no value at {} and removes nothing: {document} has no such key {places}. To deliver a null, as Helm needs, \
+                 run `echo 'none: null' | meridian config set {}/constants --file -` and write ${{ref:constants#/none}} here",
+                by.place, self.application
             ),
             NoteKind::LosesComments { by } => {
                 format!(
@@ -329,13 +337,18 @@ mod tests {
             ("release", None, plan, "/maxSurge"),
             ("release", Some("{steps: [{setWeight: 1}], maxSurge: 2}"), plan, "/maxSurge"),
             ("release", Some("{steps: [{setWeight: 2}], maxSurge: 1}"), plan, ""),
-            ("limits", None, "maxSurge: 1", ""),
+            ("limits", None, plan, ""),
             ("kpi-targets", None, "kpis: [{key: a, weight: 1}]", "/kpis/0/weight"),
             ("faults", None, fault, "/experiments/0/mode"),
             ("faults", None, &for_tool, "/experiments/0/schedule"),
         ] {
             let document = Document::new(name).unwrap();
-            let named = match ignored(&document, before.map(yaml).as_ref(), &yaml(after)) {
+            let purpose = match name {
+                "release" => Some(Purpose::RolloutPlan),
+                "faults" => Some(Purpose::ChaosExperiments),
+                _ => None,
+            };
+            let named = match ignored(&document, purpose, before.map(yaml).as_ref(), &yaml(after)) {
                 Some(NoteKind::Ignored { fields, .. }) => fields.join(" "),
                 _ => String::new(),
             };

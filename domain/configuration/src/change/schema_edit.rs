@@ -3,9 +3,9 @@
 //! A new version is compiled, and compared with previous versions if the schema requires compatibility. Stored
 //! documents are validated where every change is validated ([`crate::change::impact`]).
 
-use meridian_core::limits;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
+use meridian_core::{level, limits};
 use meridian_schema::Schema;
 use meridian_schema::compatible::{self, Mode};
 
@@ -85,6 +85,10 @@ fn put_schema(
     let resolver = Resolver::new(draft);
     let (version, schema) =
         resolver.schemas().compile_draft(name, &source, binding::referenced_versions(&source))?;
+    if schema.has_look_around() {
+        draft.stored().view().cluster().require_level(level::LOOK_AROUND)?;
+    }
+
     let before: Option<SchemaState> = draft.state(&key)?;
     let mut state = before.clone().unwrap_or_else(|| SchemaState {
         latest: 0,

@@ -3,13 +3,13 @@
 //! ```text
 //!   alert-thresholds, notification-channels, escalation,    recognised by their name
 //!   sla-targets, predictive-scaling, tenant-cost-allocation
-//!   plans of rollouts, runbooks, chaos experiments          have any name; recognised by their content when they are written,
-//!                                                           and by the command that uses them
+//!   plans of rollouts, runbooks, chaos experiments,         recognised by a bound schema,
+//!   policies for incidents                                  or by the command that uses them
 //! ```
 //!
-//! An unknown field has no effect, and a protection that is misspelt is none. A change that adds one is therefore rejected. A
-//! document that was stored with an unknown field by an earlier version keeps working as before, and whoever reads it reports the
-//! field as a problem.
+//! An unknown field has no effect, so a misspelt condition protects nothing. A change that adds one
+//! to a recognised document is rejected. Readers report the unknown fields of stored documents, and
+//! no rollout or chaos experiment starts with a misspelt one.
 //!
 //! The schemas are those of the catalogue. Only their fields are checked here: the [reader](super::readers) of a document checks the values that it
 //! needs, so a document can be shorter than the complete schema demands. A [binding](crate::binding) checks everything.
@@ -39,6 +39,11 @@ impl Purpose {
             // The reader of the document rejects the number.
             Err(_) => Ok(vec![]),
         }
+    }
+
+    /// The first unknown field whose name is close to that of a known one.
+    pub fn misspelt_field(self, document: &Value) -> Result<Option<UnknownField>, Rejection> {
+        Ok(self.unknown_fields(document)?.into_iter().find(|field| field.is_misspelt))
     }
 
     /// The same as [`Self::unknown_fields`] for plain JSON.
@@ -135,16 +140,11 @@ fn check_fields(
     before: Option<&Effective>,
     after: &Effective,
 ) -> Result<Vec<Violation>, Rejection> {
-    let Some(purpose) = Purpose::of(document, &after.value) else {
+    let Some(purpose) = Purpose::of_name(document) else {
         return Ok(vec![]);
     };
     let schema = purpose.schema();
-    let is_named = schema == document.as_str();
-    let has_schema = |bound: &BoundSchema| {
-        // With a schema of the tenant, the document may belong to another program.
-        !is_named || bound.compiled.name.strip_prefix(CATALOGUE) == Some(schema)
-    };
-    if bound.iter().any(has_schema) {
+    if bound.iter().any(|it| it.compiled.name.strip_prefix(CATALOGUE) == Some(schema)) {
         return Ok(vec![]);
     }
     let before = before.map(|before| &*before.value);
@@ -167,8 +167,6 @@ fn check_fields(
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
-    use meridian_schema::catalogue;
-
     use super::*;
     use crate::format::Format;
 
@@ -177,24 +175,17 @@ mod tests {
     }
 
     #[test]
-    fn documents_are_recognised_by_name_or_content() {
-        let purpose = |name, text| Purpose::of(&Document::new(name).unwrap(), &yaml(text));
-        for (name, text, expected) in [
-            ("escalation", "{}", Some(Purpose::Escalation)),
-            ("alert-thresholds", "[]", Some(Purpose::AlertRules)),
-            ("release", "steps: [{setWeight: 1}]", Some(Purpose::RolloutPlan)),
-            ("recovery", "procedures: [{id: a, steps: []}]", Some(Purpose::Runbooks)),
-            ("canary", "{enabled: true, steps: 3}", None),
-            ("canary", "steps: [{run: make}]", None),
-            ("limits", "experiments: [{name: a, duration: 7d, audience: beta}]", None),
-            ("limits", "procedures: {id: a}", None),
-        ] {
-            assert_eq!(purpose(name, text), expected, "{name} {text}");
-        }
+    fn documents_are_recognised_by_name_or_schema() {
+        let named = |name| Purpose::of(&Document::new(name).unwrap(), &[]);
+        assert_eq!(named("escalation"), Some(Purpose::Escalation));
+        assert_eq!(named("alert-thresholds"), Some(Purpose::AlertRules));
+        assert_eq!(named("canary"), None);
+
+        let bound = |noun| Purpose::of_schema(&compile_catalogue(noun).unwrap());
         for noun in ["canary", "recovery-procedures", "chaos-experiments", "incident-response"] {
-            let example = catalogue::entry(noun).unwrap().valid;
-            assert_eq!(purpose("any", example).unwrap().schema(), noun);
+            assert_eq!(bound(noun).unwrap().schema(), noun);
         }
+        assert_eq!(bound("retry"), None);
     }
 
     #[test]

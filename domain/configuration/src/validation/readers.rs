@@ -59,7 +59,7 @@ pub fn check(
     if *target != (Target { environment: target.environment.clone(), ..Target::default() }) {
         return vec![];
     }
-    let Some(purpose) = Purpose::of(document, &after.value) else { return vec![] };
+    let Some(purpose) = Purpose::of_name(document) else { return vec![] };
     let Some(Reading { is_incomplete, mut problems }) = read(purpose, after, exists) else {
         return vec![];
     };

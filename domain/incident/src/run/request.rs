@@ -278,10 +278,6 @@ pub struct ProcedureList {
 }
 
 impl ReadProcedures {
-    fn procedures(&self, view: &dyn View) -> Result<(Vec<Procedure>, Option<u32>), Rejection> {
-        self.procedures_in(&self.source.value(view)?)
-    }
-
     fn procedures_in(&self, document: &Value) -> Result<(Vec<Procedure>, Option<u32>), Rejection> {
         match self.kind {
             Kind::Runbook => Ok((runbook::read(&self.source, document)?, None)),
@@ -309,6 +305,13 @@ impl Read for ReadProcedures {
         let problems = purpose.unknown_fields(&document)?.into_iter();
         let problems = problems.map(|field| format!("{}{field}", self.source).into());
         let mut problems: Vec<Box<str>> = problems.collect();
+        // With a schema, the write has named these fields. Those of runbooks are only for people.
+        if self.kind == Kind::Chaos && self.source.purpose(call.view)?.is_none() {
+            for field in purpose.new_ignored_fields(None, &document) {
+                problems.push(format!("{}: Meridian ignores {field}", self.source).into());
+            }
+        }
+
         let procedures = self.procedures_in(&document)?.0;
         // Without data, a query of `abortConditions` has no result, as if everything were fine.
         let needs_no_data = |step: &Step| match &step.work {
@@ -327,7 +330,15 @@ impl StartRun {
     /// The procedure, and how many runs of the document are possible at the same time.
     fn procedure(&self, view: &dyn View) -> Result<(Procedure, Option<u32>), Rejection> {
         let read = ReadProcedures { kind: self.kind, source: self.source.clone() };
-        let (procedures, concurrent) = read.procedures(view)?;
+        let document = self.source.value(view)?;
+        // A runbook must start in an emergency, but an experiment can wait for its correction.
+        if self.kind == Kind::Chaos
+            && let Some(field) = Purpose::ChaosExperiments.misspelt_field(&document)?
+        {
+            return Err(self.source.fail(&field.path, &field.message));
+        }
+
+        let (procedures, concurrent) = read.procedures_in(&document)?;
         let found = procedures.into_iter().find(|found| found.name == self.name);
         let missing = || IncidentRejection::NoSuchProcedure {
             source_document: self.source.to_string(),

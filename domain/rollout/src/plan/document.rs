@@ -18,7 +18,7 @@
 //! ```
 //!
 //! Fields about pods and traffic belong to the rollout of programs, and have no effect here. A field that the schema does not have is
-//! an error in a file; a document that an earlier version has stored with one keeps working ([`Purpose`]).
+//! an error in a file; in a stored document, only a misspelt one is ([`Purpose`]).
 
 use std::sync::Arc;
 
@@ -49,7 +49,7 @@ impl Plan {
 
     /// Reads a plan from a document.
     pub fn from_document(document: &Value) -> Result<Self> {
-        let document = object(document, "the plan")?;
+        let document = &without_nulls(object(document, "the plan")?);
         let mut plan = Self::new(steps(document)?);
         if let Some(bake_ms) = time(document, "bake")? {
             plan.bake_ms = bake_ms;
@@ -65,7 +65,7 @@ impl Plan {
         }
         plan.is_synchronised = flag(document, "barrier")?;
         if let Some(analysis) = document.get("analysis") {
-            let analysis = object(analysis, "`analysis`")?;
+            let analysis = &without_nulls(object(analysis, "`analysis`")?);
             for metric in list(analysis, "metrics")? {
                 plan.analyses.push(read_metric(metric)?);
             }
@@ -219,6 +219,11 @@ fn read_analysis(
 fn object<'v>(value: &'v Value, what: &str) -> Result<&'v Object> {
     let found = value.as_object();
     found.ok_or_else(|| invalid(format!("{what} must be an object")))
+}
+
+/// Removes the keys that a file leaves empty. Not for steps, where an empty audience is an error.
+fn without_nulls(object: &Object) -> Object {
+    Object::from_sorted(object.iter().filter(|(_, value)| *value != Value::Null).cloned().collect())
 }
 
 /// The elements of a list; none if it is missing.

@@ -218,7 +218,7 @@ fn size_depth_and_patterns_are_limited() {
     let many: Vec<_> = (0..20_000).map(|n| json!({"const": n})).collect();
     assert_eq!(code(&json!({"anyOf": many})), "SCHEMA_TOO_LARGE");
     let huge = "a{1000}{1000}{1000}";
-    for pattern in ["(?=a)b", r"(a)\1", "(", huge] {
+    for pattern in ["(?=a(?!c))b", r"(a)\1", "(", huge] {
         let refused = code(&json!({"properties": {"a": {"pattern": pattern}}}));
         assert!(["SCHEMA_PATTERN", "SCHEMA_KEYWORD"].contains(&refused), "{pattern}: {refused}");
         assert_eq!(code(&json!({"patternProperties": {pattern: true}})), "SCHEMA_PATTERN");

@@ -2,3 +2,4 @@
 
 mod catalogue;
 mod json_schema;
+mod older_drafts;

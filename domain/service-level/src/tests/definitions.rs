@@ -146,6 +146,7 @@ fn a_used_budget_lets_remedies_pass() {
         ("compute-scaling", r#"{"minReplicas": 5}"#, false),
         ("compute-scaling", r#"{"minReplicas": 20, "a": 1}"#, false),
         ("limits", r#"{"a": 3, "steps": [{"setWeight": 1}]}"#, false),
+        ("argo", r#"{"steps": [{"setWeight": 1}]}"#, false),
     ] {
         let outcome = cluster.store.set("shop", document, content);
         assert_eq!(outcome.is_ok(), passes, "{content}: {outcome:?}");

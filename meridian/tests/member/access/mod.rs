@@ -24,6 +24,7 @@ mod persons;
 mod protocols;
 mod public_tokens;
 mod pull_requests;
+mod purposes;
 mod readers;
 mod roles;
 mod sensitive;

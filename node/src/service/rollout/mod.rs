@@ -9,6 +9,7 @@ use meridian_data_plane::service::Answer;
 use meridian_domain::config::layer::Target;
 use meridian_domain::config::name::{Application, ChangeId, Document};
 use meridian_domain::config::query::Effective;
+use meridian_domain::config::validation::purpose::Purpose;
 use meridian_domain::intent::Intent;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::rollout::Plan;
@@ -91,6 +92,10 @@ impl Rollouts {
         let document = Document::new(document)?;
         let read = Effective::now(&application, &document, &Target::default());
         let found = self.pipeline.read(ctx, &read, Consistency::Linearizable).await?;
+        if let Some(field) = Purpose::RolloutPlan.misspelt_field(&found.content.value)? {
+            return Err(RolloutRejection::Invalid { what: format!("{name}{field}") }.into());
+        }
+
         let plan = Plan::from_document(&found.content.value).map_err(|error| match error {
             RolloutRejection::Invalid { what } => {
                 RolloutRejection::Invalid { what: format!("{name}: {what}") }
