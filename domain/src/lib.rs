@@ -66,7 +66,7 @@ pub mod kv {
 pub mod config {
     pub use meridian_configuration::{
         binding, exchange, explain, format, key, layer, merge, name, order, outcome, parts, paths,
-        pointer, query, reader, reference, rejection, resolve, row, segment, source, validation,
-        value, visibility,
+        pointer, query, reader, reference, rejection, resolve, row, segment, source, spring_files,
+        validation, value, visibility,
     };
 }

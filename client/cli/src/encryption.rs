@@ -314,8 +314,7 @@ fn ask(what: &str) -> Result<KeySecret, Failure> {
 /// Reads a key file: 32 bytes, or 64 hexadecimal digits.
 fn read_key(path: &Path) -> Result<Vec<u8>, Failure> {
     let name = path.display();
-    let content = std::fs::read(path);
-    let content = content.map_err(|error| Failure::io(&format!("cannot read {name}"), &error))?;
+    let content = crate::input::read(path, crate::input::FILE_BYTES_MAX)?;
     // Half of the digits are not a key of 32 bytes: the file was truncated.
     if content.len() == KEY_BYTES && !content.iter().all(u8::is_ascii_hexdigit) {
         return Ok(content);

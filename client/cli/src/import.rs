@@ -32,9 +32,6 @@ use super::global_options::GlobalOptions;
 use super::input;
 use super::out::Out;
 
-/// The maximum size of a text, in bytes: far above that of a document, so that the member names its limit.
-const TEXT_BYTES_MAX: u64 = 64 << 20;
-
 /// Imports one layer, or with a subcommand all configuration of another system.
 #[derive(Debug, Args)]
 #[command(subcommand_negates_reqs = true)]
@@ -146,6 +143,7 @@ impl Import {
         for kv in &found.kvs {
             let key = text(&kv.key, "a key")?;
             if has_folder && key != prefix && !key.starts_with(&folder) {
+                eprintln!("meridian: {key:?} is not below {folder} and was skipped");
                 continue;
             }
             pairs.push((key.to_owned(), text(&kv.value, key)?.to_owned()));
@@ -172,7 +170,7 @@ fn parse_value(text: &str) -> Result<Value, Failure> {
 
 /// Reads a file that is not a document as text, for example a certificate or a password.
 fn read_text_file(file: &FilePath) -> Result<Value, Failure> {
-    Ok(Value::text(&input::read_text(file, TEXT_BYTES_MAX)?))
+    Ok(Value::text(&input::read_text(file, input::FILE_BYTES_MAX)?))
 }
 
 /// The keys of a ConfigMap of Kubernetes, if a document is its manifest.
@@ -202,7 +200,7 @@ fn read_mounted(folder: &FilePath) -> Result<Value, Failure> {
         }
         let value = if path.is_dir() {
             read_directory(&path)?
-        } else if let Ok(text) = String::from_utf8(input::read(&path, TEXT_BYTES_MAX)?) {
+        } else if let Ok(text) = String::from_utf8(input::read(&path, input::FILE_BYTES_MAX)?) {
             Value::text(&text)
         } else {
             note_binary(&name);
@@ -211,6 +209,19 @@ fn read_mounted(folder: &FilePath) -> Result<Value, Failure> {
         found.set_at(&Pointer::root().child(&name), value);
     }
     Ok(found.sorted())
+}
+
+/// Prints the notes about a file that becomes a part of a layer.
+fn note_losses(file: &FilePath, body: &[u8], format: &str) {
+    let name = file.display().to_string();
+    notes::report(&name, body, format);
+
+    let has_comments = |it: Format| !it.comments(&it.decode(body).unwrap_or_default()).is_empty();
+    if Format::named(format).is_some_and(has_comments) {
+        eprintln!(
+            "meridian: {name}: its comments are not kept; import the file alone to keep them"
+        );
+    }
 }
 
 fn note_binary(name: &str) {
@@ -270,6 +281,7 @@ fn read_directory(folder: &FilePath) -> Result<Value, Failure> {
             }
             let (value, name) = if Format::of_file(&name).is_some() {
                 let (body, format) = read_content(&entry, None)?;
+                note_losses(&entry, &body, &format);
                 (parse_file(&entry, &body, &format)?, named(entry.file_stem())?)
             } else {
                 (read_text_file(&entry)?, name)
@@ -299,7 +311,7 @@ fn consul(file: &FilePath) -> Result<Value, Failure> {
     for (key, value) in exported(file)? {
         let key = text(&key, "a key")?;
         // Consul also stores a key for each folder.
-        if !key.ends_with('/') {
+        if !key.ends_with('/') || !value.is_empty() {
             pairs.push((key.to_owned(), text(&value, key)?.to_owned()));
         }
     }

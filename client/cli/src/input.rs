@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::{self, IsTerminal as _, Read};
 use std::path::Path;
 
-use meridian_domain::config::format::encoding;
+use meridian_domain::config::format::{conflict_markers, encoding};
 
 use crate::failure::Failure;
 
@@ -18,22 +18,41 @@ pub(crate) fn read(path: &Path, bytes_max: u64) -> Result<Vec<u8>, Failure> {
     let is_stdin = path == Path::new("-");
     let name = if is_stdin { "standard input".to_owned() } else { path.display().to_string() };
     let fail = |error| Failure::io(&format!("cannot read {name}"), &error);
+    let too_large = || Failure::usage(format!("{name} is larger than {bytes_max} bytes"));
+
     let input: Box<dyn Read> = if is_stdin {
         if io::stdin().is_terminal() {
             eprintln!("enter the content, then press Ctrl-D");
         }
         Box::new(io::stdin())
     } else {
-        Box::new(File::open(path).map_err(fail)?)
+        let file = File::open(path).map_err(fail)?;
+        if file.metadata().is_ok_and(|it| it.is_file() && it.len() > bytes_max) {
+            return Err(too_large());
+        }
+        Box::new(file)
     };
+
+    // Pipes have no size.
     let mut bytes = vec![];
     let mut limited = input.take(bytes_max + 1);
     limited.read_to_end(&mut bytes).map_err(fail)?;
     if bytes.len() as u64 > bytes_max {
-        let text = format!("{name} is larger than {bytes_max} bytes");
-        return Err(Failure::usage(text));
+        return Err(too_large());
     }
     Ok(bytes)
+}
+
+/// Reads a file with configuration.
+pub(crate) fn read_document(path: &Path) -> Result<Vec<u8>, Failure> {
+    let bytes = read(path, FILE_BYTES_MAX)?;
+    reject_conflict_markers(path, &bytes)?;
+    Ok(bytes)
+}
+
+fn reject_conflict_markers(path: &Path, bytes: &[u8]) -> Result<(), Failure> {
+    conflict_markers::reject(bytes)
+        .map_err(|fault| Failure::general(format!("{}: {fault}", path.display())))
 }
 
 /// The error for empty input that would replace something. It usually comes from a command before a pipe that has failed.
@@ -46,7 +65,9 @@ pub(crate) fn empty(replaced: &str, remedy: &str) -> Failure {
 
 /// As [`read`], for text.
 pub(crate) fn read_text(path: &Path, bytes_max: u64) -> Result<String, Failure> {
-    Ok(decode(path, &read(path, bytes_max)?)?.into_owned())
+    let bytes = read(path, bytes_max)?;
+    reject_conflict_markers(path, &bytes)?;
+    Ok(decode(path, &bytes)?.into_owned())
 }
 
 /// Decodes a file in UTF-8, or in another encoding that Windows tools write.

@@ -101,9 +101,7 @@ impl Subjects {
             }
             Verb::Verify { file, keys, subject } => {
                 let shown = file.display();
-                let text = std::fs::read_to_string(file);
-                let text =
-                    text.map_err(|error| Failure::io(&format!("cannot read {shown}"), &error))?;
+                let text = crate::input::read_text(file, crate::input::FILE_BYTES_MAX)?;
                 let keys = match trusted_keys(keys)? {
                     keys if keys.is_empty() => keys_of_cluster(client).await?,
                     keys => keys,

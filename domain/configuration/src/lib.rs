@@ -58,6 +58,7 @@ pub mod explain;
 pub mod authors;
 pub mod outcome;
 pub mod parts;
+pub mod spring_files;
 pub mod validation;
 
 pub mod scoped;

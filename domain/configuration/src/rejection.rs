@@ -154,7 +154,7 @@ rejections! {
             /// The highest layer below the edited one.
             from: String,
         } => Precondition "CONFIG_INHERITED",
-            "set it as a whole, at the path {path:?} with the complete value in this layer";
+            "set it as a whole, at the path {path:?} with the complete value in this layer; for a whole file, use `meridian config set --file`";
         /// The state of the change does not allow the operation.
         #[error("meridian: change {id:?} is {state}")]
         ChangeState { id: String, state: &'static str } => Precondition "CHANGE_STATE";

@@ -65,7 +65,7 @@ fn utf_16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<Cow<'static, str>, P
     let decoded: Result<String, _> =
         char::decode_utf16(units.iter().map(|bytes| unit(*bytes))).collect();
     match decoded {
-        Ok(text) if rest.is_empty() => Ok(Cow::Owned(text)),
+        Ok(text) if rest.is_empty() => Ok(Cow::Owned(declared_as_utf_8(text))),
         _ => Err(ParseError::at(
             "",
             0,
@@ -78,13 +78,27 @@ fn utf_32(bytes: &[u8], unit: fn([u8; 4]) -> u32) -> Result<Cow<'static, str>, P
     let (units, rest) = bytes.as_chunks::<4>();
     let decoded: Option<String> = units.iter().map(|bytes| char::from_u32(unit(*bytes))).collect();
     match decoded {
-        Some(text) if rest.is_empty() => Ok(Cow::Owned(text)),
+        Some(text) if rest.is_empty() => Ok(Cow::Owned(declared_as_utf_8(text))),
         _ => Err(ParseError::at(
             "",
             0,
             "the text begins as UTF-32 and is not UTF-32 throughout; save it as UTF-8",
         )),
     }
+}
+
+/// Corrects the declaration of XML that was converted: parsers reject UTF-8 that declares UTF-16.
+fn declared_as_utf_8(mut text: String) -> String {
+    let name = || {
+        let (declaration, _) = text.split_once("?>").filter(|_| text.starts_with("<?xml"))?;
+        let (_, rest) = declaration.split_once("encoding")?.1.split_once(['"', '\''])?;
+        let start = declaration.len() - rest.len();
+        Some(start..start + rest.find(['"', '\''])?)
+    };
+    if let Some(name) = name() {
+        text.replace_range(name, "UTF-8");
+    }
+    text
 }
 
 /// The name of a character that is invisible or looks like a blank; none for all others.

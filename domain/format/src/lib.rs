@@ -21,6 +21,7 @@ pub mod pointer;
 pub mod value;
 
 mod comments;
+pub mod conflict_markers;
 pub mod dotenv;
 pub mod edit;
 pub mod encoding;

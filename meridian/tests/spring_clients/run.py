@@ -3,7 +3,7 @@
     python3 meridian/tests/spring_clients/run.py target/release/meridian
 
 It installs Spring from Maven Central, and imports the folder `repository`, which the other server reads, into a member. Then it starts
-services with local files against both, and fetches the files that are no properties from both. Numbers may have another notation:
+services with local files against both, and fetches every file of the repository from both. Numbers may have another notation:
 Spring's server writes 1.1 for 1.10. The exit code is 1 if something is different that the import has not named.
 """
 
@@ -18,13 +18,13 @@ import tempfile
 import time
 import urllib.error
 import urllib.request
+from urllib.parse import quote
 
 HERE = pathlib.Path(__file__).resolve().parent
 INSTALL_SECONDS, PROGRAM_SECONDS, START_SECONDS = 900, 600, 180
 # `gateway` has no files of its own.
-APPLICATIONS = ["checkout", "inventory", "gateway"]
+APPLICATIONS = ["checkout", "inventory", "cart", "gateway"]
 PROFILES = ["", "prod", "eu", "eu,prod", "prod,eu", "none"]
-FILES = ["logback.xml", "rules.json"]
 # Spring's server returns the condition of a document as a value.
 IGNORED = {"spring.config.activate.on-profile", "spring.config.import"}
 
@@ -102,7 +102,7 @@ def files(url, service, names):
     found = {}
     for name in names:
         try:
-            with urllib.request.urlopen(f"{url}/{service[0]}/{service[1] or 'default'}/main/{name}", timeout=START_SECONDS) as answer:
+            with urllib.request.urlopen(f"{url}/{service[0]}/{service[1] or 'default'}/main/{quote(name)}", timeout=START_SECONDS) as answer:
                 found[f"file {name}"] = answer.read().decode()
         except urllib.error.HTTPError:
             found[f"file {name}"] = None
@@ -118,6 +118,10 @@ def received(java, environment, url, given):
 def is_named(report, service, name):
     """Whether the import says that this service gets another value."""
     notes = report["not_converted"] + report.get("different", [])
+    if name.startswith("file "):
+        about_files = report["not_converted"] + [note for note in notes if note["reason"].startswith("fetched as a file")]
+        return any(name == f"file {note['from']}" for note in about_files)
+
     named = [own for note in notes if note.get("profiles") in (None, service[1]) for own in note.get("properties", [])]
     return any(name == own or name.startswith((f"{own}.", f"{own}[")) for own in named)
 
@@ -146,8 +150,12 @@ def main():
     parser.add_argument("--repository", type=pathlib.Path, default=HERE / "repository", help="the files of the config server")
     parser.add_argument("--applications", nargs="+", default=APPLICATIONS)
     parser.add_argument("--profiles", nargs="+", default=PROFILES, help="the active profiles of each start, separated by commas")
-    parser.add_argument("--files", nargs="*", default=FILES, help="files that the services fetch by URL")
+    parser.add_argument("--files", nargs="*", help="files that the services fetch by URL; default: all")
     given = parser.parse_args()
+    if given.files is None:
+        paths = [path.relative_to(given.repository) for path in given.repository.rglob("*") if path.is_file()]
+        given.files = [str(path) for path in paths if not path.parts[0].startswith(".git")]
+
     names = ("SPRING_", "MERIDIAN_", "ETCD_")
     environment = {name: value for name, value in os.environ.items() if not name.startswith(names)}
     processes = []

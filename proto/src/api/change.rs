@@ -15,7 +15,7 @@ use meridian_domain::change::set::secret::SecretEdit;
 use meridian_domain::change::set::{ChangeSet, Edit, Scope};
 use meridian_domain::change::{Approval, WaitingChange};
 use meridian_domain::config::format::ParserLimits;
-use meridian_domain::config::format::{Format, json};
+use meridian_domain::config::format::{Format, conflict_markers, json};
 use meridian_domain::config::key::Key;
 use meridian_domain::config::layer::{Layer, Place, Target};
 use meridian_domain::config::name::{
@@ -274,8 +274,12 @@ fn set_content(set: &v1::SetContent, flat_names: bool) -> Result<Edit, ConfigRej
     let name = if set.format.is_empty() { Format::Json.name() } else { &set.format };
     let source = Source::new(name, set.body.clone()).filter(|_| is_file);
     let name = source.as_ref().map_or(name, |source| source.format().name());
+    let format = format(name)?;
+    conflict_markers::reject(&set.body)
+        .map_err(|fault| ConfigRejection::Syntax { format: format.name(), fault })?;
+
     let mut content = document(&set.body, name)?;
-    if flat_names || format(name)?.has_flat_names() {
+    if flat_names || format.has_flat_names() {
         content.mark_flat_names();
     }
     // No layer keeps so large a file, so a waiting change need not either.

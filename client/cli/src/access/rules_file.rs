@@ -27,9 +27,6 @@ use super::trust_file::TrustForm;
 use crate::failure::Failure;
 use crate::input;
 
-/// The maximum size of a file, in bytes: more than the rules of a tenant can have, because requests are limited.
-const FILE_BYTES_MAX: u64 = 64 << 20;
-
 /// A file of rules.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -145,7 +142,7 @@ struct AuditedForm {
 
 /// Reads a file of rules, or a part of one; `-` is standard input.
 pub(super) fn read<T: for<'de> Deserialize<'de>>(file: &Path) -> Result<T, Failure> {
-    let text = input::read_text(file, FILE_BYTES_MAX)?;
+    let text = input::read_text(file, input::FILE_BYTES_MAX)?;
     if text.trim().is_empty() {
         return Err(input::empty("what is stored", "write `{}`"));
     }

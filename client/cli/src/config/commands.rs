@@ -23,9 +23,6 @@ use crate::input;
 use crate::out::Out;
 use crate::run::CLUSTER_RESTORED;
 
-/// The maximum size of a file, in bytes: far above that of a document, so that the member names its limit.
-const FILE_BYTES_MAX: u64 = 64 << 20;
-
 /// The edit that replaces the content of a layer.
 pub(crate) fn set_content(
     layer: api::ConfigLayer,
@@ -68,7 +65,7 @@ pub(crate) fn read_content(
     format: Option<&str>,
 ) -> Result<(Vec<u8>, String), Failure> {
     if format.is_some_and(is_text) {
-        let body = input::read(file, FILE_BYTES_MAX)?;
+        let body = input::read_document(file)?;
         let text = json!(input::decode(file, &body)?);
         return Ok((text.to_string().into_bytes(), Format::Json.name().into()));
     }
@@ -77,7 +74,7 @@ pub(crate) fn read_content(
     let known = named.and_then(Format::of_file).map(Format::name);
     let text = layer_file::text_extension(file).map(|extension| format!(".{extension}"));
     let format = format.or(known).or(text.as_deref()).or(extension).unwrap_or("yaml").to_owned();
-    let body = input::read(file, FILE_BYTES_MAX)?;
+    let body = input::read_document(file)?;
     reject_profiles(file, &body, &format)?;
     Ok((body, format))
 }

@@ -12,14 +12,19 @@ use super::commands::parse_document;
 use crate::failure::Failure;
 
 /// The extensions of files whose document is their text. Any other could be a misspelt format.
-pub(crate) const TEXT_EXTENSIONS: [&str; 24] = [
+pub(crate) const TEXT_EXTENSIONS: [&str; 36] = [
     "txt", "text", "conf", "cfg", "cnf", "config", "ini", "xml", "html", "css", "js", "md", "csv",
-    "sql", "sh", "lua", "hcl", "rego", "vcl", "tpl", "tmpl", "j2", "pem", "crt",
+    "sql", "sh", "lua", "hcl", "rego", "vcl", "tpl", "tmpl", "j2", "pem", "crt", "props",
+    "targets", "types", "xsd", "xsl", "xslt", "ftl", "vm", "tsv", "proto", "graphql", "service",
 ];
+
+pub(crate) fn is_text_extension(extension: &str) -> bool {
+    TEXT_EXTENSIONS.iter().any(|known| known.eq_ignore_ascii_case(extension))
+}
 
 /// The extension of a file if it is one of [`TEXT_EXTENSIONS`].
 pub(crate) fn text_extension(file: &Path) -> Option<&str> {
-    file.extension()?.to_str().filter(|extension| TEXT_EXTENSIONS.contains(extension))
+    file.extension()?.to_str().filter(|extension| is_text_extension(extension))
 }
 
 /// Requests the file of a layer. Members of earlier versions do not know this format, and return JSON.
@@ -54,11 +59,17 @@ pub(crate) async fn reject_text_over_values(
     edit: &api::Edit,
 ) -> Result<(), Failure> {
     let api::Edit::SetContent(set) = edit else { return Ok(()) };
-    let extension = set.format.strip_prefix('.').filter(|it| TEXT_EXTENSIONS.contains(it));
+    let extension = set.format.strip_prefix('.').filter(|it| is_text_extension(it));
     let (Some(extension), Some(layer)) = (extension, &set.layer) else { return Ok(()) };
     let may_have_values = match request(client, layer).await {
         Ok(found) => !matches!(content(&found)?.value, Value::Text(_)),
-        Err(error) if *error.kind() == Kind::NotFound => false,
+        Err(error) if *error.kind() == Kind::NotFound => {
+            // In a new layer, a text would hide all inherited values.
+            let defaults = api::ConfigLayer { place: "defaults".into(), ..layer.clone() };
+            let inherited =
+                request(client, &defaults).await.ok().map(|it| content(&it)).transpose()?;
+            inherited.is_some_and(|it| !matches!(it.value, Value::Text(_)))
+        }
         Err(error) if *error.kind() == Kind::Denied => true,
         Err(error) => return Err(error.into()),
     };

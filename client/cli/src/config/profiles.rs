@@ -76,7 +76,7 @@ fn separates_properties(lines: &[&str], index: usize) -> bool {
 }
 
 fn is_blank(text: &str) -> bool {
-    let mut lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
+    let mut lines = text.trim_start_matches('\u{feff}').split(['\n', '\r']).map(str::trim);
     lines.all(|line| line.is_empty() || line.starts_with(['#', '%']))
 }
 

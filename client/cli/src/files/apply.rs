@@ -8,18 +8,17 @@ use std::process::ExitCode;
 use clap::{Args, ValueEnum};
 use meridian_client::config::api;
 use meridian_client::{Client, Kind};
-use meridian_domain::flags::DOCUMENT as FLAGS;
 use meridian_domain::hex::hex;
 use meridian_domain::limits::{CHANGE_EDITS_MAX, REASON_BYTES_MAX};
 use serde_json::json;
 
 use super::authors::Authors;
-use super::base::{self, Recorded};
 use super::compare::{CompareOptions, compare};
+use super::comparison::{Comparison, Scope};
 use super::digest::hash;
 use super::markdown;
 use super::reconcile::{Outcome, Reconciliation};
-use super::state::{ClusterState, ConfigObject};
+use super::state::ConfigObject;
 use super::steps::{Steps, is_removal, is_too_large, may_fit, preview};
 use super::switches::Switches;
 use super::texts;
@@ -89,39 +88,39 @@ pub(crate) struct Apply {
 
 impl Files {
     async fn outcome(&self, client: &Client, files: &Tree) -> Result<Outcome, Failure> {
-        let mut current = ClusterState::fetch(client, Some(files)).await?;
-        current.find_owned(client, &self.owner).await;
-        let owner = format!("apply-{}-", self.owner);
+        let mut comparison =
+            Comparison::fetch(client, &self.file, files, &self.owner, Scope::Directory).await?;
+        let owner = comparison.prefix.clone();
         let options =
             CompareOptions { owner: &owner, prune: self.prune, overwrite: self.overwrite };
-        let mut found = if current.keeps_files {
-            let recorded = Recorded::fetch(client, &self.owner).await?;
-            let is_recorded =
-                |key: &_| recorded.of(&ConfigObject::Document(Clone::clone(key))).is_some();
-            current.fetch_more(client, |key| key.1 == FLAGS || is_recorded(key)).await?;
-            let bases = base::find(client, &self.file, &owner, &current, &recorded).await;
-            let switches = &Switches::find(client, &mut current, &self.owner, &owner).await?;
-            let authors = &Authors::find(client, files, &current.tree, &bases).await?;
-            let (current, bases, recorded) = (&current, &bases, &recorded);
+
+        let mut found = if comparison.current.keeps_files {
+            let switches =
+                &Switches::find(client, &mut comparison.current, &self.owner, &owner).await?;
+            let authors =
+                &Authors::find(client, files, &comparison.current.tree, &comparison.bases).await?;
             let mut found =
-                Reconciliation { files, current, bases, recorded, switches, authors, options }
-                    .outcome();
-            found.files.extend(texts::changed(&self.file, files, recorded));
+                Reconciliation { states: &comparison, switches, authors, options }.outcome();
+            found.files.extend(texts::changed(&self.file, files, &comparison.recorded));
             found
         } else {
             // Without a base, an edit of the store cannot be told from one of a file.
-            Outcome { difference: compare(files, &current, options), ..Outcome::default() }
+            Outcome {
+                difference: compare(files, &comparison.current, options),
+                ..Outcome::default()
+            }
         };
         if !found.difference.conflicts.is_empty() {
             return Err(Failure::general(format!(
                 "content was changed in another way and differs from this directory: {}",
                 found.difference.conflicts.join("; ")
             ))
-            .hint("give the files the values of the store, which `meridian export` writes, or let them win with --overwrite"));
+            .hint("give the files the values of the store, which `meridian export --overwrite` writes, or let them win with --overwrite"));
         }
+
         found.difference.edits.extend(self.secrets.edits()?);
-        found.store = current.tree;
-        found.objects = current.stamps.into_keys().collect();
+        found.store = comparison.current.tree;
+        found.objects = comparison.current.stamps.into_keys().collect();
         Ok(found)
     }
 
@@ -237,7 +236,12 @@ fn report_no_differences(out: &mut Out, files: &Tree, kept: &[String]) -> Result
     let secrets = files.secrets().len();
     let json = json!({"edits": 0, "secrets_not_compared": secrets, "kept": kept});
     out.show(&json, |out| {
-        out.line("no differences")?;
+        let more = if kept.is_empty() {
+            ""
+        } else {
+            " to apply, but the store has edits that the files lack"
+        };
+        out.line(format!("no differences{more}"))?;
         if secrets > 0 {
             let s = if secrets == 1 { "" } else { "s" };
             out.line(format!(

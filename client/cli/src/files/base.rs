@@ -7,7 +7,6 @@
 //! - the object at the time of an export, which `.meridian-export` names. An export writes nothing to the cluster.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use bytes::Bytes;
 use meridian_client::Client;
@@ -16,12 +15,10 @@ use meridian_domain::config::value::Value;
 
 use super::compare::values;
 use super::digest::Digest;
+use super::export_record::ExportRecord;
 use super::state::{ClusterState, ConfigObject, applied_files};
 use super::tree::{Tree, api_layer};
 use crate::failure::Failure;
-
-/// The file that names the last change before an export.
-const EXPORT_FILE: &str = ".meridian-export";
 
 impl Tree {
     /// The digests of all objects. Only documents are compared value by value.
@@ -97,12 +94,12 @@ pub(super) struct Base {
 /// The bases of the objects that have one. `prefix` is that of the names of the owner's changes.
 pub(super) async fn find(
     client: &Client,
-    folder: &Path,
+    exported: &ExportRecord,
     prefix: &str,
     current: &ClusterState,
     recorded: &Recorded,
 ) -> BTreeMap<ConfigObject, Base> {
-    let exported = exported_at(client, folder).await;
+    let exported = exported.revision(client).await;
     let mut found = BTreeMap::new();
     for (object, stored) in current.tree.digests() {
         let Some(stamp) = current.stamps.get(&object) else { continue };
@@ -131,42 +128,4 @@ pub(super) async fn find(
         found.extend(base.map(|base| (object, base)));
     }
     found
-}
-
-/// The revision of the export that a directory comes from; zero if there was none, or if it was of another cluster.
-async fn exported_at(client: &Client, folder: &Path) -> i64 {
-    let text = std::fs::read_to_string(folder.join(EXPORT_FILE)).unwrap_or_default();
-    let line = text.lines().find(|line| !line.starts_with('#'));
-    let named = line.and_then(|line| line.trim().split_once(' '));
-    let Some((Ok(revision), id)) = named.map(|(revision, id)| (revision.parse::<i64>(), id)) else {
-        return 0;
-    };
-    let before_revision = revision.saturating_add(1);
-    let request = api::ChangeHistoryPageRequest { before_revision, limit: 1, ..Default::default() };
-    let found =
-        client.change_history_page(request).await.map(|page| page.changes).unwrap_or_default();
-    let is_same = found.first().is_some_and(|it| it.id == id && it.revision == revision);
-    if is_same { revision } else { 0 }
-}
-
-/// Notes in a directory which state it is an export of, unless the owner has applied exactly this state.
-pub(super) fn note_export(
-    folder: &Path,
-    current: &ClusterState,
-    recorded: &Recorded,
-) -> Result<(), Failure> {
-    let path = folder.join(EXPORT_FILE);
-    let is_applied = |(object, stored): (ConfigObject, Digest)| {
-        recorded.of(&object).is_some_and(|(digest, _)| digest.has_values_of(&stored))
-    };
-    let is_needed = current.keeps_files && !current.tree.digests().into_iter().all(is_applied);
-    let written = match current.stamps.values().max_by_key(|stamp| stamp.revision) {
-        Some(last) if is_needed => {
-            let purpose = "# The last change before the export, from which `meridian apply` knows what was edited here. Keep it with the files.";
-            std::fs::write(&path, format!("{purpose}\n{} {}\n", last.revision, last.change))
-        }
-        _ if path.exists() => std::fs::remove_file(&path),
-        _ => Ok(()),
-    };
-    written.map_err(|error| Failure::io(&format!("cannot write {}", path.display()), &error))
 }

@@ -40,16 +40,16 @@ pub(super) fn compare(
     current: &ClusterState,
     options: CompareOptions<'_>,
 ) -> Difference {
-    let mut comparison = Comparison { current, options, difference: Difference::default() };
+    let mut collector = Collector { current, options, difference: Difference::default() };
     for (name, environment) in &desired.environments {
         let is_equal = current.tree.environments.get(name) == Some(environment);
         let edit = |base| set_environment(name, environment, base);
-        comparison.set(&ConfigObject::Environment(name.clone()), is_equal, edit);
+        collector.set(&ConfigObject::Environment(name.clone()), is_equal, edit);
     }
     for (name, application) in &desired.applications {
         let is_equal = current.tree.applications.get(name) == Some(application);
         let edit = |base| set_application(name, application, base);
-        comparison.set(&ConfigObject::Application(name.clone()), is_equal, edit);
+        collector.set(&ConfigObject::Application(name.clone()), is_equal, edit);
     }
     for (name, source) in &desired.schemas {
         let parsed = |text: &str| serde_json::from_str::<serde_json::Value>(text).ok();
@@ -64,7 +64,7 @@ pub(super) fn compare(
                 base: Some(base),
             })
         };
-        comparison.set(&ConfigObject::Schema(name.clone()), is_equal, edit);
+        collector.set(&ConfigObject::Schema(name.clone()), is_equal, edit);
     }
     for (layer_key, schema) in &desired.bindings {
         let is_equal = current.tree.bindings.get(layer_key) == Some(schema);
@@ -75,7 +75,7 @@ pub(super) fn compare(
                 base: Some(base),
             })
         };
-        comparison.set(&ConfigObject::Binding(layer_key.clone()), is_equal, edit);
+        collector.set(&ConfigObject::Binding(layer_key.clone()), is_equal, edit);
     }
     for (layer_key, body) in &desired.documents {
         let is_equal = is_stored(desired, current, layer_key);
@@ -89,13 +89,13 @@ pub(super) fn compare(
                 set_json_content(api_layer(layer_key), body.clone(), flat_names, Some(base))
             }
         };
-        comparison.set(&ConfigObject::Document(layer_key.clone()), is_equal, edit);
+        collector.set(&ConfigObject::Document(layer_key.clone()), is_equal, edit);
     }
     if options.prune {
         let is_own = |_: &ConfigObject, stamp: &_| current.is_written_by(options.owner, stamp);
-        comparison.difference.edits.extend(removals(desired, current, &is_own));
+        collector.difference.edits.extend(removals(desired, current, &is_own));
     }
-    comparison.difference
+    collector.difference
 }
 
 fn set_environment(name: &str, environment: &Environment, base: i64) -> api::Edit {
@@ -144,13 +144,13 @@ fn is_stored(desired: &Tree, current: &ClusterState, key: &LayerKey) -> bool {
     wanted.is_identical(&stored) && desired.originals.get(key).is_none_or(is_same_file)
 }
 
-struct Comparison<'c> {
+struct Collector<'c> {
     current: &'c ClusterState,
     options: CompareOptions<'c>,
     difference: Difference,
 }
 
-impl Comparison<'_> {
+impl Collector<'_> {
     fn set(&mut self, row: &ConfigObject, is_equal: bool, edit: impl Fn(i64) -> api::Edit) {
         if is_equal {
             return;

@@ -12,9 +12,13 @@ mod apply;
 mod authors;
 mod base;
 mod compare;
+mod comparison;
 mod digest;
 mod empty_tenant;
+mod export;
+mod export_record;
 mod import;
+mod local_edits;
 mod markdown;
 mod merge;
 mod outdated;
@@ -28,24 +32,23 @@ mod switches;
 mod texts;
 mod tree;
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
 use meridian_client::Client;
 use meridian_client::config::api;
-use meridian_domain::config::binding::rows::{SchemaRef, URN, parse_urn};
 use serde_json::json;
 
 pub(super) use self::import::{ImportFrom, exported, is_folder};
 
 pub(super) use self::apply::{Apply, Plan};
+pub(super) use self::export::Export;
 pub(super) use self::state::ConfigObject;
 pub(super) use self::tree::Tree;
 
-use self::base::Recorded;
 use self::compare::{ClusterState, CompareOptions, compare};
+use self::comparison::{Comparison, Scope};
 use self::empty_tenant::EmptyTenant;
 use super::config::violations as show_violations;
 use super::failure::Failure;
@@ -61,15 +64,6 @@ The directory contains:
   documents/APPLICATION/DOCUMENT/    defaults.yaml, environment/prod.yaml, profile/gold.yaml, region/eu.yaml,
                                      labels/tier=canary.yaml; or .json, .toml, .properties
   documents/_all/DOCUMENT/           the same for all applications";
-
-#[derive(Debug, Args)]
-pub(super) struct Export {
-    /// The directory; created if it does not exist
-    directory: PathBuf,
-    /// The --owner with which the directory is applied
-    #[arg(long, value_name = "NAME", default_value = "files")]
-    owner: String,
-}
 
 #[derive(Debug, Args)]
 pub(super) struct Validate {
@@ -90,79 +84,15 @@ pub(super) fn edits_for_empty_tenant(desired: &Tree) -> Vec<api::Edit> {
     compare(desired, &empty, compare_options).edits
 }
 
-/// The edits that would make the cluster equal to a directory. Content from other sources is only included if the directory
-/// contains it, too.
+/// The edits that would make the cluster equal to a directory. Content from other sources is only
+/// included if the directory contains it, too, or if it overrides a document of the directory.
 pub(super) async fn edits_for_directory(
     client: &Client,
     directory: &Path,
     owner: &str,
 ) -> Result<Vec<api::Edit>, Failure> {
     let desired = Tree::read(directory)?;
-    let mut current = ClusterState::fetch(client, Some(&desired)).await?;
-    current.find_owned(client, owner).await;
-    // Comments are no drift.
-    current.keeps_files = false;
-    let owner = format!("apply-{owner}-");
-    Ok(compare(&desired, &current, CompareOptions { owner: &owner, prune: true, overwrite: true })
-        .edits)
-}
-
-/// The versions of schemas that a tree names and an empty tenant would lack, such as `limits/3`.
-fn later_schema_versions(tree: &Tree) -> BTreeSet<String> {
-    let bound = tree.bindings.values().filter_map(|name| match SchemaRef::parse(name) {
-        Ok(SchemaRef::Tenant(name, Some(version))) => Some((name, version)),
-        _ => None,
-    });
-    let referrers = tree.schemas.values().filter(|text| text.contains(URN));
-    let used = referrers.flat_map(|text| text.split(['"', '#'])).filter_map(parse_urn);
-    let later = bound.chain(used).filter(|(_, version)| *version > 1);
-    later.map(|(name, version)| format!("{name}/{version}")).collect()
-}
-
-impl Export {
-    pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
-        let current = ClusterState::fetch(client, None).await?;
-        let recorded = Recorded::fetch(client, &self.owner).await?;
-        texts::restore(&self.directory, &current.tree, &recorded)?;
-        let files = current.tree.write(&self.directory)?;
-        let outdated = outdated::remove(client, &current.tree, &self.directory).await?;
-        base::note_export(&self.directory, &current, &recorded)?;
-        for version in later_schema_versions(&current.tree) {
-            eprintln!(
-                "meridian: the files name the schema version {version}, but an empty tenant gets only the latest text, as version 1; change the number before you validate them or apply them there"
-            );
-        }
-
-        let secrets = current.tree.secrets();
-        let json = json!({
-            "files": files.count,
-            "removed": outdated.removed,
-            "only_here": outdated.kept,
-            "secrets": secrets,
-        });
-        out.show(&json, |out| {
-            out.line(format!("{} files in {}", files.count, self.directory.display()))?;
-            for file in &outdated.removed {
-                out.line(format!("removed {file}: it was deleted in the cluster"))?;
-            }
-            for file in &outdated.kept {
-                out.line(format!(
-                    "kept {file}: it was deleted in the cluster, but edited here; `meridian apply` creates it again"
-                ))?;
-            }
-            for file in &files.without_comments {
-                out.line(format!("replaced {file}, which had comments"))?;
-            }
-            if !secrets.is_empty() {
-                out.line(format!(
-                    "the files refer to secrets, which are not exported: {}; another cluster needs them first (`meridian secret put`)",
-                    secrets.join(", ")
-                ))?;
-            }
-            Ok(())
-        })?;
-        Ok(ExitCode::SUCCESS)
-    }
+    Ok(Comparison::fetch(client, directory, &desired, owner, Scope::Directory).await?.drift())
 }
 
 impl Validate {

@@ -3,23 +3,22 @@
 //! An earlier `meridian export` has written them, and the next `meridian apply` would create the objects again. The history of the
 //! configuration tells them from files that were never applied:
 //!
-//! | object in the history | content of the file | file |
+//! | object in the history | file | result |
 //! |---|---|---|
-//! | never existed | | stays: it is new |
-//! | deleted | that of the deleted object | is removed |
-//! | deleted | another one, or unknown without the permission to read it | stays, and is named |
+//! | never existed | | it stays: it is new, or from another tenant |
+//! | deleted | as exported or applied | it is removed |
+//! | deleted | [edited](super::local_edits) | it stays, and is named |
 
-use std::path::{Path, PathBuf};
+use std::collections::BTreeSet;
+use std::path::Path;
 
 use meridian_client::Client;
 use meridian_client::config::api;
 use meridian_domain::config::key::Key;
 use meridian_domain::config::name::SchemaName;
-use meridian_domain::config::pointer::Pointer;
-use meridian_domain::config::value::Value;
 
+use super::state::ConfigObject;
 use super::tree::{Tree, api_layer};
-use crate::config::parse_document;
 use crate::failure::Failure;
 
 /// Files of deleted objects.
@@ -33,18 +32,9 @@ pub(super) struct OutdatedFiles {
 pub(super) async fn remove(
     client: &Client,
     current: &Tree,
-    folder: &Path,
+    written: &Tree,
+    edited: &BTreeSet<ConfigObject>,
 ) -> Result<OutdatedFiles, Failure> {
-    let written = match Tree::read(folder) {
-        Ok(written) => written,
-        Err(failure) => {
-            eprintln!(
-                "meridian: outdated files stay, because the directory cannot be read: {}",
-                failure.message()
-            );
-            return Ok(OutdatedFiles::default());
-        }
-    };
     let mut found = OutdatedFiles::default();
     for (key, file) in &written.files {
         if current.documents.contains_key(key) {
@@ -58,8 +48,8 @@ pub(super) async fn remove(
         };
         let layer = api_layer(key);
         let is_it = |item: &api::ChangeItem| item.layer.as_ref() == Some(&layer);
-        if let Some(deleted) = deleted_value(client, request, &is_it).await? {
-            found.add(file, written.documents.get(key), deleted.as_ref())?;
+        if has_existed(client, request, &is_it).await? {
+            found.add(file, edited.contains(&ConfigObject::Document(key.clone())))?;
         }
     }
     for (name, file) in &written.schema_files {
@@ -68,8 +58,8 @@ pub(super) async fn remove(
         }
         let is_it = |item: &api::ChangeItem| is_version_of(item, name);
         let request = api::ChangeHistoryRequest::default();
-        if let Some(deleted) = deleted_value(client, request, &is_it).await? {
-            found.add(file, written.schemas.get(name), deleted.as_ref())?;
+        if has_existed(client, request, &is_it).await? {
+            found.add(file, edited.contains(&ConfigObject::Schema(name.clone())))?;
         }
     }
     Ok(found)
@@ -84,22 +74,9 @@ fn is_version_of(item: &api::ChangeItem, schema: &str) -> bool {
 }
 
 impl OutdatedFiles {
-    fn add(
-        &mut self,
-        file: &PathBuf,
-        held: Option<&String>,
-        deleted: Option<&Value>,
-    ) -> Result<(), Failure> {
-        let held = held.and_then(|held| parse_document(held.as_bytes(), "json").ok());
+    fn add(&mut self, file: &Path, is_edited: bool) -> Result<(), Failure> {
         let shown = file.display().to_string();
-        let same = |one: &Value, other: &Value| {
-            let (mut one, mut other) = (one.clone(), other.clone());
-            // The cluster adds and removes the mark.
-            one.unmark_flat_names();
-            other.unmark_flat_names();
-            one == other
-        };
-        if !held.as_ref().zip(deleted).is_some_and(|(held, deleted)| same(held, deleted)) {
+        if is_edited {
             self.kept.push(shown);
             return Ok(());
         }
@@ -116,35 +93,13 @@ impl OutdatedFiles {
     }
 }
 
-/// The last value of a deleted object; `Some(None)` if the caller may not read it. `None`: it never existed.
-async fn deleted_value(
+async fn has_existed(
     client: &Client,
     request: api::ChangeHistoryRequest,
     is_it: &dyn Fn(&api::ChangeItem) -> bool,
-) -> Result<Option<Option<Value>>, Failure> {
+) -> Result<bool, Failure> {
     let changes = client.change_history(request).await?.changes;
-    let Some(last) = changes.into_iter().find(|change| change.items.iter().any(is_it)) else {
-        return Ok(None);
-    };
-    let request = api::ChangeHistoryRequest { id: last.id, ..api::ChangeHistoryRequest::default() };
-    let detailed = client.change_history(request).await.map(|found| found.changes);
-    let items = detailed.unwrap_or_default().into_iter().flat_map(|change| change.items);
-    // The latest version of a schema is the last one.
-    let item = items.filter(|item| is_it(item)).last();
-    Ok(Some(item.and_then(|item| value_before(&item.differences))))
-}
-
-/// The value of an object before it was deleted.
-fn value_before(differences: &[api::ChangeDifference]) -> Option<Value> {
-    let mut value = Value::empty();
-    for difference in differences {
-        let before = difference.before.as_ref()?;
-        let before = parse_document(before.as_bytes(), "json").ok()?;
-        if !value.set_at(&Pointer::parse(&difference.path)?, before) {
-            return None;
-        }
-    }
-    Some(value)
+    Ok(changes.iter().any(|change| change.items.iter().any(is_it)))
 }
 
 #[cfg(test)]
@@ -162,21 +117,5 @@ mod tests {
             let item = api::ChangeItem { what: what.into(), ..api::ChangeItem::default() };
             assert_eq!(is_version_of(&item, "limits"), expected, "{what}");
         }
-    }
-
-    #[test]
-    fn a_deleted_value_is_composed_of_its_leaves() {
-        let leaf = |path: &str, before: Option<&str>| api::ChangeDifference {
-            path: path.into(),
-            before: before.map(Into::into),
-            lines: vec![],
-            after: None,
-        };
-        let whole = value_before(&[leaf("/a/b", Some("1.50")), leaf("/c", Some("[1,{}]"))]);
-        let expected = parse_document(br#"{"a":{"b":1.50},"c":[1,{}]}"#, "json").ok();
-        assert_eq!(whole, expected);
-        assert_eq!(value_before(&[leaf("", Some("\"text\""))]), Some(Value::text("text")));
-        // Values that the caller may not read are empty.
-        assert_eq!(value_before(&[leaf("/a", Some(""))]), None);
     }
 }

@@ -11,11 +11,11 @@ use meridian_domain::config::value::Value;
 use meridian_domain::flags::DOCUMENT as FLAGS;
 
 use super::authors::Authors;
-use super::base::{Base, Recorded};
 use super::compare::{CompareOptions, Difference, compare, last_write, removals, values};
+use super::comparison::Comparison;
 use super::digest::Digest;
 use super::merge;
-use super::state::{ClusterState, ConfigObject};
+use super::state::ConfigObject;
 use super::switches::{self, Switches, without_ended};
 use super::tree::{LayerKey, Tree};
 
@@ -24,10 +24,7 @@ const PATHS_MAX: usize = 10;
 
 /// The three states.
 pub(super) struct Reconciliation<'r> {
-    pub(super) files: &'r Tree,
-    pub(super) current: &'r ClusterState,
-    pub(super) bases: &'r BTreeMap<ConfigObject, Base>,
-    pub(super) recorded: &'r Recorded,
+    pub(super) states: &'r Comparison<'r>,
     pub(super) switches: &'r Switches,
     pub(super) authors: &'r Authors,
     pub(super) options: CompareOptions<'r>,
@@ -53,9 +50,9 @@ pub(super) struct Outcome {
 impl Reconciliation<'_> {
     pub(super) fn outcome(&self) -> Outcome {
         let (mut wanted, mut outcome) = (Tree::default(), Outcome::default());
-        let stored = self.current.tree.digests();
+        let stored = self.states.current.tree.digests();
         let mut keys = BTreeSet::new();
-        for (object, digest) in self.files.digests() {
+        for (object, digest) in self.states.files.digests() {
             let kept_before = outcome.kept.len();
             match (&object, stored.get(&object)) {
                 (ConfigObject::Document(key), Some(_)) => {
@@ -65,13 +62,14 @@ impl Reconciliation<'_> {
                     outcome.kept.push(format!("{object} stays deleted"));
                 }
                 (_, Some(found)) if !self.replaces(&object, &digest, found, &mut outcome) => {}
-                _ => wanted.copy(&object, self.files),
+                _ => wanted.copy(&object, self.states.files),
             }
-            let is_known = self.recorded.of(&object).is_some_and(|(known, _)| *known == digest)
-                && self.bases.get(&object).is_none_or(|base| base.is_recorded);
+            let is_known =
+                self.states.recorded.of(&object).is_some_and(|(known, _)| *known == digest)
+                    && self.states.bases.get(&object).is_none_or(|base| base.is_recorded);
             let Some(key) = object.key() else { continue };
             keys.insert(key.clone());
-            let is_stale = self.lacks_parent(&object) && self.recorded.of(&object).is_some();
+            let is_stale = self.lacks_parent(&object) && self.states.recorded.of(&object).is_some();
             if is_stale {
                 outcome
                     .cleared
@@ -85,16 +83,21 @@ impl Reconciliation<'_> {
             }
         }
         let options = CompareOptions { prune: false, overwrite: true, ..self.options };
-        outcome.difference.edits = compare(&wanted, self.current, options).edits;
+        outcome.difference.edits = compare(&wanted, &self.states.current, options).edits;
         let spared = self.spared(&stored, &mut outcome.kept);
+        self.name_overrides(&spared, &mut outcome.kept);
         if self.options.prune {
             let is_pruned = |object: &ConfigObject, stamp: &_| {
-                self.is_owned(object, stamp) && !spared.contains(object)
+                self.states.is_owned(object, stamp) && !spared.contains(object)
             };
-            outcome.difference.edits.extend(removals(self.files, self.current, &is_pruned));
+            outcome.difference.edits.extend(removals(
+                self.states.files,
+                &self.states.current,
+                &is_pruned,
+            ));
             // Their records stay, so that every later plan names them, too.
             keys.extend(spared.iter().filter_map(ConfigObject::key));
-            let gone = self.recorded.keys().filter(|key| !keys.contains(*key));
+            let gone = self.states.recorded.keys().filter(|key| !keys.contains(*key));
             let gone =
                 gone.map(|key| api::AppliedFile { object: key.clone(), ..Default::default() });
             outcome.files.extend(gone);
@@ -103,11 +106,11 @@ impl Reconciliation<'_> {
     }
 
     fn base(&self, object: &ConfigObject) -> Digest {
-        self.bases.get(object).map(|base| base.digest.clone()).unwrap_or_default()
+        self.states.bases.get(object).map(|base| base.digest.clone()).unwrap_or_default()
     }
 
     fn last_write(&self, object: &ConfigObject) -> String {
-        self.current.stamps.get(object).map(last_write).unwrap_or_default()
+        self.states.current.stamps.get(object).map(last_write).unwrap_or_default()
     }
 
     /// Paths of a layer in words, for each write that has edited some of them last.
@@ -125,13 +128,13 @@ impl Reconciliation<'_> {
         matches!(object, ConfigObject::Document(_))
             && !self.options.overwrite
             && !self.lacks_parent(object)
-            && self.recorded.of(object).is_some_and(|(known, _)| known.has_values_of(file))
+            && self.states.recorded.of(object).is_some_and(|(known, _)| known.has_values_of(file))
     }
 
     /// Whether this is a layer whose application or environment is not in the store.
     fn lacks_parent(&self, object: &ConfigObject) -> bool {
         let ConfigObject::Document((application, _, place)) = object else { return false };
-        let tree = &self.current.tree;
+        let tree = &self.states.current.tree;
         let environment = place.strip_prefix("environment/");
         !application.is_empty() && !tree.applications.contains_key(application)
             || environment.is_some_and(|name| !tree.environments.contains_key(name))
@@ -169,7 +172,8 @@ impl Reconciliation<'_> {
         let object = ConfigObject::Document(key.clone());
         let of =
             |tree: &Tree| tree.documents.get(key).and_then(|json| values(json)).unwrap_or_default();
-        let (base, file, store) = (self.base(&object), of(self.files), of(&self.current.tree));
+        let (base, file, store) =
+            (self.base(&object), of(self.states.files), of(&self.states.current.tree));
         let mut merged = file.clone();
         for flag in self.switches.keep(key, &mut merged, &store) {
             let at = switches::flag(flag);
@@ -202,14 +206,40 @@ impl Reconciliation<'_> {
         if base == *digest && !self.options.overwrite {
             return;
         }
-        wanted.copy(&object, self.files);
+        wanted.copy(&object, self.states.files);
         if merged != file {
             wanted.set_values(key, &merged);
         }
     }
 
-    fn is_owned(&self, object: &ConfigObject, stamp: &api::ConfigStamp) -> bool {
-        self.recorded.of(object).is_some() || self.current.is_written_by(self.options.owner, stamp)
+    /// Names the layers without a file that override a document of the directory and stay. Those in
+    /// `spared` are named already.
+    fn name_overrides(&self, spared: &BTreeSet<ConfigObject>, kept: &mut Vec<String>) {
+        for (object, stamp) in &self.states.current.stamps {
+            let ConfigObject::Document(key) = object else { continue };
+            let is_owned = self.states.is_owned(object, stamp);
+            if spared.contains(object)
+                || is_owned && self.options.prune
+                || !self.states.is_override(key)
+            {
+                continue;
+            }
+
+            let content = self
+                .states
+                .current
+                .tree
+                .documents
+                .get(key)
+                .and_then(|json| values(json))
+                .unwrap_or_default();
+            let paths = listed(content.leaves().iter().map(|(at, _)| masked_path(at).to_string()));
+            let removal = if is_owned { "--prune" } else { "`meridian config unset`" };
+            kept.push(format!(
+                "{object} has no file and overrides the directory{paths} (last edited {}); `meridian export` gives it a file, and {removal} removes it",
+                last_write(stamp)
+            ));
+        }
     }
 
     /// What the owner has applied and removed from the files, but somebody has edited since. It is not pruned.
@@ -220,7 +250,7 @@ impl Reconciliation<'_> {
     ) -> BTreeSet<ConfigObject> {
         let is_edited = |object: &ConfigObject, stamp: &api::ConfigStamp| match stored.get(object) {
             Some(found) => !self.base(object).has_values_of(found),
-            None => !self.current.is_written_by(self.options.owner, stamp),
+            None => !self.states.current.is_written_by(self.options.owner, stamp),
         };
         let has_switch = |object: &ConfigObject| match object {
             ConfigObject::Document((application, document, _)) if document == FLAGS => {
@@ -229,11 +259,11 @@ impl Reconciliation<'_> {
             ConfigObject::Application(application) => !self.switches.off(application).is_empty(),
             _ => false,
         };
-        let in_files = self.files.digests();
+        let in_files = self.states.files.digests();
         let mut spared = BTreeSet::new();
-        for (object, stamp) in &self.current.stamps {
+        for (object, stamp) in &self.states.current.stamps {
             let stays = has_switch(object) || !self.options.overwrite && is_edited(object, stamp);
-            if stays && !in_files.contains_key(object) && self.is_owned(object, stamp) {
+            if stays && !in_files.contains_key(object) && self.states.is_owned(object, stamp) {
                 let edit = match object {
                     ConfigObject::Document(key) => self.authors.of(key, &Pointer::root()),
                     _ => Some(stamp),
@@ -262,7 +292,7 @@ fn written(stamp: Option<&api::ConfigStamp>) -> String {
 }
 
 /// The first paths, after a colon. Nothing for the path of the whole layer.
-fn listed(paths: impl ExactSizeIterator<Item = String>) -> String {
+pub(super) fn listed(paths: impl ExactSizeIterator<Item = String>) -> String {
     let more = paths.len().saturating_sub(PATHS_MAX);
     let text = paths.take(PATHS_MAX).collect::<Vec<_>>().join(", ");
     match more {
@@ -274,7 +304,7 @@ fn listed(paths: impl ExactSizeIterator<Item = String>) -> String {
 
 impl Tree {
     /// Takes over an object of another tree.
-    fn copy(&mut self, object: &ConfigObject, from: &Self) {
+    pub(super) fn copy(&mut self, object: &ConfigObject, from: &Self) {
         fn copy<K: Ord + Clone, V: Clone>(key: &K, from: &BTreeMap<K, V>, to: &mut BTreeMap<K, V>) {
             to.extend(from.get(key).map(|value| (key.clone(), value.clone())));
         }
@@ -296,7 +326,7 @@ impl Tree {
     }
 
     /// Replaces the values of a layer, and keeps the rest of its file.
-    fn set_values(&mut self, key: &LayerKey, values: &Value) {
+    pub(super) fn set_values(&mut self, key: &LayerKey, values: &Value) {
         self.documents.insert(key.clone(), json::write_in_order(values));
         let fitted = self.originals.remove(key).and_then(|file| file.fitted(values));
         self.originals.extend(fitted.map(|file| (key.clone(), file)));

@@ -11,20 +11,21 @@ use meridian_domain::change::applied_files::AppliedFile;
 use meridian_domain::config::source::Source;
 
 use super::base::Recorded;
-use super::tree::{FORMATS, Tree, existing_files};
+use super::tree::{FORMATS, LISTS, Tree, existing_files};
 use crate::failure::Failure;
 
 /// Of a longer file, only the values are stored.
 const BYTES_MAX: usize = 256 << 10;
 
 fn stems(tree: &Tree) -> impl Iterator<Item = String> {
-    let lists = ["environments", "applications", "bindings"].map(String::from);
+    let lists = LISTS.map(String::from);
     lists.into_iter().chain(tree.schemas.keys().map(|name| format!("schemas/{name}")))
 }
 
 fn encode(file: &Path) -> Option<Bytes> {
-    let (extension, text) = (file.extension()?.to_str()?, std::fs::read(file).ok()?);
-    (text.len() <= BYTES_MAX).then(|| AppliedFile::state_of_text(extension, &text))
+    let (extension, text) =
+        (file.extension()?.to_str()?, crate::input::read(file, BYTES_MAX as u64).ok()?);
+    Some(AppliedFile::state_of_text(extension, &text))
 }
 
 fn decode(bytes: &[u8]) -> Option<Source> {

@@ -31,13 +31,17 @@ use serde::{Deserialize, Serialize};
 use serde_json::to_string;
 
 use super::settings_file::SettingsFile;
-use crate::config::layer_file::{TEXT_EXTENSIONS, text_extension};
+use super::state::ConfigObject;
+use crate::config::layer_file::{TEXT_EXTENSIONS, is_text_extension, text_extension};
 use crate::config::profiles::reject_profiles;
 use crate::config::{Sources, parse_document};
 use crate::failure::Failure;
+use crate::input;
 
 /// The directory for all applications. Names of applications cannot begin with an underscore.
 const ALL: &str = "_all";
+/// The files at the top level, without their extensions.
+pub(super) const LISTS: [&str; 3] = ["environments", "applications", "bindings"];
 
 /// The configuration in a directory or a cluster. Documents and schemas are JSON on one line.
 #[derive(Debug, Default)]
@@ -153,17 +157,13 @@ fn format_of(file: &Path) -> Option<Format> {
 /// Reads a file in the format of its extension, and parses it.
 fn read_file(file: &Path) -> Result<(Source, Value), Failure> {
     let extension = file.extension().and_then(|extension| extension.to_str());
-    let source = Source::new(&format!(".{}", extension.unwrap_or_default()), read(file)?);
+    let source =
+        Source::new(&format!(".{}", extension.unwrap_or_default()), input::read_document(file)?);
     let source = source.ok_or_else(|| fault(file, EXTENSIONS))?;
     let format = source.format().name();
     reject_profiles(file, source.bytes(), format)?;
     let value = parse_document(source.bytes(), format);
     Ok((source, value.map_err(|failure| failure.within(&file.display().to_string()))?))
-}
-
-fn read(file: &Path) -> Result<Vec<u8>, Failure> {
-    std::fs::read(file)
-        .map_err(|error| Failure::io(&format!("cannot read {}", file.display()), &error))
 }
 
 /// The sorted entries of a directory, without hidden ones and a README: path, name, and whether it is a directory.
@@ -205,8 +205,22 @@ fn layer_stem(path: &Path, name: &str) -> Result<String, Failure> {
 impl Tree {
     /// Reads a directory.
     pub(super) fn read(folder: &Path) -> Result<Self, Failure> {
+        Self::read_entries(entries(folder)?)
+    }
+
+    /// Reads a directory that may have unrelated files at its top level.
+    pub(super) fn read_among_other_files(folder: &Path) -> Result<Self, Failure> {
+        let mut found = entries(folder)?;
+        found.retain(|(path, name, _)| {
+            matches!(name.as_str(), "schemas" | "documents")
+                || stem(path, name).is_ok_and(|stem| LISTS.contains(&stem.as_str()))
+        });
+        Self::read_entries(found)
+    }
+
+    fn read_entries(entries: Vec<(PathBuf, String, bool)>) -> Result<Self, Failure> {
         let mut tree = Self::default();
-        for (path, name, is_folder) in entries(folder)? {
+        for (path, name, is_folder) in entries {
             match (name.as_str(), is_folder) {
                 ("schemas", true) => tree.read_schemas(&path)?,
                 ("documents", true) => tree.read_documents(&path)?,
@@ -332,7 +346,7 @@ impl Tree {
         let position = self.lists.iter().find_map(|file| file.position_of(&is_missing));
         if let Some(file) = details.get(Detail::Schema).and_then(|name| self.schema_files.get(name))
         {
-            let body = read(file).unwrap_or_default();
+            let body = input::read_document(file).unwrap_or_default();
             let format = format_of(file).map_or("", Format::name);
             let position = match details.get(Detail::Path) {
                 Some(path) => Sources::of_document(file, &body, format).position_of(path),
@@ -349,6 +363,12 @@ impl Tree {
             Some(position) => failure.within(&position),
             None => self.sources.name_in_error(failure),
         }
+    }
+
+    /// The file of an object, if it is a layer that somebody wrote as a file.
+    pub(super) fn original(&self, object: &ConfigObject) -> Option<&Source> {
+        let ConfigObject::Document(key) = object else { return None };
+        self.originals.get(key)
     }
 
     /// The secrets to which documents refer.
@@ -372,18 +392,22 @@ impl Tree {
             let file = file.unwrap_or_else(|| Source::of_value(&value));
             objects.push(Exported { file, ..Exported::of(format!("schemas/{name}"), value) });
         }
+
+        let mut written = WrittenFiles::default();
+        for object in &objects {
+            object.write(folder, &mut written)?;
+        }
+
         for (key @ (application, document, place), body) in &self.documents {
             let application = if application.is_empty() { ALL } else { application };
             let stem = format!("documents/{application}/{document}/{place}");
             let made = Exported::of(stem, parse_document(body.as_bytes(), "json")?);
-            objects.push(match self.originals.get(key) {
+            let object = match self.originals.get(key) {
                 Some(file) => Exported { file: file.clone(), is_original: true, ..made },
                 None => made,
-            });
-        }
-        let mut written = WrittenFiles { count: objects.len(), without_comments: vec![] };
-        for object in &objects {
-            written.without_comments.extend(object.write(folder)?);
+            };
+            let file = object.write(folder, &mut written)?;
+            written.layers.insert(key.clone(), file);
         }
         Ok(written)
     }
@@ -399,7 +423,7 @@ impl Tree {
             }
         });
         let bindings: Vec<Binding> = bindings.collect();
-        let held = Self::read(folder).unwrap_or_default();
+        let held = Self::read_among_other_files(folder).unwrap_or_default();
         let lists = [
             ("environments", held.environments == self.environments, to_string(&self.environments)),
             ("applications", held.applications == self.applications, to_string(&self.applications)),
@@ -436,8 +460,9 @@ impl Exported {
         Self { stem, file: Source::of_value(&value), value, is_original: false }
     }
 
-    /// Writes the file unless it is there. Returns the name of a replaced file whose comments are gone.
-    fn write(&self, folder: &Path) -> Result<Option<String>, Failure> {
+    /// Writes the file unless it is there. Returns its content.
+    fn write(&self, folder: &Path, written: &mut WrittenFiles) -> Result<Source, Failure> {
+        written.count += 1;
         let existing = existing_files(folder, &self.stem);
         let held = match existing.as_slice() {
             [only] => read_file(only).ok(),
@@ -445,14 +470,15 @@ impl Exported {
         };
         let edited = held.as_ref().filter(|_| !self.is_original).and_then(|it| self.edited(it));
         let file = edited.as_ref().unwrap_or(&self.file);
-        let is_known = file.format() != Format::Text || TEXT_EXTENSIONS.contains(&file.extension());
+        let is_known = file.format() != Format::Text || is_text_extension(file.extension());
         let extension = if is_known { file.extension() } else { "txt" };
         let path = folder.join(format!("{}.{extension}", self.stem));
         let held = held.map(|(held, _)| held);
         if held.as_ref().is_some_and(|it| it.extension() == extension && it.bytes() == file.bytes())
         {
-            return Ok(None);
+            return Ok(file.clone());
         }
+
         let io = |error| Failure::io(&format!("cannot write {}", path.display()), &error);
         // The same object in another format would be a duplicate.
         existing.iter().try_for_each(std::fs::remove_file).map_err(io)?;
@@ -463,7 +489,10 @@ impl Exported {
         let kept: BTreeSet<String> = file.comments().into_iter().map(|(_, text)| text).collect();
         let has_lost =
             held.iter().flat_map(Source::comments).any(|(_, text)| !kept.contains(&text));
-        Ok(existing.first().filter(|_| has_lost).map(|old| old.display().to_string()))
+        let replaced = existing.first().map(|old| old.display().to_string());
+        written.without_comments.extend(replaced.clone().filter(|_| has_lost));
+        written.updated.extend(replaced);
+        Ok(file.clone())
     }
 
     /// An existing file with the values of the object. If the cluster has them sorted, the file keeps its order.
@@ -490,8 +519,12 @@ impl Exported {
 }
 
 /// The result of writing a directory.
+#[derive(Default)]
 pub(super) struct WrittenFiles {
     pub(super) count: usize,
+    pub(super) layers: BTreeMap<LayerKey, Source>,
+    /// The existing files that got other content.
+    pub(super) updated: Vec<String>,
     /// The replaced files that had comments.
     pub(super) without_comments: Vec<String>,
 }
@@ -501,9 +534,15 @@ pub(super) const FORMATS: [&str; 7] = ["yaml", "yml", "json", "jsonc", "toml", "
 
 /// The files of an object in a directory, in any format.
 pub(super) fn existing_files(folder: &Path, stem: &str) -> Vec<PathBuf> {
-    let extensions = FORMATS.into_iter().chain(TEXT_EXTENSIONS);
-    let paths = extensions.map(|extension| folder.join(format!("{stem}.{extension}")));
-    paths.filter(|path| path.is_file()).collect()
+    let stem = folder.join(stem);
+    let siblings =
+        std::fs::read_dir(stem.parent().unwrap_or(folder)).into_iter().flatten().flatten();
+    let is_own = |path: &PathBuf| {
+        path.file_stem() == stem.file_name()
+            && (format_of(path).is_some() || text_extension(path).is_some())
+            && path.is_file()
+    };
+    siblings.map(|entry| entry.path()).filter(is_own).collect()
 }
 
 /// A text of the domain, without the name of the product.

@@ -14,8 +14,37 @@ use crate::input;
 /// The separators that spreadsheets use.
 const SEPARATORS: [char; 3] = [',', ';', '\t'];
 
-/// The maximum size of a file, in bytes: more than a hundred million keys.
-const FILE_BYTES_MAX: u64 = 4 << 30;
+/// The maximum size of a file, in bytes. The five million keys of the largest segment exceed
+/// [`input::FILE_BYTES_MAX`]; this allows rows of 200 bytes.
+const FILE_BYTES_MAX: u64 = 1 << 30;
+
+/// The usual words in the name of a column with keys.
+const HEADER_WORDS: [&str; 20] = [
+    "id",
+    "ids",
+    "key",
+    "keys",
+    "uuid",
+    "e",
+    "mail",
+    "email",
+    "emails",
+    "address",
+    "user",
+    "users",
+    "name",
+    "login",
+    "customer",
+    "account",
+    "tenant",
+    "device",
+    "targeting",
+    "number",
+];
+
+/// The labels that spreadsheets give to a row of totals.
+const TOTALS: [&str; 8] =
+    ["total", "totals", "grand total", "subtotal", "sum", "summe", "gesamt", "gesamtergebnis"];
 
 /// The number of keys that are shown after a file was read.
 const SHOWN_MAX: usize = 3;
@@ -77,7 +106,7 @@ fn key(text: &str) -> Result<Option<String>, &'static str> {
     Ok((!text.is_empty()).then(|| text.to_owned()))
 }
 
-/// The keys in a column. Without a name, there must be only one, and the first line is a key as well.
+/// The keys in a column. Without a name, there must be only one, and no header.
 fn column_of(text: &str, column: Option<&str>) -> Result<Vec<String>, String> {
     let (separator, first_line, text) = separator_of(text);
     // The reader would take a quotation mark after a blank as a part of the field.
@@ -91,6 +120,8 @@ fn column_of(text: &str, column: Option<&str>) -> Result<Vec<String>, String> {
     let mut format = csv::ReaderBuilder::new();
     format.delimiter(separator as u8).has_headers(false).flexible(true);
     let (mut keys, mut layout) = (vec![], column.is_none().then_some((0, 1)));
+    let mut last = None;
+
     for record in format.from_reader(text.as_bytes()).into_records() {
         let record = record.map_err(|error| error.to_string())?;
         if record.iter().next_back().is_some_and(|last| last != END && last.ends_with(END)) {
@@ -116,8 +147,38 @@ fn column_of(text: &str, column: Option<&str>) -> Result<Vec<String>, String> {
         }
         let found = key(record.get(at).unwrap_or_default());
         keys.extend(found.map_err(|why| format!("line {}: {why}", line_of(&record)))?);
+        last = Some(record).filter(|record| record.get(at).is_some_and(|it| !it.trim().is_empty()));
     }
-    Ok(keys)
+
+    if let Some(last) = last.filter(is_totals) {
+        return Err(format!(
+            "line {} looks like a row of totals; remove it, or move it up if it has a key",
+            line_of(&last)
+        ));
+    }
+    match keys.split_first() {
+        Some((first, rest)) if column.is_none() && is_header(first, rest) => Err(format!(
+            "the first line looks like the name of a column; add --column {first:?}, or name the file .txt if it is a key"
+        )),
+        _ => Ok(keys),
+    }
+}
+
+fn is_totals(record: &csv::StringRecord) -> bool {
+    let label = record.iter().map(str::trim).find(|field| !field.is_empty()).unwrap_or_default();
+    let label = label.split([':', '(']).next().unwrap_or_default().trim();
+    TOTALS.iter().any(|total| total.eq_ignore_ascii_case(label))
+}
+
+/// Whether the first line consists of usual words, or lacks the digits or `@` that all others have.
+fn is_header(first: &str, rest: &[String]) -> bool {
+    let is_usual = |word: &str| {
+        let mut ends = HEADER_WORDS.iter().filter_map(|start| word.strip_prefix(start));
+        ends.any(|end| end.is_empty() || HEADER_WORDS.contains(&end))
+    };
+    let is_identifier = |key: &str| key.contains(|c: char| c.is_ascii_digit() || c == '@');
+    first.to_lowercase().split([' ', '_', '-']).all(is_usual)
+        || !is_identifier(first) && !rest.is_empty() && rest.iter().all(|key| is_identifier(key))
 }
 
 /// The place of a column in the first line.

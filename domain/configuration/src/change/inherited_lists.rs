@@ -65,8 +65,7 @@ fn new_parent(
     let value = |content: &Option<Arc<Value>>, at: &Pointer| {
         content.as_ref().and_then(|content| content.at(at)).cloned()
     };
-    // The whole layer is always an object.
-    for depth in 1..pointer.steps().len() {
+    for depth in 0..pointer.steps().len() {
         let at = pointer.first_steps(depth);
         let is_new = value(&stored, &at).is_none();
         if is_new && matches!(value(&drafted, &at), Some(Value::Object(_))) {

@@ -233,3 +233,41 @@ async fn roles_for_a_team_and_for_flags_cover_every_environment_and_nothing_else
         assert_eq!(answer.json()["allowed"], is_allowed, "{scope}: {}", answer.body);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn imported_files_of_spring_are_served_only_to_readers_of_their_layers() {
+    let (secured, folder) = (SecuredMember::start().await, tempfile::tempdir().unwrap());
+    let files = [
+        ("cart-prod.yml", 200),
+        ("routes-prod.xml", 200),
+        ("messages_de.properties", 200),
+        ("cart-dev.yml", 404),
+        ("routes-dev.xml", 404),
+        ("billing-prod.yml", 404),
+    ];
+    for (name, _) in files {
+        std::fs::write(folder.path().join(name), format!("file: {name}\n")).unwrap();
+    }
+    let import = format!("import spring {} --apply", folder.path().display());
+    run_all(&secured, &[&import, "access grant add r read --config --path environment/prod/cart"])
+        .await;
+
+    let bearer = format!("Authorization: Bearer {}", secured.log_in("alice").await);
+    for (name, status) in files {
+        let request = format!("GET /spring/cart/prod/main/{name}");
+        let response = send_request(&secured.member.authority(), &request, &[&bearer], "").await;
+        assert_eq!(response.status, status, "{name}: {}", response.body);
+        assert_eq!(response.body == format!("file: {name}\n"), status == 200, "{name}");
+    }
+
+    let put = format!("secret put cart/key --file {}/cart-dev.yml", folder.path().display());
+    let set = "config set cart/application /file ${secret:cart/key} --env prod";
+    let grant = "access grant add r reveal --config --path secret/environment/prod/cart";
+    for (commands, is_revealed) in [(&[put.as_str(), set][..], false), (&[grant][..], true)] {
+        run_all(&secured, commands).await;
+        let request = "GET /spring/cart/prod/main/cart-prod.yml";
+        let response = send_request(&secured.member.authority(), request, &[&bearer], "").await;
+        assert_eq!(response.body.contains("cart-dev.yml"), is_revealed, "{}", response.body);
+    }
+    secured.member.stop().await;
+}

@@ -1,4 +1,4 @@
-//! `apply` with three states: the files, the store, and what the directory applied last.
+//! `apply`, `drift` and `export` with three states: the files, the store, and what the directory applied last.
 
 use super::Member;
 use crate::live::member::wait_until;
@@ -242,4 +242,99 @@ fn comments_of_lists_and_schemas_are_checked_for_credentials() {
     member.run_ok("ann", "secret detection reject");
     member.conf("schemas/limits.yaml", "type: object # always\n# password: Xk3v9-Qw7zLp2\n");
     member.run_ok("ci", &apply);
+}
+
+fn file_in(folder: &str, name: &str) -> String {
+    std::fs::read_to_string(format!("{folder}/{name}")).unwrap()
+}
+
+#[test]
+fn a_live_layer_without_a_file_is_in_every_plan_and_is_drift() {
+    let (member, folder) = exported(&[]);
+    let drift = format!("drift -f {folder} --exit-code");
+    member.run_ok("bob", "config set checkout/other /max 9 --env prod");
+    member.run_ok("bob", "config set */limits /max 9");
+
+    for layer in [
+        "checkout/limits --env prod",
+        "checkout/limits --region eu",
+        "checkout/limits --labels a=b",
+        "*/limits --env prod",
+    ] {
+        assert!(member.run_ok("ci", &drift).contains("no drift"));
+        assert_eq!(member.run_ok("ci", &format!("plan -f {folder}")), "no differences\n");
+
+        member.run_ok("bob", &format!("config set {layer} /max 7"));
+        for command in ["plan", "plan --format markdown", "apply --prune --overwrite"] {
+            let shown = member.run_ok("ci", &format!("{command} -f {folder}"));
+            assert!(
+                shown.contains("overrides the directory: /max (last edited by as:bob"),
+                "{shown}"
+            );
+        }
+        member.assert_rejected("ci", &drift, "/max 7 -> 1");
+        member.run_ok("bob", &format!("config unset {layer}"));
+    }
+}
+
+#[test]
+fn an_export_keeps_edits_since_the_last_export_or_apply() {
+    for is_only_applied in [false, true] {
+        let (member, folder) = exported(&["env create qa"]);
+        let export = format!("export {folder}");
+        if is_only_applied {
+            std::fs::remove_file(format!("{folder}/.meridian-export")).unwrap();
+            member.run_ok("ci", &format!("apply -f {folder}"));
+        }
+
+        member.conf(DEFAULTS, "max: 77 # for the sale\r\nwait: 1\r\n");
+        member.conf("environments.yaml", "prod: {description: live}\nnew: {}\n");
+        for wait in [5, 6] {
+            member.run_ok("bob", &format!("config set checkout/limits /wait {wait}"));
+            assert!(member.run_ok("ann", &export).contains("kept the edits of checkout/limits"));
+            assert_eq!(
+                file_in(&folder, DEFAULTS),
+                format!("max: 77 # for the sale\r\nwait: {wait}\r\n")
+            );
+            assert_eq!(
+                file_in(&folder, "environments.yaml"),
+                "prod: {description: live}\nnew: {}\n"
+            );
+        }
+        member.run_ok("ci", &format!("apply -f {folder}"));
+        assert_eq!(member.limits(), r#"{"max":77,"wait":6}"#);
+
+        member.run_ok("bob", "config set checkout/limits /max 3");
+        for (text, reason) in [("max: 78\nwait: 6\n", "defaults: /max"), ("max: [", "line")] {
+            member.conf(DEFAULTS, text);
+            member.assert_rejected("ann", &export, reason);
+            assert_eq!(file_in(&folder, DEFAULTS), text);
+        }
+        member.run_ok("ann", &format!("{export} --overwrite"));
+        assert!(file_in(&folder, DEFAULTS).starts_with("max: 3"));
+    }
+}
+
+#[test]
+fn an_unedited_export_follows_the_store_and_an_edited_file_is_not_removed() {
+    let (member, folder) = exported(&["config set checkout/a /x 1", "config set checkout/b /x 1"]);
+    let (apply, copy) = (format!("apply -f {folder}"), format!("{folder}-copy"));
+    for text in ["max: 2 # one\n", "max: 3 # two\n"] {
+        member.conf(DEFAULTS, text);
+        member.run_ok("ci", &apply);
+        assert!(!member.run_ok("ann", &format!("export {copy}")).contains("kept"));
+        assert_eq!(file_in(&copy, DEFAULTS), text);
+        // As in a clone on Windows.
+        std::fs::write(format!("{copy}/{DEFAULTS}"), text.replace('\n', "\r\n")).unwrap();
+    }
+
+    member.conf("documents/checkout/a/defaults.yaml", "x: 1 # new\n");
+    member.conf("Makefile", "all:\n");
+    member.run_ok("bob", "config unset checkout/a");
+    member.run_ok("bob", "config unset checkout/b");
+    let exists = |name| std::fs::exists(format!("{folder}/documents/checkout/{name}")).unwrap();
+    for (options, expected) in [("", [true, false]), ("--overwrite", [false, false])] {
+        member.run_ok("ann", &format!("export {folder} {options}"));
+        assert_eq!(["a", "b"].map(exists), expected);
+    }
 }

@@ -4,6 +4,7 @@
 mod edits;
 mod files;
 mod http;
+mod imported_files;
 mod interfaces;
 mod merges;
 mod releases;

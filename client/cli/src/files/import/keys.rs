@@ -13,6 +13,7 @@ use std::path::Path;
 use std::rc::Rc;
 
 use base64::Engine as _;
+use meridian_domain::config::format::Format;
 use meridian_domain::config::name;
 use meridian_domain::config::value::{Number, Value};
 use serde::Deserialize;
@@ -107,7 +108,8 @@ pub(super) fn convert(prefix: &str, pairs: &[Pair], to: Option<&LayerKey>) -> Co
             }
         };
         match values(name, value) {
-            Ok(entries) => {
+            Ok(KeyValues { entries, losses }) => {
+                found.different.extend(losses.iter().map(|loss| Remark::new(&key_text, loss)));
                 let names = entries.iter().map(|(name, _)| name.clone());
                 orders.entry(layer_key.clone()).or_default().extend(names);
                 let values: Properties = entries.into_iter().collect();
@@ -186,7 +188,13 @@ fn layer(key: &str) -> Result<(LayerKey, &str), String> {
 }
 
 /// The values of a key: a single one, or those of the document in it.
-fn values(key: &str, text: &str) -> Result<Vec<(String, Value)>, String> {
+struct KeyValues {
+    entries: Vec<(String, Value)>,
+    /// The parts of the document that flat names cannot express.
+    losses: Vec<&'static str>,
+}
+
+fn values(key: &str, text: &str) -> Result<KeyValues, String> {
     let steps: Vec<&str> = key.split('/').filter(|step| !step.is_empty()).collect();
     let (last, parents) = steps.split_last().ok_or("it has no name below the prefix")?;
     let (stem, format) = match last.rsplit_once('.') {
@@ -206,11 +214,30 @@ fn values(key: &str, text: &str) -> Result<Vec<(String, Value)>, String> {
     let names = parents.iter().chain((!stem.is_empty()).then_some(&stem));
     let name = names.copied().collect::<Vec<&str>>().join(".");
     let Some(document) = document else {
-        return Ok(vec![(name, scalar(text))]);
+        return Ok(KeyValues { entries: vec![(name, scalar(text))], losses: vec![] });
     };
     let entries =
         if name.is_empty() { flatten_all(&document) } else { flatten_below(&name, &document) };
-    Ok(entries.into_iter().map(|entry| (entry.name, entry.value)).collect())
+    let entries = entries.into_iter().map(|entry| (entry.name, entry.value)).collect();
+
+    let mut losses = vec![];
+    if !format.and_then(Format::named).unwrap_or(Format::Yaml).comments(text).is_empty() {
+        losses.push("its values are imported without its comments");
+    }
+    if has_empty_value(&document) {
+        losses.push("as in Spring, null and [] become empty strings, and {} is omitted");
+    }
+    Ok(KeyValues { entries, losses })
+}
+
+fn has_empty_value(value: &Value) -> bool {
+    match value {
+        Value::List(list) => list.is_empty() || list.iter().any(has_empty_value),
+        Value::Object(object) => {
+            object.is_empty() || object.iter().any(|(_, it)| has_empty_value(it))
+        }
+        other => *other == Value::Null,
+    }
 }
 
 /// The format of a file without an extension. `name=value` in the first line is not an object of YAML.

@@ -23,10 +23,13 @@ use clap::{Args, Subcommand};
 use meridian_client::config::api;
 use meridian_client::{Client, Keys};
 use meridian_domain::config::format::json;
+use meridian_domain::config::source::Source;
 use meridian_domain::config::value::Value;
 use serde_json::json;
 
 use super::compare::{ClusterState, CompareOptions, compare};
+use super::state::ConfigObject;
+use super::steps::{Steps, is_too_large, preview};
 use super::tree::{Application, Environment, LayerKey, Tree};
 use crate::config::{ChangeMode, ChangeOptions, DocumentPath, plan, plan_json, submit_change};
 use crate::failure::Failure;
@@ -57,6 +60,7 @@ The name of a file selects its document and layer:
   checkout.yml             checkout/application at defaults
   checkout-prod.yml        checkout/application at environment/prod
   logback-prod.xml         the text */logback.xml at environment/prod
+  sql/init.sql             the text */sql__init.sql at defaults
 Documents with spring.config.activate.on-profile go to the environment of that name.
 Nothing is written without --apply.";
 
@@ -139,6 +143,8 @@ pub(crate) struct Etcd {
 struct Converted {
     /// The content of layers.
     documents: BTreeMap<LayerKey, Value>,
+    /// The files of the layers that have one, with exactly their values.
+    originals: BTreeMap<LayerKey, Source>,
     /// The target layer of each file or key.
     sources: Vec<(String, LayerKey)>,
     /// Files, keys and values that were not converted.
@@ -217,7 +223,18 @@ impl Spring {
             ..file_name::Hints::default()
         };
         let to = self.to.as_ref().map(document_key);
-        spring::convert(&self.path, hints, to)
+        let converted = spring::convert(&self.path, hints, to)?;
+
+        // The repository shows neither the roles of services nor the settings of its server.
+        eprintln!(
+            "meridian: to fetch a file with properties, or one of another profile or service, a service needs `read` on its layer"
+        );
+        if converted.sources.iter().any(|(file, key)| file.contains('/') && key.1.contains("__")) {
+            eprintln!(
+                "meridian: texts named FOLDER__FILE keep the folder in their URL; if it is one of Spring's search-paths, import that folder, too"
+            );
+        }
+        Ok(converted)
     }
 }
 
@@ -257,7 +274,7 @@ impl ImportOptions {
         owner: &str,
         converted: Converted,
     ) -> Result<ExitCode, Failure> {
-        let edits = self.edits(client, owner, &converted).await?;
+        let (edits, steps) = self.edits(client, owner, &converted).await?;
         let count = edits.len();
         let generated = format!("{:08x}", rand::random::<u32>());
         let name = self.change.proposal_name().unwrap_or(&generated);
@@ -283,11 +300,24 @@ impl ImportOptions {
                 converted.show(out, None)?;
             }
             let s = if count == 1 { "" } else { "s" };
-            submit_change(client, out, mode, set, &format!(", {count} edit{s}")).await?;
+            let may_divide = matches!(mode, ChangeMode::Commit);
+            match submit_change(client, out, mode, set, &format!(", {count} edit{s}")).await {
+                Err(failure) if may_divide && is_too_large(&failure) => {
+                    Box::pin(self.commit_steps(client, out, owner, steps)).await?;
+                }
+                result => result?,
+            }
             return Ok(ExitCode::SUCCESS);
         }
+
         let change = Some(api::Planned::Set(set));
-        let planned = client.change_plan(api::PlanChangeRequest { change }).await?;
+        let planned = client.change_plan(api::PlanChangeRequest { change }).await;
+        let planned = match planned.map_err(Failure::from) {
+            Err(failure) if is_too_large(&failure) => {
+                Box::pin(preview::plan(client, steps, |edits| self.step(owner, edits))).await?
+            }
+            planned => planned?,
+        };
         converted.show(out, Some(&planned))?;
         if !planned.violations.is_empty() {
             return Ok(ExitCode::from(1));
@@ -296,21 +326,76 @@ impl ImportOptions {
         Ok(ExitCode::SUCCESS)
     }
 
+    /// Writes an import that is too large for one change.
+    async fn commit_steps(
+        &self,
+        client: &Client,
+        out: &mut Out,
+        owner: &str,
+        mut steps: Steps,
+    ) -> Result<(), Failure> {
+        eprintln!(
+            "meridian: this is too large for one change, so it takes several steps; after an interruption, repeat the command"
+        );
+        let (mut ids, mut revision) = (vec![], 0);
+        while let Some(edits) = steps.current() {
+            let change = Some(self.step(owner, edits));
+            let answer = client.change_commit(api::CommitChangeRequest { change }).await;
+            let committed = match answer.map_err(Failure::from) {
+                Err(failure) if is_too_large(&failure) && steps.shrink() => continue,
+                answer => answer.map_err(|failure| steps.explain(failure))?,
+            };
+
+            revision = committed.revision;
+            steps.advance_at(revision);
+            for warning in &committed.warnings {
+                eprintln!("meridian: {warning}");
+            }
+            ids.push(committed.id);
+        }
+
+        let json =
+            json!({"id": ids.last(), "revision": revision, "unchanged": false, "steps": ids});
+        out.done(&json, format!("revision {revision} by {} changes", ids.len()))
+    }
+
+    fn step(&self, owner: &str, edits: Vec<api::Edit>) -> api::ChangeSet {
+        self.change.change_set(&format!("{owner}{:08x}", rand::random::<u32>()), edits)
+    }
+
+    /// The edits of the import, for one change and in steps.
     async fn edits(
         &self,
         client: &Client,
         owner: &str,
         converted: &Converted,
-    ) -> Result<Vec<api::Edit>, Failure> {
+    ) -> Result<(Vec<api::Edit>, Steps), Failure> {
         let mut desired = converted.tree();
-        let current = ClusterState::fetch(client, Some(&desired)).await?;
+        let mut current = ClusterState::fetch(client, Some(&desired)).await?;
+        if current.keeps_files {
+            // Imports of earlier versions have stored only the values.
+            for key in desired.originals.keys() {
+                let stamp = current.stamps.get(&ConfigObject::Document(key.clone()));
+                if !current.tree.originals.contains_key(key)
+                    && stamp.is_some_and(|it| current.is_written_by(owner, it))
+                {
+                    current.tree.documents.remove(key);
+                }
+            }
+        } else if !desired.originals.is_empty() {
+            eprintln!(
+                "meridian: this cluster stores only values, without files and comments; import again after its upgrade"
+            );
+        }
+
         let existing = &current.tree;
         desired.environments.retain(|name, _| !existing.environments.contains_key(name));
         desired.applications.retain(|name, _| !existing.applications.contains_key(name));
         let options = CompareOptions { owner, prune: false, overwrite: self.overwrite };
         let found = compare(&desired, &current, options);
         if found.conflicts.is_empty() {
-            return Ok(found.edits);
+            let steps = Steps::new(found.edits.clone(), &desired, &current.tree);
+            return Ok((found.edits, steps));
         }
         let all = found.conflicts.join("; ");
         Err(Failure::general(format!(
@@ -341,6 +426,7 @@ impl Converted {
             tree.documents.insert(layer_key.clone(), json::write_in_order(content));
             tree.flat_names.insert(layer_key.clone());
         }
+        tree.originals.clone_from(&self.originals);
         tree
     }
 

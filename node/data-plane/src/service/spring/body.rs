@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use meridian_domain::config::format::{Format, json, yaml};
+use meridian_domain::config::format::{json, yaml};
 use meridian_domain::config::value::{Number, Value};
 use meridian_domain::hex::hex;
 use sha2::{Digest as _, Sha256};
@@ -108,31 +108,6 @@ fn plain(value: &Value) -> String {
         Value::Text(text) => text.to_string(),
         other => json::write(other),
     }
-}
-
-/// Finds a file of an application: a text document with this name, or another document in the format of the extension.
-pub fn file(sources: &Sources, path: &str) -> Option<File> {
-    let named = |name: &str| {
-        let mut all = sources.documents.iter();
-        all.find(|(document, _)| document.as_str() == name)
-    };
-    if let Some((_, value)) = named(path)
-        && let Value::Text(text) = &**value
-    {
-        return Some(File::Text(text.to_string()));
-    }
-    let (name, end) = path.rsplit_once('.')?;
-    let format = Format::named(end)?;
-    let (_, value) = named(name)?;
-    Some(File::Document(value.as_ref().clone(), format))
-}
-
-/// A file.
-pub enum File {
-    /// The content of a text document.
-    Text(String),
-    /// A document and the format in which it is written.
-    Document(Value, Format),
 }
 
 #[cfg(test)]

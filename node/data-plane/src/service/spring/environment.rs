@@ -104,6 +104,8 @@ pub struct Sources {
     pub bytes: usize,
     /// Whether any of the applications exists.
     pub known: bool,
+    /// The state that each label means, highest precedence first.
+    pub states: Vec<When>,
 }
 
 impl Sources {
@@ -154,6 +156,7 @@ pub async fn read(
         };
         let label_sources = reader.sources(wanted).await?;
         found.bytes = reader.bytes;
+        found.states.push(reader.when);
         found.all.extend(label_sources.all);
         found.documents.extend(label_sources.documents);
         found.revision = found.revision.max(label_sources.revision);

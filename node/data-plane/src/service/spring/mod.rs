@@ -21,6 +21,7 @@
 
 pub mod body;
 pub mod environment;
+pub mod file;
 pub mod name;
 pub mod path;
 pub mod placeholder;
@@ -44,6 +45,7 @@ use meridian_member::status::problem::{HttpError, Problem};
 use serde_json::json;
 
 use self::environment::{Sources, SourcesError};
+use self::file::{File, FileRequest};
 use self::path::{EnvironmentRequest, MergedFormat, PathError, SpringRequest};
 use crate::service::caller::HttpCallers;
 use crate::service::rest::bind;
@@ -58,6 +60,8 @@ const JSON: &str = "application/json";
 const TEXT: &str = "text/plain;charset=UTF-8";
 /// The hint for requests that are not authenticated. Clients print it with their error.
 const CREDENTIALS: &str = "set spring.cloud.config.username and spring.cloud.config.password, or spring.cloud.config.token";
+const MISSING_FILE: &str =
+    "check the name, and that the caller may read the layer to which the file was imported";
 
 /// The state of the routes.
 #[derive(Clone)]
@@ -128,12 +132,31 @@ impl Spring {
                 self.write(&read, |sources| merged(&wanted, sources, form, resolve)).await??
             }
             SpringRequest::File(wanted, path) => {
-                let read = self.read(head, &wanted).await?;
+                let mut read = self.read(head, &wanted).await?;
+                let found = Box::pin(self.find_file(&read, &wanted, &path)).await?;
+                if let File::Text(text) = &found {
+                    read.1.bytes += text.len();
+                }
+
                 let as_bytes = accepts(&head.headers, "application/octet-stream");
                 let write =
-                    |sources: &Sources| file(sources, &path, resolve && !as_bytes, as_bytes);
+                    |sources: &Sources| file(sources, found, resolve && !as_bytes, as_bytes);
                 self.write(&read, write).await??
             }
+        })
+    }
+
+    async fn find_file(
+        &self,
+        (ctx, sources): &(RequestContext, Sources),
+        wanted: &EnvironmentRequest,
+        path: &str,
+    ) -> Result<File, Problem> {
+        let request = FileRequest { pipeline: &self.pipeline, ctx, wanted, sources };
+        let found = request.find(path).await.map_err(|error| problem(error, wanted))?;
+        found.ok_or_else(|| {
+            let missing = ConfigRejection::NotFound { what: "file", name: excerpt(path).into() };
+            Problem { hint: Some(MISSING_FILE.into()), ..RequestError::from(missing).into() }
         })
     }
 
@@ -157,17 +180,21 @@ impl Spring {
     ) -> Result<(RequestContext, Sources), Problem> {
         let (ctx, login) = self.callers.context(head, "x-config-token").await?;
         let read = environment::read(&self.pipeline, &ctx, wanted).await;
-        let sources = read.map_err(|error| match error {
-            SourcesError::UnknownLabel => ConfigRejection::NotFound {
-                what: "label",
-                name: wanted.label.clone().unwrap_or_default(),
-            }
-            .into(),
-            SourcesError::TooManyNames => invalid().into(),
-            SourcesError::Request(refusal) => Problem::from(refusal),
-        });
+        let sources = read.map_err(|error| problem(error, wanted));
         self.callers.forget_rejected(&login, &sources);
         Ok((ctx, sources?))
+    }
+}
+
+fn problem(error: SourcesError, wanted: &EnvironmentRequest) -> Problem {
+    match error {
+        SourcesError::UnknownLabel => ConfigRejection::NotFound {
+            what: "label",
+            name: wanted.label.clone().unwrap_or_default(),
+        }
+        .into(),
+        SourcesError::TooManyNames => invalid().into(),
+        SourcesError::Request(refusal) => Problem::from(refusal),
     }
 }
 
@@ -194,22 +221,15 @@ fn merged(
 
 fn file(
     sources: &Sources,
-    path: &str,
+    found: File,
     resolve: bool,
     as_bytes: bool,
 ) -> Result<Response<Body>, Problem> {
-    let found = body::file(sources, path).ok_or_else(|| {
-        let name = excerpt(path).into();
-        let rejection = ConfigRejection::NotFound { what: "file", name };
-        Problem::from(RequestError::from(rejection))
-    })?;
     let all = flat::merge(sources.all.iter().map(|source| source.entries.as_slice()));
     let text = match found {
-        body::File::Text(text) if resolve => {
-            placeholder::in_text(&text, &all).map_err(malformed)?
-        }
-        body::File::Text(text) => text,
-        body::File::Document(mut value, format) => {
+        File::Text(text) if resolve => placeholder::in_text(&text, &all).map_err(malformed)?,
+        File::Text(text) => text,
+        File::Document(mut value, format) => {
             if resolve {
                 value = placeholder::in_value(&value, &all).map_err(malformed)?;
             }

@@ -1,35 +1,34 @@
 //! Converts a repository of Spring Cloud Config.
 //!
-//! A service gets the same values as from Spring's server, or the import names the difference with its place.
+//! A service gets the same values and files as from Spring's server, or the import names the difference with its place.
 //! `meridian/tests/spring_clients/run.py` checks this with Spring's client.
 
 mod differences;
+mod originals;
 mod priorities;
+mod read_back;
 mod texts;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use meridian_domain::config::format::flat::{self, Entry};
 use meridian_domain::config::name;
+use meridian_domain::config::source::Source;
+use meridian_domain::config::spring_files::{DEFAULT_PROFILE as DEFAULT, DEPTH_MAX};
 use meridian_domain::config::value::Value;
 
+use self::read_back::Imported;
 use super::file_name::{ApplicationProfile, Hints};
 use super::{Converted, DOCUMENT, Remark};
 use crate::config::profiles;
 use crate::failure::Failure;
 use crate::input;
 
-/// The profile of a service without an active one. Every service requests it first.
-const DEFAULT: &str = "default";
 /// The format of files that are no properties.
 const TEXT: &str = "text";
-/// The maximum size of a file with properties, in bytes.
-const FILE_BYTES_MAX: u64 = 64 << 20;
 /// Prefix of values that Spring's server decrypts.
 const ENCRYPTED: &str = "{cipher}";
-/// Maximum depth of directories.
-const DEPTH_MAX: usize = 8;
 
 /// A file of a repository.
 struct File {
@@ -41,6 +40,19 @@ struct File {
     format: &'static str,
 }
 
+impl File {
+    fn read(&self) -> Result<Source, Failure> {
+        self.source(input::read_document(&self.path)?)
+    }
+
+    /// Content with the extension of this file.
+    fn source(&self, bytes: Vec<u8>) -> Result<Source, Failure> {
+        let extension = self.name.rsplit('.').next().filter(|_| self.format != TEXT);
+        Source::new(&format!(".{}", extension.unwrap_or("txt")), bytes)
+            .ok_or_else(|| Failure::general(format!("{}: the extension is not valid", self.name)))
+    }
+}
+
 /// A document of a file.
 struct Document {
     /// The file and the position in it, for messages.
@@ -49,6 +61,8 @@ struct Document {
     /// The document applies if any of these profiles is active; always if the list is empty.
     profiles: Vec<String>,
     entries: Vec<Entry>,
+    source: Source,
+    is_whole_file: bool,
 }
 
 impl Document {
@@ -73,15 +87,20 @@ pub(super) fn convert(
     std::fs::metadata(path)
         .map_err(|error| Failure::io(&format!("cannot read {}", path.display()), &error))?;
     let mut found = Converted::default();
-    let (others, files): (Vec<File>, Vec<File>) =
-        files(path, &mut found.skipped)?.into_iter().partition(|file| file.format == TEXT);
+    let listed = files(path, &mut found.skipped)?;
+    let is_named =
+        |file: &File| hints.applications.contains(&file.stem) || file.path == path && to.is_some();
+    let (others, files): (Vec<&File>, Vec<&File>) = listed.iter().partition(|file| {
+        file.format == TEXT || !is_named(file) && texts::is_resource(file, &listed)
+    });
     let stems: Vec<String> = files.iter().map(|file| file.stem.clone()).collect();
     hints.learn(&stems);
     let (to, document) = match to {
         Some((application, document)) => (Some(application), document),
         None => (None, DOCUMENT.to_owned()),
     };
-    let mut all = vec![];
+
+    let (mut all, mut imported) = (vec![], BTreeMap::new());
     for file in &files {
         let owner = match &to {
             Some(application) => ApplicationProfile {
@@ -94,12 +113,18 @@ pub(super) fn convert(
             found.skipped.push(Remark::new(&file.name, reason));
             continue;
         }
-        read(file, &owner, &document, &mut all, &mut found)?;
+        let (source, known) = (file.read()?, found.sources.len());
+        read(file, &source, &owner, &document, &mut all, &mut found)?;
+        let layers = found.sources.iter().skip(known).map(|(_, key)| key.clone()).collect();
+        imported.insert(file.name.clone(), Imported { file: source, layers });
     }
+
     add_layers(&all, &document, &mut found);
     let applications: BTreeSet<&str> =
         all.iter().map(|document| document.owner.application.as_str()).collect();
-    add_texts(&others, &hints, &applications, to.as_deref(), &mut found);
+    add_texts(&others, &hints, &applications, to.as_deref(), &mut imported, &mut found);
+    found.different.extend(read_back::differences(&imported, &found));
+
     if found.documents.is_empty() && found.skipped.is_empty() {
         return Err(Failure::not_found(format!(
             "{} has no .yml, .yaml or .properties file with values",
@@ -112,6 +137,8 @@ pub(super) fn convert(
 fn add_layers(all: &[Document], document: &str, found: &mut Converted) {
     let layers = priorities::layers(all);
     found.different.extend(priorities::of_two_profiles(all, &layers));
+
+    let mut files = BTreeMap::new();
     for (ApplicationProfile { application, profile }, content) in layers {
         let profile = profile.as_deref();
         // Its own documents give a layer its order. Values that it takes from others follow.
@@ -119,30 +146,40 @@ fn add_layers(all: &[Document], document: &str, found: &mut Converted) {
             document.belongs_to(&application, profile)
                 && profile.is_none_or(|name| document.is_for(name))
         });
+        let key = (application.clone(), document.to_owned(), place(profile));
+        let main = own.clone().max_by_key(|it| (it.is_whole_file, it.entries.len()));
+        files.extend(main.map(|main| (key.clone(), &main.source)));
+
         let names =
             own.chain(all).flat_map(|document| &document.entries).map(|entry| entry.name.as_str());
         let content = flat::in_order_of(&flat::document(&content), names);
-        found.documents.insert((application, document.to_owned(), place(profile)), content);
+        found.documents.insert(key, content);
     }
+    originals::keep(&files, found);
 }
 
 /// Converts the files that are no properties. With `to`, they belong to this application.
 fn add_texts(
-    files: &[File],
+    files: &[&File],
     hints: &Hints,
     applications: &BTreeSet<&str>,
     to: Option<&str>,
+    imported: &mut BTreeMap<String, Imported>,
     found: &mut Converted,
 ) {
     for file in files {
         match texts::convert(file, hints, applications) {
-            Ok(((application, document, place), text)) => {
+            Ok(((application, document, place), text, source)) => {
                 let layer_key = (to.map_or(application, str::to_owned), document, place);
                 if found.documents.contains_key(&layer_key) {
                     found.skipped.push(Remark::new(&file.name, "another file has the same name"));
                     continue;
                 }
                 found.sources.push((file.name.clone(), layer_key.clone()));
+                imported.insert(
+                    file.name.clone(),
+                    Imported { file: source, layers: vec![layer_key.clone()] },
+                );
                 found.documents.insert(layer_key, text);
             }
             Err(reason) => found.skipped.push(Remark::new(&file.name, reason)),
@@ -165,6 +202,9 @@ fn files(path: &Path, skipped: &mut Vec<Remark>) -> Result<Vec<File>, Failure> {
             let name = path.file_name().unwrap_or_default();
             let name = name.to_string_lossy().into_owned();
             if name.starts_with('.') {
+                if !name.starts_with(".git") {
+                    skipped.push(Remark::new(format!("{folder}{name}"), "it is hidden"));
+                }
                 continue;
             }
             if !path.is_dir() {
@@ -243,19 +283,24 @@ fn place(profile: Option<&str>) -> String {
 /// Reads the documents of a file into `all`, and their targets into `found`.
 fn read(
     file: &File,
+    whole: &Source,
     owner: &ApplicationProfile,
     document: &str,
     all: &mut Vec<Document>,
     found: &mut Converted,
 ) -> Result<(), Failure> {
-    let body = input::read(&file.path, FILE_BYTES_MAX)?;
-    let parts = match profiles::read(&body, file.format) {
+    let body = whole.bytes();
+    let parts = match profiles::read(body, file.format) {
         Ok(parts) => parts,
         Err(failure) => {
             found.skipped.push(Remark::new(&file.name, failure.message()));
             return Ok(());
         }
     };
+    if parts.is_empty() {
+        found.skipped.push(Remark::new(&file.name, "it has no values"));
+    }
+
     let has_several = parts.len() > 1;
     for (number, part) in parts.into_iter().enumerate() {
         let name = if has_several {
@@ -275,7 +320,7 @@ fn read(
                 }
             };
         // Spring reads ISO-8859-1 as Meridian does.
-        if file.format != "properties" || std::str::from_utf8(&body).is_ok() {
+        if file.format != "properties" || std::str::from_utf8(body).is_ok() {
             found.different.extend(differences::of_document(&file.name, file.format, &part));
         }
         if owner.profile.as_deref() == Some(DEFAULT)
@@ -295,7 +340,11 @@ fn read(
             let layer_key = (owner.application.clone(), document.to_owned(), place);
             found.sources.push((name.clone(), layer_key));
         }
-        all.push(Document { name, owner: owner.clone(), profiles, entries });
+
+        let text = part.text.trim_start_matches(['\r', '\n']);
+        let source = if has_several { file.source(text.into())? } else { whole.clone() };
+        let (owner, is_whole_file) = (owner.clone(), !has_several);
+        all.push(Document { name, owner, profiles, entries, source, is_whole_file });
     }
     Ok(())
 }
@@ -353,6 +402,8 @@ mod tests {
             format!("{application}/{document}@{place} {}", json::write(content))
         });
         let left = found.skipped.iter().chain(&found.different);
+        // The tests with a member compare these remarks with its answers.
+        let left = left.filter(|left| !left.reason.starts_with("fetched as a file"));
         let left = left.map(|left| format!("{}: {}", left.source, left.reason));
         (documents.collect(), left.collect())
     }

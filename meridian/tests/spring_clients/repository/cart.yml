@@ -1,0 +1,3 @@
+# agreed with the DBA
+pool.size: 5
+url: ${db.host}
