@@ -43,10 +43,12 @@ pub mod alert;
 mod connect;
 mod connection_problem;
 mod error;
+mod flush;
 mod locality;
 mod options;
 mod request_count;
 mod request_id;
+mod restart;
 mod retry;
 mod time;
 

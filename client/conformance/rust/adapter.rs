@@ -12,6 +12,7 @@ mod values;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use meridian_client::config::Configuration;
+use meridian_client::flags::Context;
 use meridian_client::{Client, Error, Kind, Options};
 use serde_json::{Value, json};
 use tracing::field::{Field, Visit};
@@ -105,6 +106,8 @@ impl Adapter {
             ("flag", Some(client)) => self.providers.flag(&client, command, command).await,
             ("all_flags", Some(client)) => self.providers.all(&client, command).await?,
             ("flags", Some(client)) => self.providers.flags(&client, command).await,
+            ("track", Some(client)) => track(&client, command),
+            ("flush", Some(client)) => client.flush().await.map(|()| json!({}))?,
             ("callbacks", _) => {
                 self.values.set_behaviour(command);
                 json!({})
@@ -123,6 +126,16 @@ impl Adapter {
             (_, None) => unsupported(),
         })
     }
+}
+
+fn track(client: &Client, command: &Value) -> Value {
+    let events = client.events(text(command, "application"), text(command, "environment"));
+    for user in command["users"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+        let context = Context::new(user);
+        events.exposure(text(command, "flag"), &context);
+        events.track(text(command, "name"), &context, command["amount"].as_f64().unwrap_or(1.0));
+    }
+    json!({})
 }
 
 async fn cycle(command: &Value) -> Result<Value, Error> {
@@ -190,6 +203,10 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     });
     while let Some(line) = lines.recv().await {
         let command: Value = serde_json::from_str(&line)?;
+        if text(&command, "command") == "exit" {
+            assert_ne!(text(&command, "how"), "crash");
+            return Ok(());
+        }
         let mut answer = adapter.answer(&command).await.unwrap_or_else(|error| failure(&error));
         answer["n"] = command["n"].clone();
         print(&answer);

@@ -41,6 +41,7 @@ use crate::config::watch::agent_trouble;
 use crate::connect::{Answered, Call, Client, Heartbeat, HeartbeatGuard, MOVED};
 use crate::error::{Error, Kind, Result};
 use crate::relay::AGENT_CREDENTIAL;
+use crate::restart;
 use crate::retry::EndedStreams;
 
 const OPERATION: &str = "config watch";
@@ -204,8 +205,10 @@ impl Client {
             writes: Mutex::default(),
         });
         let stop = CancellationToken::new();
+        let followed = Arc::clone(&shared);
+        let following = restart::after_panics("documents", move || follow(Arc::clone(&followed)));
         for task in [
-            Box::pin(follow(Arc::clone(&shared))) as futures::future::BoxFuture<'static, ()>,
+            Box::pin(following) as futures::future::BoxFuture<'static, ()>,
             Box::pin(restore(Arc::clone(&shared))),
             Box::pin(use_fallback(Arc::clone(&shared))),
         ] {

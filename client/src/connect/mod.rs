@@ -17,6 +17,7 @@ mod guard;
 mod heartbeat;
 mod hedge;
 mod http;
+mod last_requests;
 mod member;
 mod methods;
 mod near;
@@ -97,7 +98,7 @@ pub(crate) struct Inner {
     pub(crate) requests: RequestCount,
     /// The requests of this client, for the service levels of the store.
     counting: Counting,
-    shared: SharedState,
+    pub(crate) shared: SharedState,
     /// The cluster id that the members reported last. Zero if unknown.
     cluster: AtomicU64,
     /// The revision of the last change. Zero if there was none.

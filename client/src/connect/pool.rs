@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
+use arc_swap::ArcSwapOption;
 use meridian_api::rpc::Channel;
 use tokio::sync::Notify;
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity};
@@ -38,6 +39,7 @@ pub(crate) enum ServerKind {
 pub(crate) struct Pool {
     members: Vec<Arc<Member>>,
     prefer: Prefer,
+    tls: ArcSwapOption<Tls>,
     /// 0: unknown, 1: Meridian, 2: etcd.
     server_kind: AtomicU8,
     /// Starts the next round of probes early.
@@ -71,6 +73,7 @@ impl Pool {
             ranking: (members.len() > 1 && options.probe_interval.is_some()).then(Ranking::new),
             members,
             prefer: options.prefer,
+            tls: ArcSwapOption::from_pointee(options.tls.clone()),
             server_kind: AtomicU8::new(0),
             probe_now: Notify::new(),
             epoch: EpochCheck::new(),
@@ -80,16 +83,22 @@ impl Pool {
 
     /// Opens later connections with other certificates. Changes nothing if one of them cannot be used.
     pub(super) fn replace_tls(&self, options: &Options, tls: &Tls) -> Result<()> {
-        let mut tls = Certificates::new(Some(tls));
+        let mut certificates = Certificates::new(Some(tls));
         let mut new = vec![];
         for member in self.members.iter().filter(|member| is_encrypted(member.url())) {
-            let channels = create_channels(member.url(), options, tls.of(member.url())?)?;
+            let channels = create_channels(member.url(), options, certificates.of(member.url())?)?;
             new.push((member, channels));
         }
         for (member, channels) in new {
             member.replace_channels(channels);
         }
+        self.tls.store(Some(Arc::new(tls.clone())));
         Ok(())
+    }
+
+    /// The certificates of new connections.
+    pub(super) fn tls(&self) -> Option<Tls> {
+        self.tls.load().as_deref().cloned()
     }
 
     /// All members, in the order of the endpoints.

@@ -6,11 +6,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// One value per type.
 #[derive(Debug, Default)]
-pub(super) struct SharedState(Mutex<HashMap<TypeId, Arc<dyn Any + Send + Sync>>>);
+pub(crate) struct SharedState(Mutex<HashMap<TypeId, Arc<dyn Any + Send + Sync>>>);
 
 impl SharedState {
     /// Returns the value of a type. Creates it if there is none.
-    pub(super) fn get<T: Send + Sync + 'static>(&self, create: impl FnOnce() -> T) -> Arc<T> {
+    pub(crate) fn get<T: Send + Sync + 'static>(&self, create: impl FnOnce() -> T) -> Arc<T> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let value = all.entry(TypeId::of::<T>()).or_insert_with(|| Arc::new(create()));
         #[expect(clippy::expect_used, reason = "each value is stored under its own type")]

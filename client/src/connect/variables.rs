@@ -95,7 +95,8 @@ impl Client {
     /// | `MERIDIAN_REGION`, `MERIDIAN_ZONE` | where the program runs, for [`Client::near`] |
     /// | `MERIDIAN_ENVIRONMENT`, `MERIDIAN_REGION`, `MERIDIAN_CACHE` | defaults of [`Client::config`] and [`Client::flags`]; the cache also of [`Client::secret_live`] and [`Client::live_keys`] |
     ///
-    /// Replaced files are used without a restart.
+    /// Replaced files are used without a restart. When this client and its values are dropped, it sends
+    /// the last usage of flags and, except in a panic, reports that the process has ended normally.
     pub fn from_env() -> Result<Self> {
         Self::from_env_with(Options::default())
     }
@@ -110,7 +111,8 @@ impl Client {
         let variable = |name: &str| read(name).filter(|value| !value.is_empty());
         let path = |name: &str| variable(name).map(PathBuf::from);
         let token_file = path("TOKEN_FILE").filter(|_| options.token.is_none());
-        options.token = options.token.or_else(|| variable("TOKEN"));
+        // A Secret of Kubernetes that was made from a file ends with a line feed.
+        options.token = options.token.or_else(|| Some(variable("TOKEN")?.trim().to_owned()));
         options.tenant = options.tenant.or_else(|| variable("TENANT"));
         let files = if options.tls.is_none() { CertificateFiles::named(path)? } else { None };
         if let Some(files) = &files {

@@ -12,9 +12,10 @@
 use std::collections::{HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use futures::future::{join_all, try_join_all};
 use meridian_api::v1::{TrackEventsRequest, TrackedEvent};
 use meridian_flags::Context;
 use meridian_flags::context::TARGETING_KEY;
@@ -24,6 +25,7 @@ use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout, timeout_at};
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::connect::Client;
 
@@ -54,12 +56,58 @@ enum Message {
 }
 
 /// Sends events of an application. Cheap to clone. Its functions never block; if the cluster cannot be reached for a long time,
-/// new events are dropped. After the last clone is dropped, the events that still wait are sent in the background.
+/// new events are dropped. After the last clone is dropped, the events that still wait are sent in the background,
+/// at the latest when the runtime shuts down.
 #[derive(Clone, Debug)]
 pub struct EventSender {
     queue: mpsc::Sender<Message>,
     dropped: Arc<AtomicU64>,
     recent: Arc<Mutex<Recent>>,
+}
+
+/// The queues of all senders of a client.
+#[derive(Default)]
+pub(crate) struct EventQueues(Mutex<Vec<EventQueue>>);
+
+/// Does not keep its task running.
+#[derive(Clone)]
+struct EventQueue {
+    queue: mpsc::WeakSender<Message>,
+    ended: CancellationToken,
+}
+
+impl EventQueues {
+    pub(crate) fn of(client: &Client) -> Arc<Self> {
+        client.shared(|_| Self::default())
+    }
+
+    /// The task of the queue holds the result.
+    fn add(&self, queue: &mpsc::Sender<Message>) -> DropGuard {
+        let ended = CancellationToken::new();
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        all.retain(|known| !known.ended.is_cancelled());
+        all.push(EventQueue { queue: queue.downgrade(), ended: ended.clone() });
+        ended.drop_guard()
+    }
+
+    /// Waits until all earlier events are counted, also those of dropped senders.
+    pub(crate) async fn flush(&self) {
+        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let each = all.into_iter().map(|known| async move {
+            match known.queue.upgrade() {
+                Some(queue) => flush(&queue).await,
+                None => known.ended.cancelled().await,
+            }
+        });
+        join_all(each).await;
+    }
+}
+
+async fn flush(queue: &mpsc::Sender<Message>) {
+    let (done, counted) = oneshot::channel();
+    if queue.send(Message::Flush(done)).await.is_ok() {
+        let _ = counted.await;
+    }
 }
 
 /// The exposures that were reported a short time ago, as hashes.
@@ -89,9 +137,23 @@ impl EventSender {
     pub(super) fn start(client: Client, application: String, environment: String) -> Self {
         let (queue, messages) = mpsc::channel(QUEUE_MAX);
         let dropped = Arc::<AtomicU64>::default();
-        let delivery = Delivery { client, application, environment, dropped: Arc::clone(&dropped) };
-        let task = Task { delivery: Arc::new(delivery), idle: vec![], underway: JoinSet::new() };
-        task::spawn(task.run(messages));
+        let running = EventQueues::of(&client).add(&queue);
+        let delivery = Delivery {
+            client,
+            application,
+            environment,
+            dropped: Arc::clone(&dropped),
+            unconfirmed: Mutex::default(),
+        };
+        let task = Task {
+            delivery: Arc::new(delivery),
+            messages,
+            batch: Batch::default(),
+            idle: vec![],
+            underway: JoinSet::new(),
+            _running: running,
+        };
+        task::spawn(task.run());
         let recent = Recent { hashes: HashSet::new(), since: Instant::now() };
         Self { queue, dropped, recent: Arc::new(Mutex::new(recent)) }
     }
@@ -124,12 +186,9 @@ impl EventSender {
         }
     }
 
-    /// Sends all earlier events now, and waits until they are counted. Use it before the program ends.
+    /// Sends all earlier events now, and waits until they are counted.
     pub async fn flush(&self) {
-        let (done, counted) = oneshot::channel();
-        if self.queue.send(Message::Flush(done)).await.is_ok() {
-            let _ = counted.await;
-        }
+        flush(&self.queue).await;
     }
 
     /// The number of events that were dropped: the queue was full, they were too large, or the members rejected them.
@@ -174,57 +233,117 @@ impl Sender {
     }
 }
 
+#[derive(Default)]
+struct Batch {
+    events: Vec<TrackedEvent>,
+    bytes: usize,
+}
+
+impl Batch {
+    fn add(&mut self, event: TrackedEvent) {
+        self.bytes += size(&event);
+        self.events.push(event);
+    }
+
+    fn is_full(&self) -> bool {
+        self.events.len() >= BATCH_MAX || self.bytes >= BATCH_BYTES
+    }
+}
+
 struct Task {
     delivery: Arc<Delivery>,
+    messages: mpsc::Receiver<Message>,
+    batch: Batch,
     /// Senders without a batch.
     idle: Vec<Sender>,
     underway: JoinSet<Sender>,
+    _running: DropGuard,
 }
 
 impl Task {
-    async fn run(mut self, mut messages: mpsc::Receiver<Message>) {
-        while let Some(first) = messages.recv().await {
-            let (mut events, mut bytes) = (vec![], 0);
+    async fn run(mut self) {
+        while let Some(first) = self.messages.recv().await {
             let mut flushed = None;
             let deadline = Instant::now() + LINGER;
             let mut next = Some(first);
             while let Some(message) = next {
                 match message {
-                    Message::Event(event) => {
-                        bytes += size(&event);
-                        events.push(event);
-                    }
+                    Message::Event(event) => self.batch.add(event),
                     Message::Flush(done) => {
                         flushed = Some(done);
                         break;
                     }
                 }
-                if events.len() >= BATCH_MAX || bytes >= BATCH_BYTES {
+                if self.batch.is_full() {
                     break;
                 }
-                next = timeout_at(deadline, messages.recv()).await.ok().flatten();
+                next = timeout_at(deadline, self.messages.recv()).await.ok().flatten();
             }
-            if !events.is_empty() {
-                let sender = self.idle.pop().unwrap_or_else(Sender::new);
-                self.underway.spawn(Arc::clone(&self.delivery).deliver(sender, events));
+
+            if let Some((sender, request)) = self.close_batch() {
+                self.underway.spawn(Arc::clone(&self.delivery).deliver(sender, request));
             }
             if let Some(done) = flushed {
-                self.wait(|| 0).await;
+                self.wait(|_| 0).await;
                 let _ = done.send(());
             }
             // One more batch is sent for each full one that waits.
-            self.wait(|| (messages.len() / BATCH_MAX).min(SENDERS_MAX - 1)).await;
+            self.wait(|queued| (queued / BATCH_MAX).min(SENDERS_MAX - 1)).await;
         }
-        self.wait(|| 0).await;
+        self.wait(|_| 0).await;
     }
 
-    /// Waits until at most so many batches are on their way.
-    async fn wait(&mut self, allowed: impl Fn() -> usize) {
-        while self.underway.len() > allowed() {
+    /// Numbers the batch, unless it is empty. From now on it counts as unconfirmed.
+    fn close_batch(&mut self) -> Option<(Sender, TrackEventsRequest)> {
+        let Batch { events, .. } = std::mem::take(&mut self.batch);
+        if events.is_empty() {
+            return None;
+        }
+
+        let mut sender = self.idle.pop().unwrap_or_else(Sender::new);
+        sender.number += 1;
+        let request = TrackEventsRequest {
+            application: self.delivery.application.clone(),
+            environment: self.delivery.environment.clone(),
+            events,
+            sender: sender.id,
+            number: sender.number,
+        };
+        self.delivery.unconfirmed().insert(sender.id, request.clone());
+        Some((sender, request))
+    }
+
+    /// Waits until at most so many batches are on their way. `allowed` gets the length of the queue.
+    async fn wait(&mut self, allowed: impl Fn(usize) -> usize) {
+        while self.underway.len() > allowed(self.messages.len()) {
             let counted = timeout(BACKLOG_INTERVAL, self.underway.join_next()).await;
             if let Ok(Some(Ok(sender))) = counted {
                 self.idle.push(sender);
             }
+        }
+    }
+}
+
+/// Events are left only if the runtime shuts down.
+impl Drop for Task {
+    fn drop(&mut self) {
+        self.messages.close();
+        while let Ok(message) = self.messages.try_recv() {
+            if let Message::Event(event) = message {
+                self.batch.add(event);
+            }
+            if self.batch.is_full() {
+                self.close_batch();
+            }
+        }
+        self.close_batch();
+
+        let requests = std::mem::take(&mut *self.delivery.unconfirmed());
+        if !requests.is_empty() {
+            self.delivery.client.inner().send_last("events of experiments", async move |client| {
+                let sent = requests.into_values().map(|request| client.track_events(request));
+                try_join_all(sent).await.map(drop)
+            });
         }
     }
 }
@@ -234,24 +353,22 @@ struct Delivery {
     application: String,
     environment: String,
     dropped: Arc<AtomicU64>,
+    /// The batches on their way, by sender.
+    unconfirmed: Mutex<HashMap<u64, TrackEventsRequest>>,
 }
 
 impl Delivery {
+    fn unconfirmed(&self) -> MutexGuard<'_, HashMap<u64, TrackEventsRequest>> {
+        self.unconfirmed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Sends a batch until a member has counted it.
-    async fn deliver(self: Arc<Self>, mut sender: Sender, events: Vec<TrackedEvent>) -> Sender {
-        sender.number += 1;
-        let count = events.len() as u64;
-        let request = TrackEventsRequest {
-            application: self.application.clone(),
-            environment: self.environment.clone(),
-            events,
-            sender: sender.id,
-            number: sender.number,
-        };
+    async fn deliver(self: Arc<Self>, sender: Sender, request: TrackEventsRequest) -> Sender {
+        let count = request.events.len() as u64;
         let (mut pause, longest) = RETRY_PAUSE;
         loop {
             match self.client.track_events(request.clone()).await {
-                Ok(_) => return sender,
+                Ok(_) => break,
                 Err(error) if error.is_retryable() => {
                     tracing::debug!(%error, "events wait to be counted");
                     tokio::time::sleep(pause).await;
@@ -260,10 +377,13 @@ impl Delivery {
                 Err(error) => {
                     tracing::warn!(%error, count, "events were rejected");
                     self.dropped.fetch_add(count, Ordering::Relaxed);
-                    return sender;
+                    break;
                 }
             }
         }
+
+        self.unconfirmed().remove(&sender.id);
+        sender
     }
 }
 

@@ -22,6 +22,7 @@ mod events;
 
 use std::time::Duration;
 
+pub(crate) use events::EventQueues;
 pub use events::EventSender;
 pub use meridian_api::v1::{
     Experiment, ExperimentComparison, ExperimentDefinition, ExperimentMetric,

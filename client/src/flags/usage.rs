@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use meridian_api::v1 as api;
@@ -16,8 +16,9 @@ use meridian_api::v1::flag_usage_methods;
 use meridian_flags::FlagSet;
 use meridian_flags::usage::Counters;
 
-use crate::connect::{Call, Client, WeakClient};
+use crate::connect::{Call, Client, Inner, WeakClient};
 use crate::error::{Error, Kind, Result};
+use crate::restart;
 
 /// The pause before the first report, and after an error.
 const INTERVAL: Duration = Duration::from_secs(60);
@@ -92,9 +93,9 @@ impl Client {
     }
 }
 
-/// The reporters of a client.
+/// The reporters of a client. They outlive their flags, whose last evaluations are not sent yet.
 #[derive(Default)]
-struct Reporters(Mutex<Vec<Weak<UsageReporter>>>);
+struct Reporters(Mutex<Vec<Arc<UsageReporter>>>);
 
 impl Reporters {
     fn of(client: &Client) -> Arc<Self> {
@@ -103,13 +104,24 @@ impl Reporters {
 
     fn add(&self, reporter: &Arc<UsageReporter>) {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        all.retain(|known| known.strong_count() > 0);
-        all.push(Arc::downgrade(reporter));
+        all.retain(|known| Arc::strong_count(known) > 1);
+        all.push(Arc::clone(reporter));
     }
 
     fn all(&self) -> Vec<Arc<UsageReporter>> {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        all.iter().filter_map(Weak::upgrade).collect()
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+}
+
+impl Inner {
+    /// The last reports of a client that is being dropped.
+    pub(crate) fn take_unsent_usage(&self) -> Vec<api::ReportFlagUsageRequest> {
+        let unsent = self.shared.get(Reporters::default).all().into_iter().filter_map(|reporter| {
+            let mut counts = std::mem::take(&mut *reporter.unsent.try_lock().ok()?);
+            reporter.collect(&mut counts);
+            (!counts.is_empty()).then(|| reporter.request(&counts))
+        });
+        unsent.collect()
     }
 }
 
@@ -153,7 +165,8 @@ impl UsageReporter {
         if let Ok(runtime) = tokio::runtime::Handle::try_current()
             && !self.is_running.swap(true, Ordering::Relaxed)
         {
-            runtime.spawn(Arc::clone(self).run());
+            let reporter = Arc::clone(self);
+            runtime.spawn(async move { restart::after_panics("usage", || reporter.run()).await });
         }
     }
 
@@ -187,13 +200,13 @@ impl UsageReporter {
         Ok(Some(Duration::from_secs(sent?.interval_seconds.max(1).into())))
     }
 
-    async fn run(self: Arc<Self>) {
+    async fn run(self: &Arc<Self>) {
         let mut pause = INTERVAL;
         loop {
             // Not all programs report at the same time.
             tokio::time::sleep(pause.mul_f64(0.5 + 0.5 * rand::random::<f64>())).await;
-            // The flags hold the reporter as long as they follow the cluster.
-            let is_followed = Arc::strong_count(&self) > 1;
+            // Besides this task and the client, the flags hold it while they follow the cluster.
+            let is_followed = Arc::strong_count(self) > 2;
             let Some(client) = self.client.upgrade() else {
                 return;
             };

@@ -149,6 +149,13 @@ async fn a_web_page_follows_changes_without_credentials_in_headers() {
     let again = send_request(&authority, all, &[&key], "{}").await.json();
     assert_eq!(answer, again, "the address is the same");
 
+    for (sent, prefix) in [("/a/meridian/", "/a/meridian"), ("/", ""), ("//a", ""), ("/a?b", "")] {
+        let header = format!("X-Forwarded-Prefix: {sent}");
+        let proxied = send_request(&authority, all, &[&key, &header], "{}").await.json();
+        let found = &proxied["eventStreams"][0]["endpoint"]["requestUri"];
+        assert_eq!(*found, format!("{prefix}{address}"));
+    }
+
     let mut stream = TcpStream::connect(&authority).await.unwrap();
     open(&mut stream, &format!("GET {address}"), &[], b"").await;
     let first = read_until(&mut stream, "refetchEvaluation").await;

@@ -24,6 +24,7 @@ use crate::config::watch::{agent_trouble, is_prepared};
 use crate::config::{ConfigWatch, api, compiled_flags, masks, missing_document, segments};
 use crate::connect::{Client, Heartbeat, Unreachable};
 use crate::error::{Error, Kind, Result};
+use crate::restart;
 
 /// Maximum number of documents that a client follows at the same time. Opening another one fails.
 pub const FEEDS_MAX: usize = 4_096;
@@ -208,7 +209,10 @@ impl Feeds {
             _stop: stop.clone().drop_guard(),
         });
         let source = feed.source.clone();
-        let task = follow_while_needed(source, Arc::downgrade(&feed), feed.is_shared.subscribe());
+        let (weak, is_shared) = (Arc::downgrade(&feed), feed.is_shared.subscribe());
+        let task = restart::after_panics("document", move || {
+            follow_while_needed(source.clone(), weak.clone(), is_shared.clone())
+        });
         task::spawn(async move {
             tokio::select! {
                 () = stop.cancelled() => {}

@@ -43,6 +43,7 @@ use serde::de::DeserializeOwned;
 use serde_path_to_error::Segment;
 use tokio::sync::Notify;
 
+pub(crate) use self::report::Reports;
 pub use feed::{FEEDS_MAX, FOLLOWERS_MAX};
 pub use open::LiveBuilder;
 pub use report::Usage;
@@ -587,6 +588,7 @@ impl<T: Send + Sync + 'static> Follower for Shared<T> {
                 if self.status_cell.lost(error) {
                     tracing::warn!(document = self.name, %error, "a live value is stale: the document cannot be followed");
                     self.notices.add(Notice::Disconnected(error.clone()));
+                    self.report_stale(true);
                 }
             }
         }
@@ -646,6 +648,13 @@ impl<T: Send + Sync + 'static> Shared<T> {
     fn connected(&self) {
         if self.status_cell.connected() {
             self.notices.add(Notice::Connected);
+            self.report_stale(false);
+        }
+    }
+
+    fn report_stale(&self, is_stale: bool) {
+        if let Some(report) = &self.report {
+            report.set_stale(is_stale);
         }
     }
 }

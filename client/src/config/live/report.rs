@@ -27,6 +27,7 @@ use crate::config::watch::PROCESS;
 use crate::connect::{Call, Client, WeakClient};
 use crate::error::{Error, Kind, Result};
 use crate::request_count::RequestCount;
+use crate::restart;
 
 /// The environment variable with the name of the instance.
 const NAME_VARIABLE: &str = "MERIDIAN_INSTANCE";
@@ -88,6 +89,8 @@ struct Entry {
     /// The revision of the content for which the callback has failed.
     failed_revision: Option<i64>,
     since_ms: u64,
+    /// Whether the document cannot be followed.
+    is_stale: bool,
 }
 
 #[derive(Default)]
@@ -100,11 +103,13 @@ struct State {
     /// The number of the last report.
     number: u64,
     is_running: bool,
+    /// Whether a panic has dropped a live value.
+    has_panicked: bool,
 }
 
 /// The reports of a client.
 #[derive(Default)]
-pub(super) struct Reports {
+pub(crate) struct Reports {
     state: Mutex<State>,
     changed: Notify,
     /// Locked while reports are sent, so that a removal is not overtaken by an earlier report.
@@ -143,7 +148,9 @@ impl Reports {
         address.instance.evaluates_flags = false;
         let value = self.insert(&address, document, confirms);
         if !std::mem::replace(&mut self.state().is_running, true) {
-            task::spawn(run(client.downgrade(), Arc::clone(self)));
+            let (client, reports) = (client.downgrade(), Arc::clone(self));
+            let start = move || run(client.clone(), Arc::clone(&reports));
+            task::spawn(restart::after_panics("reports", start));
         }
         Some(value)
     }
@@ -217,6 +224,10 @@ impl ReportedValue {
         self.shared.changed.notify_one();
     }
 
+    pub(super) fn set_stale(&self, is_stale: bool) {
+        self.update(|entry| entry.is_stale = is_stale);
+    }
+
     pub(super) fn prepared(&self, revision: i64) {
         self.update(|entry| entry.prepared = Some(revision));
     }
@@ -260,7 +271,12 @@ impl ReportedValue {
 
 impl Drop for ReportedValue {
     fn drop(&mut self) {
-        self.shared.state().entries.remove(&self.key);
+        let mut state = self.shared.state();
+        state.has_panicked |= std::thread::panicking();
+        // Also before the first report, because members know the process from its stream.
+        if let Some(entry) = state.entries.remove(&self.key).filter(|entry| !entry.is_opening()) {
+            state.reported.insert((entry.address.instance.name, entry.address.application));
+        }
         self.shared.changed.notify_one();
     }
 }
@@ -301,6 +317,7 @@ impl Entry {
             (Usage::Failed, _) => ("failed", self.place.as_str()),
             (Usage::Edited, _) => ("edited", self.place.as_str()),
             (Usage::Applied, Some(_)) => ("rejected", path),
+            (Usage::Applied, None) if self.is_stale => ("applied", "stream"),
             (Usage::Applied, None) => ("applied", ""),
         };
         let content = self.content.as_ref();
@@ -361,6 +378,7 @@ impl Reports {
             usage: Usage::Applied,
             place: String::new(),
             failed_revision: None,
+            is_stale: false,
             since_ms: unix_us() / 1_000,
         };
         state.entries.insert(key, entry);
@@ -434,6 +452,19 @@ impl Reports {
             }
         }
         failed.map_or(Ok(advice), Err)
+    }
+
+    pub(crate) async fn send_now(&self, client: &Client) -> Result<()> {
+        self.send(client).await.map(drop)
+    }
+
+    /// Removes all values. Returns whether members should learn that the process has not crashed.
+    pub(crate) fn end(&self) -> bool {
+        let mut state = self.state();
+        for Entry { address, .. } in std::mem::take(&mut state.entries).into_values() {
+            state.reported.insert((address.instance.name, address.application));
+        }
+        !(state.reported.is_empty() || state.has_panicked || std::thread::panicking())
     }
 
     /// Whether there is nothing left to report. Then the next live value starts a new task.
@@ -510,7 +541,7 @@ impl Client {
     /// Sends the reports about live values now, instead of soon in the background. For programs that end, or are replaced by
     /// another one, shortly after they opened or dropped live values.
     pub async fn send_reports(&self) -> Result<()> {
-        Reports::of(self).send(self).await.map(drop)
+        Reports::of(self).send_now(self).await
     }
 }
 

@@ -34,6 +34,7 @@ pub use snapshot::KeySnapshot;
 use crate::connect::{Client, START_PATIENCE, Unreachable};
 use crate::error::{Error, Kind, Result};
 use crate::keys::Keys;
+use crate::restart;
 use crate::watch::{Mailbox, Messages};
 
 const OPERATION: &str = "live keys";
@@ -101,7 +102,10 @@ impl LiveKeysBuilder {
         let wait = if is_cut_off { Duration::ZERO } else { WATCH_WAIT };
         let (stopped, followed) = (stop.clone(), Arc::clone(&shared));
         task::spawn(async move {
-            stopped.run_until_cancelled(source.follow(&followed, reset)).await;
+            // A panic may have lost events, so the keys are read again.
+            let mut reset = reset;
+            let start = || source.follow(&followed, reset.replace(ResetReason::Overflow));
+            stopped.run_until_cancelled(restart::after_panics("keys", start)).await;
         });
         let map = LiveKeys { shared, _stop: Arc::new(stop.drop_guard()) };
         let _ = tokio::time::timeout(wait, map.shared.first_attempt()).await;

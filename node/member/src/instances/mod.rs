@@ -109,6 +109,18 @@ impl Registry {
         key: &str,
         entry: Entry,
     ) -> Result<usize, DriftRejection> {
+        self.store_beside_others(tenant, key, entry, false)
+    }
+
+    /// Like [`Registry::store`]. `others_run`: the instance has further processes, which may report
+    /// to other members.
+    pub fn store_beside_others(
+        &self,
+        tenant: TenantId,
+        key: &str,
+        entry: Entry,
+        others_run: bool,
+    ) -> Result<usize, DriftRejection> {
         let mut content = self.content.lock();
         let now = entry.received;
         let is_due = |cleaned| now.saturating_duration_since(cleaned) > CLEANING_INTERVAL;
@@ -118,7 +130,7 @@ impl Registry {
         let place = (Box::from(key), entry.process);
         let known = content.get(tenant, &place).map(|known| (known.number, known.used(key)));
         if known.is_none_or(|(number, _)| number < entry.number) {
-            let has_others = content.remove_ended(tenant, key, &entry);
+            let has_others = content.remove_ended(tenant, key, &entry, others_run) || others_run;
             if entry.is_last && !has_others {
                 content.remove(tenant, &place);
             } else {
@@ -221,7 +233,7 @@ impl Content {
     }
 
     /// Removes the other processes of an instance that a new report makes irrelevant. Returns whether some remain.
-    fn remove_ended(&mut self, tenant: TenantId, key: &str, new: &Entry) -> bool {
+    fn remove_ended(&mut self, tenant: TenantId, key: &str, new: &Entry, others_run: bool) -> bool {
         let Some(own) = self.tenants.get(&tenant) else {
             return false;
         };
@@ -230,7 +242,7 @@ impl Content {
             all.map(|(_, other)| other).filter(|other| other.process != new.process).collect();
         others.sort_by_key(|other| std::cmp::Reverse(other.received));
         let silent_after = Duration::from_millis(SILENT_AFTER_MS);
-        let have_all_ended = new.is_last && others.iter().all(|other| other.is_last);
+        let have_all_ended = new.is_last && !others_run && others.iter().all(|other| other.is_last);
         let is_ended = |at: usize, other: &Entry| {
             at + 1 >= PROCESSES_MAX
                 || have_all_ended

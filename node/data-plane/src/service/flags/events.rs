@@ -52,7 +52,12 @@ const INACTIVITY_S: u32 = 120;
 const HEARTBEAT: Duration = Duration::from_secs(15);
 
 /// The stream for the caller of an evaluation. None if there is no leader that could create the key for tickets.
-pub async fn address(shared: &Shared, ctx: &RequestContext, name: &SetName) -> Option<EventStream> {
+pub async fn address(
+    shared: &Shared,
+    ctx: &RequestContext,
+    name: &SetName,
+    headers: &HeaderMap,
+) -> Option<EventStream> {
     let pipeline = &shared.lock_queue.pipeline;
     let tenant = pipeline.store.tenant_named(ctx.tenant.as_str())?;
     let authn = &pipeline.authn;
@@ -74,12 +79,13 @@ pub async fn address(shared: &Shared, ctx: &RequestContext, name: &SetName) -> O
         None if ctx.tenant.as_str() == TenantName::DEFAULT => String::new(),
         None => format!("?tenant={}", ctx.tenant),
     };
-    Some(with_query(name, &query))
+    Some(with_query(name, &query, headers))
 }
 
 /// The stream of some flags. `query` is empty, or begins with `?`.
-pub fn with_query(name: &SetName, query: &str) -> EventStream {
-    let mut path = format!("/flags/{}", name.application);
+pub fn with_query(name: &SetName, query: &str, headers: &HeaderMap) -> EventStream {
+    let mut path =
+        format!("{}/flags/{}", proxy_prefix(headers).unwrap_or_default(), name.application);
     if let Some(environment) = &name.environment {
         path.push('/');
         path.push_str(environment.as_str());
@@ -92,6 +98,17 @@ pub fn with_query(name: &SetName, query: &str) -> EventStream {
         endpoint: EventEndpoint { request_uri: path },
         inactivity_delay_sec: INACTIVITY_S,
     }
+}
+
+/// The beginning of the path that a proxy has removed. Clients resolve the address of the stream
+/// against their origin, so it cannot be relative.
+fn proxy_prefix(headers: &HeaderMap) -> Option<&str> {
+    let prefix = headers.get("x-forwarded-prefix")?.to_str().ok()?.trim_end_matches('/');
+
+    // The address contains a credential, and `//` or `/\` would lead to another host.
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~%".contains(&byte);
+    let mut segments = prefix.strip_prefix('/')?.split('/');
+    segments.all(|segment| !segment.is_empty() && segment.bytes().all(is_plain)).then_some(prefix)
 }
 
 pub async fn stream(

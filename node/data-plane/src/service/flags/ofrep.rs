@@ -113,7 +113,7 @@ async fn evaluate_all(
         Ok(prepared) => prepared,
         Err(problem) => return failure(&problem, None),
     };
-    let stream = events::address(&flags.shared, &call.ctx, &call.name).await;
+    let stream = events::address(&flags.shared, &call.ctx, &call.name, &head.headers).await;
     let set = call.flags.set();
     let evaluate = || {
         let mut answer = ofrep::evaluate_all(set, &context, unix_s());

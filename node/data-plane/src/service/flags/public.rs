@@ -97,7 +97,7 @@ async fn results(
     let set = part.set();
 
     let Some(flag) = names.flag else {
-        let stream = events::with_query(&name, &format!("?token={token}"));
+        let stream = events::with_query(&name, &format!("?token={token}"), &head.headers);
         let evaluate = || {
             let (no_metadata, mut answer) =
                 (Map::new(), ofrep::evaluate_all(set, &context, unix_s()));

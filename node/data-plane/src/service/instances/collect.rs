@@ -8,7 +8,8 @@
 //!
 //! An instance that changed the member is known to both; the report with the higher number counts. An instance with several
 //! processes has the reports of all that have a stream at some member. Its newest report always counts, so that it does not disappear
-//! when it crashes.
+//! when it crashes. A process that has lost its stream says so in frequent reports, which count while they are recent: it still serves
+//! its old values.
 //!
 //! A process whose token was replaced has reports under two identities. Only the later one counts.
 //!
@@ -41,6 +42,13 @@ pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 pub const PAGE_MAX: u32 = 5_000;
 /// The size of a response after which it ends, in bytes: half of what members accept from each other.
 const RESPONSE_BYTES: usize = 8 * 1024 * 1024;
+
+/// The `place` of an applied document that the process cannot follow.
+const STALE_PLACE: &str = "stream";
+/// How long such a report shows that its process runs, in milliseconds: three of the longest intervals.
+const STALE_REPORT_MS: u64 = 30_000;
+/// A process that ends waits only a second for the answer to its last report.
+const LAST_REPORT_TIMEOUT: Duration = Duration::from_millis(400);
 
 /// Instances from all members.
 #[derive(Debug, Default)]
@@ -126,6 +134,33 @@ pub async fn page(pipeline: &Pipeline, question: &peer::InstanceQuestion) -> Pag
     merge(ask_members(pipeline, ASK_INSTANCES, question, deadline).await)
 }
 
+/// Whether another process of an instance has a stream at some member.
+pub async fn has_other_process(
+    pipeline: &Pipeline,
+    tenant: TenantId,
+    key: &str,
+    process: u64,
+) -> bool {
+    let question = peer::InstanceQuestion {
+        tenant: tenant.0,
+        prefix: key.into(),
+        after: String::new(),
+        limit: 1,
+    };
+    let deadline = tokio::time::Instant::now() + LAST_REPORT_TIMEOUT;
+    let answers: Vec<(String, Option<peer::InstanceAnswer>)> =
+        ask_members(pipeline, ASK_INSTANCES, &question, deadline).await;
+
+    let answers = answers.into_iter().filter_map(|(_, answer)| answer);
+    let mut entries = answers.flat_map(|answer| answer.instances);
+    entries.any(|entry| entry.key == key && entry.process != process && entry.is_connected)
+}
+
+/// Whether a process cannot follow one of its documents.
+pub fn is_stale(report: &InstanceReport) -> bool {
+    report.documents.iter().any(|reported| &*reported.place == STALE_PLACE)
+}
+
 /// The processes of instances, by the key of the instance and the number of the process.
 type Processes = BTreeMap<String, BTreeMap<u64, peer::InstanceEntry>>;
 
@@ -201,8 +236,7 @@ fn combine(key: String, mut processes: Vec<peer::InstanceEntry>) -> Option<Insta
     processes.sort_by_key(|entry| std::cmp::Reverse(entry.number));
     let is_unbroken = processes.len() > 1 && processes.iter().all(is_sound);
     let each = processes.into_iter().enumerate();
-    let running = each
-        .filter(|(at, entry)| *at == 0 || entry.is_connected && entry.age_ms <= SILENT_AFTER_MS);
+    let running = each.filter(|(at, entry)| *at == 0 || is_running(entry));
     let mut reports = running.filter_map(|(_, entry)| Some((read(entry.report.clone())?, entry)));
     let (mut report, newest) = reports.next()?;
     for (other, _) in reports {
@@ -215,6 +249,13 @@ fn combine(key: String, mut processes: Vec<peer::InstanceEntry>) -> Option<Insta
         age_ms: newest.age_ms,
         sent_ms: if is_unbroken { 0 } else { (newest.number / 1_000).max(1) },
     })
+}
+
+fn is_running(entry: &peer::InstanceEntry) -> bool {
+    if entry.is_connected {
+        return entry.age_ms <= SILENT_AFTER_MS;
+    }
+    entry.age_ms <= STALE_REPORT_MS && read(entry.report.clone()).as_ref().is_some_and(is_stale)
 }
 
 /// Whether a process runs, or has ended with a last report.

@@ -54,6 +54,8 @@ const EXAMINED_MAX: usize = 20_000;
 const REPORTS_PER_SECOND: usize = 700;
 /// How often instances report during a rollout, in milliseconds: their counts of errors decide whether it continues.
 const ROLLOUT_INTERVAL_MS: u64 = 10_000;
+/// How often a process without a stream reports, in milliseconds: nothing else shows that it runs.
+const STALE_INTERVAL_MS: u64 = 10_000;
 /// The shortest interval, in milliseconds.
 const INTERVAL_MS_MIN: u64 = 1_000;
 /// The shortest time over which reports after a change are distributed, in milliseconds.
@@ -262,11 +264,20 @@ impl InstanceService for Instances {
             address,
             report: Bytes::from(wire::write_report(&report).encode_to_vec()),
         };
-        let count = registry.store(tenant.id(), &key, entry)?.max(observers);
+
+        // A rollout must find the last report of a worker, whichever member the other workers use.
         let due_ms = next_due_ms(&tenant.view(), &report.application)?;
-        let interval_ms = due_ms.map_or(REPORT_INTERVAL_MS, |due_ms| {
-            rollout_interval_ms(due_ms.saturating_sub(unix_ms()), count)
-        });
+        let others_run = entry.is_last
+            && due_ms.is_some()
+            && collect::has_other_process(pipeline, tenant.id(), &key, process).await;
+        let count =
+            registry.store_beside_others(tenant.id(), &key, entry, others_run)?.max(observers);
+
+        let interval_ms = match due_ms {
+            Some(due_ms) => rollout_interval_ms(due_ms.saturating_sub(unix_ms()), count),
+            None if collect::is_stale(&report) => STALE_INTERVAL_MS,
+            None => REPORT_INTERVAL_MS,
+        };
         let spread_ms = (count * 1_000 / REPORTS_PER_SECOND).max(SPREAD_MS_MIN);
         Ok(Response::new(ReportInstanceResponse {
             interval_seconds: (interval_ms / 1_000) as u32,
