@@ -32,6 +32,8 @@ class Relay:
         """The paths of all requests of HTTP/1.1."""
         self.prefix = ""
         """The beginning of paths that the relay removes, as a gateway does."""
+        self.refused = ""
+        """A path whose requests end their connection."""
         self.answered_at = 0.0
         """When data was passed to a client for the last time."""
         self.answers: bytearray | None = None
@@ -144,6 +146,8 @@ class Relay:
                 self.writes += 1
                 if line := _REQUEST_LINE.match(data):
                     self.paths.append(line[1].decode())
+                    if line[1].decode() == self.refused:
+                        break
                     data = data.replace(line[1], line[1].removeprefix(self.prefix.encode()), 1)
                 if not self._is_blocked and port not in self._ports:
                     time.sleep(self.delay_seconds)

@@ -26,8 +26,8 @@ _PACKAGE = Path(__file__).resolve().parents[1]
 
 
 def install(*packages: str) -> None:
-    """Installs the packages that are missing, for this check only."""
-    if missing := [name for name in packages if importlib.util.find_spec(name) is None]:
+    """Installs the packages that are missing or have a limit for their version, for this check only."""
+    if missing := [name for name in packages if "<" in name or importlib.util.find_spec(name) is None]:
         options = ["--quiet", "--disable-pip-version-check", "--no-compile", "--target", str(SCRATCH / "packages")]
         subprocess.run([sys.executable, "-m", "pip", "install", *options, *missing], check=True)
 

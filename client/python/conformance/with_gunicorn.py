@@ -1,4 +1,4 @@
-"""Runs preloaded workers of gunicorn with the page's settings: they are one instance, and only their crashes stop a rollout."""
+"""Runs preloaded workers of gunicorn: they are one instance, and only their crashes stop a rollout."""
 
 import threading
 
@@ -7,7 +7,6 @@ from framework import (
     SCRATCH,
     create_application,
     eventually,
-    example,
     expect_harmless_rollout,
     get,
     install,
@@ -44,7 +43,6 @@ def send_requests(answers: list[dict[str, object]], has_ended: threading.Event) 
 install("gunicorn")
 create_application()
 (SCRATCH / "shop.py").write_text(_SHOP)
-(SCRATCH / "gunicorn.conf.py").write_text(example("gunicorn, Django and Celery"))
 options = [f"--workers={_WORKERS}", f"--bind=127.0.0.1:{PORT}", "--max-requests=6", "--log-level=warning"]
 with python("-m", "gunicorn", "--preload", *options, "shop:app"):
     answers: list[dict[str, object]] = []

@@ -7,14 +7,13 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from framework import PORT, SCRATCH, create_application, eventually, get, meridian
+from framework import PORT, SCRATCH, create_application, eventually, get, instances, meridian
 
 _SHOP = """
-import json, os, uwsgi
+import json, os
 from meridian_config import Client
 
 client = Client()
-uwsgi.atexit = client.close
 checkout = client.config("checkout", environment="prod")
 limits = checkout.document("limits").live()
 keys = client.kv.watch_prefix("services/")
@@ -66,3 +65,4 @@ with subprocess.Popen(command, cwd=SCRATCH, env=os.environ | {"PYTHONPATH": path
         wait_for_workers(changed)
     finally:
         server.terminate()
+eventually(5, "the processes have removed the instance", lambda: not instances())

@@ -80,6 +80,18 @@ class Conversion(unittest.TestCase):
             parse(text, target)
         self.assertEqual(caught.exception.path, path)
 
+    def test_models_of_pydantic_read_the_same_durations(self) -> None:
+        class Times(pydantic.BaseModel, strict=True):
+            wait: timedelta = pydantic.Field(alias="waitFor")
+            steps: int | list[timedelta] = 0
+            name: str = ""
+
+        model: Any = Times
+        found = parse('{"waitFor": "1h30m", "steps": ["250ms", "-2d1s", "PT5S"], "name": "1h30m"}', model)
+        self.assertEqual((found.wait, found.name), (timedelta(minutes=90), "1h30m"))
+        self.assertEqual(found.steps, [timedelta(milliseconds=250), -timedelta(2, 1), timedelta(seconds=5)])
+        self.rejected('{"waitFor": "soon"}', model, "waitFor")
+
     def test_all_fields(self) -> None:
         text = """{"pool": {"size": 3.0, "share": 0.1}, "hosts": ["a"], "ports": {"web": 80}, "level": "debug", "mode": "b",
             "price": 1.10, "address": "10.0.0.1", "key": "AP8=", "rest": [1.5, {"a": null}], "unknown": 1}"""

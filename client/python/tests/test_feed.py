@@ -1,6 +1,7 @@
 """Streams that break or end."""
 
 import ctypes
+import logging
 import os
 import signal
 import subprocess
@@ -17,6 +18,25 @@ import meridian_config as meridian
 
 
 class Streams(WithMember):
+    def test_a_follower_that_dies_starts_again(self) -> None:
+        failures = [SystemExit()]
+
+        def stream(_: int, __: str, write: Write) -> None:
+            write(document(2) + revision(2))
+            heartbeats(write)
+
+        def parse(value: int) -> int:
+            if value == 2 and failures:
+                raise failures.pop()
+            return value
+
+        _, client = self.client(stream)
+        logging.disable(logging.NOTSET)
+        with self.assertLogs("meridian", "ERROR") as logged:
+            limits = client.config("checkout").document("limits").live(parse)
+            eventually(lambda: limits.get() == 2)
+        self.assertIn("starts again after SystemExit", logged.output[0])
+
     def test_an_agent_without_members_is_the_trouble_of_its_values(self) -> None:
         is_back = threading.Event()
 

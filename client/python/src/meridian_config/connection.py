@@ -8,6 +8,7 @@ import ipaddress
 import os
 import re
 import socket
+import threading
 import urllib.request
 from urllib.parse import SplitResult, unquote, urlsplit
 
@@ -25,6 +26,11 @@ class Connection:
         self._http = _http_connection(endpoint, settings)
         # `http.client` forgets its socket while a response that ends with the connection is still being read.
         self._socket: socket.socket | None = None
+        # A socket of gevent or eventlet works only in the system's thread that has created it.
+        self._thread = None if socket.socket.__module__ == "socket" else threading.get_native_id()
+
+    def is_usable_here(self) -> bool:
+        return self._thread is None or self._thread == threading.get_native_id()
 
     def connect(self, seconds: float) -> None:
         self._http.timeout = seconds

@@ -8,6 +8,7 @@ import time
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
 
+from . import fork
 from .errors import MeridianError, Unavailable
 from .members import Members, Pauses, requested_pause
 from .pulse import Pulse
@@ -99,6 +100,7 @@ class Follower(ABC):
                 # Parsers and checks of the program run here, and can raise even `SystemExit`.
                 if type(error).__name__ == "GreenletExit":
                     raise
+                fork.stop_if_inherited(pid)
                 log.error("%s starts again after %s", self._thread_name, stack_of(error))
                 time.sleep(_RESTART_SECONDS)
 
@@ -106,8 +108,8 @@ class Follower(ABC):
         # Streams that have ended since one has lasted.
         ended, pauses = 0, Pauses()
         has_new_token = False
-        # Unlike a thread, a greenlet survives a fork, after which it has a successor.
-        while self._prepare() and os.getpid() == pid:
+        while self._prepare():
+            fork.stop_if_inherited(pid)
             generation = self._generation
             works_since: float | None = None
             error: MeridianError | None = None
@@ -124,11 +126,11 @@ class Follower(ABC):
                 log.debug("an unexpected answer: %s", stack_of(caught))
                 error = MeridianError(f"an unexpected answer: {type(caught).__name__}", code="INVALID_ANSWER")
             finally:
-                if os.getpid() == pid:
-                    self._drop_stream()
+                fork.stop_if_inherited(pid)
+                self._drop_stream()
             if works_since and time.monotonic() - works_since >= _LASTING_SECONDS:
                 ended, pauses = 0, Pauses()
-            if self._generation != generation or os.getpid() != pid:
+            if self._generation != generation:
                 continue
             if error is not None and error.status == 401 and not has_new_token:
                 # The file with the token may have been replaced.

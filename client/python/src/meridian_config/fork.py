@@ -3,8 +3,8 @@
 `os.fork` runs hooks. A server that forks in C, such as uWSGI, does not. So every use of a client compares the id of the process, and
 uWSGI's own hook starts workers that only have callbacks.
 
-With gevent or eventlet, gunicorn replaces threads, locks and sockets after the fork. Old and new ones do not work together, so such a
-worker continues when gevent has finished, or else at the first use.
+With gevent or eventlet, gunicorn replaces threads, locks, sockets or the scheduler after the fork. Old and new ones do not work together,
+so such a worker continues when gevent has finished, or else at the first use.
 """
 
 import importlib
@@ -24,6 +24,9 @@ _UWSGI_OPTION = "py-call-uwsgi-fork-hooks"
 
 class Heir(Protocol):
     """Something with threads."""
+
+    def abandon_connections(self) -> None:
+        """Leaves the sockets to the parent."""
 
     def after_fork(self, number: int) -> None:
         """Starts again. ``number`` distinguishes the children of a process."""
@@ -55,6 +58,15 @@ def running_heirs() -> list[Heir]:
     return list(heirs) if os.getpid() == _pid else []
 
 
+def stop_if_inherited(pid: int) -> None:
+    """Blocks for good unless this is the process ``pid``.
+
+    Unlike a thread, a greenlet survives a fork, but its work belongs to the parent. If it ended, `threading` would print an error.
+    """
+    if os.getpid() != pid:
+        threading.Event().wait()
+
+
 def _resume(number: int) -> bool:
     """Returns whether this call was the first one in the process."""
     global _pid, _resuming_pid
@@ -72,11 +84,12 @@ def _resume(number: int) -> bool:
 
 
 def _after_fork() -> None:
-    # Workers fork, too, and nobody patches their children again.
-    is_patched = time.sleep.__module__ != "time"
-    if not is_patched and "gunicorn.workers.ggevent" in sys.modules:
+    for heir in list(heirs):
+        heir.abandon_connections()
+
+    if "gunicorn.workers.ggevent" in sys.modules:
         importlib.import_module("gevent.events").subscribers.append(_after_gevent_event)
-    elif is_patched or "gunicorn.workers.geventlet" not in sys.modules:
+    elif "gunicorn.workers.geventlet" not in sys.modules:
         _resume(_forks)
 
 

@@ -276,7 +276,7 @@ class Members:
     def take_idle(self, endpoint: Endpoint) -> Connection | None:
         with self._lock:
             for index, connection in enumerate(self._idle):
-                if connection.endpoint == endpoint:
+                if connection.endpoint == endpoint and connection.is_usable_here():
                     return self._idle.pop(index)
         return None
 

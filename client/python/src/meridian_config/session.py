@@ -233,6 +233,9 @@ class Session:
         for flags in list(self.flags.values()):
             flags.flush(deadline)
 
+    def abandon_connections(self) -> None:
+        self.members.reset()
+
     def after_fork(self, number: int) -> None:
         """Continues in a forked process, as another process of the same instance. ``number`` distinguishes it from its siblings."""
         self.members.reset()

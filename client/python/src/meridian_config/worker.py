@@ -1,5 +1,6 @@
 """Threads that run functions, now or later."""
 
+import _thread
 import logging
 import math
 import os
@@ -7,6 +8,8 @@ import threading
 import time
 import traceback
 from collections.abc import Callable, Hashable
+
+from . import fork
 
 log = logging.getLogger("meridian")
 
@@ -32,6 +35,7 @@ class Worker:
     def __init__(self, name: str, threads_max: int) -> None:
         self._name = name
         self._pid = os.getpid()
+        self._start_new_thread = _thread.start_new_thread
         self._threads_max = threads_max
         self._condition = threading.Condition()
         self._pending: dict[Hashable, tuple[float, Callable[[], object]]] = {}
@@ -75,18 +79,27 @@ class Worker:
         if self._free:
             self._condition.notify()
         elif len(self._running) < self._threads_max:
-            thread = threading.Thread(target=self._run, name=self._name, daemon=True)
             try:
-                thread.start()
+                self._start()
             except RuntimeError as error:
                 # The interpreter is ending, or the process has too many threads. The next function tries again.
                 log.debug("%s: %s", self._name, error)
                 return
             self._free += 1
-            self._threads = [*(one for one in self._threads if one.is_alive()), thread]
+
+    def _start(self) -> None:
+        if _thread.start_new_thread is not self._start_new_thread:
+            # gevent or eventlet has replaced threads since. The lock of this worker cannot distinguish their greenlets.
+            self._start_new_thread(self._run, ())
+            return
+
+        thread = threading.Thread(target=self._run, name=self._name, daemon=True)
+        thread.start()
+        self._threads = [*(one for one in self._threads if one.is_alive()), thread]
 
     def _run(self) -> None:
         while (found := self._next()) is not None:
+            fork.stop_if_inherited(self._pid)
             key, run = found
             try:
                 run()
@@ -96,11 +109,11 @@ class Worker:
                 with self._condition:
                     self._running.discard(key)
                     self._free += 1
+        fork.stop_if_inherited(self._pid)
 
     def _next(self) -> tuple[Hashable, Callable[[], object]] | None:
         with self._condition:
-            # A greenlet survives a fork, but its work belongs to the parent.
-            while os.getpid() == self._pid:
+            while True:
                 now, soonest = time.monotonic(), math.inf
                 for key, (due, run) in self._pending.items():
                     if key in self._running:
@@ -119,4 +132,3 @@ class Worker:
                     self._condition.notify()
                     return None
                 self._condition.wait(soonest - now)
-        return None
