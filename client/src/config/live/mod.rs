@@ -135,12 +135,14 @@ pub struct Content<'c> {
     /// The JSON pointers of texts that are the Base64 of a binary [secret](crate::secret). Empty for a document that is one
     /// binary secret.
     pub binary: &'c [String],
+    /// Whether it contains secrets, or comes from the cache, which does not record that.
+    pub may_have_secrets: bool,
 }
 
 impl<'c> Content<'c> {
     /// Content for tests of a parser.
     pub fn new(json: &'c [u8], binary: &'c [String]) -> Self {
-        Self { json, binary }
+        Self { json, binary, may_have_secrets: !binary.is_empty() }
     }
 }
 
@@ -535,7 +537,11 @@ fn parse_document<T>(
         let reason = masks::reason(pointer);
         return Err(InvalidDocument { path, pointer: pointer.clone(), reason });
     }
-    let content = Content { json: &document.body, binary: &document.binary };
+    let content = Content {
+        json: &document.body,
+        binary: &document.binary,
+        may_have_secrets: document.may_have_secrets,
+    };
     let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| read(content)));
     result.unwrap_or_else(|_| {
         Err(InvalidDocument::whole("parsing or checking the document panicked"))
