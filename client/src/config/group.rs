@@ -36,7 +36,7 @@ use crate::config::difference::Differences;
 use crate::config::document::{Address, Instance};
 use crate::config::live::cache::{CacheEntry, CacheFile};
 use crate::config::live::feed::{FEEDS_MAX, REOPEN_TIME, is_unreachable};
-use crate::config::secret::{SECRETS, explain_old_version};
+use crate::config::secret::{MANIFESTS, SECRETS, explain_old_version};
 use crate::config::watch::agent_trouble;
 use crate::connect::{Answered, Call, Client, Heartbeat, HeartbeatGuard, MOVED};
 use crate::error::{Error, Kind, Result};
@@ -889,7 +889,7 @@ fn restore_read(shared: &Shared, read: Vec<ReadFile>) {
 fn restored(name: &str, entry: CacheEntry, round: u64) -> GroupedDocument {
     let (application, document) = name.split_once('/').unwrap_or((name, ""));
     // A hash would allow guessing a secret.
-    let has_secrets = application == SECRETS;
+    let has_secrets = [SECRETS, MANIFESTS].contains(&application);
     let state = api::WatchConfigResponse {
         sha256: if has_secrets {
             String::new()

@@ -12,6 +12,8 @@ use crate::secret::SecretValue;
 
 /// In place of an application: the name of the document is that of a secret.
 pub(super) const SECRETS: &str = "$secret";
+/// The same for the manifest of an application, which has all its secrets.
+pub(super) const MANIFESTS: &str = "$application";
 
 impl Client {
     /// Prepares a value that follows the CURRENT version of a secret, such as `checkout/db@prod`. It behaves like the
@@ -54,6 +56,10 @@ fn read(json: &[u8]) -> Result<SecretValue, InvalidDocument> {
 pub(super) fn explain_old_version(error: Error) -> Error {
     if error.message().contains(&format!("{SECRETS:?}")) {
         let text = "following secrets needs members and agents of version 0.2: upgrade them";
+        return error.with_message(text);
+    }
+    if error.message().contains(MANIFESTS) {
+        let text = "following a whole application needs members and agents of version 0.3: upgrade them, or name documents";
         return error.with_message(text);
     }
     error

@@ -17,6 +17,7 @@ mod guard;
 mod heartbeat;
 mod hedge;
 mod http;
+mod http1;
 mod last_requests;
 mod member;
 mod methods;

@@ -13,6 +13,7 @@ use crate::connect::Member;
 use crate::connect::authorities;
 use crate::connect::epoch::EpochCheck;
 use crate::connect::heartbeat::Traffic;
+use crate::connect::http1::{Http1Fallback, Origin};
 use crate::connect::member::{Channels, Link};
 use crate::connect::near::{self, Near};
 use crate::connect::ranking::Ranking;
@@ -272,7 +273,7 @@ fn create_channels(url: &str, options: &Options, tls: Option<&Tls>) -> Result<Ch
     };
     let mut endpoint = Endpoint::from_shared(url.to_owned())
         .map_err(|e| misuse("the endpoint", e))?
-        .user_agent(agent)
+        .user_agent(&agent)
         .map_err(|e| misuse("the user agent", e))?
         // etcd closes connections that send pings without open requests.
         .keep_alive_while_idle(false)
@@ -296,14 +297,23 @@ fn create_channels(url: &str, options: &Options, tls: Option<&Tls>) -> Result<Ch
         // The proxy can accept the connection and never answer.
         endpoint = endpoint.connect_timeout(options.connect_timeout);
     }
+
+    let origin = Arc::new(Origin::new(endpoint.uri().clone(), agent, tls.cloned()));
+    let is_http1 = Arc::default();
     let links = |interval: Duration, timeout: Duration| {
         let endpoint =
             endpoint.clone().http2_keep_alive_interval(interval).keep_alive_timeout(timeout);
         let link = |_| {
             let traffic = Traffic::new(interval.saturating_add(timeout));
-            let connector = Connector { route: route.clone(), traffic: Arc::clone(&traffic) };
+            let connector = Connector {
+                route: route.clone(),
+                traffic: Arc::clone(&traffic),
+                is_http1: Arc::clone(&is_http1),
+            };
+            let fallback = Http1Fallback::new(Arc::clone(&origin), connector.clone());
             let channel = endpoint.connect_with_connector_lazy(connector);
-            Link { channel: Channel::below(channel, endpoint.uri().path()), traffic }
+            let channel = Channel::below(channel, endpoint.uri().path());
+            Link { channel: channel.with_fallback(Arc::new(fallback)), traffic }
         };
         (0..options.connections.max(1)).map(link).collect::<Vec<_>>()
     };

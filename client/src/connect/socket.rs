@@ -4,11 +4,12 @@ use std::io::{self, IoSlice};
 use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 
 use futures::future::{BoxFuture, poll_fn};
 use http::Uri;
-use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::client::legacy::connect::{Connected, Connection, HttpConnector};
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::UnixStream;
@@ -59,9 +60,12 @@ impl Route {
 }
 
 /// Opens the connections of one channel. tonic adds TLS.
+#[derive(Clone)]
 pub(super) struct Connector {
     pub(super) route: Route,
     pub(super) traffic: Arc<Traffic>,
+    /// Set when the endpoint has shown that it only speaks HTTP/1.
+    pub(super) is_http1: Arc<AtomicBool>,
 }
 
 impl Service<Uri> for Connector {
@@ -74,8 +78,11 @@ impl Service<Uri> for Connector {
     }
 
     fn call(&mut self, uri: Uri) -> Self::Future {
-        let (route, traffic) = (self.route.clone(), Arc::clone(&self.traffic));
-        Box::pin(async move { Ok(TokioIo::new(Socket { io: route.open(uri).await?, traffic })) })
+        let Self { route, traffic, is_http1 } = self.clone();
+        Box::pin(async move {
+            let io = route.open(uri).await?;
+            Ok(TokioIo::new(Socket { io, traffic, is_http1: Some(is_http1) }))
+        })
     }
 }
 
@@ -86,6 +93,14 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Io for T {}
 pub(super) struct Socket {
     io: Box<dyn Io>,
     traffic: Arc<Traffic>,
+    /// `None` after the first bytes.
+    is_http1: Option<Arc<AtomicBool>>,
+}
+
+impl Connection for Socket {
+    fn connected(&self) -> Connected {
+        Connected::new()
+    }
 }
 
 impl AsyncRead for Socket {
@@ -98,6 +113,11 @@ impl AsyncRead for Socket {
         ready!(Pin::new(&mut self.io).poll_read(cx, buffer))?;
         if buffer.filled().len() > before {
             self.traffic.note_data();
+            if let Some(is_http1) = self.is_http1.take()
+                && buffer.filled().starts_with(b"HTTP/1.")
+            {
+                is_http1.store(true, Ordering::Relaxed);
+            }
         }
         Poll::Ready(Ok(()))
     }
