@@ -158,7 +158,7 @@ def plan(files: list[Path], options: argparse.Namespace, scratch: Path) -> list[
         if options.divide:
             scenarios = share(scenarios, file, files)
         language = Language.load(file, scratch / "adapters" / file.parent.name)
-        pairs += [(language, one) for one in scenarios]
+        pairs += [(language, one) for one in scenarios if one.needs_sdk or file == files[0]]
     return sorted(pairs, key=lambda pair: -pair[1].seconds)
 
 

@@ -32,6 +32,8 @@ class Scenario:
     """Whether it only runs with ``--slow``, or if it is named."""
     runs_alone: bool = False
     """Whether it runs after the others, because it must meet a time limit of the SDKs that no patience extends."""
+    needs_sdk: bool = True
+    """Otherwise it runs once, with the first language."""
 
 
 SCENARIOS: list[Scenario] = []
@@ -44,11 +46,12 @@ def scenario(
     is_costly: bool = False,
     is_slow: bool = False,
     runs_alone: bool = False,
+    needs_sdk: bool = True,
 ) -> Callable[[Callable[["Run"], None]], Callable[["Run"], None]]:
     """Adds a function to the list."""
 
     def add(run: Callable[["Run"], None]) -> Callable[["Run"], None]:
-        SCENARIOS.append(Scenario(numbers, title, run, seconds, is_costly, is_slow, runs_alone))
+        SCENARIOS.append(Scenario(numbers, title, run, seconds, is_costly, is_slow, runs_alone, needs_sdk))
         return run
 
     return add

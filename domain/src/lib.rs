@@ -65,8 +65,8 @@ pub mod kv {
 /// Configuration: documents of applications, with content in layers, resolved for a target.
 pub mod config {
     pub use meridian_configuration::{
-        binding, exchange, explain, format, key, layer, merge, name, order, outcome, parts, paths,
-        pointer, query, reader, reference, rejection, resolve, row, segment, source, spring_files,
-        validation, value, visibility,
+        binding, exchange, explain, format, key, layer, manifest, merge, name, order, outcome,
+        parts, paths, pointer, query, reader, reference, rejection, resolve, row, segment, source,
+        spring_files, validation, value, visibility,
     };
 }

@@ -9,7 +9,7 @@ use meridian_client::config::api::{WatchConfigResponse, WatchDocumentsResponse};
 use meridian_client::config::group::{DocumentSource, GroupState, GroupTarget, GroupedDocument};
 use meridian_client::relay::AGENT_CREDENTIAL;
 use meridian_document_http::response::{self, Document};
-use meridian_domain::config::format::{Format, json};
+use meridian_domain::config::format::{Format, flat, json};
 use meridian_http::Body;
 
 use crate::answer::{Problem, with_source};
@@ -115,6 +115,16 @@ pub async fn get(
     Ok(with_source(response, source))
 }
 
+/// Fails if two values have one flat name. Only a member knows which of them is in the higher layer.
+pub fn check_flat_names(body: &[u8]) -> Result<(), Problem> {
+    let Some(name) = json::read(body).ok().as_ref().and_then(flat::ambiguous_name) else {
+        return Ok(());
+    };
+    let text = format!("the document has {name} both as a name with dots and as a nested value");
+    let problem = Problem::new(StatusCode::CONFLICT, "CONFIG_NOT_EXPRESSIBLE", text);
+    Err(problem.hint("write it in the same way in all layers, or ask a member"))
+}
+
 /// Converts a document to another format.
 fn convert(body: &[u8], format: &str) -> Result<String, Problem> {
     let Some(wanted) = Format::named(format) else {
@@ -126,6 +136,9 @@ fn convert(body: &[u8], format: &str) -> Result<String, Problem> {
         let text = "the agent has received a damaged document";
         Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "INTERNAL", text)
     })?;
+    if wanted.has_flat_names() {
+        check_flat_names(body)?;
+    }
     wanted.write_effective(&value).map_err(|why| {
         let text = format!("the document cannot be written as {format}: {why}");
         Problem::new(StatusCode::CONFLICT, "CONFIG_NOT_EXPRESSIBLE", text)

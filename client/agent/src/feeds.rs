@@ -21,7 +21,7 @@ use meridian_client::config::group::{
     DocumentGroup, DocumentSource, GroupOptions, GroupState, GroupTarget, GroupedDocument,
 };
 use meridian_client::config::live::FEEDS_MAX;
-use meridian_document_http::sdk::SECRETS;
+use meridian_document_http::sdk::{MANIFESTS, SECRETS};
 
 use crate::answer::{Problem, is_unreachable};
 
@@ -60,6 +60,8 @@ enum Subject {
     Documents(GroupTarget),
     /// Apart from documents, because older members reject a whole stream with a secret.
     Secrets,
+    /// Apart for the same reason.
+    Manifests(GroupTarget),
 }
 
 /// The feeds of one kind.
@@ -151,6 +153,7 @@ impl Feeds {
             let (target, options) = match subject {
                 Subject::Documents(target) => (target.clone(), options.withholding_flags()),
                 Subject::Secrets => (GroupTarget::default(), options),
+                Subject::Manifests(target) => (target.clone(), options),
             };
             let group = self.client.config_group_with(target, options);
             Arc::new(Feed { group, uses: Mutex::default(), _common: common.cloned() })
@@ -186,6 +189,11 @@ impl Feeds {
     pub fn follow(&self, target: &GroupTarget, names: Vec<Arc<str>>) -> Result<Reading, Problem> {
         if names.iter().any(|name| is_secret(name)) {
             return self.read(Subject::Secrets, names, None);
+        }
+        if names.iter().any(|name| name.starts_with(MANIFESTS)) {
+            let mut target = target.clone();
+            (target.instance, target.process) = (String::new(), 0);
+            return self.read(Subject::Manifests(target), names, None);
         }
         if target.process == 0 {
             return self.read(Subject::common(target), names, None);

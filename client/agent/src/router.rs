@@ -16,7 +16,7 @@ use meridian_client::config::group::GroupTarget;
 use meridian_client::config::live::FEEDS_MAX;
 use meridian_document_http::event_id::EventId;
 use meridian_document_http::events::requested_heartbeat;
-use meridian_document_http::sdk::SECRETS;
+use meridian_document_http::sdk::{MANIFESTS, SECRETS};
 use meridian_domain::drift::InstanceName;
 use meridian_http::Body;
 use serde::Deserialize;
@@ -379,6 +379,10 @@ impl Router {
 
     /// The name of a document or secret that programs can follow.
     fn served_entry(&self, followed: &api::FollowedDocument) -> Result<String, Problem> {
+        if followed.application == MANIFESTS {
+            secrets::check_all_served(&self.settings, &followed.document)?;
+            return Ok(format!("{MANIFESTS}/{}", followed.document));
+        }
         if followed.application != SECRETS {
             return self.served(&followed.application, &followed.document);
         }

@@ -16,6 +16,7 @@ use bytes::Bytes;
 use http::{Method, StatusCode};
 use meridian_client::config::group::PrivateCache;
 use meridian_client::{Client, Error};
+use meridian_domain::config::name::Application;
 use meridian_domain::config::name::SecretName;
 use meridian_runtime::task;
 use serde::Deserialize;
@@ -69,16 +70,31 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// `serve` applies to the name of a secret without its environment, as to that of a document.
 pub fn check_served(settings: &Settings, name: &str) -> Result<(), Problem> {
-    if !settings.secrets {
-        let hint = "set `secrets = true` in the section [http] of the agent's configuration";
-        return Err(Problem::not_served("secrets").hint(hint));
-    }
+    check_enabled(settings)?;
     let name = name.parse::<SecretName>().map_err(invalid)?;
     let name = format!("{}/{}", name.application, name.key);
     if settings.serves(&name) {
         return Ok(());
     }
     Err(Problem::not_served(&format!("the secret {name}")))
+}
+
+/// Checks that programs can read all documents and secrets of an application.
+pub fn check_all_served(settings: &Settings, application: &str) -> Result<(), Problem> {
+    check_enabled(settings)?;
+    let all = format!("{}/*", Application::new(application).map_err(invalid)?);
+    if settings.serves(&all) {
+        return Ok(());
+    }
+    Err(Problem::not_served(&all))
+}
+
+fn check_enabled(settings: &Settings) -> Result<(), Problem> {
+    if settings.secrets {
+        return Ok(());
+    }
+    let hint = "set `secrets = true` in the section [http] of the agent's configuration";
+    Err(Problem::not_served("secrets").hint(hint))
 }
 
 impl Secrets {

@@ -375,6 +375,9 @@ fn next_step_by_kind(error: &Error) -> Option<String> {
         Kind::Compacted { compacted: None } => {
             "versions before the last compaction are deleted; read a newer revision"
         }
+        Kind::Unsupported if endpoint(error).trim_end_matches('/').ends_with("/ui") => {
+            "this is the address of the console; remove /ui from the endpoint"
+        }
         Kind::Unsupported => {
             return Some(format!(
                 "{} runs an older version of Meridian, or another server; see `meridian status`",

@@ -223,15 +223,18 @@ enum Commands {
     Validate(WithGlobalOptions<files::Validate>),
     /// Import configuration from files, etcd or Consul
     Import(WithGlobalOptions<import::Import>),
-    /// Run a command with configuration as environment variables
+    /// Run a command with configuration and secrets as environment variables
     ///
-    /// The value at /db/max-pool becomes DB_MAX_POOL: the path in capitals, joined by `_`. Characters that are not
-    /// letters or digits become `_`, and list items are numbered. Later documents override earlier ones, and all of
-    /// them override the inherited environment.
+    /// An application stands for all its documents and secrets. The value at /db/max-pool becomes DB_MAX_POOL: the path
+    /// in capitals, joined by `_`. Characters that are not letters or digits become `_`, and list items are numbered.
+    /// In an application, names from env files and names of secrets without a `/` stay as they are, and two sources of
+    /// one name are an error. If only documents are named, later ones override earlier ones.
+    ///
+    /// MERIDIAN_ENVIRONMENT and MERIDIAN_REGION apply unless --env and --region are given.
     ///
     /// The command replaces the `meridian` process, so signals, output and exit code are its own. With
-    /// --restart-on-change, `meridian` stays the parent process, forwards signals and returns the command's exit code
-    /// (128 plus the signal number if a signal ended it).
+    /// --restart-on-change, and as process 1, `meridian` stays the parent. It then forwards signals, stops all processes
+    /// that the command has started, and returns the command's exit code (128 plus the number of a fatal signal).
     Run(WithGlobalOptions<run::Run>),
     /// Keep configuration files up to date, and serve documents over HTTP on this host
     ///
@@ -489,6 +492,14 @@ pub fn run(
         }
         None => None,
     };
+
+    // Programs parse the standard error of a failed command with `-o json`, so notes wait for success.
+    let mut notes = sdk_variables::ignored(matches, whole);
+    let mut print_notes = || notes.drain(..).for_each(|note| eprintln!("meridian: {note}"));
+    if !matches!(form, Some(out::OutputFormat::Json)) {
+        print_notes();
+    }
+
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => return Failure::io("cannot start", &error).report(None),
@@ -502,7 +513,10 @@ pub fn run(
     // Background tasks that still send requests, such as the release of a lock, get a moment to finish.
     runtime.shutdown_timeout(std::time::Duration::from_millis(200));
     match outcome {
-        Ok(code) => code,
+        Ok(code) => {
+            print_notes();
+            code
+        }
         Err(failure) => failure.report(form),
     }
 }

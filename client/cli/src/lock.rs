@@ -55,27 +55,19 @@ impl Lock {
         arguments: &[OsString],
     ) -> Result<ExitCode, Failure> {
         let key = String::from_utf8_lossy(held.key()).into_owned();
-        let mut command = tokio::process::Command::new(program);
+        let mut command = std::process::Command::new(program);
         command
             .args(arguments)
             .env("MERIDIAN_LOCK_KEY", key)
             .env("MERIDIAN_LOCK_TOKEN", held.token().to_string());
-        let mut signals = child::forwarded_signals()?;
-        let mut running = child::start(command)?;
-        loop {
-            tokio::select! {
-                ended = running.wait() => {
-                    let ended = ended
-                        .map_err(|error| Failure::io("cannot wait for the command", &error))?;
-                    return Ok(ExitCode::from(child::exit_code(ended)));
-                }
-                Some(signal) = signals.recv() => child::send(&running, signal),
-                lost = held.lost() => {
-                    // The command may have ended meanwhile.
-                    let _ = running.kill().await;
-                    let hint = "the command was killed because the lock was lost";
-                    return Err(Failure::from(lost).hint(hint));
-                }
+
+        let mut supervisor = child::Supervisor::new()?;
+        supervisor.start(command)?;
+        tokio::select! {
+            code = supervisor.wait() => Ok(ExitCode::from(code)),
+            lost = held.lost() => {
+                supervisor.stop(Duration::ZERO).await?;
+                Err(Failure::from(lost).hint("the command was killed because the lock was lost"))
             }
         }
     }

@@ -23,10 +23,23 @@ pub(crate) async fn complete(failure: Failure, client: &Client) -> Failure {
         return failure;
     };
     let name = without_place(name).to_owned();
+    if kind == "secret"
+        && let Ok(Some(places)) = tokio::time::timeout(PATIENCE, environments(client, &name)).await
+    {
+        return failure
+            .hint(format!("it has a value in {places}; choose the environment with --env"));
+    }
     match tokio::time::timeout(PATIENCE, names(client, kind, &name)).await {
         Ok(Ok(known)) => suggest(failure, &name, &known),
         _ => failure,
     }
+}
+
+/// The environments in which a secret has a value of its own.
+async fn environments(client: &Client, secret: &str) -> Option<String> {
+    let all = client.secrets(secret.split('/').next()?).await.ok()?;
+    let places = all.iter().filter_map(|it| it.name.strip_prefix(secret)?.strip_prefix('@'));
+    Some(places.collect::<Vec<_>>().join(", ")).filter(|places| !places.is_empty())
 }
 
 /// Adds the nearest of some names to an error.
@@ -49,7 +62,10 @@ fn nearest(name: &str, known: &[String]) -> Option<String> {
     }
     let Some((application, own)) = name.split_once('/') else {
         let known: Vec<&str> = known.iter().map(String::as_str).collect();
-        return closest(name, &known).map(str::to_owned);
+        // `production` for `prod`, and the reverse.
+        let abbreviates = |short: &str, long: &str| short.len() >= 3 && long.starts_with(short);
+        let related = known.iter().find(|it| abbreviates(it, name) || abbreviates(name, it));
+        return closest(name, &known).or(related.copied()).map(str::to_owned);
     };
     let parts = || known.iter().filter_map(|other| other.split_once('/'));
     let names: Vec<&str> = parts().filter(|it| it.0 == application).map(|it| it.1).collect();
@@ -114,6 +130,7 @@ mod tests {
         let known = ["prod", "checkout/settings", "checkout/db"].map(str::to_owned);
         for (name, expected) in [
             ("prd", Some("prod")),
+            ("production", Some("prod")),
             ("checkout/setings", Some("checkout/settings")),
             ("chekout/db", Some("checkout/db")),
             ("checkout/xy", None),

@@ -295,6 +295,9 @@ fn complete_message(
         };
         command = found;
     }
+    if let Some(text) = missing_separator(&name, &error, arguments) {
+        return with_tip(show_whole_usage(error, command), text);
+    }
     match error.kind() {
         ErrorKind::InvalidSubcommand => suggest_command(error, &name, command, arguments),
         ErrorKind::UnknownArgument => {
@@ -385,6 +388,22 @@ fn with_same_meaning(parent: &Command, typed: &str) -> Option<&'static str> {
     let families = VERBS.iter().filter(|(verbs, _)| verbs.contains(&typed));
     let mut found = families.filter_map(|(_, names)| names.iter().find(has));
     found.next().copied()
+}
+
+/// The suggestion for `run` without `--`, and for `--propose NAME` without `=`.
+fn missing_separator(
+    command: &str,
+    error: &clap::Error,
+    arguments: &[impl AsRef<OsStr>],
+) -> Option<String> {
+    let mut words = arguments.iter().filter_map(|word| word.as_ref().to_str());
+    if command == "run" {
+        let text = "the command comes after two hyphens: `meridian run shop -- npm start`";
+        return words.all(|word| word != "--").then(|| text.into());
+    }
+    let name = words.skip_while(|word| *word != "--propose").nth(1)?;
+    let is_surplus = error.kind() == ErrorKind::UnknownArgument && !name.starts_with('-');
+    is_surplus.then(|| format!("the name of a change needs an equals sign: --propose={name}"))
 }
 
 /// The suggestion for a time such as `--to 2h ago` without quotation marks.

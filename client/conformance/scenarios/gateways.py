@@ -98,7 +98,7 @@ http {
     uwsgi_temp_path uwsgi;
     scgi_temp_path scgi;
     server {
-        listen 127.0.0.1:%d;
+        listen 127.0.0.1:%d; %s
         location /member/ { proxy_pass %s/; }
         location /agent/ { proxy_pass %s/; }
     }
@@ -106,19 +106,25 @@ http {
 """
 
 
-@scenario(93, title="nginx with default settings", seconds=8, is_slow=True)
-def nginx(run: Run) -> None:
+def start_nginx(run: Run, member: str, agent: str, directives: str = "") -> str:
+    """Returns the address of a proxy with the paths ``/member`` and ``/agent``."""
     program = shutil.which("nginx", path=f"{os.environ.get('PATH', '')}:/usr/sbin")
     if program is None:
         raise NotApplicable("nginx is not installed")
-    store, cluster = run.open_store(), run.clusters.open()
-    agent = run.agent(cluster, http={"secrets": True, "keys": [f"{run.application}/"]})
     port, settings = run.clusters.ports.take(), run.scratch / "nginx.conf"
-    settings.write_text(_NGINX % (port, cluster.endpoints, agent.url))
+    settings.write_text(_NGINX % (port, directives, member, agent))
     command = [program, "-p", str(run.scratch), "-c", str(settings), "-e", "stderr"]
     run.process("nginx", command, run.scratch, {}).wait_for_port(port)
+    return f"http://127.0.0.1:{port}"
+
+
+@scenario(93, title="nginx with default settings", seconds=8, is_slow=True)
+def nginx(run: Run) -> None:
+    store, cluster = run.open_store(), run.clusters.open()
+    agent = run.agent(cluster, http={"secrets": True, "keys": [f"{run.application}/"]})
+    proxy = start_nginx(run, cluster.endpoints, agent.url)
     for path in ("member", "agent"):
-        follower = Follower(run, store, f"http://127.0.0.1:{port}/{path}")
+        follower = Follower(run, store, f"{proxy}/{path}")
         follower.expect_changes(2.0)
         wait_for_report(run, "current")
         follower.adapter.end()

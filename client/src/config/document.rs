@@ -9,6 +9,7 @@ use serde::de::DeserializeOwned;
 use crate::config::api;
 use crate::config::live::{Content, InvalidDocument, LiveBuilder, default_name, from_json};
 use crate::config::masks;
+use crate::config::secret::MANIFESTS;
 use crate::connect::Client;
 use crate::error::{Error, Kind, Result};
 
@@ -154,6 +155,15 @@ impl Configuration {
     pub fn cache(mut self, folder: impl Into<PathBuf>) -> Self {
         self.cache = Some(folder.into());
         self
+    }
+
+    /// Selects the names of the application's documents and the values of its secrets, which can only be followed. For `meridian run`.
+    #[doc(hidden)]
+    pub fn manifest(&self) -> Document {
+        let mut manifest = self.clone().instance("").document(&self.application);
+        manifest.address.application = MANIFESTS.into();
+        manifest.address.instance.is_for_secrets = true;
+        manifest
     }
 
     /// Selects a document.

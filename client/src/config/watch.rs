@@ -28,7 +28,7 @@ use tonic::{Status, Streaming};
 use crate::config::api;
 use crate::config::difference::Differences;
 use crate::config::document::Instance;
-use crate::config::secret::{SECRETS, explain_old_version};
+use crate::config::secret::{MANIFESTS, SECRETS, explain_old_version};
 use crate::config::single::SingleStream;
 use crate::connect::{Answered, CUT_OFF, Call, Client, Heartbeat, HeartbeatGuard, MOVED, Member};
 use crate::error::{Error, Kind, Result};
@@ -360,12 +360,12 @@ async fn send_request(
     is_compiled: bool,
 ) -> Result<tonic::Response<Responses>, Status> {
     let mut service = ConfigServiceClient::new(channel).max_decoding_message_size(usize::MAX);
-    if request.get_ref().application != SECRETS && !is_compiled {
+    if ![SECRETS, MANIFESTS].contains(&&*request.get_ref().application) && !is_compiled {
         return Ok(service.watch(request).await?.map(Responses::Document));
     }
     let request =
         request.map(|api::WatchConfigRequest { application, document, target, .. }| {
-            let target = target.filter(|_| is_compiled);
+            let target = target.filter(|_| application != SECRETS);
             let only = api::FollowedDocument { application, document, known: String::new() };
             api::WatchDocumentsRequest { target, documents: vec![only] }
         });

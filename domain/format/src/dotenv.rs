@@ -13,7 +13,7 @@
 //!
 //! The two libraries differ in a few escapes and in `#`. The writer uses only syntax that both parse in the same way.
 //! People also read such files with a shell, so the form must not run a command there.
-//! If a value has no such form, writing fails.
+//! If a value has no such form, writing fails. Other readers can change some values: see [`super::env_readers`].
 
 use std::fmt::Write as _;
 use std::ops::Range;
@@ -69,7 +69,7 @@ impl<'t> Reader<'t> {
     fn next_line(&mut self) -> Option<usize> {
         loop {
             let rest = self.rest();
-            self.at += rest.len() - rest.trim_ascii_start().len();
+            self.at += rest.len() - rest.trim_start().len();
             if self.rest().is_empty() {
                 return None;
             }
@@ -182,7 +182,7 @@ pub fn write(value: &Value, naming: impl Into<Naming>) -> Result<String, Box<str
         let Some(written) = written(&value) else {
             return Err(format!(
                 "{name} has a value that dotenv libraries would read in different ways, or that a shell would run as a \
-                 command (an apostrophe together with `$(`, other quotes or backslashes); use another format, or a template"
+                 command (an apostrophe together with `$(`, other quotes or backslashes); name the reader with `--reader shell` or `--reader compose`, or use `meridian run`"
             )
             .into());
         };

@@ -61,6 +61,13 @@ pub fn name_of(pointer: &Pointer) -> String {
     steps.fold(String::new(), |name, step| joined(&name, step))
 }
 
+/// A flat name that two values of a document have, such as `a.b` beside `a: {b: ..}`.
+pub fn ambiguous_name(document: &Value) -> Option<String> {
+    let mut seen = std::collections::BTreeSet::new();
+    let mut names = document.leaves().into_iter().map(|(pointer, _)| name_of(&pointer));
+    names.find(|name| !seen.insert(name.clone()))
+}
+
 /// Flattens a whole document.
 pub fn flatten_all(document: &Value) -> Vec<Entry> {
     let name = document.as_object().map_or(DOCUMENT, |_| "");

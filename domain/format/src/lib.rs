@@ -25,6 +25,7 @@ pub mod conflict_markers;
 pub mod dotenv;
 pub mod edit;
 pub mod encoding;
+pub mod env_readers;
 pub mod flat;
 pub mod json;
 mod lenient_yaml;

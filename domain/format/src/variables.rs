@@ -9,7 +9,7 @@
 //! Each leaf of the document becomes a variable. `null` and empty lists and objects are omitted.
 //!
 //! - Name: the prefix and the path to the leaf, joined by `_` or `__` and converted to capitals ([`Naming`]). Characters other
-//!   than ASCII letters and digits become `_`. A name that would begin with a digit gets the prefix `_`.
+//!   than ASCII letters and digits become `_`, except for dots in a name with `__`: .NET needs them. A name that would begin with a digit gets the prefix `_`.
 //! - Value: strings are unchanged, and numbers are written as in the document (`1.10`).
 //!
 //! Two leaves with the same variable name are an error, because one of them would be lost.
@@ -26,6 +26,8 @@ pub enum Case {
     Upper,
     /// As in the document, for names such as `http_proxy` or `TF_VAR_region`.
     Unchanged,
+    /// As in the document, and so is all punctuation but `=`.
+    Exact,
 }
 
 /// The text between the levels of a name.
@@ -123,7 +125,7 @@ pub(super) fn in_order(
 }
 
 /// The name of the variable for the value at a pointer.
-fn name(prefix: Option<&str>, pointer: &Pointer, naming: Naming) -> String {
+pub fn name(prefix: Option<&str>, pointer: &Pointer, naming: Naming) -> String {
     let steps = match pointer.steps() {
         // An object can have a value of its own in the member `OWN_VALUE`. Its variable has the name of the object.
         [above @ .., last] if **last == *OWN_VALUE => above,
@@ -136,14 +138,17 @@ fn name(prefix: Option<&str>, pointer: &Pointer, naming: Naming) -> String {
     };
     let path = (!steps.is_empty()).then(|| steps.join(separator));
     let whole = prefix.into_iter().chain(path.as_deref()).collect::<Vec<_>>().join("_");
+    let keeps_dots = naming.separator == Separator::TwoUnderscores && whole.contains("__");
     let letters = whole.chars().map(|letter| match naming.case {
+        Case::Exact if !matches!(letter, '=' | '\0') => letter,
+        _ if keeps_dots && letter == '.' => letter,
         _ if !letter.is_ascii_alphanumeric() => '_',
         Case::Upper => letter.to_ascii_uppercase(),
-        Case::Unchanged => letter,
+        Case::Unchanged | Case::Exact => letter,
     });
     let name: String = letters.collect();
     match name.chars().next() {
-        Some(first) if first.is_ascii_digit() => format!("_{name}"),
+        Some(first) if first.is_ascii_digit() && naming.case != Case::Exact => format!("_{name}"),
         None => "_".into(),
         _ => name,
     }

@@ -1,4 +1,4 @@
-//! The region and labels for which a request wants its flags.
+//! The region and labels for which a request wants its flags, or its properties for Spring.
 //!
 //! They are the parameters `region` and `labels`, as for documents. Most providers of OpenFeature
 //! cannot add a query, so the headers `Meridian-Region` and `Meridian-Labels` mean the same.

@@ -7,12 +7,14 @@
 //!   Meridian-Sha256: 9f86d0..    identifies the content in the reports of instances
 //!   Meridian-Masked: 2           values that are masked; absent if there are none
 //!   Meridian-Binary: ["/key"]    JSON pointers of texts that are the Base64 of a binary secret; absent if there are none
+//!   Meridian-Warning: a shell ..  the variables of an env file that some readers would change; absent if there are none
 //! ```
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode, header};
+use meridian_domain::config::format::{Format, env_readers};
 use sha2::{Digest as _, Sha256};
 
 use crate::media;
@@ -27,6 +29,8 @@ pub const SHA256: HeaderName = HeaderName::from_static("meridian-sha256");
 pub const MASKED: HeaderName = HeaderName::from_static("meridian-masked");
 /// The places of binary secrets.
 pub const BINARY: HeaderName = HeaderName::from_static("meridian-binary");
+/// See [`env_readers::warning`].
+const WARNING: HeaderName = HeaderName::from_static("meridian-warning");
 
 /// A document for a response.
 #[derive(Clone, Debug, Default)]
@@ -76,6 +80,9 @@ pub fn is_known(request: &HeaderMap, tag: &str) -> bool {
 /// The response to a request with these headers. `tag` is that of the body: see [`tag`].
 pub fn response(document: Document, tag: &str, request: &HeaderMap) -> Response<Bytes> {
     let Document { body, format, revision, read_revision, sha256, masked, binary } = document;
+    let is_env = Format::named(&format) == Some(Format::Env);
+    let warning = is_env.then(|| env_readers::warning(&String::from_utf8_lossy(&body))).flatten();
+
     let mut response = if is_known(request, tag) {
         let mut response = Response::new(Bytes::new());
         *response.status_mut() = StatusCode::NOT_MODIFIED;
@@ -95,6 +102,7 @@ pub fn response(document: Document, tag: &str, request: &HeaderMap) -> Response<
     add(SHA256, (!sha256.is_empty()).then_some(sha256));
     add(MASKED, (masked > 0).then(|| masked.to_string()));
     add(BINARY, (!binary.is_empty()).then(|| ascii_json(&binary)));
+    add(WARNING, warning);
     response
 }
 

@@ -12,6 +12,8 @@ pub const PROCESSES_HEADER: &str = "meridian-processes";
 
 /// In place of an application: the "document" is the name of a secret. No application can have this name.
 pub const SECRETS: &str = "$secret";
+/// In place of an application: the document is the manifest of the application with its name.
+pub const MANIFESTS: &str = "$application";
 
 /// Whether a request has [`FLAGS_HEADER`].
 pub fn wants_definitions(headers: &HeaderMap) -> bool {

@@ -13,7 +13,6 @@ use super::{check_format, target};
 use crate::answer::{Problem, status};
 use crate::documents;
 use crate::events::{EventStream, Part};
-use crate::query::invalid;
 use crate::router::Router;
 
 type Documents = BoxStream<'static, Result<WatchConfigResponse, Status>>;
@@ -87,10 +86,7 @@ pub(super) fn watch(
 ) -> Result<Response<Documents>, Status> {
     let asked = request.get_ref();
     let headers: &HeaderMap = request.metadata().as_ref();
-    if headers.contains_key("meridian-flat-names") {
-        let problem = invalid("the agent has no documents with flat names");
-        return Err(status(&problem.hint("ask a member")));
-    }
+    let has_flat_names = headers.contains_key("meridian-flat-names");
     let open = || {
         let name = router.served(&asked.application, &asked.document)?;
         check_format(&asked.format)?;
@@ -101,6 +97,13 @@ pub(super) fn watch(
     let responses = futures::stream::unfold(DocumentStream::new(stream), |mut stream| async {
         let next = stream.next().await?;
         Some((next, stream))
+    });
+    let responses = responses.map(move |state: Result<WatchConfigResponse, Problem>| {
+        let state = state?;
+        if let Some(body) = state.body.as_ref().filter(|_| has_flat_names) {
+            documents::check_flat_names(body)?;
+        }
+        Ok::<_, Problem>(state)
     });
     Ok(Response::new(responses.map_err(|problem| status(&problem)).boxed()))
 }

@@ -7,7 +7,7 @@ use meridian_domain::change::set::ChangeSet;
 use meridian_proto::timestamp;
 
 use crate::failure::Failure;
-use crate::time;
+use crate::{sdk_variables, time};
 
 /// A document: `APPLICATION/DOCUMENT`. The application `*` stands for content for all applications.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,6 +55,15 @@ impl Target {
     ) -> Self {
         let labels = labels.iter().map(|(name, value)| format!("{name}={value}"));
         Self { env: env.into(), region: region.into(), labels: labels.collect() }
+    }
+
+    /// The target of a program: the variables of the SDKs apply unless an option is given.
+    pub(crate) fn with_variables(&self) -> Self {
+        Self {
+            env: sdk_variables::choose("--env", &self.env, sdk_variables::ENVIRONMENT),
+            region: sdk_variables::choose("--region", &self.region, sdk_variables::REGION),
+            labels: self.labels.clone(),
+        }
     }
 
     pub(crate) fn to_api(&self) -> Result<api::ConfigTarget, Failure> {

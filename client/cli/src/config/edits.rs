@@ -73,6 +73,7 @@ impl SetArgs {
         client: &Client,
         edit: &api::Edit,
     ) -> Result<(), Failure> {
+        notes::report_dotted_path(client, edit).await;
         super::layer_file::reject_text_over_values(client, edit).await?;
         self.reject_empty_input(client, edit).await
     }

@@ -214,7 +214,10 @@ impl Config {
                 }
                 match pointer {
                     Some(pointer) => value::show(out, &found, pointer, format)?,
-                    None => show_document(out, &found, format)?,
+                    None => {
+                        env_file.warn(&found.body, format);
+                        show_document(out, &found, format)?;
+                    }
                 }
             }
             Verb::Explain { query } => explain(client, out, query).await?,

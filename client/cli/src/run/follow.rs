@@ -9,8 +9,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use futures::future::select_all;
 use meridian_client::Client;
-use meridian_client::config::Live;
-use meridian_client::config::live::{Content, Notice, State};
+use meridian_client::config::live::{Content, LiveBuilder, Notice, State};
+use meridian_client::config::{Configuration, Live};
 use meridian_domain::config::format::{Format, json};
 use meridian_domain::config::value::Value;
 
@@ -63,12 +63,22 @@ impl Follower<'_> {
         target: &Target,
         format: Format,
     ) -> Result<Live<DocumentValue>, Failure> {
+        let mut configuration = self.configuration(&path.application, target)?;
+        if format.has_flat_names() {
+            configuration = configuration.flat_names();
+        }
+        let builder = configuration.document(&path.document).live_from(DocumentValue::read);
+        self.open(builder.confirmed(), &format!("{}/{}", path.application, path.document)).await
+    }
+
+    pub(super) fn configuration(
+        &self,
+        application: &str,
+        target: &Target,
+    ) -> Result<Configuration, Failure> {
         let target = target.to_api()?;
-        let mut configuration = self
-            .client
-            .config(path.application.clone())
-            .environment(target.environment)
-            .region(target.region);
+        let mut configuration =
+            self.client.config(application).environment(target.environment).region(target.region);
         for (name, value) in target.labels {
             configuration = configuration.label(name, value);
         }
@@ -81,20 +91,22 @@ impl Follower<'_> {
         if !self.takes_part {
             configuration = configuration.committed_only();
         }
-        if format.has_flat_names() {
-            configuration = configuration.flat_names();
-        }
-        let name = format!("{}/{}", path.application, path.document);
-        let live = configuration
-            .document(path.document.clone())
-            .live_from(DocumentValue::read)
-            .confirmed()
+        Ok(configuration)
+    }
+
+    /// Opens a live value, whose problems are printed with `name`.
+    pub(super) async fn open<T: Send + Sync + 'static>(
+        &self,
+        builder: LiveBuilder<T>,
+        name: &str,
+    ) -> Result<Live<T>, Failure> {
+        let live = builder
             .on_notice({
-                let (name, problems) = (name.clone(), Arc::clone(self.problems));
+                let (name, problems) = (name.to_owned(), Arc::clone(self.problems));
                 move |notice| print_notice(&name, notice, &problems)
             })
             .await
-            .map_err(|error| Failure::from(error).within(&name))?;
+            .map_err(|error| Failure::from(error).within(name))?;
 
         let status = live.status();
         if status.state == State::FromCache {

@@ -1,59 +1,54 @@
-//! `meridian run`: runs a command with environment variables from documents.
+//! `meridian run`: runs a command with environment variables from documents and secrets.
 //!
 //! ```text
-//! documents -> variables -> exec                               the command replaces this process
-//!                       '-> child, restarted after a change    --restart-on-change
+//! sources -> environment -> exec                 the command replaces this process
+//!   overrides --'       '-> supervised child     as process 1, or with --restart-on-change
 //! ```
-//!
-//! A document that cannot be followed or converted any more does not stop a running command: it keeps its variables.
 
+mod environment;
 mod follow;
+mod overrides;
 mod problems;
+mod restart;
+mod sources;
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
-use futures::future::try_join_all;
 use meridian_client::Client;
-use meridian_client::config::Live;
-use meridian_client::config::live::Usage;
-use meridian_domain::config::format::Format;
-use meridian_domain::config::format::variables::{self, Case, Naming, Separator};
-use tokio::process::Child;
 use tokio::time::Instant;
 
 pub(crate) use follow::{CLUSTER_RESTORED, DocumentValue, Follower, any_changed};
 
-use super::child;
+use self::environment::{Environment, NamingOptions};
+use self::overrides::OverrideOptions;
+use self::restart::Restarter;
+use self::sources::{Source, Sources};
+use super::child::Supervisor;
 use super::config::{DocumentPath, Target};
 use super::failure::Failure;
 use super::near::NearOptions;
 
-/// The longest variable that Linux passes to a program, in bytes (`MAX_ARG_STRLEN`).
-const VARIABLE_BYTES_MAX: usize = 128 << 10;
-
 #[derive(Debug, Args)]
 pub(super) struct Run {
-    /// The documents, as APPLICATION/DOCUMENT
-    #[arg(required = true, value_name = "APPLICATION/DOCUMENT")]
-    documents: Vec<DocumentPath>,
+    /// Applications with all their documents and secrets, or single documents
+    #[arg(required = true, value_name = "APPLICATION[/DOCUMENT]")]
+    sources: Vec<Source>,
+    /// Leave out a document or a secret; can be repeated
+    #[arg(long, value_name = "APPLICATION/NAME")]
+    exclude: Vec<DocumentPath>,
     #[command(flatten)]
     target: Target,
-    /// Prefix of all variable names
-    #[arg(long, value_name = "NAME")]
-    prefix: Option<String>,
-    /// Do not convert names to capitals, for example for http_proxy or TF_VAR_region
-    #[arg(long)]
-    keep_case: bool,
-    /// The text between the levels of a name: _ or __ (for .NET)
-    #[arg(long, value_name = "TEXT", default_value = "_")]
-    separator: Separator,
+    #[command(flatten)]
+    naming: NamingOptions,
+    #[command(flatten)]
+    overrides: OverrideOptions,
     /// Do not pass other environment variables to the command
     #[arg(long)]
     pristine: bool,
@@ -63,11 +58,11 @@ pub(super) struct Run {
     /// Upper limit of a random delay before a restart, so that not all instances restart together
     #[arg(long, value_name = "TIME", default_value = "0s", value_parser = humantime::parse_duration)]
     splay: Duration,
-    /// Time for the command to exit at a restart, before it is killed
+    /// Time for the processes of the command to exit, before they are killed
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = humantime::parse_duration)]
     grace: Duration,
     /// Directory for the last documents, to start from if no member is reachable
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", env = "MERIDIAN_CACHE")]
     cache: Option<PathBuf>,
     /// Name of this instance in `meridian instances list`, with --restart-on-change; default: the name of the host
     #[arg(long, value_name = "NAME", env = "MERIDIAN_INSTANCE")]
@@ -77,12 +72,6 @@ pub(super) struct Run {
     /// The command and its arguments
     #[arg(last = true, required = true, value_name = "COMMAND")]
     command: Vec<OsString>,
-}
-
-/// The variables of the command, and the number of each document's value that they come from.
-struct Variables {
-    all: BTreeMap<String, String>,
-    numbers: Vec<u64>,
 }
 
 /// A document with a value `path` usually does not mean the directories of programs.
@@ -107,41 +96,48 @@ impl Run {
             takes_part: self.restart_on_change,
             problems: &Arc::default(),
         };
-        let each = self.documents.iter();
-        let each = each.map(|path| follower.follow(path, &self.target, Format::Env));
-        // Together, so that without a member the start does not take longer for several documents.
-        let lives = try_join_all(each).await?;
-        let variables = self.variables(&lives).map_err(Failure::general)?;
-        note_replaced_path(&variables.all);
-        if !self.restart_on_change {
-            // `exec` ends this process, so the cache must be written before.
-            for live in &lives {
-                live.kept().await;
-            }
+        let (target, overrides) = (self.target.with_variables(), self.overrides.read()?);
+        let sources = Sources::open(&follower, &target, &self.sources, &self.exclude).await?;
+        let environment = self.environment(&sources, &overrides).map_err(Failure::general)?;
+        environment.print_notes(&Environment::default());
+        note_replaced_path(&environment.variables);
+
+        // This process may end soon, so the cache must be written before.
+        sources.kept().await;
+        let mut command = self.build_command(&environment)?;
+        if !self.restart_on_change && !needs_init(&command) {
             // `exec` returns only if it fails.
-            let mut command = self.build_command(&variables)?;
             let error = command.exec();
             return Err(Failure::start(command.get_program(), &error));
         }
-        let ended = self.supervise(&lives, variables).await;
-        drop(lives);
+
+        let mut supervisor = Supervisor::new()?;
+        supervisor.start(command)?;
+        let ended = if self.restart_on_change {
+            let restarter = Restarter { run: self, overrides: &overrides, sources, environment };
+            restarter.supervise(&mut supervisor).await
+        } else {
+            drop(sources);
+            Ok(supervisor.wait().await)
+        };
+        let stopped = supervisor.stop(self.grace).await;
         send_last_reports(client).await;
-        ended
+        stopped.and(ended).map(ExitCode::from)
     }
 
-    fn variables(&self, lives: &[Live<DocumentValue>]) -> Result<Variables, String> {
-        let case = if self.keep_case { Case::Unchanged } else { Case::Upper };
-        let naming = Naming { case, separator: self.separator };
-        let (mut all, mut numbers) = (BTreeMap::new(), vec![]);
-        for live in lives {
-            let found = live.get();
-            numbers.push(found.number());
-            all.extend(variables::from_document(&found.value, self.prefix.as_deref(), naming)?);
+    fn environment(
+        &self,
+        sources: &Sources<'_>,
+        overrides: &BTreeMap<String, String>,
+    ) -> Result<Environment, String> {
+        let mut environment = Environment::of(sources, &self.naming, overrides)?;
+        if !self.pristine {
+            environment.note_replaced(overrides);
         }
-        Ok(Variables { all, numbers })
+        Ok(environment)
     }
 
-    fn build_command(&self, variables: &Variables) -> Result<std::process::Command, Failure> {
+    fn build_command(&self, environment: &Environment) -> Result<std::process::Command, Failure> {
         let Some((program, arguments)) = self.command.split_first() else {
             return Err(Failure::usage("specify a command after --"));
         };
@@ -150,97 +146,16 @@ impl Run {
         if self.pristine {
             command.env_clear();
         }
-        command.envs(&variables.all);
+        command.envs(&environment.variables);
         Ok(command)
     }
+}
 
-    async fn supervise(
-        &self,
-        lives: &[Live<DocumentValue>],
-        mut variables: Variables,
-    ) -> Result<ExitCode, Failure> {
-        let mut signals = child::forwarded_signals()?;
-        let mut running = child::start(self.build_command(&variables)?.into())?;
-        report_applied(lives, &variables.numbers);
-        let mut restart_at = None;
-        loop {
-            tokio::select! {
-                ended = running.wait() => {
-                    let ended = ended
-                        .map_err(|error| Failure::io("cannot wait for the command", &error))?;
-                    return Ok(ExitCode::from(child::exit_code(ended)));
-                }
-                Some(signal) = signals.recv() => child::send(&running, signal),
-                () = any_changed(lives) => match self.changed_variables(lives) {
-                    Ok(changed) if changed.all == variables.all => {
-                        restart_at = None;
-                        report_applied(lives, &changed.numbers);
-                    }
-                    Ok(_) => {
-                        restart_at.get_or_insert_with(|| self.schedule_restart());
-                    }
-                    Err(reason) => {
-                        restart_at = None;
-                        keep_old_variables(lives, &reason);
-                    }
-                },
-                () = sleep_until(restart_at) => {
-                    restart_at = None;
-                    // They may have changed again during the delay.
-                    if let Ok(changed) = self.changed_variables(lives) {
-                        child::terminate(&mut running, self.grace).await?;
-                        running = self.start_again(lives, &mut variables, changed)?;
-                    }
-                }
-            }
-        }
-    }
-
-    /// Starts the command with other variables. If that is impossible, for example because they are too long together, it continues
-    /// with the old ones.
-    fn start_again(
-        &self,
-        lives: &[Live<DocumentValue>],
-        variables: &mut Variables,
-        changed: Variables,
-    ) -> Result<Child, Failure> {
-        match child::start(self.build_command(&changed)?.into()) {
-            Ok(running) => {
-                *variables = changed;
-                report_applied(lives, &variables.numbers);
-                Ok(running)
-            }
-            Err(failure) => {
-                keep_old_variables(lives, failure.message());
-                child::start(self.build_command(variables)?.into())
-            }
-        }
-    }
-
-    /// The variables for a restart. Fails if the command could not be started with them, so that the running one continues.
-    fn changed_variables(&self, lives: &[Live<DocumentValue>]) -> Result<Variables, String> {
-        let variables = self.variables(lives)?;
-        // With the equals sign and the terminating zero.
-        let is_too_long =
-            |(name, value): &(&String, &String)| name.len() + value.len() + 2 > VARIABLE_BYTES_MAX;
-        match variables.all.iter().find(is_too_long) {
-            Some((name, _)) => Err(format!(
-                "{name} is too long: Linux allows 128 KiB for each variable; `meridian agent` writes longer values to files"
-            )),
-            None => Ok(variables),
-        }
-    }
-
-    /// When to restart the command after a change.
-    fn schedule_restart(&self) -> Instant {
-        let delay = random_delay(self.splay);
-        if delay.is_zero() {
-            eprintln!("meridian: the configuration changed; restarting the command");
-        } else {
-            eprintln!("meridian: the configuration changed; restarting the command in {delay:.1?}");
-        }
-        Instant::now() + delay
-    }
+/// Whether this process must stay process 1. The kernel drops the signals that process 1 does not
+/// handle, and gives it all orphans. Only an init system expects that, and insists on it.
+fn needs_init(command: &std::process::Command) -> bool {
+    let program = Path::new(command.get_program());
+    std::process::id() == 1 && !["init", "systemd", "tini"].iter().any(|it| program.ends_with(it))
 }
 
 /// A random part of a time, so that many instances do not restart or reload together.
@@ -253,19 +168,6 @@ pub(crate) async fn sleep_until(at: Option<Instant>) {
     match at {
         Some(at) => tokio::time::sleep_until(at).await,
         None => std::future::pending().await,
-    }
-}
-
-fn keep_old_variables(lives: &[Live<DocumentValue>], reason: &str) {
-    eprintln!("meridian: the command keeps its old variables: {reason}");
-    for live in lives {
-        live.report(Usage::Failed, "");
-    }
-}
-
-fn report_applied(lives: &[Live<DocumentValue>], numbers: &[u64]) {
-    for (live, number) in lives.iter().zip(numbers) {
-        live.report_value(*number, Usage::Applied, "");
     }
 }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use futures::Stream;
 use meridian_document_http::event_id::EventId;
-use meridian_document_http::sdk::{SECRETS, wants_definitions, wants_differences};
+use meridian_document_http::sdk::{MANIFESTS, SECRETS, wants_definitions, wants_differences};
 use meridian_domain::config::explain::Leaf;
 use meridian_domain::config::name::Application;
 use meridian_domain::config::pointer::Pointer;
@@ -47,6 +47,7 @@ use tonic::{Request, Response, Status};
 
 use crate::service::Answer;
 use crate::service::audience::group::{DOCUMENTS_MAX, GroupObservation, Requested};
+use crate::service::audience::manifest::ObservedManifest;
 use crate::service::audience::observation::{
     Observation, ObservingCaller, Participant, WatchParameters, reject_going_back,
 };
@@ -158,6 +159,13 @@ fn followed_documents(
         if followed.application == SECRETS {
             return Ok((Requested::Secret(ObservedSecret::new(&followed.document)?), known));
         }
+        if followed.application == MANIFESTS {
+            let application = config_result(Application::new(&followed.document))?;
+            let target = config_result(wire::target(request.target.as_ref()))?;
+            let manifest = ObservedManifest::new(application, target);
+            return Ok((Requested::Manifest(Box::new(manifest)), known));
+        }
+
         let query = config_result(wire::watch(&WatchConfigRequest {
             application: followed.application.clone(),
             document: followed.document.clone(),

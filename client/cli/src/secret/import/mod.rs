@@ -231,6 +231,14 @@ impl ImportOptions {
             }
         }
         self.show(out, &plan, &found.skipped)?;
+        if let Some(application) =
+            self.application.as_ref().filter(|_| self.apply && !out.is_json())
+        {
+            let env = self.env.as_ref().map(|name| format!(" --env {name}")).unwrap_or_default();
+            eprintln!(
+                "meridian: a program gets them with `meridian run {application}{env} -- COMMAND`"
+            );
+        }
         Ok(ExitCode::from(u8::from(found.is_incomplete)))
     }
 

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use meridian_document_http::event_id::EventId;
-use meridian_document_http::sdk::SECRETS;
+use meridian_document_http::sdk::{MANIFESTS, SECRETS};
 use meridian_domain::access::{Action, Principal, authorize};
 use meridian_domain::rejection::Rejection;
 use meridian_domain::view::View as _;
@@ -28,6 +28,7 @@ use meridian_proto::api::v1::{WatchConfigResponse, WatchDocumentsResponse};
 use meridian_storage::store::view::TenantView;
 use tokio::sync::watch;
 
+use crate::service::audience::manifest::ObservedManifest;
 use crate::service::audience::observation::{
     ObservedDocument, ObservingCaller, WatchParameters, reject_going_back,
 };
@@ -64,11 +65,13 @@ pub struct GroupObservation {
 /// What a request names.
 pub enum Requested {
     Document(WatchParameters),
+    Manifest(Box<ObservedManifest>),
     Secret(ObservedSecret),
 }
 
 enum Observed {
     Document(Box<ObservedDocument>),
+    Manifest(Box<ObservedManifest>),
     Secret(ObservedSecret),
 }
 
@@ -125,6 +128,7 @@ impl GroupObservation {
                     )))
                 }
                 Requested::Secret(secret) => Observed::Secret(secret),
+                Requested::Manifest(manifest) => Observed::Manifest(manifest),
             };
             GroupedDocument { observed, known, denied: None }
         });
@@ -222,6 +226,7 @@ impl Requested {
                 None => check(Action::Read(&parameters.query)),
             },
             Self::Secret(secret) => check(secret.action()),
+            Self::Manifest(manifest) => check(manifest.action()),
         }
     }
 }
@@ -255,6 +260,9 @@ impl GroupedDocument {
             Observed::Secret(secret) => {
                 secret.check_for_change(view, principal, caller, known).await
             }
+            Observed::Manifest(manifest) => {
+                Box::pin(manifest.check_for_change(view, principal, caller, known)).await
+            }
         };
         if let Some(known) = known.filter(|_| !matches!(checked, Ok(None))) {
             reject_going_back(&caller.lock_queue.pipeline, known.revision, view.revision())?;
@@ -274,6 +282,7 @@ impl GroupedDocument {
                 match &mut self.observed {
                     Observed::Document(document) => document.forget(),
                     Observed::Secret(secret) => secret.forget(),
+                    Observed::Manifest(manifest) => manifest.forget(),
                 }
                 Ok(self.denial(rejection, caller))
             }
@@ -287,6 +296,7 @@ impl GroupedDocument {
                 (document.query().application.to_string(), document.query().document.to_string())
             }
             Observed::Secret(secret) => (SECRETS.into(), secret.name.clone()),
+            Observed::Manifest(manifest) => (MANIFESTS.into(), manifest.application().to_string()),
         };
         let id = EventId { revision: state.read_revision, sum: state.sum };
         let has_content = state.body.is_some() || state.difference.is_some();
@@ -316,6 +326,7 @@ impl GroupedDocument {
             Observed::Document(document) if document.has_denied_secret() => {}
             Observed::Document(document) => record_denial(caller, document.action(), &rejection),
             Observed::Secret(secret) => record_denial(caller, secret.action(), &rejection),
+            Observed::Manifest(manifest) => record_denial(caller, manifest.action(), &rejection),
         }
         let problem = Problem::from(RequestError::from(rejection));
         let before = self.denied.replace(problem.message.clone());

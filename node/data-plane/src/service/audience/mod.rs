@@ -2,6 +2,7 @@
 
 pub mod ask;
 pub mod group;
+pub mod manifest;
 pub mod observation;
 mod process;
 pub mod secret;

@@ -372,6 +372,10 @@ fn document_headers() -> Value {
             "schema": {"type": "string"},
             "description": "The number of masked values; absent if there are none.",
         },
+        "Meridian-Warning": {
+            "schema": {"type": "string"},
+            "description": "For the format `env`: the variables that a shell or another reader would change; absent if there are none.",
+        },
         "Meridian-Binary": {
             "schema": {"type": "string"},
             "description": "A JSON list with the pointers of texts that are the Base64 of a binary secret; absent if there are none.",

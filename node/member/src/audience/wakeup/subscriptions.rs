@@ -13,8 +13,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use meridian_domain::config::key::Key;
-use meridian_domain::config::layer::Place;
-use meridian_domain::config::name::Environment;
+use meridian_domain::config::layer::{Place, Target};
+use meridian_domain::config::name::{Application, Environment};
 use meridian_domain::config::reader::ReadSet;
 use meridian_domain::revision::Revision;
 use meridian_domain::secret::SecretName;
@@ -30,6 +30,7 @@ const INDEXED_BYTES_MAX: usize = 128;
 pub enum Subject {
     Document(Topic),
     Secret(SecretName),
+    Manifest(Application, Target),
     /// The whole configuration.
     All,
 }

@@ -1,0 +1,196 @@
+//! The documents and secrets from which a command gets its variables.
+//!
+//! An application stands for the documents and secrets in its manifest, which is a live value like
+//! them. So it is cached and relayed in the same way, and new documents and secrets are noticed.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures::FutureExt as _;
+use futures::future::{select_all, try_join_all};
+use meridian_client::Kind;
+use meridian_client::config::live::{Content, Usage};
+use meridian_client::config::{Live, api};
+use meridian_domain::config::format::Format;
+use meridian_domain::flags;
+use serde::Deserialize;
+
+use super::{DocumentPath, DocumentValue, Follower, Target};
+use crate::failure::Failure;
+
+/// An argument of `run`.
+#[derive(Clone, Debug)]
+pub(super) enum Source {
+    Application(String),
+    Document(DocumentPath),
+}
+
+impl std::str::FromStr for Source {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        if text.contains('/') {
+            text.parse().map(Self::Document)
+        } else {
+            Ok(Self::Application(text.into()))
+        }
+    }
+}
+
+/// See [`meridian_domain::config::manifest`].
+#[derive(Deserialize)]
+pub(super) struct Manifest {
+    pub(super) documents: BTreeMap<String, BTreeSet<String>>,
+    pub(super) files: Vec<String>,
+    pub(super) secrets: BTreeMap<String, String>,
+    pub(super) has_secrets_elsewhere: bool,
+    /// The JSON pointers of secrets in Base64.
+    #[serde(skip)]
+    pub(super) binary: Vec<String>,
+}
+
+impl Manifest {
+    fn read(content: Content<'_>) -> Result<Self, &'static str> {
+        // The error of the parser can contain a value.
+        let manifest =
+            serde_json::from_slice(content.json).map_err(|_| "its manifest is damaged")?;
+        Ok(Self { binary: content.binary.to_vec(), ..manifest })
+    }
+}
+
+/// The live values of a command.
+pub(super) struct Sources<'s> {
+    follower: &'s Follower<'s>,
+    pub(super) target: &'s Target,
+    named: &'s [Source],
+    excluded: &'s [DocumentPath],
+    pub(super) manifests: BTreeMap<&'s str, Live<Manifest>>,
+    /// In the order of the arguments.
+    pub(super) documents: Vec<(DocumentPath, Live<DocumentValue>)>,
+}
+
+impl<'s> Sources<'s> {
+    pub(super) async fn open(
+        follower: &'s Follower<'s>,
+        target: &'s Target,
+        named: &'s [Source],
+        excluded: &'s [DocumentPath],
+    ) -> Result<Self, Failure> {
+        let applications = named.iter().filter_map(|source| match source {
+            Source::Application(name) => Some(name.as_str()),
+            Source::Document(_) => None,
+        });
+        let manifests = applications.map(|name| open_manifest(follower, name, target));
+        let manifests = try_join_all(manifests).await?.into_iter().collect();
+
+        let mut sources = Self { follower, target, named, excluded, manifests, documents: vec![] };
+        sources.update().await?;
+        Ok(sources)
+    }
+
+    /// Follows exactly the documents that the arguments stand for now. Cancel-safe.
+    pub(super) async fn update(&mut self) -> Result<(), Failure> {
+        let mut paths: Vec<DocumentPath> = vec![];
+        for path in self.named.iter().flat_map(|source| self.paths_of(source)) {
+            paths.retain(|earlier| *earlier != path);
+            if !self.is_excluded(&path.application, &path.document) {
+                paths.push(path);
+            }
+        }
+
+        // Together, so that without a member the start does not take longer for several documents.
+        let new = paths.iter().filter(|path| self.documents.iter().all(|(open, _)| open != *path));
+        let opened = try_join_all(new.map(async |path| {
+            let live = self.follower.follow(path, self.target, Format::Env).await?;
+            Ok::<_, Failure>((path.clone(), live))
+        }));
+        let opened = opened.await?;
+
+        self.documents.extend(opened);
+        self.documents.retain(|(path, _)| paths.contains(path));
+        self.documents.sort_by_cached_key(|(path, _)| paths.iter().position(|it| it == path));
+        Ok(())
+    }
+
+    fn paths_of(&self, source: &Source) -> Vec<DocumentPath> {
+        let application = match source {
+            Source::Document(path) => return vec![path.clone()],
+            Source::Application(name) => name,
+        };
+        let path = |name: &String| DocumentPath {
+            application: application.clone(),
+            document: name.clone(),
+        };
+        let manifest = self.manifests.get(application.as_str());
+        manifest.map(|it| it.get().documents.keys().map(path).collect()).unwrap_or_default()
+    }
+
+    pub(super) fn is_excluded(&self, application: &str, name: &str) -> bool {
+        self.excluded.iter().any(|it| it.application == application && it.document == name)
+    }
+
+    /// Waits until a document or a manifest changes.
+    pub(super) async fn changed(&self) {
+        let manifests = self.manifests.values().map(|live| live.changed().map(drop).boxed_local());
+        let documents =
+            self.documents.iter().map(|(_, live)| live.changed().map(drop).boxed_local());
+        // `select_all` needs at least one future.
+        select_all(manifests.chain(documents).chain([std::future::pending().boxed_local()])).await;
+    }
+
+    /// Waits until the cache has all values.
+    pub(super) async fn kept(&self) {
+        for live in self.manifests.values() {
+            live.kept().await;
+        }
+        for (_, live) in &self.documents {
+            live.kept().await;
+        }
+    }
+
+    /// Reports that the command runs with the values that have these numbers.
+    pub(super) fn report_applied(&self, numbers: &[u64]) {
+        for ((_, live), number) in self.documents.iter().zip(numbers) {
+            live.report_value(*number, Usage::Applied, "");
+        }
+    }
+
+    pub(super) fn report_failed(&self) {
+        for (_, live) in &self.documents {
+            live.report(Usage::Failed, "");
+        }
+    }
+}
+
+async fn open_manifest<'a>(
+    follower: &Follower<'_>,
+    application: &'a str,
+    target: &Target,
+) -> Result<(&'a str, Live<Manifest>), Failure> {
+    // With flat names, each manifest has a stream of its own, like the documents.
+    let manifest = follower.configuration(application, target)?.flat_names().manifest();
+    let failure = match follower.open(manifest.live_from(Manifest::read), application).await {
+        Ok(live) => return Ok((application, live)),
+        Err(failure) => failure,
+    };
+
+    // A stream has only the code of the reason. A read of any document names the missing object.
+    if failure.error_code() == Some("CONFIG_NOT_FOUND") {
+        let request = api::GetConfigRequest {
+            application: application.into(),
+            document: flags::DOCUMENT.into(),
+            target: Some(target.to_api()?),
+            ..api::GetConfigRequest::default()
+        };
+        let reason = follower.client.config_get(request).await.err().map(Failure::from);
+        let reason =
+            reason.filter(|it| matches!(it.missing(), Some("application" | "environment")));
+        let text = format!("the application {application:?} or the environment does not exist");
+        return Err(reason.unwrap_or_else(|| Failure::not_found(text)));
+    }
+    if failure.kind() == Some(&Kind::Denied) {
+        let hint =
+            format!("with fewer permissions, name documents instead: {application}/DOCUMENT");
+        return Err(failure.add_hint(hint));
+    }
+    Err(failure)
+}

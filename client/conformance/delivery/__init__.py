@@ -1,0 +1,1 @@
+"""One table of awkward values and targets, and the ways by which they reach a program."""

@@ -1,0 +1,111 @@
+"""The variables that `meridian run APPLICATION` gives a program."""
+
+from adapter import ensure, expect
+from delivery.commands import environment_of, meridian
+from scenario import Run, scenario
+
+_PROD = {"MERIDIAN_ENVIRONMENT": "prod"}
+_NAMES = {
+    "DB_PASSWORD": "it's$ecret9",
+    "http_proxy": "a",
+    "HTTP_PROXY": "b",
+    "TF_VAR_region": "007",
+    "discovery.type": "1.10",
+    "Logging__LogLevel__Microsoft.AspNetCore": "Warning",
+    "_JAVA_OPTIONS": "",
+    "2FA_KEY": "true",
+}
+
+
+@scenario(134, title="from an env file to a program", needs_sdk=False)
+def env_file(run: Run) -> None:
+    store, file = run.open_store(), run.scratch / ".env"
+    file.write_text("".join(f"{name}={value}\n" for name, value in _NAMES.items()))
+
+    new = f"{run.application}-new"
+    store.run("secret", "import", "env", str(file), "--application", new, "--env=prod", "--apply")
+    expect(environment_of(run, _PROD, new), (_NAMES, ""), "as secrets")
+    ensure("--env" in environment_of(run, {}, new)[1], "the secrets of prod are missing without a note")
+    ensure("prod" in meridian(run, {}, "secret", "get", f"{new}/http_proxy").told, "no hint names the environment")
+
+    store.run("config", "set", f"{run.application}/settings", "--file", str(file))
+    expect(environment_of(run, _PROD, run.application), (_NAMES | {"MAX_ITEMS": "1"}, ""), "as a document")
+
+    store.put(run.limits, {"Log": {"Microsoft.AspNetCore": "Warning", "my-client": "Debug"}})
+    found, told = environment_of(run, {}, run.limits, "--separator=__")
+    ensure("LOG__MICROSOFT.ASPNETCORE" in found and "/Log/my-client" in told, f"for .NET: {found} {told}")
+    ensure("Log__my-client" in environment_of(run, {}, run.limits, "--separator=__", "--exact-names")[0], "renamed")
+
+
+@scenario(135, title="conflicts and overrides in run", needs_sdk=False)
+def conflicts(run: Run) -> None:
+    store, shop = run.open_store(), run.application
+    store.put_secret(f"{shop}/db/password", "s3cret")
+    store.put(f"{shop}/settings", {"db": {"password": f"${{secret:{shop}/db/password}}"}})
+    store.put(f"{shop}/nginx.conf", "events {}")
+    store.run("flag", "create", f"{shop}/dark")
+    store.run("secret", "put", f"{shop}/customer", "--subject=ann", given="Ann")
+    found, told = environment_of(run, _PROD, shop)
+    expect(found, {"MAX_ITEMS": "1", "DB_PASSWORD": "s3cret"}, "values and secrets")
+    ensure("nginx.conf" in told, "a document is left out without a note")
+
+    (run.scratch / "local").write_text("DB_PASSWORD=mine\n")
+    found, told = environment_of(run, {"MAX_ITEMS": "9"}, shop, "--override-file=local", "--override=MAX_ITEMS")
+    expect(found, {"MAX_ITEMS": "9", "DB_PASSWORD": "mine"}, "overrides")
+    ensure("overridden locally: DB_PASSWORD, MAX_ITEMS" in told and "mine" not in told, told)
+    ensure("MAX_ITEMS" in meridian(run, {"MAX_ITEMS": "9"}, "run", shop, "--", "true").told, "replaced silently")
+
+    store.put_secret(f"{shop}/MAX_ITEMS", "hidden")
+    store.put(f"{shop}/more", {"max": {"items": 2}})
+    for kept, excluded in (("more", "MAX_ITEMS"), ("MAX_ITEMS", "more")):
+        answer = meridian(run, {}, "run", shop, f"--exclude={shop}/{excluded}", "--", "true")
+        names_both = run.limits in answer.told and f"{shop}/{kept}" in answer.told
+        ensure(not answer.is_success and names_both and "hidden" not in answer.told, f"two sources: {answer}")
+    found, told = environment_of(run, {}, run.limits, f"{shop}/more")
+    ensure(found == {"MAX_ITEMS": "2"} and "MAX_ITEMS" in told, f"named documents: {found} {told}")
+
+
+@scenario(136, title="run with the least token, and its cache", seconds=8, needs_sdk=False)
+def permissions(run: Run) -> None:
+    store, shop = run.secured_store(), run.application
+    relay = run.relay(run.clusters.secured().members[0])
+    store.put_secret(f"{shop}/API_KEY@prod", "s3cret")
+
+    def with_token(*options: str) -> dict[str, str]:
+        token = store.run("access", "token", "issue", "--ttl=1h", *options).split()[0]
+        return _PROD | {"MERIDIAN_ENDPOINTS": relay.url, "MERIDIAN_TOKEN": token}
+
+    reader = with_token(f"{shop}-reader", "--role=meridian:reader", "--config", f"--path=environment/prod/{shop}")
+    for variables in (reader, with_token(f"--app={shop}", "--env=staging")):
+        answer = meridian(run, variables, "run", shop, "--", "true")
+        ensure(not answer.is_success and "denied" in answer.told and "API_KEY" not in answer.told, str(answer))
+
+    own = with_token(f"--app={shop}", "--env=prod") | {"MERIDIAN_CACHE": str(run.folder("run"))}
+    expected = {"MAX_ITEMS": "1", "API_KEY": "s3cret"}
+    expect(environment_of(run, own, shop), (expected, ""), "from a member")
+    relay.close()
+    found, told = environment_of(run, own, shop)
+    ensure(found == expected and "cache" in told, f"from the cache: {found} {told}")
+    files = [file for file in run.folder("run").rglob("*") if file.is_file()]
+    ensure(all(b"s3cret" not in file.read_bytes() for file in files), "the cache is not encrypted")
+
+
+@scenario(137, title="commands name what they ignore", needs_sdk=False)
+def notes(run: Run) -> None:
+    run.open_store({"smtp": {"port": 25}})
+    for command, expected in [
+        (f"config set {run.limits} /a 1", "ignores MERIDIAN_ENVIRONMENT"),
+        (f"secret rotate {run.application}/key", "ignores MERIDIAN_ENVIRONMENT"),
+        (f"config get {run.limits}", "ignores MERIDIAN_ENVIRONMENT"),
+        (f"run {run.limits} --env staging -- true", "MERIDIAN_ENVIRONMENT=prod is ignored"),
+        (f"run {run.application} --env production -- true", "did you mean `prod`"),
+        (f"run {run.application} npm start", "after two hyphens"),
+        (f"config set {run.limits} /a 2 --propose fix", "--propose=fix"),
+        (f"config set {run.limits} /smtp.port 26 --dry-run", "/smtp/port"),
+        (f"app list --endpoints {run.clusters.open().endpoints}/ui/", "remove /ui"),
+    ]:
+        told = meridian(run, _PROD, *command.split()).told
+        ensure(expected in told, f"`{command}` says: {told}")
+
+    expect(environment_of(run, {}, run.limits)[0]["A"], "1", "the write went to the defaults")
+    expect(meridian(run, _PROD, "config", "get", run.limits, "--env=prod").told, "", "with the option")
