@@ -11,6 +11,7 @@ from scenarios import flag_cases
 from scenarios.access import allow, token_file
 from scenarios.flag_cases import CONTEXTS, LOGIC, switch
 from scenarios.flag_definitions import SWITCH, Flags, case
+from scenarios.life_cycle import expect_sales, sell, start_experiment
 
 _LABELS = {"tier": "canary", "zone": "a"}
 _QUERY = "?region=eu&labels=tier=canary,zone=a"
@@ -125,3 +126,22 @@ def mistakes(run: Run) -> None:
         return {f"{flag['flag']}={one['variant']}": one["count"] for flag in found for one in flag["variants"]}
 
     expect(eventually(3.0, "the usage is reported", usage), {"most=off": 3}, "usage")
+
+
+@scenario(117, title="events count with the rules of their region", seconds=6)
+def events_of_region(run: Run) -> None:
+    store = run.open_store()
+    start_experiment(run, store)
+    basket = {"rules": [{"name": "law", "serve": "off"}]}
+    store.put(f"{run.application}/flags", {"flags": {"basket": basket}}, "region/eu")
+
+    # Users in `eu` never see the experiment.
+    excluded = run.adapter(region="eu")
+    place = {"application": run.application, "environment": "prod"}
+    excluded.do("track", **place, flag="basket", name="purchase", amount=1_000, users=["ann", "bob"])
+    excluded.do("close")
+
+    included = run.adapter(region="us")
+    sell(run, included, "us")
+    included.do("close")
+    expect_sales(run, store, 1)
