@@ -32,10 +32,14 @@ def start_experiment(run: Run, store: Store) -> None:
     store.run("experiment", "start", f"{run.application}/basket")
 
 
-def sell(run: Run, adapter: Adapter, group: str) -> None:
-    """Evaluates the flag once, and reports an exposure and a purchase for each user of a group."""
+def evaluate(run: Run, adapter: Adapter) -> None:
     place = {"application": run.application, "environment": "prod"}
     adapter.do("flag", **place, name="basket", type="boolean", default=False, context={"targetingKey": "ann"})
+
+
+def sell(run: Run, adapter: Adapter, group: str) -> None:
+    """Reports an exposure and a purchase for each user of a group."""
+    place = {"application": run.application, "environment": "prod"}
     users = [f"{group}-{number}" for number in range(_USERS)]
     adapter.do("track", **place, flag="basket", name="purchase", amount=_AMOUNT, users=users)
 
@@ -60,25 +64,20 @@ def flush(run: Run) -> None:
     store, relay = run.open_store(), run.relay()
     start_experiment(run, store)
     adapter = run.adapter(relay.url)
+    evaluate(run, adapter)
     sell(run, adapter, "first")
+    adapter.do("flush")
 
     if run.is_thorough:
         relay.stop()
-        adapter.do(
-            "track",
-            application=run.application,
-            environment="prod",
-            flag="basket",
-            name="other",
-            amount=1,
-            users=["first-0"],
-        )
+        sell(run, adapter, "second")
         expect(adapter.ask("flush").get("code"), "UNAVAILABLE", "flush in an outage")
         relay.unblock()
+        evaluate(run, adapter)
+        eventually(20.0, "the flush succeeds", lambda: "code" not in adapter.ask("flush"))
 
-    eventually(20.0, "the flush succeeds", lambda: "code" not in adapter.ask("flush"))
     adapter.kill()
-    expect_sales(run, store, 1)
+    expect_sales(run, store, 2 if run.is_thorough else 1)
 
 
 @scenario(121, title="exit without close", seconds=10)
@@ -101,6 +100,7 @@ def exit_without_close(run: Run) -> None:
     eventually(8.0, "all programs are listed", lambda: listed() == sorted(ways))
 
     for how, adapter in adapters.items():
+        evaluate(run, adapter)
         sell(run, adapter, how)
         end(adapter, how)
     expect(listed(), sorted(how for how, is_crash in ways.items() if is_crash), "programs without a last report")
