@@ -88,6 +88,12 @@ export function programs() {
     });
   }
 
+  test('the command without an SDK passes values and secrets', async () => {
+    await page.getByLabel('Read').selectOption(SUBJECTS[0].name);
+    const line = (await step('command for variables')).replace('npm start', 'printenv MAX_ITEMS db');
+    assert.equal((await member.shell(line, { MERIDIAN_TOKEN: token })).stdout, '50\nshop-staging\n');
+  });
+
   test('the programs in Rust are examples of the SDK', async () => {
     for (const subject of SUBJECTS) {
       const source = readFileSync(join(CLONE, `client/examples/${subject.example}.rs`), 'utf8');

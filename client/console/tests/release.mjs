@@ -208,8 +208,8 @@ export function release() {
   });
 
   test('a pasted .env file gives the same secrets as the command line, and only its write has the values', async () => {
-    const variables = { PIN: '0012 # comment', HASH: 'a#b=c', KEY: '"one\\n\\"two\\"\n\\q three" # comment', RAW: "'it\\'s $ü\\n'", TICK: ' `a\\n`' };
-    const file = `# exported\n\nexport ${Object.entries(variables).map((pair) => pair.join('=')).join('\n')}\n`;
+    const variables = { PIN: '0012 # comment', HASH: 'a#b=c', KEY: '"one\\n\\"two\\"\n\\q three" # comment', RAW: "'it\\'s $ü\\n'", TICK: ' `a\\n`', EMPTY: '', JOINED: '\u{1f469}\u200d\u{1f4bb}' };
+    const file = `# exported\n\n\u00a0export ${Object.entries(variables).map((pair) => pair.join('=')).join('\n')}\n`;
     await cli('secret import env - --application mail --env staging --apply', file);
     await cli('secret put shop/PIN --env staging', 'earlier');
     const carriers = [];

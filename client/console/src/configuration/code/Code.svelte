@@ -7,7 +7,8 @@
   import { DEFAULT_TENANT, router } from '../../router.svelte';
   import { LANGUAGES, programOf, type Subject } from './snippets';
 
-  const { application, subject }: { application: string; subject: Subject } = $props();
+  /** Without a `subject`, the application has at most secrets, which need no SDK. */
+  const { application, subject }: { application: string; subject: Subject | undefined } = $props();
 
   const KEY = 'language';
   let name = $state(localStorage.getItem(KEY));
@@ -22,6 +23,7 @@
     ].join('\n'),
   );
   const token = $derived(command('access', 'token', 'issue', '--app', application, ...option('env', environment)));
+  const run = $derived(`${command('run', application, ...option('env', environment))} -- npm start`);
 
   function choose(chosen: string): void {
     name = chosen;
@@ -38,18 +40,23 @@
 {/snippet}
 
 <div class="form">
-  <div class="row" role="group" aria-label="Language">
-    {#each LANGUAGES as one (one.name)}
-      <button class="button" type="button" aria-pressed={one === language} onclick={() => choose(one.name)}>{one.name}</button>
-    {/each}
-  </div>
-  {@render step('Install the SDK from a clone of Meridian', language.install, 'installation')}
   {#if connection.access.state !== 'open'}
     {@const note = `For 30 days, it reads the values, flags and secrets of ${application} in ${environment || 'the defaults'}, and nothing else.`}
     {@render step('Issue a token, or ask an administrator to do so', token, 'command for a token', note)}
   {/if}
   {@render step('Say where Meridian is', variables, 'variables')}
-  {@render step(`Read ${'flag' in subject ? subject.flag : subject.document} in ${environment || 'the defaults'}`, programOf(language, { application, environment }, subject), 'program')}
+  {#if !subject || 'document' in subject}
+    {@render step('Without an SDK: get all values and secrets as environment variables', run, 'command for variables', 'Replace “npm start” by your command.')}
+  {/if}
+  {#if subject}
+    <div class="row" role="group" aria-label="Language">
+      {#each LANGUAGES as one (one.name)}
+        <button class="button" type="button" aria-pressed={one === language} onclick={() => choose(one.name)}>{one.name}</button>
+      {/each}
+    </div>
+    {@render step('Install the SDK from a clone of Meridian', language.install, 'installation')}
+    {@render step(`Read ${'flag' in subject ? subject.flag : subject.document} in ${environment || 'the defaults'}`, programOf(language, { application, environment }, subject), 'program')}
+  {/if}
 </div>
 
 <style>

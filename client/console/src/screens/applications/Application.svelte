@@ -88,7 +88,10 @@
           <p class="muted">A program that follows its values appears under <a href={router.to('instances', { app: name })}>Instances</a>.</p>
         </div>
       {:else if isCode}
-        <Empty title="There is nothing to read in {environment || 'the defaults'} yet"><p><a href={router.with({ view: undefined })}>Add a value or a flag</a> first.</p></Empty>
+        <div class="form">
+          <Code application={name} {subject} />
+          <p class="muted">For an example with an SDK, <a href={router.with({ view: undefined })}>add a value or a flag</a> first.</p>
+        </div>
       {:else}
         <div class="stack">
           <Contents {name} layers={layers.data ?? []} flags={definitions.data} canAdd={may.is('write', 'propose')} />

@@ -6,6 +6,7 @@
   import { creating, isNew } from '../../configuration/application';
   import ApplicationField from '../../configuration/ApplicationField.svelte';
   import ChangeDialog from '../../configuration/ChangeDialog.svelte';
+  import { command, option } from '../../parts/command';
   import { plural } from '../../parts/format';
   import State from '../../parts/State.svelte';
   import { router } from '../../router.svelte';
@@ -35,9 +36,9 @@
       return { key, name, bytes: fromText(value), version: versions.get(name) ?? 0 };
     }),
   );
-  const existing = $derived(entries.filter(({ bytes, version }) => bytes && version > 0).length);
+  const existing = $derived(entries.filter(({ version }) => version > 0).length);
   const edits = $derived.by((): Edit[] => {
-    const stored = entries.filter(({ bytes, version }) => bytes && (replaces || version === 0));
+    const stored = entries.filter(({ version }) => replaces || version === 0);
     if (!application || stored.length === 0) return [];
     const first = isNew(application, applications.data) ? [creating(application)] : [];
     return [...first, ...stored.map(({ name, bytes, version }) => ({ set_secret: { name, value: toBase64(bytes), expected_version: version } }))];
@@ -69,8 +70,8 @@
       {#each entries as { key, bytes, version } (key)}
         <li class="data">
           <code>{key}</code>
-          {#if !bytes}<State tone="warning">skipped: it is empty</State>
-          {:else if version > 0 && !replaces}<State tone="warning">skipped: it exists</State>
+          {#if version > 0 && !replaces}<State tone="warning">skipped: it exists</State>
+          {:else if !bytes}<State tone="warning">empty</State>
           {:else if bytes.includes('${')}<State tone="warning">{'${…}'} is stored as it is</State>
           {:else}<span class="muted">{plural(bytes.length, 'byte')}</span>{/if}
         </li>
@@ -79,4 +80,5 @@
   {/if}
   {#if existing > 0}<label class="row"><input type="checkbox" bind:checked={replaces} />Replace {plural(existing, 'existing secret')}</label>{/if}
   <EnvironmentField bind:value={environment} />
+  {#if application}<p class="muted data">A program gets them under these names with <code>{command('run', application, ...option('env', environment))} -- COMMAND</code>.</p>{/if}
 </ChangeDialog>

@@ -6,6 +6,8 @@ const BLANK = /(?:\s|#.*)*/y;
 const NAME = /(?:export[ \t]+)?([^\s="']+)[ \t]*=/y;
 const QUOTED = /[^\S\n]*("(?:[^"\\]|\\[^])*"|'(?:[^'\\]|\\[^])*'|`[^`]*`)[^\S\n]*(?:#.*)?(?=\n|$)/y;
 const LINE = /[^\n]*/y;
+/** A number or boolean that an invisible character turns into text. Elsewhere, joiners belong to words and emoji. */
+const isDisguised = (value: string) => /\p{Cf}/u.test(value) && /^[\s\p{Cf}]*(?:true|false|-?\d+(?:\.\d+)?)[\s\p{Cf}]*$/u.test(value);
 
 /** What follows a backslash within each kind of quotes. Other backslashes stay. */
 const ESCAPES: Record<string, Record<string, string>> = {
@@ -34,7 +36,7 @@ export function parseDotenv(file: string): { variables: Map<string, string>; fau
     const quoted = take(QUOTED);
     const plain = (take(LINE) ?? '').replace(/\s#.*/, '').trim();
     if (/^["'`]/.test(plain)) return fail('lacks its closing quote, or has text after it');
-    if (/\p{Cf}/u.test(name + plain)) return fail('contains an invisible character; remove it, or put the value in quotes');
+    if (/\p{Cf}/u.test(name) || isDisguised(plain)) return fail('contains an invisible character; remove it, or put the value in quotes');
     variables.set(name, quoted ? unquote(quoted) : plain);
   }
   return { variables };
