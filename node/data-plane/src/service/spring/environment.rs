@@ -26,6 +26,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use meridian_document_http::placement::Placement;
 use meridian_domain::access::{self, Action, Principal};
 use meridian_domain::config::key::Key;
 use meridian_domain::config::layer::{Layer, Place, Target};
@@ -132,6 +133,7 @@ pub async fn read(
     pipeline: &Pipeline,
     ctx: &RequestContext,
     wanted: &EnvironmentRequest,
+    placement: &Placement,
 ) -> Result<Sources, SourcesError> {
     let labels: Vec<Option<&str>> = match &wanted.label {
         Some(labels) => names(labels)?.into_iter().map(Some).collect(),
@@ -149,6 +151,7 @@ pub async fn read(
             pipeline,
             ctx,
             tenant: &tenant,
+            placement,
             when: when(*label)?,
             is_now: label.is_none_or(|label| NOW.contains(&label)),
             label: label.filter(|_| labels.len() > 1),
@@ -209,6 +212,7 @@ struct Reader<'p> {
     pipeline: &'p Pipeline,
     ctx: &'p RequestContext,
     tenant: &'p Arc<Tenant>,
+    placement: &'p Placement,
     when: When,
     /// Whether the label means the current state if no label has this name.
     is_now: bool,
@@ -303,7 +307,11 @@ impl Reader<'_> {
             let query = AllEffective {
                 application: application.clone(),
                 document: document.clone(),
-                target: Target { environment: environment.cloned(), ..Target::default() },
+                target: Target {
+                    environment: environment.cloned(),
+                    region: self.placement.region.clone(),
+                    labels: self.placement.labels.clone(),
+                },
                 when: self.when.clone(),
             };
             if is_first_request && self.reads_only_elsewhere(&query) {

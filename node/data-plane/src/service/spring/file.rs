@@ -4,6 +4,7 @@
 //! and services, and the files with properties themselves. Here those are
 //! [layers](meridian_domain::config::spring_files), which are read with the caller's permissions.
 
+use meridian_document_http::placement::Placement;
 use meridian_domain::config::format::Format;
 use meridian_domain::config::key::Key;
 use meridian_domain::config::layer::{Layer, Place};
@@ -32,6 +33,7 @@ pub struct FileRequest<'r> {
     pub pipeline: &'r Pipeline,
     pub ctx: &'r RequestContext,
     pub wanted: &'r EnvironmentRequest,
+    pub placement: &'r Placement,
     pub sources: &'r Sources,
 }
 
@@ -149,7 +151,7 @@ impl FileRequest<'_> {
             label: self.wanted.label.clone(),
         };
 
-        let sources = environment::read(self.pipeline, self.ctx, &wanted).await?;
+        let sources = environment::read(self.pipeline, self.ctx, &wanted, self.placement).await?;
         Ok(sources.documents.first().map_or(Value::Null, |(_, value)| (**value).clone()))
     }
 }

@@ -35,6 +35,7 @@ use axum::handler::Handler as _;
 use axum::routing::any_service;
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
+use meridian_document_http::placement::Placement;
 use meridian_domain::config::format::flat;
 use meridian_domain::config::rejection::ConfigRejection;
 use meridian_domain::text::excerpt;
@@ -133,7 +134,7 @@ impl Spring {
             }
             SpringRequest::File(wanted, path) => {
                 let mut read = self.read(head, &wanted).await?;
-                let found = Box::pin(self.find_file(&read, &wanted, &path)).await?;
+                let found = Box::pin(self.find_file(head, &read, &wanted, &path)).await?;
                 if let File::Text(text) = &found {
                     read.1.bytes += text.len();
                 }
@@ -148,11 +149,14 @@ impl Spring {
 
     async fn find_file(
         &self,
+        head: &Parts,
         (ctx, sources): &(RequestContext, Sources),
         wanted: &EnvironmentRequest,
         path: &str,
     ) -> Result<File, Problem> {
-        let request = FileRequest { pipeline: &self.pipeline, ctx, wanted, sources };
+        let placement =
+            &Placement::read(head.uri.query(), &head.headers).map_err(RequestError::from)?;
+        let request = FileRequest { pipeline: &self.pipeline, ctx, wanted, placement, sources };
         let found = request.find(path).await.map_err(|error| problem(error, wanted))?;
         found.ok_or_else(|| {
             let missing = ConfigRejection::NotFound { what: "file", name: excerpt(path).into() };
@@ -179,7 +183,9 @@ impl Spring {
         wanted: &EnvironmentRequest,
     ) -> Result<(RequestContext, Sources), Problem> {
         let (ctx, login) = self.callers.context(head, "x-config-token").await?;
-        let read = environment::read(&self.pipeline, &ctx, wanted).await;
+        let placement =
+            Placement::read(head.uri.query(), &head.headers).map_err(RequestError::from)?;
+        let read = environment::read(&self.pipeline, &ctx, wanted, &placement).await;
         let sources = read.map_err(|error| problem(error, wanted));
         self.callers.forget_rejected(&login, &sources);
         Ok((ctx, sources?))
