@@ -117,6 +117,17 @@ async fn only_the_results_of_public_flags_without_secrets_are_served() {
         (all["flags"].as_array().unwrap().len(), &all["flags"][0]["key"]),
         (1, &json!("sale"))
     );
+
+    run_all(&secured, &["flag set shop/sale --assign ann=on --region eu"]).await;
+    for (region, expected) in [("eu", true), ("us", false)] {
+        let result = ask(&secured, &token, &format!("{ALL}/sale?region={region}"), "ann").await;
+        assert_eq!(result.json()["value"], expected, "{region}");
+    }
+    for (query, status) in [("labels=tier=canary", 403), ("region=a%20b", 400)] {
+        assert_eq!(ask(&secured, &token, &format!("{ALL}?{query}"), "ann").await.status, status);
+    }
+    run_all(&secured, &["config unset shop/flags --region eu"]).await;
+
     run_all(&secured, &["config unset shop/flags --env dev", "config unset shop/flags"]).await;
     assert_eq!(ask(&secured, &token, ALL, "ann").await.json()["flags"], json!([]));
     secured.member.stop().await;
