@@ -236,7 +236,8 @@ async fn roles_for_a_team_and_for_flags_cover_every_environment_and_nothing_else
 
 #[tokio::test(flavor = "multi_thread")]
 async fn imported_files_of_spring_are_served_only_to_readers_of_their_layers() {
-    let (secured, folder) = (SecuredMember::start().await, tempfile::tempdir().unwrap());
+    let secured = SecuredMember::with(&[("encryption", "true")]).await;
+    let folder = tempfile::tempdir().unwrap();
     let files = [
         ("cart-prod.yml", 200),
         ("routes-prod.xml", 200),
