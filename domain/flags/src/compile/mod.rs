@@ -38,11 +38,6 @@ impl FlagSet {
         Self::compile_in(Dialect::Flagd, definitions, keys)
     }
 
-    /// Compiles the result of [`crate::flagd::read_for_sdk`].
-    pub fn compile_for_sdk(definitions: &Definitions) -> Result<Self, Problems> {
-        Self::compile_in(Dialect::Sdk, definitions, &|_| None)
-    }
-
     pub(crate) fn compile_in(
         dialect: Dialect,
         definitions: &Definitions,

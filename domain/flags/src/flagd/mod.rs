@@ -1,5 +1,6 @@
 //! Exchange with flagd: reading its definitions, and writing flags as definitions that its clients evaluate themselves.
 
+mod dialect;
 mod read;
 mod sdk;
 mod write;

@@ -37,7 +37,7 @@ pub fn read(text: &str, hashing: Hashing) -> Result<Import, Problem> {
 
 /// Reads flags that [`super::for_sdk`] has written. [`FlagSet::compile_for_sdk`] compiles them.
 pub fn read_for_sdk(text: &str) -> Result<Import, Problem> {
-    read_in(Dialect::Sdk, text, Hashing::default())
+    read_in(super::dialect::SDK, text, Hashing::default())
 }
 
 fn read_in(dialect: Dialect, text: &str, hashing: Hashing) -> Result<Import, Problem> {

@@ -70,7 +70,7 @@ impl<'s> Scope<'s> {
         match node {
             Node::Constant(value) => Ok(Cow::Borrowed(value)),
             Node::Variable(path) => Ok(self.variable(path)?.unwrap_or_default()),
-            Node::Sdk(call) => Ok(call.evaluate(self.environment.context)),
+            Node::Extension(call) => Ok(call.evaluate(self.environment.context)),
             Node::List(nodes) => {
                 let values = nodes.iter().map(|node| self.own(self.value(node)?));
                 Ok(Cow::Owned(Value::Array(values.collect::<Result<_, _>>()?)))

@@ -19,23 +19,30 @@ mod coercion;
 mod evaluate;
 mod fractional;
 mod operation;
-mod sdk;
 
+use std::borrow::Cow;
+use std::fmt::Debug;
 use std::sync::Arc;
 
 use serde_json::Value;
 
 pub(crate) use self::budget::Budget;
 pub(crate) use self::evaluate::Environment;
+use crate::context::Context;
 use crate::limits;
 use crate::problem::{Location, Problems};
 
-/// The author of an expression, on which its operators depend.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The operators that an expression can have.
+#[derive(Clone, Copy)]
 pub(crate) enum Dialect {
     Flagd,
-    /// A member has written it for SDKs. Stored definitions never have this dialect.
-    Sdk,
+    /// The function gets each operator with its arguments first. Stored definitions never have it.
+    Extended(fn(&str, &Value) -> Option<Arc<dyn Extension>>),
+}
+
+/// A call that a dialect adds. It is a trait because such calls use conditions, which use this module.
+pub(crate) trait Extension: Debug + Send + Sync {
+    fn evaluate<'c>(&self, context: &'c Context) -> Cow<'c, Value>;
 }
 
 /// A parsed expression.
@@ -51,7 +58,7 @@ enum Node {
     Constant(Value),
     /// `{"var": "user.country"}`, the most frequent call.
     Variable(Box<str>),
-    Sdk(Arc<sdk::Call>),
+    Extension(Arc<dyn Extension>),
     List(Box<[Node]>),
     Call(Operator, Box<[Node]>),
 }
@@ -204,10 +211,10 @@ impl Parser<'_> {
     }
 
     fn call(&mut self, name: &str, arguments: &Value, place: &Location<'_>, depth: usize) -> Node {
-        if self.dialect == Dialect::Sdk
-            && let Some(call) = sdk::Call::parse(name, arguments)
+        if let Dialect::Extended(parse) = self.dialect
+            && let Some(call) = parse(name, arguments)
         {
-            return Node::Sdk(Arc::new(call));
+            return Node::Extension(call);
         }
 
         let Some(operator) = Operator::named(name) else {

@@ -4,16 +4,33 @@
 //! attribute with dots in its name has precedence over a nested one.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
 use serde_json::{Value, json};
 
 use crate::context::{Attribute, Context};
+use crate::definition::Definitions;
 use crate::evaluate::{key_passes, passes};
 use crate::key::Key;
-use crate::set::Test;
+use crate::logic::{Dialect, Extension};
+use crate::problem::Problems;
+use crate::set::{FlagSet, Test};
+
+pub(super) const SDK: Dialect = Dialect::Extended(extension);
+
+impl FlagSet {
+    /// Compiles the result of [`super::read_for_sdk`].
+    pub fn compile_for_sdk(definitions: &Definitions) -> Result<Self, Problems> {
+        Self::compile_in(SDK, definitions, &|_| None)
+    }
+}
+
+fn extension(operator: &str, arguments: &Value) -> Option<Arc<dyn Extension>> {
+    Some(Arc::new(Call::parse(operator, arguments)?))
+}
 
 #[derive(Debug)]
-pub(super) enum Call {
+enum Call {
     Variable(Attribute),
     IsKey(Attribute),
     Passes(Attribute, Test),
@@ -21,7 +38,7 @@ pub(super) enum Call {
 
 impl Call {
     /// None if the call has its usual meaning in JSON logic.
-    pub fn parse(operator: &str, arguments: &Value) -> Option<Self> {
+    fn parse(operator: &str, arguments: &Value) -> Option<Self> {
         if operator == "var" {
             return attribute(arguments).map(Self::Variable);
         }
@@ -45,8 +62,10 @@ impl Call {
         let test = Test::of_attribute(&serde_json::from_value(condition).ok()?)?;
         Some(Self::Passes(attribute, test))
     }
+}
 
-    pub fn evaluate<'c>(&self, context: &'c Context) -> Cow<'c, Value> {
+impl Extension for Call {
+    fn evaluate<'c>(&self, context: &'c Context) -> Cow<'c, Value> {
         let (Self::Variable(attribute) | Self::IsKey(attribute) | Self::Passes(attribute, _)) =
             self;
         let value = attribute.find(context).unwrap_or(&Value::Null);
