@@ -20,7 +20,7 @@ from reader import RECIPES, REPOSITORY, Reader
 
 sys.path.append(str(REPOSITORY / "node/deploy/helm"))
 
-from scenarios import agent, first_week, resilience, services, systemd, web_page
+from scenarios import agent, first_week, kubernetes, resilience, services, systemd, web_page
 
 Scenario = Callable[[Reader], None]
 
@@ -33,6 +33,7 @@ QUICK: dict[str, Scenario] = {
     "token": first_week.token,
     "web-page": web_page.follow,
     "slack": first_week.slack,
+    "kubernetes": kubernetes.follow,
     "systemd": systemd.units,
 }
 SLOW: dict[str, Scenario] = {

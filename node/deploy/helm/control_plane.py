@@ -76,7 +76,7 @@ def server(command: list[str], log: Path) -> Iterator[None]:
 
 
 @contextmanager
-def control_plane(program: Path, folder: Path, first_port: int = 24200) -> Iterator[Api]:
+def control_plane(program: Path, folder: Path, first_port: int = 24200, authorization: str = "AlwaysAllow") -> Iterator[Api]:
     """Starts the servers on three ports, and sets KUBECONFIG for `helm` and `kubectl`."""
     store_url, peer_url, api_port = f"http://127.0.0.1:{first_port}", f"http://127.0.0.1:{first_port + 1}", first_port + 2
     folder.mkdir()
@@ -108,6 +108,7 @@ def control_plane(program: Path, folder: Path, first_port: int = 24200) -> Itera
         f"--tls-cert-file={folder}/127.0.0.1.pem",
         f"--tls-private-key-file={key}",
         f"--token-auth-file={folder}/tokens.csv",
+        f"--authorization-mode={authorization}",
         "--endpoint-reconciler-type=none",
         "--service-cluster-ip-range=10.0.0.0/24",
         "--service-account-issuer=https://kubernetes.default.svc",

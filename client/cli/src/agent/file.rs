@@ -10,9 +10,12 @@ use meridian_domain::schema::field_error::FieldError;
 use meridian_domain::schema::fields::closest;
 use serde::{Deserialize, Deserializer};
 
+use super::delivery::Source;
+use super::kubernetes::settings::{self, ClusterSettings, ObjectEntry};
 use super::owner;
 use super::replace::Access;
 use crate::config::is_text;
+use crate::sdk_variables;
 
 /// Maximum number of files of an agent.
 const FILES_MAX: usize = 256;
@@ -43,6 +46,11 @@ pub(super) struct AgentConfig {
     pub(super) http: Option<meridian_agent::Settings>,
     #[serde(rename = "file", default)]
     pub(super) files: Vec<FileEntry>,
+    pub(super) kubernetes: Option<ClusterSettings>,
+    #[serde(rename = "config_map", default)]
+    pub(super) config_maps: Vec<ObjectEntry>,
+    #[serde(rename = "secret", default)]
+    pub(super) secrets: Vec<ObjectEntry>,
 }
 
 /// A file that the agent keeps up to date.
@@ -71,8 +79,7 @@ pub(super) struct FileEntry {
     /// Path of a Jinja template, instead of a format.
     pub(super) template: Option<PathBuf>,
     /// File mode in octal.
-    #[serde(default = "default_mode")]
-    pub(super) mode: String,
+    mode: Option<String>,
     /// Name or id of the user that owns the file; default: the owner of the old file.
     #[serde(default, alias = "user", deserialize_with = "name_or_id")]
     pub(super) owner: Option<String>,
@@ -108,8 +115,11 @@ pub(super) enum OnEdit {
     Restore,
 }
 
-fn default_mode() -> String {
-    "0600".into()
+/// Parses the settings for the names of variables.
+pub(super) fn naming(keep_case: bool, separator: Option<&str>) -> Result<Naming, String> {
+    let separator = separator.map(str::parse::<Separator>).transpose()?;
+    let case = if keep_case { Case::Unchanged } else { Case::Upper };
+    Ok(Naming { case, separator: separator.unwrap_or_default() })
 }
 
 fn default_timeout() -> Duration {
@@ -166,10 +176,11 @@ impl AgentConfig {
         if plan.files.len() > FILES_MAX {
             return Err(format!("it must contain at most {FILES_MAX} files"));
         }
+        settings::check(&plan)?;
         match &plan.http {
             Some(http) => http.check()?,
-            None if plan.files.is_empty() => {
-                return Err("it must contain files, each as [[file]], or the section [http]".into());
+            None if plan.files.is_empty() && plan.kubernetes.is_none() => {
+                return Err("it must contain files, each as [[file]], a [[config_map]], a [[secret]], or the section [http]".into());
             }
             None => {}
         }
@@ -182,14 +193,51 @@ impl AgentConfig {
         }
         Ok(plan)
     }
+
+    /// Takes missing settings from the variables of the SDKs, and prints contradictions.
+    pub(super) fn obey_variables(&mut self) {
+        use sdk_variables::{CACHE, ENVIRONMENT, REGION, choose};
+
+        self.environment = choose("`environment`", &self.environment, ENVIRONMENT);
+        self.region = choose("`region`", &self.region, REGION);
+        let cache = self.cache.take().unwrap_or_default();
+        let cache = choose("`cache`", &cache.to_string_lossy(), CACHE);
+        self.cache = (!cache.is_empty()).then(|| cache.into());
+
+        // The client reads this variable itself, and an empty name switches the reports off.
+        if let Some(instance) = &self.instance {
+            choose("`instance`", instance, "MERIDIAN_INSTANCE");
+        }
+    }
 }
 
 impl FileEntry {
-    /// The documents by their names in the template, as (name, APPLICATION/DOCUMENT).
-    pub(super) fn sources(&self) -> Vec<(String, String)> {
-        let single = self.document.iter().map(|path| ("document".to_owned(), path.clone()));
-        let named = self.documents.iter().map(|(name, path)| (name.clone(), path.clone()));
-        single.chain(named).collect()
+    /// The documents of the file.
+    pub(super) fn sources(&self) -> Vec<Source> {
+        // Templates see all names of their documents.
+        let format = self.format().filter(|_| self.template.is_none()).unwrap_or(Format::Json);
+        let paths = self.document.iter().chain(self.documents.values()).cloned();
+        paths.map(|path| Source { path, environment: self.environment.clone(), format }).collect()
+    }
+
+    /// The names of [`Self::sources`] in the template.
+    pub(super) fn names(&self) -> impl Iterator<Item = String> {
+        self.document.iter().map(|_| "document".to_owned()).chain(self.documents.keys().cloned())
+    }
+
+    /// The first setting that has a meaning only for a file on this host.
+    pub(super) fn local_setting(&self) -> Option<&'static str> {
+        let settings = [
+            ("mode", self.mode.is_some()),
+            ("owner", self.owner.is_some()),
+            ("group", self.group.is_some()),
+            ("reload", !self.reload.is_empty()),
+            ("signal", self.signal.is_some()),
+            ("splay", self.splay.is_some()),
+            ("on_edit", self.on_edit != OnEdit::default()),
+            ("timeout", self.timeout != default_timeout()),
+        ];
+        settings.into_iter().find_map(|(name, is_set)| is_set.then_some(name))
     }
 
     /// The format of a file without a template.
@@ -207,14 +255,14 @@ impl FileEntry {
 
     /// How the paths of a document become variables.
     pub(super) fn naming(&self) -> Result<Naming, String> {
-        let separator = self.separator.as_deref().map(str::parse::<Separator>).transpose()?;
-        let case = if self.keep_case { Case::Unchanged } else { Case::Upper };
-        Ok(Naming { case, separator: separator.unwrap_or_default() })
+        naming(self.keep_case, self.separator.as_deref())
     }
 
     /// The file mode; none if `mode` is invalid.
     pub(super) fn mode(&self) -> Option<u32> {
-        u32::from_str_radix(&self.mode, 8).ok().filter(|mode| *mode <= 0o777)
+        u32::from_str_radix(self.mode.as_deref().unwrap_or("0600"), 8)
+            .ok()
+            .filter(|mode| *mode <= 0o777)
     }
 
     /// Who may access the file.
@@ -231,14 +279,16 @@ impl FileEntry {
         !self.reload.is_empty() || self.signal.is_some()
     }
 
-    fn check(&self) -> Result<(), String> {
+    pub(super) fn check(&self) -> Result<(), String> {
         let sources = self.sources().len();
         if sources == 0 || sources > DOCUMENTS_MAX {
             return Err(format!("it needs 1 to {DOCUMENTS_MAX} documents"));
         }
         self.naming()?;
-        if self.mode().is_none() {
-            return Err(format!("{:?} is not a mode such as 0600", self.mode));
+        if let Some(mode) = &self.mode
+            && self.mode().is_none()
+        {
+            return Err(format!("{mode:?} is not a mode such as 0600"));
         }
         if !self.reload.is_empty() && self.signal.is_some() {
             return Err("`reload` and `signal` exclude each other".into());

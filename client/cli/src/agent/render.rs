@@ -5,6 +5,7 @@
 //! encodes `/`, and `b64decode`.
 
 use std::collections::BTreeMap;
+use std::fs;
 use std::io::{self, Write};
 
 use base64::Engine as _;
@@ -16,6 +17,9 @@ use minijinja::value::Value as TemplateValue;
 use minijinja::{AutoEscape, Environment, Error, ErrorKind, UndefinedBehavior};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
+use super::file::FileEntry;
+use crate::run::DocumentValue;
+
 /// Maximum number of steps of a template.
 const FUEL: u64 = 5_000_000;
 /// Maximum output of a template, in bytes.
@@ -23,6 +27,40 @@ const BYTES_MAX: usize = 16 << 20;
 
 /// The characters that have the same meaning in every part of a URL (RFC 3986, section 2.3).
 const UNRESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+
+/// Renders the content of a file. Blocks.
+pub(super) fn file(
+    item: &FileEntry,
+    documents: Vec<(String, DocumentValue)>,
+) -> Result<Vec<u8>, String> {
+    if let (None, true, [(_, document)]) = (&item.template, item.is_text(), documents.as_slice())
+        && let Some(bytes) = &document.bytes
+    {
+        return Ok(bytes.clone());
+    }
+    let documents = documents.into_iter().map(|(name, document)| (name, document.value));
+    let documents: Vec<(String, Value)> = documents.collect();
+    match (&item.template, documents.as_slice()) {
+        (Some(template), _) => {
+            let source = fs::read_to_string(template)
+                .map_err(|error| format!("cannot read {}: {error}", template.display()))?;
+            self::template(&source, &documents)
+                .map_err(|reason| format!("{}: {reason}", template.display()))
+        }
+        (None, [(_, document)]) if item.is_text() => match document {
+            Value::Text(text) => Ok(text.as_bytes().to_vec()),
+            other => Err(format!(
+                "the format text is for documents that are one text, this one is {}",
+                other.kind()
+            )),
+        },
+        (None, [(_, document)]) => {
+            let format = item.format().ok_or("its format is unknown")?;
+            self::document(document, format, item.naming()?, item.unquoted)
+        }
+        (None, _) => Err("several documents need a `template`".into()),
+    }
+}
 
 /// Renders a document in a format.
 pub(super) fn document(

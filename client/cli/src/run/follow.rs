@@ -27,6 +27,7 @@ pub(crate) struct DocumentValue {
     pub(crate) value: Value,
     /// The bytes of the secret, if the whole document is a binary one. The value is their Base64.
     pub(crate) bytes: Option<Vec<u8>>,
+    pub(crate) may_have_secrets: bool,
 }
 
 impl DocumentValue {
@@ -40,7 +41,7 @@ impl DocumentValue {
             }
             _ => None,
         };
-        Ok(Self { value, bytes })
+        Ok(Self { value, bytes, may_have_secrets: content.may_have_secrets })
     }
 }
 

@@ -1,0 +1,176 @@
+"""The agent writes ConfigMaps and Secrets through the real API server, which enforces its Role."""
+
+import base64
+import json
+import os
+
+from control_plane import Api, Json, control_plane
+
+from reader import Reader, until
+
+PENDING = "meridian/restart-pending"
+AWKWARD = ["it's$ecret9", 'a "b" \\n #c', " two\nlines\n", "", "grüß 🌍", "007"]
+
+
+class Namespace:
+    """The objects of the recipe, as an administrator sees them."""
+
+    def __init__(self, reader: Reader, api: Api) -> None:
+        self.reader = reader
+        self._api = api
+
+    def send(self, method: str, path: str, body: Json | None = None) -> Json:
+        group = "api" if path.startswith(("configmaps", "secrets")) else "apis/apps"
+        return self._api.send(method, f"/{group}/v1/namespaces/default/{path}", body) or {}
+
+    def data(self, path: str) -> dict[str, bytes]:
+        found = self.send("GET", path).get("data", {}).items()
+        return {key: base64.b64decode(text) if path.startswith("secrets") else text.encode() for key, text in found}
+
+    def generation(self, path: str = "deployments/shop") -> int:
+        return int(self.send("GET", path)["metadata"]["generation"])
+
+    def wait_for(self, path: str, data: dict[str, bytes]) -> None:
+        until(f"the content of {path}", lambda: self.data(path) == data)
+        until(f"the restarts of {path}", lambda: PENDING not in self.send("GET", path)["metadata"]["annotations"])
+
+    def store(self, document: str, content: Json) -> None:
+        (self.reader.folder / "document.json").write_text(json.dumps(content))
+        self.reader.run(f"meridian config set shop/{document} --file document.json --env prod > /dev/null")
+
+    def once(self, entries: str, error: str = "") -> str:
+        """Runs another agent, which takes its environment from the variable."""
+        access = self.reader.read("local.toml").partition("[kubernetes]")[2]
+        (self.reader.folder / "once.toml").write_text(f"{entries}\n[kubernetes]{access}")
+        printed = self.reader.output("MERIDIAN_ENVIRONMENT=prod meridian agent --config once.toml --once && echo done")
+        assert error in printed and printed.endswith("done") != bool(error), printed
+        return printed
+
+    def allow(self, verbs: str, resources: str) -> None:
+        name = resources.replace(",", "-")
+        self.reader.run(f"kubectl create role {name} --verb {verbs} --resource {resources}")
+        self.reader.run(f"kubectl create rolebinding {name} --role {name} --serviceaccount default:shop-agent")
+        question = f"{verbs.split(',')[0]} {resources.split(',')[0]}"
+        self.reader.expect(f"kubectl auth can-i {question} --as system:serviceaccount:default:shop-agent", "yes")
+
+
+def follow(reader: Reader) -> None:
+    reader.start_member()
+    with control_plane(reader.program, reader.folder / "kubernetes", reader.port(6441), authorization="RBAC") as api:
+        reader.variables |= {name: os.environ[name] for name in ("KUBECONFIG", "KUBECACHEDIR")}
+        reader.follow("kubernetes", "Set it up", "Change a value", "Run the agent in the cluster")
+        namespace = Namespace(reader, api)
+        only_changes_restart(namespace)
+        an_outage_changes_nothing(namespace)
+
+        namespace.once("secret = [{name = 'other', variables = ['shop/settings']}]", "403 Forbidden")
+        namespace.allow("create,get,update", "configmaps,secrets")
+        values_arrive_unchanged(namespace)
+        refusals_keep_the_content(namespace)
+        the_next_agent_completes_restarts(namespace)
+
+
+def only_changes_restart(namespace: Namespace) -> None:
+    reader = namespace.reader
+    namespace.wait_for("configmaps/shop", {"LOG_LEVEL": b"debug"})
+    before = namespace.generation()
+    reader.run("meridian agent --config local.toml --once")
+
+    # An empty list is no variable, so the agent only undoes the edit.
+    namespace.send("PATCH", "configmaps/shop", {"data": {"EDIT": "1"}, "metadata": {"labels": {"team": "a"}}})
+    reader.run("meridian config set shop/settings /hosts [] --env prod")
+    namespace.wait_for("configmaps/shop", {"LOG_LEVEL": b"debug"})
+    assert namespace.send("GET", "configmaps/shop")["metadata"]["labels"] == {"team": "a"}
+    assert namespace.generation() == before
+
+    reader.run("echo expired > kubernetes.token; printf rotated | meridian secret put shop/db --env prod")
+    reader.expect("cat agent.log", "...secret/shop: Kubernetes answers `get` with 401...")
+    reader.run("kubectl create token shop-agent > kubernetes.token")
+    namespace.wait_for("secrets/shop", {"DB_PASSWORD": b"rotated"})
+    assert namespace.generation() == before + 1
+
+    reader.run("meridian config set shop/settings /leak '${secret:shop/db}' --env prod")
+    reader.expect("cat agent.log", "...configmap/shop: shop/settings contains a secret...")
+    assert namespace.data("configmaps/shop") == {"LOG_LEVEL": b"debug"}
+    namespace.store("settings", {"log": {"level": "warn"}})
+    namespace.wait_for("configmaps/shop", {"LOG_LEVEL": b"warn"})
+    assert "rotated" not in reader.read("agent.log")
+
+
+def an_outage_changes_nothing(namespace: Namespace) -> None:
+    reader, before = namespace.reader, namespace.send("GET", "secrets/shop")
+    file = "[[file]]\nto = 'bucket.json'\ndocument = 'shop/bucket'\n"
+    (reader.folder / "mixed.toml").write_text(reader.read("local.toml") + file)
+    agent = "MERIDIAN_REGION=eu MERIDIAN_CACHE=cache meridian --timeout 3s agent --config mixed.toml"
+    reader.run("meridian config set shop/bucket /name us; meridian config set shop/bucket /name eu --region eu")
+    reader.run(f"{agent} --once; rm bucket.json")
+
+    # The file comes from the cache, while the objects wait for a member.
+    reader.run(f"MERIDIAN_ENDPOINTS={reader.url(8001)} {agent} > outage.log 2>&1 &")
+    reader.expect("cat bucket.json", '..."eu"...')
+    reader.expect("cat outage.log", "...secret/shop...the old content stays...")
+    assert namespace.send("GET", "secrets/shop") == before
+
+
+def values_arrive_unchanged(namespace: Namespace) -> None:
+    values = {f"V{number}": value for number, value in enumerate(AWKWARD)}
+    namespace.store("awkward", values)
+    entry = "{name = 'all', variables = ['shop/awkward'], file = [{to = 'a.json', document = 'shop/awkward'}]}"
+    namespace.once(f"config_map = [{entry}]\nsecret = [{entry}]")
+    for path in ("configmaps/all", "secrets/all"):
+        found = namespace.data(path)
+        assert json.loads(found.pop("a.json")) == values
+        assert found == {name: value.encode() for name, value in values.items()}
+
+    namespace.reader.run(r"printf '\0\377\1' | meridian secret put shop/key")
+    namespace.reader.run("""echo '"${secret:shop/key}"' > key.json; meridian config set shop/key --file key.json""")
+    namespace.once("secret = [{name = 'all', file = [{to = 'key', document = 'shop/key', format = 'text'}]}]")
+    assert namespace.data("secrets/all") == {"key": b"\0\xff\1"}
+
+    namespace.reader.run("meridian env create dev; meridian config set shop/awkward /a 1 --env dev")
+    printed = namespace.once("environment = 'dev'\nconfig_map = [{name = 'all', variables = ['shop/awkward']}]")
+    assert "MERIDIAN_ENVIRONMENT=prod is ignored" in printed and namespace.data("configmaps/all") == {"A": b"1"}
+
+
+def refusals_keep_the_content(namespace: Namespace) -> None:
+    def template(name: str, text: str, document: str) -> str:
+        (namespace.reader.folder / name).write_text(text)
+        return f"file = [{{to = 'a', template = '{name}', document = 'shop/{document}'}}]"
+
+    largest = f"[{{name = 'all', {template('largest.j2', 'x' * 2**20, 'settings')}}}]"
+    namespace.once(f"config_map = {largest}\nsecret = {largest}")
+    namespace.store("indirect", {"url": "db://${ref:credentials#/db/password}"})
+    namespace.store("long", {"a": "x" * 2**17})
+    for content, error in [
+        ("variables = ['shop/indirect']", "contains a secret"),
+        (template("secret.j2", "{{ document.db.password | upper }}", "credentials"), "contains a secret"),
+        (template("large.j2", "x" * (2**20 + 1), "settings"), "1 MiB"),
+        ("variables = ['shop/long']", "128 KiB"),
+        ("variables = ['shop/settings', 'shop/settings']", "both set the key LOG_LEVEL"),
+    ]:
+        namespace.once(f"config_map = [{{name = 'all', {content}}}]", error)
+    assert namespace.data("configmaps/all") == {"a": b"x" * 2**20}
+
+    for name, annotations in [("unowned", {}), ("foreign", {"meridian/owner": "another"})]:
+        before = namespace.send("POST", "secrets", {"metadata": {"name": name, "annotations": annotations}})
+        namespace.once(f"secret = [{{name = '{name}', variables = ['shop/settings']}}]", "does not own it")
+        assert namespace.send("GET", f"secrets/{name}") == before
+
+
+def the_next_agent_completes_restarts(namespace: Namespace) -> None:
+    spec = namespace.send("GET", "deployments/shop")["spec"]
+    workload = {"metadata": {"name": "shop"}, "spec": {key: spec[key] for key in ("selector", "template")}}
+    for kind in ("statefulsets", "daemonsets"):
+        namespace.send("POST", kind, workload)
+
+    def generations() -> list[int]:
+        return [namespace.generation(f"{kind}/shop") for kind in ("statefulsets", "daemonsets", "deployments")]
+
+    restart = ["statefulset/shop", "daemonset/shop", "deployment/shop"]
+    entry, before = f"secret = [{{name = 'all', variables = ['shop/settings'], restart = {restart}}}]", generations()
+    namespace.once(entry, "daemonset/shop was not restarted")
+    assert generations() == [*before[:2], before[2] + 1]
+
+    namespace.allow("patch", "statefulsets,daemonsets")
+    namespace.once(entry)
+    assert generations() == [generation + 1 for generation in before]
