@@ -28,14 +28,14 @@ pub(super) fn check(draft: &Draft<'_, '_>, edits: &[Edit]) -> Result<(), Rejecti
         let Edit::SetPath { layer, pointer, .. } = edit else {
             continue;
         };
-        let Some(parent) = new_parent(draft, layer, pointer)? else {
+        let parents = new_parents(draft, layer, pointer)?;
+        if parents.is_empty() {
             continue;
-        };
+        }
         let Some((lower, from)) = lower_value(draft, layer)? else {
             continue;
         };
-        for depth in parent.steps().len()..pointer.steps().len() {
-            let at = pointer.first_steps(depth);
+        for at in parents {
             match lower.at(&at) {
                 Some(Value::Object(_) | Value::Null) => {}
                 None => break,
@@ -53,26 +53,23 @@ pub(super) fn check(draft: &Draft<'_, '_>, edits: &[Edit]) -> Result<(), Rejecti
     Ok(())
 }
 
-/// The highest parent of a path that is an object now, and was not in the layer before the change.
-fn new_parent(
+/// The parents of a path that are objects now, and were not in the layer before the change; the
+/// highest first. Those inside a list of the layer hide nothing.
+fn new_parents(
     draft: &Draft<'_, '_>,
     layer: &Layer,
     pointer: &Pointer,
-) -> Result<Option<Pointer>, Rejection> {
+) -> Result<Vec<Pointer>, Rejection> {
     let key = Key::Content(layer.clone());
     let stored = draft.stored().get(&key)?.map(|held| held.content()).transpose()?;
     let drafted = draft.get(&key)?.map(|held| held.content()).transpose()?;
     let value = |content: &Option<Arc<Value>>, at: &Pointer| {
         content.as_ref().and_then(|content| content.at(at)).cloned()
     };
-    for depth in 0..pointer.steps().len() {
-        let at = pointer.first_steps(depth);
-        let is_new = value(&stored, &at).is_none();
-        if is_new && matches!(value(&drafted, &at), Some(Value::Object(_))) {
-            return Ok(Some(at));
-        }
-    }
-    Ok(None)
+
+    let parents = (0..pointer.steps().len()).map(|depth| pointer.first_steps(depth));
+    let objects = parents.take_while(|at| matches!(value(&drafted, at), Some(Value::Object(_))));
+    Ok(objects.filter(|at| value(&stored, at).is_none()).collect())
 }
 
 /// The merged value of all layers below one, with the highest of them. `None` if there are none, or if their names are flat: a
