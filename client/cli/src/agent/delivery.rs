@@ -40,11 +40,19 @@ pub(super) trait Destination: Display {
 
 /// A document of a destination.
 pub(super) struct Source {
-    /// APPLICATION/DOCUMENT.
+    /// APPLICATION/DOCUMENT, or the application of secrets.
     pub(super) path: String,
     /// Overrides the agent's environment.
     pub(super) environment: Option<String>,
-    pub(super) format: Format,
+    pub(super) content: Content,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Content {
+    /// A document that will be written in this format.
+    Document(Format),
+    /// All secrets of an application.
+    Secrets,
 }
 
 /// The state of a destination after a write.
@@ -97,8 +105,11 @@ impl<'d, D: Destination> Delivery<'d, D> {
         let follow = to.sources().into_iter().map(|source| async move {
             let environment = source.environment.as_ref().unwrap_or(&plan.environment);
             let target = Target::new(environment, &plan.region, &plan.labels);
+            let Content::Document(format) = source.content else {
+                return follower.follow_secrets(&source.path, &target).await;
+            };
             let path: DocumentPath = source.path.parse().map_err(Failure::usage)?;
-            follower.follow(&path, &target, source.format).await
+            follower.follow(&path, &target, format).await
         });
         let lives =
             try_join_all(follow).await.map_err(|failure| failure.within(&to.to_string()))?;

@@ -2,15 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use meridian_domain::config::format::Format;
+use meridian_domain::config::format::env_readers::Reader;
 use meridian_domain::config::format::variables::{Case, Naming, Separator};
 use meridian_domain::schema::field_error::FieldError;
 use meridian_domain::schema::fields::closest;
 use serde::{Deserialize, Deserializer};
 
-use super::delivery::Source;
+use super::delivery::{Content, Source};
 use super::kubernetes::settings::{self, ClusterSettings, ObjectEntry};
 use super::owner;
 use super::replace::Access;
@@ -73,9 +75,14 @@ pub(super) struct FileEntry {
     keep_case: bool,
     /// For `env`: the text between the levels of a name.
     separator: Option<String>,
-    /// For `env`: values have no quotes.
+    /// For `env`: the program that reads the file.
+    reader: Option<String>,
+    /// The same as the reader `docker`.
     #[serde(default)]
-    pub(super) unquoted: bool,
+    unquoted: bool,
+    /// The file is rendered again and again, but a warning is printed once.
+    #[serde(skip)]
+    last_warning: Arc<Mutex<String>>,
     /// Path of a Jinja template, instead of a format.
     pub(super) template: Option<PathBuf>,
     /// File mode in octal.
@@ -217,7 +224,13 @@ impl FileEntry {
         // Templates see all names of their documents.
         let format = self.format().filter(|_| self.template.is_none()).unwrap_or(Format::Json);
         let paths = self.document.iter().chain(self.documents.values()).cloned();
-        paths.map(|path| Source { path, environment: self.environment.clone(), format }).collect()
+        paths
+            .map(|path| Source {
+                path,
+                environment: self.environment.clone(),
+                content: Content::Document(format),
+            })
+            .collect()
     }
 
     /// The names of [`Self::sources`] in the template.
@@ -253,6 +266,26 @@ impl FileEntry {
         self.format.as_deref().is_some_and(is_text)
     }
 
+    pub(super) fn warn(&self, warning: String) {
+        let mut last = self.last_warning.lock().unwrap_or_else(PoisonError::into_inner);
+        if *last != warning {
+            eprintln!("meridian: {}: {warning}", self.to.display());
+            *last = warning;
+        }
+    }
+
+    pub(super) fn reader(&self) -> Result<Reader, &'static str> {
+        match (&self.reader, self.unquoted) {
+            (Some(_), true) => Err("`reader` and `unquoted` exclude each other"),
+            (Some(_), _) if self.template.is_some() || self.format() != Some(Format::Env) => {
+                Err("`reader` is only for the format env")
+            }
+            (Some(name), _) => name.parse(),
+            (None, true) => Ok(Reader::Docker),
+            (None, false) => Ok(Reader::Dotenv),
+        }
+    }
+
     /// How the paths of a document become variables.
     pub(super) fn naming(&self) -> Result<Naming, String> {
         naming(self.keep_case, self.separator.as_deref())
@@ -285,6 +318,7 @@ impl FileEntry {
             return Err(format!("it needs 1 to {DOCUMENTS_MAX} documents"));
         }
         self.naming()?;
+        self.reader()?;
         if let Some(mode) = &self.mode
             && self.mode().is_none()
         {

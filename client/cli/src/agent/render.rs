@@ -10,8 +10,9 @@ use std::io::{self, Write};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use meridian_domain::config::format::Format;
+use meridian_domain::config::format::env_readers::{self, Reader};
 use meridian_domain::config::format::variables::Naming;
-use meridian_domain::config::format::{Format, dotenv};
 use meridian_domain::config::value::Value;
 use minijinja::value::Value as TemplateValue;
 use minijinja::{AutoEscape, Environment, Error, ErrorKind, UndefinedBehavior};
@@ -56,7 +57,14 @@ pub(super) fn file(
         },
         (None, [(_, document)]) => {
             let format = item.format().ok_or("its format is unknown")?;
-            self::document(document, format, item.naming()?, item.unquoted)
+            let reader = item.reader()?;
+            let bytes = self::document(document, format, item.naming()?, reader)?;
+            if (format, reader) == (Format::Env, Reader::Dotenv)
+                && let Some(warning) = env_readers::warning(&String::from_utf8_lossy(&bytes))
+            {
+                item.warn(warning.replace("--reader", "the setting `reader`:"));
+            }
+            Ok(bytes)
         }
         (None, _) => Err("several documents need a `template`".into()),
     }
@@ -67,11 +75,10 @@ pub(super) fn document(
     value: &Value,
     format: Format,
     naming: Naming,
-    is_unquoted: bool,
+    reader: Reader,
 ) -> Result<Vec<u8>, String> {
     let mut text = match format {
-        Format::Env if is_unquoted => dotenv::write_unquoted(value, naming)?,
-        Format::Env => dotenv::write(value, naming)?,
+        Format::Env => reader.write(value, naming)?,
         format => format.write_effective(value)?,
     };
     if !text.ends_with('\n') {
@@ -240,7 +247,7 @@ mod tests {
     fn documents_are_written_in_every_format() {
         let value = json::read(br#"{"a":{"b":"x\"$y"},"n":1.0}"#).unwrap();
         let text = |format| {
-            String::from_utf8(document(&value, format, Naming::default(), false).unwrap()).unwrap()
+            String::from_utf8(document(&value, format, Naming::default(), Reader::Dotenv).unwrap()).unwrap()
         };
         assert_eq!(text(Format::Env), "A_B='x\"$y'\nN=\"1.0\"\n");
         for format in [Format::Json, Format::Yaml, Format::Toml] {

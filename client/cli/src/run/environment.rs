@@ -118,6 +118,26 @@ impl Environment {
     }
 }
 
+/// A document with only this secret, and the cases in which it becomes a variable. `exists` says
+/// whether the application has a secret with another name.
+pub(crate) fn secret_as_document(
+    key: &str,
+    value: Value,
+    usual: Case,
+    exists: impl Fn(&str) -> bool,
+) -> (Value, Vec<Case>) {
+    let mut document = Value::empty();
+    document.set_at(&key.split('/').fold(Pointer::root(), |at, step| at.child(step)), value);
+    if key.contains('/') {
+        return (document, vec![usual]);
+    }
+
+    // Shells drop `api-key`, so it also gets the usual name, unless another secret has that.
+    let alias = variables::name(None, &Pointer::root().child(key), usual.into());
+    let has_alias = key.contains('-') && !exists(&alias);
+    (document, if has_alias { vec![Case::Exact, usual] } else { vec![Case::Exact] })
+}
+
 #[derive(Clone)]
 enum Origin {
     Document(String),
@@ -200,23 +220,10 @@ impl Builder<'_> {
             if manifest.binary.contains(&Pointer::root().child("secrets").child(key).to_string()) {
                 self.found.note("binary, and passed as Base64", &name);
             }
-            let mut value = Value::empty();
-            value.set_at(
-                &key.split('/').fold(Pointer::root(), |at, step| at.child(step)),
-                Value::text(text),
-            );
-
-            // Shells drop `api-key`, so it also gets the usual name, unless another secret has that.
-            let (origin, is_path) = (Origin::Secret(name), key.contains('/'));
-            let usual = key.to_ascii_uppercase().replace(['-', '.'], "_");
-            let has_alias = key.contains('-')
-                && !self.naming.exact_names
-                && !manifest.secrets.contains_key(&usual);
-            if is_path || has_alias {
-                self.add(&origin, &value, self.case())?;
-            }
-            if !is_path {
-                self.add(&origin, &value, Case::Exact)?;
+            let exists = |other: &str| manifest.secrets.contains_key(other);
+            let (document, cases) = secret_as_document(key, Value::text(text), self.case(), exists);
+            for case in cases {
+                self.add(&Origin::Secret(name.clone()), &document, case)?;
             }
         }
         Ok(())

@@ -10,7 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 use futures::future::select_all;
 use meridian_client::Client;
 use meridian_client::config::live::{Content, LiveBuilder, Notice, State};
-use meridian_client::config::{Configuration, Live};
+use meridian_client::config::{Configuration, Document, Live};
 use meridian_domain::config::format::{Format, json};
 use meridian_domain::config::value::Value;
 
@@ -72,11 +72,26 @@ impl Follower<'_> {
         self.open(builder.confirmed(), &format!("{}/{}", path.application, path.document)).await
     }
 
-    pub(super) fn configuration(
+    /// Follows the secrets of an application, as an object with a text for each.
+    pub(crate) async fn follow_secrets(
         &self,
         application: &str,
         target: &Target,
-    ) -> Result<Configuration, Failure> {
+    ) -> Result<Live<DocumentValue>, Failure> {
+        let builder = self.manifest(application, target)?.live_from(|content| {
+            let manifest = DocumentValue::read(content)?.value;
+            let value = manifest.step("secrets").ok_or("its manifest is damaged")?.clone();
+            Ok::<_, String>(DocumentValue { value, bytes: None, may_have_secrets: true })
+        });
+        self.open(builder, application).await
+    }
+
+    pub(super) fn manifest(&self, application: &str, target: &Target) -> Result<Document, Failure> {
+        // With flat names, each manifest has a stream of its own, like the documents.
+        Ok(self.configuration(application, target)?.flat_names().manifest())
+    }
+
+    fn configuration(&self, application: &str, target: &Target) -> Result<Configuration, Failure> {
         let target = target.to_api()?;
         let mut configuration =
             self.client.config(application).environment(target.environment).region(target.region);

@@ -24,6 +24,7 @@ use clap::Args;
 use meridian_client::Client;
 use tokio::time::Instant;
 
+pub(crate) use environment::secret_as_document;
 pub(crate) use follow::{CLUSTER_RESTORED, DocumentValue, Follower, any_changed};
 
 use self::environment::{Environment, NamingOptions};

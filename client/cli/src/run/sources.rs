@@ -166,8 +166,7 @@ async fn open_manifest<'a>(
     application: &'a str,
     target: &Target,
 ) -> Result<(&'a str, Live<Manifest>), Failure> {
-    // With flat names, each manifest has a stream of its own, like the documents.
-    let manifest = follower.configuration(application, target)?.flat_names().manifest();
+    let manifest = follower.manifest(application, target)?;
     let failure = match follower.open(manifest.live_from(Manifest::read), application).await {
         Ok(live) => return Ok((application, live)),
         Err(failure) => failure,

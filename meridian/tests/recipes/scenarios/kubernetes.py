@@ -122,6 +122,11 @@ def values_arrive_unchanged(namespace: Namespace) -> None:
         assert json.loads(found.pop("a.json")) == values
         assert found == {name: value.encode() for name, value in values.items()}
 
+    namespace.reader.run("printf a | meridian secret put shop/smtp/password --env prod")
+    namespace.once("config_map = [{name = 'all', secrets_of = ['shop']}]", "contains a secret")
+    namespace.once("secret = [{name = 'all', secrets_of = ['shop']}]")
+    assert namespace.data("secrets/all") == {"db": b"rotated", "SMTP_PASSWORD": b"a"}
+
     namespace.reader.run(r"printf '\0\377\1' | meridian secret put shop/key")
     namespace.reader.run("""echo '"${secret:shop/key}"' > key.json; meridian config set shop/key --file key.json""")
     namespace.once("secret = [{name = 'all', file = [{to = 'key', document = 'shop/key', format = 'text'}]}]")

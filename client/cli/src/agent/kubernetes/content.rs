@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use meridian_domain::config::format::variables;
+use meridian_domain::config::format::variables::{self, Naming};
 
 use super::settings::{Kind, ObjectEntry, check_key};
 use crate::agent::delivery::Source;
 use crate::agent::file::naming;
 use crate::agent::render;
-use crate::run::DocumentValue;
+use crate::run::{DocumentValue, secret_as_document};
 
 /// Kubernetes' limit for all values of an object together.
 const BYTES_MAX: usize = 1 << 20;
@@ -70,11 +70,24 @@ fn keys(
 
     let mut documents = documents.into_iter();
     let naming = naming(entry.keep_case, entry.separator.as_deref())?;
+    let mut parts = vec![];
     for (path, document) in entry.variables.iter().zip(&mut documents) {
         if document.value.as_object().is_none() {
             return Err(format!("{path} has no names for variables: write it as a file"));
         }
-        let found = variables::from_document(&document.value, None, naming);
+        parts.push((path.clone(), document.value, naming.case));
+    }
+    for (application, all) in entry.secrets_of.iter().zip(&mut documents) {
+        for (key, value) in all.value.as_object().into_iter().flatten() {
+            let exists = |other: &str| all.value.step(other).is_some();
+            let (document, cases) = secret_as_document(key, value.clone(), naming.case, exists);
+            let origin = format!("the secret {application}/{key}");
+            parts.extend(cases.into_iter().map(|case| (origin.clone(), document.clone(), case)));
+        }
+    }
+
+    for (path, document, case) in &parts {
+        let found = variables::from_document(document, None, Naming { case: *case, ..naming });
         for (name, value) in found.map_err(|reason| format!("{path}: {reason}"))? {
             if name.len() + 1 + value.len() > VARIABLE_BYTES_MAX {
                 return Err(format!(

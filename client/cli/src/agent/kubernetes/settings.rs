@@ -5,9 +5,10 @@ use std::fmt;
 use std::path::PathBuf;
 
 use meridian_domain::config::format::Format;
+use meridian_domain::config::name::Application;
 use serde::Deserialize;
 
-use crate::agent::delivery::Source;
+use crate::agent::delivery::{Content, Source};
 use crate::agent::file::{AgentConfig, FileEntry, naming};
 use crate::config::DocumentPath;
 
@@ -42,6 +43,9 @@ pub(in crate::agent) struct ObjectEntry {
     /// Documents whose values become one key each, for `envFrom`.
     #[serde(default)]
     pub(super) variables: Vec<String>,
+    /// Applications whose secrets become one key each.
+    #[serde(default)]
+    pub(super) secrets_of: Vec<String>,
     #[serde(default)]
     pub(super) keep_case: bool,
     pub(super) separator: Option<String>,
@@ -118,12 +122,14 @@ pub(in crate::agent) fn check(plan: &AgentConfig) -> Result<(), String> {
 }
 
 impl ObjectEntry {
-    /// The documents of the variables, followed by those of the files.
+    /// The documents of the variables, the secrets, and the documents of the files.
     pub(super) fn sources(&self) -> Vec<Source> {
-        let variables = self.variables.iter().cloned();
-        let variables =
-            variables.map(|path| Source { path, environment: None, format: Format::Env });
-        let all = variables.chain(self.files.iter().flat_map(FileEntry::sources));
+        let source = |content| {
+            move |path: &String| Source { path: path.clone(), environment: None, content }
+        };
+        let variables = self.variables.iter().map(source(Content::Document(Format::Env)));
+        let secrets = self.secrets_of.iter().map(source(Content::Secrets));
+        let all = variables.chain(secrets).chain(self.files.iter().flat_map(FileEntry::sources));
         all.map(|source| Source {
             environment: source.environment.or_else(|| self.environment.clone()),
             ..source
@@ -155,10 +161,17 @@ impl ObjectEntry {
 
         let sources = self.sources();
         if sources.is_empty() || sources.len() > PARTS_MAX {
-            return Err(format!("it needs 1 to {PARTS_MAX} documents, in `variables` or in files"));
+            return Err(format!(
+                "it needs 1 to {PARTS_MAX} documents, in `variables`, `secrets_of` or files"
+            ));
         }
         for source in sources {
-            source.path.parse::<DocumentPath>()?;
+            match source.content {
+                Content::Document(_) => drop(source.path.parse::<DocumentPath>()?),
+                Content::Secrets => {
+                    Application::new(&source.path).map_err(|it| it.to_string())?;
+                }
+            }
         }
         Ok(())
     }
