@@ -12,7 +12,7 @@ use meridian_core::limits::PATTERN_BYTES_MAX;
 use serde_json::{Map, Value};
 
 use crate::invalid::Invalid;
-use crate::{keyword, rule};
+use crate::keyword;
 
 /// The maximum number of steps back in one match.
 pub const BACKTRACKS_MAX: usize = 20_000;
@@ -35,7 +35,7 @@ pub enum Pattern {
 impl Pattern {
     pub(crate) fn new(text: &str) -> Result<Self, String> {
         let Some(translated) = translate(text)? else {
-            return rule::pattern(text).map(Self::Linear);
+            return linear(text).map(Self::Linear);
         };
         let built = RegexBuilder::new(&translated)
             .backtrack_limit(BACKTRACKS_MAX)
@@ -54,6 +54,18 @@ impl Pattern {
             }
         }
     }
+}
+
+/// Compiles a pattern with a limit on its size; matching takes linear time.
+pub fn linear(pattern: &str) -> Result<regex::Regex, String> {
+    regex::RegexBuilder::new(pattern)
+        .size_limit(PATTERN_BYTES_MAX)
+        .dfa_size_limit(PATTERN_BYTES_MAX)
+        .build()
+        .map_err(|error| match error {
+            regex::Error::CompiledTooBig(_) => "it is too large".to_owned(),
+            error => error.to_string().replace('\n', " "),
+        })
 }
 
 /// Whether a document may be checked with the backtracking engine.

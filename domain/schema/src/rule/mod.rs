@@ -39,7 +39,6 @@ use crate::keyword::RULES;
 use crate::lookup::{ApplicableSchemas, SchemaLookup};
 
 pub use self::evaluate::{Converted, Evaluator, Verdict, convert, field, item};
-pub use self::typing::pattern_of as pattern;
 
 /// A compiled rule.
 #[derive(Debug)]

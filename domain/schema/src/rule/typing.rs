@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use cel::common::ast::{
     CallExpr, ComprehensionExpr, EntryExpr, Expr, IdedExpr, LiteralValue, SelectExpr, operators,
 };
-use meridian_core::limits::{PATTERN_BYTES_MAX, RULE_NODES_MAX};
-use regex::{Regex, RegexBuilder};
+use meridian_core::limits::RULE_NODES_MAX;
+use regex::Regex;
 use serde_json::Value;
 
 use crate::lookup::{ApplicableSchemas, SchemaLookup, is_never};
@@ -353,7 +353,7 @@ impl<'s> Check<'_, 's> {
         else {
             return Err("the pattern of `matches` must be a literal".into());
         };
-        let pattern_type = pattern_of(pattern.inner())?;
+        let pattern_type = crate::pattern::linear(pattern.inner())?;
         self.patterns.insert(pattern.inner().to_owned(), pattern_type);
         Ok(())
     }
@@ -371,18 +371,6 @@ fn is_filter_step(step: &CallExpr, variable: &str) -> bool {
     };
     step.func_name == operators::CONDITIONAL
         && matches!(only, Some(Expr::Ident(name)) if name == variable)
-}
-
-/// Compiles a pattern with a limit on its size; matching takes linear time.
-pub fn pattern_of(pattern: &str) -> Result<Regex, String> {
-    RegexBuilder::new(pattern)
-        .size_limit(PATTERN_BYTES_MAX)
-        .dfa_size_limit(PATTERN_BYTES_MAX)
-        .build()
-        .map_err(|error| match error {
-            regex::Error::CompiledTooBig(_) => "it is too large".to_owned(),
-            error => error.to_string().replace('\n', " "),
-        })
 }
 
 /// Whether an object allows only fields that the schema names.
