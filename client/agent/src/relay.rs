@@ -32,11 +32,19 @@ const REPORT_SPREAD_MS: u32 = 5_000;
 /// The path of a report, and the process that has sent it.
 type Sender = (String, u64);
 
+/// The report of a process.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Report {
+    pub body: Bytes,
+    /// Whether the process ends with the exit code 0.
+    pub has_succeeded: bool,
+}
+
 /// Passes requests on.
 pub struct Relay {
     client: Client,
     /// The last report of each process, until a member has answered it.
-    reports: Mutex<BTreeMap<Sender, Bytes>>,
+    reports: Mutex<BTreeMap<Sender, Report>>,
     /// Whether the members tell the processes of an instance apart, as far as the agent knows.
     has_processes: AtomicBool,
     pub failed_reports: AtomicU64,
@@ -52,7 +60,7 @@ impl Relay {
         }
     }
 
-    fn reports(&self) -> MutexGuard<'_, BTreeMap<Sender, Bytes>> {
+    fn reports(&self) -> MutexGuard<'_, BTreeMap<Sender, Report>> {
         self.reports.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -60,13 +68,13 @@ impl Relay {
     pub async fn report(
         &self,
         sender: Sender,
-        body: Bytes,
+        report: Report,
         are_members_away: bool,
     ) -> Result<Response<Body>, Problem> {
         // Before it is sent, because a program that ends does not wait long for the answer.
-        self.keep(&sender, &body);
+        self.keep(&sender, &report);
         let wait = if are_members_away { MEMBER_WAIT_IF_AWAY } else { MEMBER_WAIT };
-        let mut response = match tokio::time::timeout(wait, self.send(&sender, &body)).await {
+        let mut response = match tokio::time::timeout(wait, self.send(&sender, &report)).await {
             Ok(Some(answered)) => {
                 let answered = answered?;
                 json_response(answered.status(), answered.into_body())
@@ -84,10 +92,10 @@ impl Relay {
         Ok(response)
     }
 
-    fn keep(&self, sender: &Sender, body: &Bytes) {
+    fn keep(&self, sender: &Sender, report: &Report) {
         let mut reports = self.reports();
         if reports.len() < REPORTS_MAX || reports.contains_key(sender) {
-            reports.insert(sender.clone(), body.clone());
+            reports.insert(sender.clone(), report.clone());
         }
     }
 
@@ -95,10 +103,12 @@ impl Relay {
     async fn send(
         &self,
         sender: &Sender,
-        body: &Bytes,
+        report: &Report,
     ) -> Option<Result<Response<Bytes>, Problem>> {
         let (path, process) = sender;
-        let answered = self.client.http_report(*process, path, body.clone()).await;
+        let Report { body, has_succeeded } = report.clone();
+        let answered =
+            self.client.http_report_with_outcome(*process, has_succeeded, path, body).await;
         match &answered {
             Err(error) if is_unreachable(error) => return None,
             Ok(response) if response.status() == StatusCode::OK => {
@@ -109,7 +119,7 @@ impl Relay {
         }
         let mut reports = self.reports();
         // A newer report may have replaced it.
-        if reports.get(sender) == Some(body) {
+        if reports.get(sender) == Some(report) {
             reports.remove(sender);
         }
         Some(answered.map_err(|error| Problem::of_members(&error)))
@@ -128,11 +138,11 @@ impl Relay {
             tokio::time::sleep(REPORT_INTERVAL).await;
             let senders: Vec<Sender> = self.reports().keys().cloned().collect();
             for sender in senders {
-                let body = self.reports().get(&sender).cloned();
-                let Some(body) = body else {
+                let report = self.reports().get(&sender).cloned();
+                let Some(report) = report else {
                     continue;
                 };
-                if self.send(&sender, &body).await.is_none() {
+                if self.send(&sender, &report).await.is_none() {
                     break;
                 }
             }

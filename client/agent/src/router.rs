@@ -33,7 +33,7 @@ use crate::keys::{ServedKeys, gateway, read_only};
 use crate::probes::{self, Counters};
 use crate::query::{self, DocumentQuery, decode, document_name, invalid};
 use crate::refusal::{Refusal, is_refusal};
-use crate::relay::Relay;
+use crate::relay::{Relay, Report};
 use crate::secrets::{self, Secrets};
 use crate::settings::{Settings, Target};
 
@@ -204,7 +204,10 @@ impl Router {
                 self.served_application(&decode(application)?)?;
                 let body = query::completed_report(read_body(body).await?, &self.own);
                 let sender = (path.to_owned(), query::process(&head.headers));
-                self.relay.report(sender, body, self.feeds.are_members_away()).await
+                let exit_code = head.headers.get("meridian-exit-code");
+                let report =
+                    Report { body, has_succeeded: exit_code.is_some_and(|code| code == "0") };
+                self.relay.report(sender, report, self.feeds.are_members_away()).await
             }
             (&Method::POST, ["v1", "applications", application, "flag-usage"]) => {
                 self.served_application(&decode(application)?)?;

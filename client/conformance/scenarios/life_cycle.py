@@ -1,5 +1,7 @@
 """The end of a process, and processes that serve without following."""
 
+import re
+import subprocess
 import time
 from typing import Any
 
@@ -22,6 +24,10 @@ def end(adapter: Adapter, how: str) -> None:
     adapter.send("exit", how=how)
     code = adapter.process.wait(10 * PATIENCE)
     expect(code == 0, how in ("return", "exit"), f"success of `{how}` with the exit code {code}")
+
+
+def java_tells_exit_status() -> bool:
+    return int(re.findall(r"\d+", subprocess.check_output(["java", "--version"], text=True))[0]) >= 21
 
 
 def start_experiment(run: Run, store: Store) -> None:
@@ -85,10 +91,10 @@ def exit_without_close(run: Run) -> None:
     store = run.open_store()
     start_experiment(run, store)
 
-    # Whether each way is a crash. Go and Rust run no code at their exit function, and Java cannot see its status.
+    # Whether each way is a crash. Go and Rust run no code at their exit function.
     ways = {"return": False, "crash": True}
     if run.language.name not in ("go", "rust"):
-        ways |= {"exit": run.language.name == "java", "failure": True}
+        ways |= {"exit": run.language.name == "java" and not java_tells_exit_status(), "failure": True}
 
     def listed() -> list[str]:
         found = store.request("GET", f"/v1/instances?application={run.application}")["instances"]
@@ -115,17 +121,23 @@ def short_jobs(run: Run) -> None:
     server.open(run.limits)
     wait_for_report(run, "current", store=store)
     store.run("change", "create", "more", "--set", f"{run.limits}#/max_items=2")
-    store.run("rollout", "start", "more", "--step", f"instance={run.application}:10m")
+    store.run("rollout", "start", "more", "--step", "100%:10m")
     server.wait_for("changed", 8.0)
 
-    def run_job() -> None:
-        job = run.adapter(cluster.members[1].url)
+    def run_job(instance: str, url: str) -> None:
+        job = run.adapter(url, instance=instance)
         job.open(run.limits)
         eventually(5.0, "the job has the new value", lambda: job.value()["max_items"] == 2)
         end(job, "return")
 
+    # Without a server of the same name, members need the exit code, which Go and Rust do not learn.
+    jobs = {run.application: cluster.members[1].url}
+    if run.language.name not in ("go", "rust"):
+        jobs |= {"job": cluster.members[2].url, "job-with-agent": run.agent(cluster).url}
+
     for _ in range(_JOBS):
-        run_job()
+        for instance, url in jobs.items():
+            run_job(instance, url)
         time.sleep(_START_SECONDS)
 
     status = store.request("GET", "/v1/rollouts/more")["rollout"]["status"]

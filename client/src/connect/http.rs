@@ -20,13 +20,15 @@ const RESPONSE_BYTES_MAX: usize = 16 << 20;
 /// Time limit of a request that is not repeated. Events of experiments are confirmed only after some seconds.
 const ONCE_TIMEOUT: Duration = Duration::from_secs(20);
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 struct Forwarded {
     method: Method,
     path: String,
     body: Bytes,
     /// The process that has sent a report; zero for other requests.
     process: u64,
+    /// Whether that process ends with the exit code 0.
+    has_succeeded: bool,
 }
 
 impl Client {
@@ -39,7 +41,7 @@ impl Client {
         path: &str,
         body: Bytes,
     ) -> Result<http::Response<Bytes>> {
-        let request = Forwarded { method, path: path.to_owned(), body, process: 0 };
+        let request = Forwarded { method, path: path.to_owned(), body, ..Forwarded::default() };
         Ok(self.allowing_stale().call_with(Call::read("http"), request, send).await?.message)
     }
 
@@ -50,13 +52,26 @@ impl Client {
         path: &str,
         body: Bytes,
     ) -> Result<http::Response<Bytes>> {
-        let request = Forwarded { method: Method::PUT, path: path.to_owned(), body, process };
+        self.http_report_with_outcome(process, false, path, body).await
+    }
+
+    /// Like [`Client::http_report`]. `has_succeeded`: the process ends with the exit code 0.
+    pub async fn http_report_with_outcome(
+        &self,
+        process: u64,
+        has_succeeded: bool,
+        path: &str,
+        body: Bytes,
+    ) -> Result<http::Response<Bytes>> {
+        let request =
+            Forwarded { method: Method::PUT, path: path.to_owned(), body, process, has_succeeded };
         Ok(self.call_with(Call::read("http"), request, send).await?.message)
     }
 
     /// Like [`Client::http_request`], for a `POST` that must not count twice. It is repeated only if it had no effect.
     pub async fn http_post_once(&self, path: &str, body: Bytes) -> Result<http::Response<Bytes>> {
-        let request = Forwarded { method: Method::POST, path: path.to_owned(), body, process: 0 };
+        let request =
+            Forwarded { method: Method::POST, path: path.to_owned(), body, ..Forwarded::default() };
         Ok(self.call_with(Call::change("http").within(ONCE_TIMEOUT), request, send).await?.message)
     }
 }
@@ -76,6 +91,10 @@ async fn send(
     if forwarded.process != 0 {
         sent.headers_mut().insert("meridian-process", http::HeaderValue::from(forwarded.process));
     }
+    if forwarded.has_succeeded {
+        sent.headers_mut().insert("meridian-exit-code", http::HeaderValue::from_static("0"));
+    }
+
     std::future::poll_fn(|cx| channel.poll_ready(cx)).await.map_err(Status::from_error)?;
     let answered = channel.call(sent).await.map_err(Status::from_error)?;
     let (head, body) = answered.into_parts();

@@ -113,7 +113,7 @@ impl Registry {
     }
 
     /// Like [`Registry::store`]. `others_run`: the instance has further processes, which may report
-    /// to other members.
+    /// to other members or start later, so a last report is kept.
     pub fn store_beside_others(
         &self,
         tenant: TenantId,

@@ -14,6 +14,7 @@
 //! A process whose token was replaced has reports under two identities. Only the later one counts.
 //!
 //! Servers replace their workers from time to time. A worker that says so with a last report, while others go on, is no restart.
+//! Neither is a job that has ended with the exit code 0.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

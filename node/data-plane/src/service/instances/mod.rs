@@ -60,6 +60,8 @@ const STALE_INTERVAL_MS: u64 = 10_000;
 const INTERVAL_MS_MIN: u64 = 1_000;
 /// The shortest time over which reports after a change are distributed, in milliseconds.
 const SPREAD_MS_MIN: usize = 200;
+/// The metadata with the exit code of a process that sends its last report.
+const EXIT_CODE_KEY: &str = "meridian-exit-code";
 
 pub struct Instances {
     pipeline: Arc<Pipeline>,
@@ -225,10 +227,12 @@ impl InstanceService for Instances {
         let peer = request.extensions().get::<Arc<Peer>>();
         let address = peer.map(|peer| peer.address.to_canonical());
         let process = process_of(request.metadata()).unwrap_or_default();
+        let has_succeeded = request.metadata().get(EXIT_CODE_KEY).is_some_and(|code| code == "0");
         let request = request.into_inner();
         let report = wire::report(&request)?;
         let check = CheckReport(&report);
         pipeline.read(&ctx, &check, Consistency::Serializable).await?;
+
         let tenant = pipeline.known_tenant(&ctx)?;
         let who = pipeline.author(&tenant, &ctx)?;
         let key = key_of(&report.application, &report.instance, &who);
@@ -236,6 +240,7 @@ impl InstanceService for Instances {
             0 => unix_ms().saturating_mul(1_000),
             number => number,
         };
+
         // Programs with the same name, such as those of one host, are one instance, but each of them reports.
         let observers = report.documents.iter().map(|reported| {
             pipeline.audience.count(&Topic {
@@ -265,13 +270,15 @@ impl InstanceService for Instances {
             report: Bytes::from(wire::write_report(&report).encode_to_vec()),
         };
 
-        // A rollout must find the last report of a worker, whichever member the other workers use.
+        // A rollout must find the last report of a job or a replaced worker, or the next start counts
+        // as a restart. The report alone is no proof: many programs close their client as they fail.
         let due_ms = next_due_ms(&tenant.view(), &report.application)?;
-        let others_run = entry.is_last
+        let is_planned_end = entry.is_last
             && due_ms.is_some()
-            && collect::has_other_process(pipeline, tenant.id(), &key, process).await;
+            && (has_succeeded
+                || collect::has_other_process(pipeline, tenant.id(), &key, process).await);
         let count =
-            registry.store_beside_others(tenant.id(), &key, entry, others_run)?.max(observers);
+            registry.store_beside_others(tenant.id(), &key, entry, is_planned_end)?.max(observers);
 
         let interval_ms = match due_ms {
             Some(due_ms) => rollout_interval_ms(due_ms.saturating_sub(unix_ms()), count),
