@@ -12,6 +12,9 @@ use super::child;
 use super::failure::Failure;
 use super::out::Out;
 
+/// After SIGTERM, the time for the processes that outlive the command.
+const GRACE: Duration = Duration::from_secs(10);
+
 #[derive(Debug, Args)]
 pub(super) struct Lock {
     /// Name of the lock
@@ -64,13 +67,22 @@ impl Lock {
         let mut supervisor = child::Supervisor::new()?;
         supervisor.start(command)?;
         tokio::select! {
-            code = supervisor.wait() => Ok(ExitCode::from(code)),
+            code = wait_for_end(&mut supervisor) => code,
             lost = held.lost() => {
                 supervisor.stop(Duration::ZERO).await?;
                 Err(Failure::from(lost).hint("the command was killed because the lock was lost"))
             }
         }
     }
+}
+
+/// After SIGTERM, a shell ends before its programs, which still need the lock.
+async fn wait_for_end(supervisor: &mut child::Supervisor) -> Result<ExitCode, Failure> {
+    let code = supervisor.wait().await;
+    if supervisor.is_ending() {
+        supervisor.stop(GRACE).await?;
+    }
+    Ok(ExitCode::from(code))
 }
 
 /// Prints the key of the lock and holds the lock until interrupted.

@@ -48,6 +48,8 @@ def conflicts(run: Run) -> None:
     found, told = environment_of(run, _PROD, shop)
     expect(found, {"MAX_ITEMS": "1", "DB_PASSWORD": "s3cret"}, "values and secrets")
     ensure("nginx.conf" in told, "a document is left out without a note")
+    _, told = environment_of(run, _PROD, shop, f"--exclude={shop}/DB_PASSWORD", f"--exclude={shop}/db/password")
+    ensure(f"no secret: {shop}/DB_PASSWORD\n" in told, f"an exclusion without effect: {told}")
 
     (run.scratch / "local").write_text("DB_PASSWORD=mine\n")
     found, told = environment_of(run, {"MAX_ITEMS": "9"}, shop, "--override-file=local", "--override=MAX_ITEMS")

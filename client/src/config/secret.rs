@@ -59,7 +59,7 @@ pub(super) fn explain_old_version(error: Error) -> Error {
         return error.with_message(text);
     }
     if error.message().contains(MANIFESTS) {
-        let text = "following a whole application needs members and agents of version 0.3: upgrade them, or name documents";
+        let text = "following a whole application needs newer members and agents: upgrade them, or name documents";
         return error.with_message(text);
     }
     error

@@ -309,6 +309,7 @@ fn create_channels(url: &str, options: &Options, tls: Option<&Tls>) -> Result<Ch
                 route: route.clone(),
                 traffic: Arc::clone(&traffic),
                 is_http1: Arc::clone(&is_http1),
+                tls: None,
             };
             let fallback = Http1Fallback::new(Arc::clone(&origin), connector.clone());
             let channel = endpoint.connect_with_connector_lazy(connector);

@@ -11,8 +11,10 @@ use futures::future::{BoxFuture, poll_fn};
 use http::Uri;
 use hyper_util::client::legacy::connect::{Connected, Connection, HttpConnector};
 use hyper_util::rt::TokioIo;
+use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::UnixStream;
+use tokio_rustls::TlsConnector;
 use tonic::codegen::{Service, StdError};
 
 use crate::connect::heartbeat::Traffic;
@@ -59,13 +61,15 @@ impl Route {
     }
 }
 
-/// Opens the connections of one channel. tonic adds TLS.
+/// Opens the connections of one channel.
 #[derive(Clone)]
 pub(super) struct Connector {
     pub(super) route: Route,
     pub(super) traffic: Arc<Traffic>,
     /// Set when the endpoint has shown that it only speaks HTTP/1.
     pub(super) is_http1: Arc<AtomicBool>,
+    /// Only for HTTP/1. For HTTP/2, tonic adds TLS.
+    pub(super) tls: Option<(TlsConnector, ServerName<'static>)>,
 }
 
 impl Service<Uri> for Connector {
@@ -78,9 +82,12 @@ impl Service<Uri> for Connector {
     }
 
     fn call(&mut self, uri: Uri) -> Self::Future {
-        let Self { route, traffic, is_http1 } = self.clone();
+        let Self { route, traffic, is_http1, tls } = self.clone();
         Box::pin(async move {
-            let io = route.open(uri).await?;
+            let mut io = route.open(uri).await?;
+            if let Some((tls, name)) = tls {
+                io = Box::new(Box::pin(tls.connect(name, io)).await?);
+            }
             Ok(TokioIo::new(Socket { io, traffic, is_http1: Some(is_http1) }))
         })
     }

@@ -1,6 +1,6 @@
 //! Links: what a row takes from other rows, and an index from each linked value or secret to the layers that refer to it.
 //!
-//! The index only adds entries, so all views can share it. Whoever uses an entry checks it against the layer in their own view.
+//! The index only adds entries, so all views can share it. A reader checks each entry against the layer in its own view.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -102,7 +102,7 @@ pub(crate) fn may_be_lost(before: &[u8], after: Option<&[u8]>) -> bool {
         && !placeholders(before).eq(placeholders(after.unwrap_or_default()))
 }
 
-/// Links of layers, by what they lead to.
+/// Links of layers, by their targets.
 #[derive(Default)]
 pub(crate) struct LinkTable {
     referrers: BTreeMap<Linked, Arc<Referrers>>,

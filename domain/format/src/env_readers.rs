@@ -9,8 +9,10 @@ use super::dotenv;
 use super::variables::{self, Naming};
 use crate::value::Value;
 
-/// The maximum number of variables that a warning names for one reader.
+/// The maximum number of variables that a warning names for one reader. It is also a header,
+/// for which proxies have little room, so long names are cut.
 const NAMES_MAX: usize = 20;
+const NAME_BYTES_MAX: usize = 48;
 
 /// The program that will read an env file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -85,7 +87,11 @@ pub fn warning(file: &str) -> Option<String> {
 
     let parts = readers.into_iter().filter_map(|(reader, changes, remedy)| {
         let mut changed = lines.clone().filter(|(name, form)| changes(name, form));
-        let names: Vec<&str> = changed.by_ref().take(NAMES_MAX).map(|(name, _)| name).collect();
+        let names: Vec<&str> = changed
+            .by_ref()
+            .take(NAMES_MAX)
+            .map(|(name, _)| name.get(..NAME_BYTES_MAX).unwrap_or(name))
+            .collect();
         let more = if changed.next().is_some() { " and more" } else { "" };
         (!names.is_empty())
             .then(|| format!("{reader} would change {}{more} (use {remedy})", names.join(", ")))

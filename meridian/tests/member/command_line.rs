@@ -135,6 +135,14 @@ async fn leases_locks_and_elections_work_from_the_command_line() {
         |ran: &CommandOutput| ran.out.trim().split_once(' ').unwrap().1.parse::<i64>().unwrap();
     assert!(first.out.starts_with("l/") && token(&second) > token(&first));
     assert_eq!(run(&member, "kv get l/ --prefix").await.ok(), "", "the locks were released");
+
+    // The shell ends at SIGTERM, while its job still works.
+    let folder = tempfile::tempdir().unwrap();
+    let done = folder.path().join("done");
+    let job = r#"(trap '' TERM; kill $PPID; sleep 0.5; touch "$0") >/dev/null 2>&1; true"#;
+    run_words(&member, &["lock", "l", "--", "sh", "-c", job, done.to_str().unwrap()]).await;
+    assert!(done.exists(), "the lock was released before the end of the job");
+
     let nothing = run_words(&member, &["lock", "l", "--", "/no/such/program"]).await;
     assert_eq!(nothing.code, 127);
     member.stop().await;

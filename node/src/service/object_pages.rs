@@ -72,6 +72,7 @@ impl Reader<'_> {
                 });
                 Ok(ObjectContent { layers: layers.collect(), ..ObjectContent::default() })
             }
+
             Name::Layer(layer) => {
                 let query = config::content(&GetContentRequest {
                     layer: Some(layer.clone()),
@@ -87,6 +88,7 @@ impl Reader<'_> {
                     is_source: file.is_source,
                 })
             }
+
             Name::Schema(name) => {
                 let query = schema::get(&GetSchemaRequest { schema: name.clone() })?;
                 let body = String::from(self.read(&query).await?.source).into();

@@ -78,7 +78,7 @@ impl Supervisor {
     /// Ends all processes with SIGTERM, and after `grace` with SIGKILL.
     pub(super) async fn stop(&mut self, grace: Duration) -> Result<(), Failure> {
         let began = Instant::now();
-        let (mut remaining, mut is_asked) = (HashSet::new(), false);
+        let (mut remaining, mut is_asked) = (HashSet::new(), !self.terminated.is_empty());
         loop {
             self.reap();
             // After Ctrl-C, npm ends before its server, which is already saving its state.

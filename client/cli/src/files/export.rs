@@ -108,6 +108,9 @@ impl Export {
             for file in &files.updated {
                 out.line(format!("updated {file}"))?;
             }
+            for object in &merged.possibly_reverted {
+                out.line(format!("{object} had the values from before the last apply; if that was a revert, repeat it and apply"))?;
+            }
             for object in &merged.edited {
                 let more = if merged.other_comments.contains(object) { "; the store has other comments" } else { "" };
                 out.line(format!("kept the edits of {object}, which are not applied{more}"))?;

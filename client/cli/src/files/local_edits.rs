@@ -31,6 +31,9 @@ pub(super) struct Merged {
     pub(super) edited: BTreeSet<ConfigObject>,
     /// Those of them whose stored files have comments that the directory does not get.
     pub(super) other_comments: BTreeSet<ConfigObject>,
+    /// Files with their exported values, although others were applied since. Either another copy
+    /// of the directory has applied those, or somebody has reverted the file.
+    pub(super) possibly_reverted: Vec<ConfigObject>,
     pub(super) conflicts: Vec<String>,
 }
 
@@ -53,6 +56,10 @@ pub(super) fn merge(
     for (object, file) in &in_files {
         let stored = stored.get(object);
         if overwrite || !comparison.is_edited(object, file, stored) {
+            let differs = |other: Option<&Digest>| other.is_some_and(|it| !it.has_values_of(file));
+            if !overwrite && differs(stored) && differs(comparison.base(object)) {
+                merged.possibly_reverted.push(object.clone());
+            }
             continue;
         }
 

@@ -71,6 +71,10 @@ impl Environment {
         }
 
         let mut found = builder.found;
+        for path in sources.unused_exclusions() {
+            let name = format!("{}/{}", path.application, path.document);
+            found.note("--exclude matches no document and no secret", name);
+        }
         for (name, value) in overrides {
             match found.variables.insert(name.clone(), value.clone()) {
                 Some(_) => found.note("overridden locally", name),

@@ -78,7 +78,12 @@ impl Follower<'_> {
         application: &str,
         target: &Target,
     ) -> Result<Live<DocumentValue>, Failure> {
-        let builder = self.manifest(application, target)?.live_from(|content| {
+        let name = application.to_owned();
+        let builder = self.manifest(application, target)?.live_from(move |content| {
+            for pointer in content.binary {
+                let key = pointer.trim_start_matches("/secrets/").replace("~1", "/");
+                eprintln!("meridian: binary, and passed as Base64: {name}/{key}");
+            }
             let manifest = DocumentValue::read(content)?.value;
             let value = manifest.step("secrets").ok_or("its manifest is damaged")?.clone();
             Ok::<_, String>(DocumentValue { value, bytes: None, may_have_secrets: true })

@@ -128,6 +128,18 @@ impl<'s> Sources<'s> {
         self.excluded.iter().any(|it| it.application == application && it.document == name)
     }
 
+    /// The exclusions that match nothing. After a typo, the command gets the secret.
+    pub(super) fn unused_exclusions(&self) -> impl Iterator<Item = &DocumentPath> {
+        self.excluded.iter().filter(move |path| {
+            let is_listed = self.manifests.get(path.application.as_str()).is_some_and(|live| {
+                let manifest = live.get();
+                manifest.secrets.contains_key(&path.document)
+                    || manifest.files.contains(&path.document)
+            });
+            !is_listed && !self.named.iter().any(|source| self.paths_of(source).contains(path))
+        })
+    }
+
     /// Waits until a document or a manifest changes.
     pub(super) async fn changed(&self) {
         let manifests = self.manifests.values().map(|live| live.changed().map(drop).boxed_local());

@@ -577,7 +577,8 @@ pub(super) fn event(
     let document = EffectiveDocument {
         digest: Some(digest(&body, &answer)),
         masked: masks::first(&answer.masked, &answer.sha256, &body),
-        may_have_secrets: answer.has_secrets,
+        // A copy from the disk of an agent has no checksum, and does not say it.
+        may_have_secrets: answer.has_secrets || answer.sum == 0,
         body,
         binary: answer.binary.into(),
         revision: answer.revision,

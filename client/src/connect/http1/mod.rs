@@ -19,12 +19,12 @@ use futures::future::BoxFuture;
 use http::header::{CONTENT_TYPE, USER_AGENT};
 use http::{HeaderName, HeaderValue, Request, Response, Uri, Version};
 use http_body_util::{BodyExt as _, Full};
-use hyper_rustls::{FixedServerNameResolver, HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client as HttpClient;
 use hyper_util::rt::TokioExecutor;
 use meridian_api::rpc::{Fallback, METHODS, MethodKind};
 use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use tokio_rustls::TlsConnector;
 use tonic::body::Body;
 use tonic::codegen::{Service as _, StdError};
 use tonic::{ConnectError, Status, transport};
@@ -57,7 +57,7 @@ impl Origin {
 pub(super) struct Http1Fallback {
     origin: Arc<Origin>,
     connector: Connector,
-    client: OnceLock<Box<HttpClient<HttpsConnector<Connector>, Full<Bytes>>>>,
+    client: OnceLock<Box<HttpClient<Connector, Full<Bytes>>>>,
 }
 
 impl std::fmt::Debug for Http1Fallback {
@@ -138,7 +138,8 @@ impl Http1Fallback {
         let client = match self.client.get() {
             Some(client) => client,
             None => {
-                let connector = with_tls(self.connector.clone(), self.origin.tls.as_ref())?;
+                let tls = self.origin.tls.as_ref().map(|tls| tls_for(&self.origin.uri, tls));
+                let connector = Connector { tls: tls.transpose()?, ..self.connector.clone() };
                 let mut builder = HttpClient::builder(TokioExecutor::new());
                 builder.pool_max_idle_per_host(IDLE_CONNECTIONS_MAX);
                 self.client.get_or_init(|| Box::new(builder.build(connector)))
@@ -163,7 +164,9 @@ impl Http1Fallback {
         let kind = headers.get(CONTENT_TYPE).map(HeaderValue::as_bytes).unwrap_or_default();
         if kind.starts_with(b"application/grpc") && !headers.contains_key(Status::GRPC_STATUS) {
             if response.version() < Version::HTTP_2 {
-                return Err(needs_http2("members before version 0.3 need it"));
+                // Only the status of the answer is lost.
+                let reason = "this version of the member needs it (a write may have succeeded)";
+                return Err(needs_http2(reason));
             }
             self.origin.passes_http2.store(true, Ordering::Relaxed);
         }
@@ -188,12 +191,8 @@ fn needs_http2(reason: &str) -> StdError {
     )))
 }
 
-/// Adds TLS with the certificates that tonic uses for HTTP/2.
-fn with_tls(
-    connector: Connector,
-    tls: Option<&Tls>,
-) -> Result<HttpsConnector<Connector>, StdError> {
-    let tls = tls.cloned().unwrap_or_default();
+/// TLS with the certificates that tonic uses for HTTP/2, and the name that the server must have.
+fn tls_for(uri: &Uri, tls: &Tls) -> Result<(TlsConnector, ServerName<'static>), StdError> {
     let certificates = |pem| CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>();
     let mut roots = rustls::RootCertStore::empty();
     roots.add_parsable_certificates(certificates(&tls.ca)?);
@@ -208,9 +207,7 @@ fn with_tls(
         None => config.with_no_client_auth(),
     };
 
-    let mut builder = HttpsConnectorBuilder::new().with_tls_config(config).https_or_http();
-    if let Some(name) = tls.server_name {
-        builder = builder.with_server_name_resolver(FixedServerNameResolver::new(name.try_into()?));
-    }
-    Ok(builder.enable_http1().wrap_connector(connector))
+    let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+    let name = tls.server_name.as_deref().unwrap_or(host).to_owned();
+    Ok((Arc::new(config).into(), name.try_into()?))
 }

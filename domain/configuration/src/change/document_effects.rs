@@ -261,6 +261,7 @@ impl Comparison<'_, '_> {
             let known = self.schema_violations(&bound, old, &name, target);
             found.retain(|violation| !known.contains(violation));
         }
+
         let is_visible = || may_see(ViolationSource::Document(application, document, target));
         for mut violation in found {
             if !violation.value.is_empty() && !is_visible() {
@@ -268,6 +269,7 @@ impl Comparison<'_, '_> {
             }
             self.found.push_violation(violation);
         }
+
         let Some(new) = new else {
             return Ok(());
         };

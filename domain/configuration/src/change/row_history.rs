@@ -35,7 +35,7 @@ struct Edits {
     records: usize,
     /// Oldest first.
     by_row: BTreeMap<Bytes, VecDeque<Position>>,
-    /// The removed links, by their rows and by what they led to.
+    /// The removed links, by their rows and by their targets.
     lost_by_row: BTreeMap<Bytes, BTreeSet<Linked>>,
     lost: LinkTable,
 }
@@ -52,7 +52,7 @@ impl Edits {
         self.records += 1;
         for item in entry.record.items {
             match self.add_lost_links(view, &item) {
-                // Whoever reads this state gets the error. The rest of the history stays readable.
+                // A reader of this state gets the error. The rest of the history stays readable.
                 Err(why) if matches!(why.feature(), Some(ConfigRejection::Unreadable { .. })) => {}
                 result => result?,
             }

@@ -126,6 +126,9 @@ def values_arrive_unchanged(namespace: Namespace) -> None:
     namespace.once("config_map = [{name = 'all', secrets_of = ['shop']}]", "contains a secret")
     namespace.once("secret = [{name = 'all', secrets_of = ['shop']}]")
     assert namespace.data("secrets/all") == {"db": b"rotated", "SMTP_PASSWORD": b"a"}
+    namespace.store("mail", {"SMTP_PASSWORD": "a"})
+    namespace.once("secret = [{name = 'all', variables = ['shop/mail'], secrets_of = ['shop']}]")
+    assert namespace.data("secrets/all") == {"db": b"rotated", "SMTP_PASSWORD": b"a"}
 
     namespace.reader.run(r"printf '\0\377\1' | meridian secret put shop/key")
     namespace.reader.run("""echo '"${secret:shop/key}"' > key.json; meridian config set shop/key --file key.json""")

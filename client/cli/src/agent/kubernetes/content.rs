@@ -86,13 +86,20 @@ fn keys(
         }
     }
 
-    for (path, document, case) in &parts {
+    let mut of_documents = BTreeMap::new();
+    for (index, (path, document, case)) in parts.iter().enumerate() {
         let found = variables::from_document(document, None, Naming { case: *case, ..naming });
         for (name, value) in found.map_err(|reason| format!("{path}: {reason}"))? {
             if name.len() + 1 + value.len() > VARIABLE_BYTES_MAX {
                 return Err(format!(
                     "{name} exceeds 128 KiB, so no container would start: write it as a file"
                 ));
+            }
+            if index < entry.variables.len() {
+                of_documents.insert(name.clone(), value.clone());
+            } else if of_documents.get(&name) == Some(&value) {
+                // The document refers to the secret.
+                continue;
             }
             add(name, value.into_bytes(), path)?;
         }

@@ -231,9 +231,7 @@ impl ImportOptions {
             }
         }
         self.show(out, &plan, &found.skipped)?;
-        if let Some(application) =
-            self.application.as_ref().filter(|_| self.apply && !out.is_json())
-        {
+        if let Some(application) = self.application.as_ref().filter(|_| self.apply) {
             let env = self.env.as_ref().map(|name| format!(" --env {name}")).unwrap_or_default();
             eprintln!(
                 "meridian: a program gets them with `meridian run {application}{env} -- COMMAND`"
