@@ -78,7 +78,11 @@ def credentials(run: Run) -> dict[str, str]:
         expect(instances(run, cluster.store), [], "instances after the exit")
 
     halved = run.start(variables | {"MERIDIAN_ENDPOINTS": member.url, "MERIDIAN_CERT": ""})
-    eventually(10.0, "a key without a certificate is an error", halved.process.poll)
+
+    def is_told() -> bool:
+        return bool(halved.process.poll()) or any("both files" in line["text"] for line in halved.find("log"))
+
+    eventually(10.0, "a key without a certificate is an error or a warning", is_told)
     return variables
 
 

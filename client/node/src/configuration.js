@@ -8,6 +8,7 @@ const { nameOf } = require('./live/address.js');
 const { Live } = require('./live/live.js');
 const { createFollower, open, readDocument } = require('./live/opening.js');
 const { checkParser, parseDocument } = require('./live/parse.js');
+const { freezeData, watchingWrites } = require('./live/sharing.js');
 const { checkOptions } = require('./options.js');
 
 /** @typedef {import('./flags/context.js').FlagContext} FlagContext */
@@ -27,6 +28,7 @@ const { checkOptions } = require('./options.js');
  * @typedef {object} LiveOptions
  * @property {T} [default] the first value if neither the document nor a cached one is available
  * @property {(value: T) => unknown} [check] throws or rejects for values that the program cannot use
+ * @property {boolean} [freeze] makes writing to the value's arrays and plain objects an error instead of a warning
  * @property {number} [timeoutMs] how long to wait for the cluster; default 2,000 with a cached value or a default
  */
 
@@ -188,10 +190,18 @@ class Document {
    */
   async live(parser = (json) => json, options = {}) {
     checkParser(parser);
-    checkOptions('live', options, ['default', 'check', 'timeoutMs']);
+    checkOptions('live', options, ['default', 'check', 'freeze', 'timeoutMs']);
     const name = nameOf(this.#address);
+
+    const advice = 'copy a part before changing it; the option `freeze` of `live` shows the place';
+    const warn = () => this.#session.logger.warn(`${name}: a reader has changed the shared value; ${advice}`);
+    /** @type {(data: unknown) => void} */
+    const protect = options.freeze
+      ? freezeData
+      : watchingWrites(() => follower.hasEnded || this.#session.isClosed, warn);
+
     /** @param {import('./live/follower.js').Content} content */
-    const parse = (content) => parseDocument(content, name, parser, options.check, true);
+    const parse = (content) => parseDocument(content, name, parser, options.check, protect);
     const binding = { session: this.#session, address: this.#address, parse };
     const follower = createFollower(/** @type {T} */ (options.default), binding, this.#cache);
     await open(follower, { hasDefault: 'default' in options, timeoutMs: options.timeoutMs });

@@ -71,12 +71,12 @@ class Settings {
       cert: options.cert ?? variable('CERT'),
       key: options.key ?? variable('KEY'),
     };
-    if (!this.files.cert !== !this.files.key) {
-      throw new TypeError('a client certificate needs both files: the certificate and its key');
-    }
     this.instance = instanceName(options.instance ?? variable('INSTANCE') ?? hostname());
     this.timeoutMs = options.timeoutMs ?? 10_000;
     this.logger = options.logger ?? { ...CONSOLE };
+    if (!this.files.cert !== !this.files.key) {
+      this.logger.warn('no client certificate is used: it needs both files, the certificate and its key');
+    }
     this.environment = variable('ENVIRONMENT') ?? '';
     this.region = variable('REGION') ?? '';
     this.cache = variable('CACHE');

@@ -29,6 +29,10 @@ export type LiveOptions<T> = {
      */
     check?: ((value: T) => unknown) | undefined;
     /**
+     * makes writing to the value's arrays and plain objects an error instead of a warning
+     */
+    freeze?: boolean | undefined;
+    /**
      * how long to wait for the cluster; default 2,000 with a cached value or a default
      */
     timeoutMs?: number | undefined;
@@ -52,6 +56,7 @@ export type FlagValue<T> = T extends boolean ? boolean : T extends string ? stri
  * @typedef {object} LiveOptions
  * @property {T} [default] the first value if neither the document nor a cached one is available
  * @property {(value: T) => unknown} [check] throws or rejects for values that the program cannot use
+ * @property {boolean} [freeze] makes writing to the value's arrays and plain objects an error instead of a warning
  * @property {number} [timeoutMs] how long to wait for the cluster; default 2,000 with a cached value or a default
  */
 /**

@@ -35,6 +35,8 @@ class Member(ThreadingHTTPServer):
         self.streams = 0
         self.epoch = 0
         self.paths: list[str] = []
+        # Of each last report; None if it names none.
+        self.exit_codes: list[str | None] = []
         self.replies: dict[str, Callable[[Any], Reply | None]] = {}
         self.url = f"http://127.0.0.1:{self.server_port}"
         threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
@@ -61,6 +63,8 @@ class _Answers(BaseHTTPRequestHandler):
         request = json.loads(self.rfile.read(int(self.headers["Content-Length"] or 0)) or "{}")
         if "Meridian-Probe" not in self.headers:
             self.server.paths.append(self.path)
+        if self.command == "PUT" and request.get("documents") == []:
+            self.server.exit_codes.append(self.headers["Meridian-Exit-Code"])
         reply = self.server.replies.get(self.path, lambda _: None)(request)
         if reply is None and self.headers["Accept"] == "text/event-stream":
             self.server.streams += 1

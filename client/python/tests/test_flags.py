@@ -4,6 +4,7 @@ import asyncio
 import logging
 import queue
 import threading
+import types
 import uuid
 from datetime import date
 from decimal import Decimal
@@ -91,6 +92,14 @@ class Flags(WithMember):
                 [line] = logs.output
                 self.assertIn(f"flag {name}", line)
                 self.assertNotIn("private", line)
+
+    def test_a_record_loses_only_the_fields_that_refer_back_to_it(self) -> None:
+        user = types.SimpleNamespace(plan="pro")
+        user.team = types.SimpleNamespace(owner=user, members=[user])
+        self.server.replies[f"{_OFREP}/evaluate/flags/stored"] = lambda sent: Reply(
+            200, {"value": sent["context"], "reason": "SPLIT"}
+        )
+        self.assertEqual(self.checkout.evaluate_flag("stored", {"user": user})["value"], {"user": {"plan": "pro"}})
 
     def test_warnings_are_limited(self) -> None:
         logging.disable(logging.NOTSET)

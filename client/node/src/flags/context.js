@@ -11,6 +11,7 @@ const { isMap, isSet, isTypedArray } = require('node:util').types;
 
 const TARGETING_KEY = 'targetingKey';
 const DEPTH_MAX = 32;
+const WHOLE_MAX = Number.MAX_SAFE_INTEGER;
 
 /**
  * A value as JSON has it, without converting its parts. Undefined if JSON omits it.
@@ -36,8 +37,9 @@ function plain(value) {
 /** @param {any} value */
 function plainObject(value) {
   if (typeof value.toJSON === 'function') {
-    // The JSON of decimal.js, big.js and Prisma's decimals is a text.
-    return typeof value.toNumber === 'function' ? plain(Number(value.toNumber())) : value.toJSON();
+    // The JSON of decimal.js, big.js and Prisma's decimals is a text. A large one stays exact, because it can be an id.
+    const isNumber = typeof value.toNumber === 'function' && !(Math.abs(Number(String(value))) > WHOLE_MAX);
+    return isNumber ? plain(Number(value.toNumber())) : value.toJSON();
   }
   if (!(Symbol.iterator in value)) return value;
   if (isMap(value)) return Object.fromEntries(value);
@@ -117,13 +119,21 @@ function jsonContext(context) {
  * @param {number} depth
  * @returns {any}
  */
-function toJson(value, depth) {
+function toJson(value, depth, isInGetter = false) {
   if (typeof value !== 'object' || value === null) return value;
   if (depth > DEPTH_MAX) throw new TypeError(`the context has more than ${DEPTH_MAX} levels, or contains itself`);
-  if (Array.isArray(value)) return Array.from(value, (element) => toJson(plain(element), depth + 1) ?? null);
+  const convert = (/** @type {unknown} */ part) => toJson(plain(part), depth + 1, isInGetter);
+  if (Array.isArray(value)) return Array.from(value, (element) => convert(element) ?? null);
 
-  const names = [...Object.keys(value), ...gettersOf(value)];
-  const entries = names.map((name) => [name, toJson(plain(value[name]), depth + 1)]);
+  const entries = Object.entries(value).map(([name, part]) => [name, convert(part)]);
+  for (const name of gettersOf(value)) {
+    try {
+      entries.push([name, toJson(plain(value[name]), depth + 1, true)]);
+    } catch (error) {
+      // A getter that fails or leads back is omitted. Only the outermost one, so that the first cycle ends the search.
+      if (isInGetter) throw error;
+    }
+  }
   return Object.fromEntries(entries.filter(([, part]) => part !== undefined));
 }
 

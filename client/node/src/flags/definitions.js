@@ -2,7 +2,6 @@
 'use strict';
 
 const { InvalidDocument, namesOf } = require('../errors.js');
-const { freezeData } = require('../live/freeze.js');
 const { compileRules } = require('./logic.js');
 
 /** @typedef {import('./answer.js').FlagAnswer} FlagAnswer */
@@ -31,7 +30,7 @@ class Flag {
     const metadata = Object.freeze(Object.fromEntries(entries.filter(([, value]) => value !== null)));
     const { state, variants, defaultVariant: variant, targeting } = definition;
     for (const [name, value] of Object.entries(variants)) {
-      this.#answers.set(name, { value: freezeData(value), variant: name, reason: 'TARGETING_MATCH', metadata });
+      this.#answers.set(name, { value, variant: name, reason: 'TARGETING_MATCH', metadata });
     }
     const isOn = state === 'ENABLED';
     const otherwise = isOn ? this.#answers.get(variant) : undefined;

@@ -10,7 +10,6 @@ const { createHash } = require('node:crypto');
 
 const { errorOfAnswer, jsonOf } = require('../connection/answer.js');
 const { MeridianError, asMeridianError, unavailable } = require('../errors.js');
-const { freezeData } = require('../live/freeze.js');
 const { ofrepPathOf } = require('../live/address.js');
 const { within } = require('../time.js');
 const { failure } = require('./answer.js');
@@ -128,7 +127,6 @@ class RemoteFlags {
       this.#trouble = undefined;
       this.#isWarned = false;
       if (name === ALL_FLAGS && !answer.errorCode) return { value: answer.flags };
-      freezeData(answer.value);
       if (results !== this.#results) return answer;
       // A constant, such as that of a killed flag, replaces the results for all contexts.
       const isConstant = ['STATIC', 'DISABLED'].includes(answer.reason);

@@ -3,7 +3,6 @@
 
 const { InvalidDocument, namesOf } = require('../errors.js');
 const { within } = require('../time.js');
-const { freezeData } = require('./freeze.js');
 const { parseJson } = require('./json.js');
 
 /**
@@ -48,10 +47,10 @@ function checkParser(parser) {
  * @param {string} name the document, for errors
  * @param {Parser<T>} parser
  * @param {(value: T) => unknown} [check]
- * @param {boolean} [isShared] whether several readers get the value
+ * @param {(data: unknown) => void} [protect] gets the data that several readers will share
  * @returns {Promise<T>}
  */
-async function parseDocument({ text, masked: [masked] }, name, parser, check, isShared = false) {
+async function parseDocument({ text, masked: [masked] }, name, parser, check, protect) {
   if (masked !== undefined) throw new InvalidDocument(namesOf(masked), 'the caller may not read this secret', name);
   const parse = async () => {
     const json = parseJson(text);
@@ -59,8 +58,8 @@ async function parseDocument({ text, masked: [masked] }, name, parser, check, is
     if ('issues' in result && result.issues) throw result;
     const { value } = /** @type {{ value: T }} */ (result);
     await check?.(value);
-    // The result of a function can refer to objects of the program, so only its parts from the document are frozen.
-    if (isShared) freezeData('~standard' in parser ? value : json);
+    // The result of a function can refer to objects of the program, so only its parts from the document count.
+    protect?.('~standard' in parser ? value : json);
     return { value };
   };
   const parsed = await within(CHECK_MS, parse()).catch((error) => {

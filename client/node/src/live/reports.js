@@ -62,11 +62,14 @@ class Reports {
     if (this.#session.settings.instance) for (const name of this.#collect().keys()) this.#reported.add(name);
   }
 
-  /** The requests that remove this process from its instance. */
+  /** The requests that remove this process from its instance, when it exits with code 0. */
   lastCalls() {
     if (this.#session.members.isAway) return [];
     this.noteFollowed();
-    return [...this.#reported].map((application) => this.#call(application, [], false, this.#nextNumber()));
+    return [...this.#reported].map((application) => {
+      const call = this.#call(application, [], false, this.#nextNumber());
+      return { ...call, headers: { ...call.headers, 'Meridian-Exit-Code': '0' } };
+    });
   }
 
   #nextNumber() {

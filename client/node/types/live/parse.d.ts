@@ -35,10 +35,10 @@ export function checkParser(parser: any): void;
  * @param {string} name the document, for errors
  * @param {Parser<T>} parser
  * @param {(value: T) => unknown} [check]
- * @param {boolean} [isShared] whether several readers get the value
+ * @param {(data: unknown) => void} [protect] gets the data that several readers will share
  * @returns {Promise<T>}
  */
 export function parseDocument<T>({ text, masked: [masked] }: {
     text: string;
     masked: string[];
-}, name: string, parser: Parser<T>, check?: (value: T) => unknown, isShared?: boolean): Promise<T>;
+}, name: string, parser: Parser<T>, check?: (value: T) => unknown, protect?: (data: unknown) => void): Promise<T>;

@@ -19,7 +19,50 @@ export class Reports {
     end(): Promise<void>;
     /** Members know a process from its streams, so it needs a last report even if it ends before its first one. */
     noteFollowed(): void;
-    /** The requests that remove this process from its instance. */
-    lastCalls(): import("../connection/members.js").Call[];
+    /** The requests that remove this process from its instance, when it exits with code 0. */
+    lastCalls(): {
+        headers: {
+            'Meridian-Exit-Code': string;
+        };
+        method: string;
+        path: string;
+        /**
+         * sent as JSON, unless it is a `Buffer`
+         */
+        body?: unknown;
+        signal?: AbortSignal | undefined;
+        /**
+         * default: that of the client
+         */
+        timeoutMs?: number | undefined;
+        /**
+         * when this time has begun, by `performance.now`; default: now
+         */
+        began?: number | undefined;
+        /**
+         * how long to wait for one member at first
+         */
+        attemptMs?: number | undefined;
+        /**
+         * asks each member once at most, and waits for no refusal to end
+         */
+        cannotWait?: boolean | undefined;
+        /**
+         * is sent although members have asked for a pause
+         */
+        isUrgent?: boolean | undefined;
+        /**
+         * the error says if the outcome is unknown
+         */
+        isWrite?: boolean | undefined;
+        /**
+         * statuses besides 2xx that are no errors
+         */
+        accept?: number[] | undefined;
+        /**
+         * one that the JSON of a successful answer has
+         */
+        field?: string | undefined;
+    }[];
     #private;
 }

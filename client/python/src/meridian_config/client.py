@@ -135,7 +135,7 @@ class Client:
         self._session.reports.count(has_failed)
 
     def close(self) -> None:
-        """Flushes, revokes the leases, and ends all threads and connections, as the end of the program does. Live values stay."""
+        """Flushes, revokes the leases, and ends all threads and connections. Live values keep their last value."""
         self._session.close()
 
     close_async = awaitable(close)

@@ -34,8 +34,8 @@ class Heir(Protocol):
     def catch_up(self, deadline: float) -> None:
         """Waits until the values are current."""
 
-    def close(self, *, has_crashed: bool = False, is_exit: bool = False) -> None:
-        """Ends the threads."""
+    def finish(self, has_failed: bool | None) -> None:
+        """Sends the last requests of the process. ``has_failed`` is None if the exit code is unknown."""
 
 
 heirs: "weakref.WeakSet[Heir]" = weakref.WeakSet()

@@ -40,6 +40,7 @@ class Reports:
     def _begin_process(self, fork: int) -> None:
         self._fork = fork
         self._number = 0
+        self._has_ended = False
         self._reported: set[str] = set()
         self._counting = threading.Lock()
         self._requests = [0, 0]
@@ -80,8 +81,8 @@ class Reports:
         """Returns the seconds until the next report of each application."""
         pauses = []
         with self._sending:
-            for application, body in self._bodies().items():
-                if self._session.is_closed:
+            for application, body in self._bodies(self._session.bindings()).items():
+                if self._session.is_closed or self._has_ended:
                     return []
                 try:
                     pauses.append(self._send(application, body, _TIMEOUT_SECONDS) * random.uniform(0.9, 1.0))
@@ -94,25 +95,26 @@ class Reports:
                         log.warning("cannot report which configuration this instance uses: %s", error)
         return pauses
 
-    def end(self, bindings: list[Binding[Any]], timeout: float) -> None:
-        """Removes this process, when the client is closed with these values."""
-        if self._session.members.is_away or not self._sending.acquire(timeout=timeout):
+    def end(self, bindings: list[Binding[Any]], timeout: float, *, has_succeeded: bool = False) -> None:
+        """Removes this process, which has used these values. ``has_succeeded``: its exit code is known to be 0."""
+        had_ended, self._has_ended = self._has_ended, True
+        if had_ended or self._session.members.is_away or not self._sending.acquire(timeout=timeout):
             return
         try:
             # Also before the first report, because members know the process from its stream.
             sources = [binding.source for binding in bindings if self.instance and binding.is_reported()]
             self._reported |= {source.address.application for source in sources if source}
-            for application, body in self._bodies().items():
-                self._send(application, body, timeout)
+            for application, body in self._bodies([]).items():
+                self._send(application, body, timeout, has_succeeded=has_succeeded)
         except MeridianError as error:
             log.debug("the instance is not removed from the reports: %s", error)
         finally:
             self._sending.release()
 
-    def _bodies(self) -> dict[str, dict[str, Any]]:
+    def _bodies(self, bindings: list[Binding[Any]]) -> dict[str, dict[str, Any]]:
         documents: dict[str, dict[Hashable, dict[str, Any]]] = {name: {} for name in self._reported}
         taking_part = set()
-        for binding in self._session.bindings():
+        for binding in bindings:
             if binding.source is None or not binding.is_reported():
                 continue
             address, message = binding.source.address, document_message(binding)
@@ -134,16 +136,19 @@ class Reports:
             for application, found in documents.items()
         }
 
-    def _send(self, application: str, body: dict[str, Any], timeout: float) -> float:
+    def _send(self, application: str, body: dict[str, Any], timeout: float, *, has_succeeded: bool = False) -> float:
         """Returns the seconds until the next report."""
         path = f"/v1/applications/{quote(application, safe='')}/instances/{quote(self.instance, safe='')}"
         headers = {"Meridian-Process": str(self._session.process)}
+        if has_succeeded:
+            headers["Meridian-Exit-Code"] = "0"
+
         self._reported.add(application)
         answer = self._session.request(Request("PUT", path, body, headers, expects="interval_seconds"), timeout)
         if not body["documents"]:
             self._reported.discard(application)
         self._needs_own_name = answer.headers.get("meridian-processes") != "true"
-        if not self._session.is_closed and self._rename():
+        if not (self._session.is_closed or self._has_ended) and self._rename():
             for feed in self._session.feeds():
                 feed.reconnect()
         fields = answer.json()

@@ -46,6 +46,7 @@ class Session:
         self.members = Members(settings)
         self.reports = Reports(self)
         self.is_closed = False
+        self.is_exiting = False
         self.flags: dict[Hashable, Flags] = {}
         self.watches: set[Watch] = set()
         self._feeds: dict[Hashable, Feed] = {}
@@ -188,8 +189,16 @@ class Session:
             message = f"events or the usage of flags still wait for a member at {self.members.addresses()}"
             raise Unavailable(message, code="UNAVAILABLE")
 
-    def close(self, *, has_crashed: bool = False, is_exit: bool = False) -> None:
-        """After a crash, the process stays in the reports. At its exit, it waits for no callback."""
+    def finish(self, has_failed: bool | None) -> None:
+        """Sends the last requests of the process. The client stays open for the program's own exit handlers and threads."""
+        self.is_exiting = True
+        self._send_last_events()
+        if not has_failed:
+            self.reports.end(self.bindings(), _FAREWELL_SECONDS, has_succeeded=has_failed is False)
+        self._finish_cache(time.monotonic() + _FAREWELL_SECONDS)
+
+    def close(self, *, has_crashed: bool = False) -> None:
+        """After a crash, the process stays in the reports."""
         fork.notice()
         with self.lock:
             if self.is_closed:
@@ -214,14 +223,17 @@ class Session:
         self.members.close()
         deadline = time.monotonic() + _CLOSE_SECONDS
         for follower in (*feeds, *watches, self.registrar.watch):
-            follower.join(0.0 if is_exit else deadline)
+            follower.join(deadline)
+        self._finish_cache(deadline)
+        for worker in workers:
+            worker.join(deadline)
+
+    def _finish_cache(self, deadline: float) -> None:
         unwritten = self.disk.close()
         self.disk.join(deadline)
         # The next start may need the last documents.
         for write in unwritten:
             write()
-        for worker in workers:
-            worker.join(0.0 if is_exit else deadline)
 
     def _say_farewell(self) -> None:
         """Revokes the leases, and sends events and the usage of flags."""
@@ -229,6 +241,9 @@ class Session:
         deadline = time.monotonic() + _CLOSE_SECONDS
         for lease in list(self.leases):
             lease._end(deadline - time.monotonic())
+        self._send_last_events()
+
+    def _send_last_events(self) -> None:
         deadline = time.monotonic() + _LAST_EVENTS_SECONDS
         for flags in list(self.flags.values()):
             flags.flush(deadline)

@@ -2,6 +2,7 @@
 
 import functools
 import inspect
+import logging
 import os
 import platform
 import re
@@ -14,6 +15,7 @@ from urllib.parse import urlsplit
 
 Folder = str | os.PathLike[str] | None
 F = TypeVar("F", bound=Callable[..., Any])
+log = logging.getLogger("meridian")
 
 _DEFAULT_ENDPOINT = "http://127.0.0.1:2379"
 _DEFAULT_PORTS = {"http": 80, "https": 443}
@@ -97,7 +99,7 @@ class Settings:
         # A file wins over a token, and both in the code win over the variables.
         token_file = choose("token_file") if given["token"] is None or given["token_file"] is not None else None
         if choose("key") and not choose("cert"):
-            raise ValueError("a client certificate needs both files: the certificate and its key")
+            log.warning("no client certificate is used: it needs both files, the certificate and its key")
         if instance is None:
             instance = os.environ.get("MERIDIAN_INSTANCE") or platform.node()
         return cls(

@@ -1,4 +1,4 @@
-"""Closes the clients that are still open when the process ends, and distinguishes a normal end from a crash.
+"""Flushes the clients that are still open when the process ends, and distinguishes a normal end from a crash.
 
 `atexit` does not learn the exit code, and does not run in the workers of `multiprocessing` and Celery, which end with `os._exit`. So
 `sys.exit` and `os._exit` are wrapped. Signals are left to the program.
@@ -6,11 +6,14 @@
 
 import atexit
 import contextlib
+import dis
 import functools
 import os
 import sys
 import threading
-from typing import Any, NoReturn
+from collections.abc import Callable
+from types import FrameType, ModuleType
+from typing import Any
 
 from . import fork
 
@@ -18,8 +21,7 @@ _SECONDS_MAX = 3.0
 # The exit code of a worker that Celery replaces after a number of tasks.
 _CELERY_RECYCLE = 155
 
-_sys_exit, _os_exit = sys.exit, os._exit
-# The status of the last `sys.exit`, by process.
+# The status of the main thread's last `sys.exit`, by process.
 _statuses: dict[int, object] = {}
 
 
@@ -32,36 +34,70 @@ def _is_failure(status: object) -> bool:
     return status not in (None, 0) and not (status == _CELERY_RECYCLE and "billiard" in sys.modules)
 
 
-def _close_all(has_crashed: bool) -> None:
+def _find_script() -> FrameType | None:
+    """The outermost frame of the program. None in an embedded interpreter, such as that of uWSGI."""
+    frame = sys._current_frames().get(threading.main_thread().ident or 0)
+    while frame and frame.f_back:
+        frame = frame.f_back
+    return frame if frame and frame.f_globals.get("__name__") in ("__main__", "runpy") else None
+
+
+def _has_script_returned() -> bool:
+    """If so, the program has caught all earlier exceptions and calls of `sys.exit`."""
+    global _script
+    # The frame would delay the finalizers of the script's variables.
+    script, _script = _script, None
+    return script is not None and dis.opname[script.f_code.co_code[script.f_lasti]].startswith("RETURN_")
+
+
+def _finish_all(has_failed: bool | None) -> None:
     for heir in fork.running_heirs():
-        heir.close(has_crashed=has_crashed, is_exit=True)
+        heir.finish(has_failed)
 
 
 def _at_exit() -> None:
-    # An interactive interpreter survives its exceptions.
-    uncaught = None if hasattr(sys, "ps1") else getattr(sys, "last_value", None)
-    _close_all(is_crash(uncaught) or _is_failure(_statuses.get(os.getpid())))
+    if _has_script_returned() or hasattr(sys, "ps1"):
+        _finish_all(has_failed=False)
+    elif is_crash(getattr(sys, "last_value", None)):
+        _finish_all(has_failed=True)
+    else:
+        # The status of `raise SystemExit` is unknown.
+        _finish_all(_is_failure(_statuses[os.getpid()]) if os.getpid() in _statuses else None)
 
 
-@functools.wraps(_sys_exit)
-def _note_and_exit(status: Any = None, /) -> NoReturn:
-    _statuses[os.getpid()] = status
-    _sys_exit(status)
+def _before_sys_exit(status: object = None) -> None:
+    # In another thread, it ends only that thread.
+    if threading.current_thread() is threading.main_thread():
+        _statuses[os.getpid()] = status
 
 
-@functools.wraps(_os_exit)
-def _close_and_exit(status: int) -> NoReturn:
+def _before_os_exit(status: int) -> None:
     # The process must end in any case, even from a signal handler that has interrupted the holder of a lock.
-    with contextlib.suppress(BaseException):
-        if fork.running_heirs():
-            closing = threading.Thread(target=_close_all, args=(_is_failure(status),), daemon=True)
-            closing.start()
-            closing.join(_SECONDS_MAX)
-    _os_exit(status)
+    if fork.running_heirs():
+        finishing = threading.Thread(target=_finish_all, args=(_is_failure(status),), daemon=True)
+        finishing.start()
+        finishing.join(_SECONDS_MAX)
+
+
+class _ObservedExit:
+    """Stands for a built-in function. A plain function would become a method if a class had it as an attribute."""
+
+    def __init__(self, module: ModuleType, name: str, before: Callable[..., None]) -> None:
+        functools.update_wrapper(self, getattr(module, name))
+        self._exit, self._name, self._before = getattr(module, name), name, before
+        self.__module__ = module.__name__
+
+    def __call__(self, *arguments: Any, **named: Any) -> Any:
+        with contextlib.suppress(BaseException):
+            self._before(*arguments, **named)
+        return self._exit(*arguments, **named)
+
+    def __reduce__(self) -> str:
+        return self._name
 
 
 # At the import, because `sys.exit(main())` looks the function up before `main` creates a client.
-sys.exit, os._exit = _note_and_exit, _close_and_exit
-# `pickle` finds a function by these names, and that of the original is `posix`.
-_close_and_exit.__module__ = "os"
+sys.exit = _ObservedExit(sys, "exit", _before_sys_exit)
+os._exit = _ObservedExit(os, "_exit", _before_os_exit)
+_script: FrameType | None = _find_script()
 atexit.register(_at_exit)

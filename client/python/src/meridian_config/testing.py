@@ -152,8 +152,8 @@ class _FakeSession(Session):
     def watch_claims(self, keys: Set[bytes]) -> None:
         """`_answer_keys` passes the events on."""
 
-    def close(self, *, has_crashed: bool = False, is_exit: bool = False) -> None:
-        super().close(has_crashed=has_crashed, is_exit=is_exit)
+    def close(self, *, has_crashed: bool = False) -> None:
+        super().close(has_crashed=has_crashed)
         opened, self._opened = self._opened, []
         for binding in opened:
             binding.close()

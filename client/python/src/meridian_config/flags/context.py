@@ -1,11 +1,12 @@
 """Evaluation contexts: the JSON values that Python's types stand for."""
 
+import contextlib
 import dataclasses
 import datetime
 import enum
 import math
 import numbers
-from collections.abc import Collection, Mapping, Sequence, Set, ValuesView
+from collections.abc import Callable, Collection, Mapping, Sequence, Set, ValuesView
 from decimal import Decimal
 from types import SimpleNamespace
 from typing import Any
@@ -48,12 +49,32 @@ def key_text(value: object) -> str | None:
 
 def to_json(value: Any, depth: int = 0) -> Any:
     """The value as a member gets it. Raises `InvalidContext`."""
+    if depth > _DEPTH_MAX or type(value) in (str, int, dict, list) or _field_names(value) is None:
+        return _converted(value, depth, to_json)
+
+    # Models often refer back to their owner. Such a field must not cost the whole evaluation or event.
+    fields = plain(value)
+    if type(fields) is not dict:
+        return _whole(fields, depth)
+    converted = {}
+    for name, field in fields.items():
+        with contextlib.suppress(InvalidContext):
+            converted[str(name)] = _whole(field, depth + 1)
+    return converted
+
+
+def _whole(value: Any, depth: int) -> Any:
+    """Omits nothing, so that the first cycle ends the search."""
+    return _converted(value, depth, _whole)
+
+
+def _converted(value: Any, depth: int, convert_part: Callable[[Any, int], Any]) -> Any:
     if depth > _DEPTH_MAX:
         raise InvalidContext(f"the context has more than {_DEPTH_MAX} levels, or contains itself")
     value = plain(value)
     if type(value) is dict:
-        return {str(plain(name)): to_json(inner, depth + 1) for name, inner in value.items()}
-    return [to_json(inner, depth + 1) for inner in value] if type(value) is list else value
+        return {str(plain(name)): convert_part(inner, depth + 1) for name, inner in value.items()}
+    return [convert_part(inner, depth + 1) for inner in value] if type(value) is list else value
 
 
 def plain(value: Any) -> Any:
@@ -79,11 +100,18 @@ def plain(value: Any) -> Any:
         return plain(value.root)
     if (names := _field_names(value)) is not None:
         is_id = len(names) == 1 and "__str__" in vars(type(value))
-        return str(value) if is_id else {name: getattr(value, name, None) for name in names}
+        return str(value) if is_id else {name: _field(value, name) for name in names}
     if hasattr(type(value), "tolist"):
         # Arrays and scalars of NumPy.
         return plain(value.tolist())
     return list(value) if isinstance(value, Sequence | Set | ValuesView) else str(value)
+
+
+def _field(record: object, name: str) -> Any:
+    """A computed or lazily loaded field can fail. It is missing then."""
+    with contextlib.suppress(Exception):
+        return getattr(record, name)
+    return None
 
 
 def _number(value: Any) -> int | float | None:

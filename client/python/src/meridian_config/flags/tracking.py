@@ -82,8 +82,8 @@ class Tracking:
             finally:
                 self._sending.release()
 
-        if not is_sent and self._session.is_closed:
-            self._warn("no member has answered before the client was closed")
+        if not is_sent and (self._session.is_closed or self._session.is_exiting):
+            self._warn("no member has answered before the client or the program ended")
         elif not is_sent:
             self._send_after(_RETRY_SECONDS)
         return is_sent

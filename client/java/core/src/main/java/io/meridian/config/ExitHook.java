@@ -11,6 +11,9 @@ import java.util.Arrays;
 final class ExitHook {
   private static final long FLUSH_MILLIS = 2_000;
 
+  /** Null if this JVM does not tell it. */
+  private static final ExitStatus STATUS = isStatusLogged() ? new ExitStatus() : null;
+
   private static volatile boolean hasMainFailed;
 
   static {
@@ -36,6 +39,13 @@ final class ExitHook {
     }
   }
 
+  /** Other managers ignore filters, or would print the entry. */
+  private static boolean isStatusLogged() {
+    return Runtime.version().feature() >= 21
+        && ModuleLayer.boot().findModule("java.logging").isPresent()
+        && System.getProperty("java.util.logging.manager") == null;
+  }
+
   private static void observe(Thread main) {
     Thread.UncaughtExceptionHandler earlier = main.getUncaughtExceptionHandler();
     main.setUncaughtExceptionHandler(
@@ -47,15 +57,18 @@ final class ExitHook {
 
   private static void run(MeridianClient client) {
     client.flags().flushLast(FLUSH_MILLIS);
-    // A hook cannot learn the status of System.exit, and a missed crash would let a harmful rollout continue.
-    if (!hasMainFailed && !isExitCalled()) {
-      client.reports().close();
+
+    // An unknown status counts as a failure, because a missed crash would let a harmful rollout continue.
+    boolean isZero = STATUS != null && STATUS.isZero();
+    if (!hasMainFailed && (isZero || !isCalled("java.lang.Runtime", "exit"))) {
+      // The JVM calls this method when the last thread has ended, and another one after a signal.
+      client.reports().close(isZero || isCalled("java.lang.Shutdown", "shutdown"));
     }
   }
 
-  private static boolean isExitCalled() {
+  private static boolean isCalled(String type, String method) {
     return Thread.getAllStackTraces().values().stream()
         .flatMap(Arrays::stream)
-        .anyMatch(frame -> frame.getClassName().equals(Runtime.class.getName()) && frame.getMethodName().equals("exit"));
+        .anyMatch(frame -> frame.getClassName().equals(type) && frame.getMethodName().equals(method));
   }
 }

@@ -179,7 +179,7 @@ public final class MeridianClient implements AutoCloseable {
     callbacks.close(CLOSE_MILLIS);
     cache.close(CLOSE_MILLIS);
     flags.flushLast(CLOSE_MILLIS);
-    reports.close();
+    reports.close(false);
     timers.close();
     members.close();
     flags.close(CLOSE_MILLIS);

@@ -40,6 +40,7 @@ final class Reporter implements Runnable {
   private boolean isStarted;
   private boolean isChanged;
   private boolean isClosed;
+  private volatile boolean hasSucceeded;
   private long number;
   private long intervalMillis = FAILURE_MILLIS;
   private long spreadMillis = 500;
@@ -123,6 +124,7 @@ final class Reporter implements Runnable {
         "/v1/applications/" + Document.encoded(application) + "/instances/" + Document.encoded(client.settings().instance());
     try {
       Request request = Request.json("PUT", path, report).with(PROCESS, client.process()).expecting("");
+      request = hasSucceeded ? request.with("Meridian-Exit-Code", "0") : request;
       Map<String, String> advice = Json.membersOrNone(client.members().send(request, millis).body());
       synchronized (this) {
         if (documents.isEmpty()) {
@@ -138,11 +140,12 @@ final class Reporter implements Runnable {
     }
   }
 
-  /** Tells the cluster that this process has ended. */
-  void close() {
+  /** Tells the cluster that this process has ended. {@code isSuccess}: its exit code is known to be 0. */
+  void close(boolean isSuccess) {
     List<String> applications;
     synchronized (this) {
       isClosed = true;
+      hasSucceeded |= isSuccess;
       applications = List.copyOf(reported);
       notifyAll();
     }
