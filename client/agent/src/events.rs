@@ -378,7 +378,7 @@ mod tests {
         let member = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let address = member.local_addr().unwrap().to_string();
         let client = Client::lazy([address], Options::default()).unwrap();
-        let feeds = Feeds::new(client, None, &GroupTarget::default(), &[]);
+        let feeds = Feeds::new(client, None, &GroupTarget::default(), vec![]);
         let open = || {
             let reading = feeds.follow(&GroupTarget::default(), vec!["shop/limits".into()]);
             let permit = Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap();

@@ -123,9 +123,9 @@ impl Feeds {
         client: Client,
         cache: Option<PathBuf>,
         own: &GroupTarget,
-        prefetch: &[String],
+        prefetch: Vec<Arc<str>>,
     ) -> Arc<Self> {
-        let names: BTreeSet<Arc<str>> = prefetch.iter().map(|name| name.as_str().into()).collect();
+        let names: BTreeSet<Arc<str>> = prefetch.into_iter().collect();
         let feeds = Arc::new(Self {
             client,
             cache,
@@ -349,7 +349,7 @@ mod tests {
         let member = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = member.local_addr().unwrap().to_string();
         let client = Client::lazy([address], Options::default()).unwrap();
-        (Feeds::new(client, None, &GroupTarget::default(), &[]), member)
+        (Feeds::new(client, None, &GroupTarget::default(), vec![]), member)
     }
 
     #[tokio::test]

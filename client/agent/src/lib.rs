@@ -14,6 +14,7 @@
 
 mod access;
 mod answer;
+mod applications;
 mod definitions;
 mod documents;
 mod events;

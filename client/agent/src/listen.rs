@@ -104,6 +104,7 @@ impl Endpoint {
             tokio::select! {
                 () = stopped.cancelled() => {}
                 () = router.feeds.sweep() => {}
+                () = router.applications.keep(&router.feeds) => {}
                 () = router.feeds.log_outages() => {}
                 () = router.watch_credential() => {}
                 () = router.relay.send_reports() => {}

@@ -24,6 +24,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::access::Access;
 use crate::answer::{Problem, json_response, status, with_source};
+use crate::applications::{self, Applications};
 use crate::definitions::{Converter, FlagForm};
 use crate::documents;
 use crate::events::{EventStream, Form, Subscription};
@@ -56,6 +57,7 @@ pub struct Router {
     pub own: Target,
     pub access: Access,
     pub feeds: Arc<Feeds>,
+    pub applications: Applications,
     flags: FlagSets,
     converter: Arc<Converter>,
     secrets: Arc<Secrets>,
@@ -103,10 +105,12 @@ impl Router {
         };
         let cache = own.cache.clone();
         let refusal = Arc::new(Refusal::new(client.clone()));
+        let (manifests, documents) = applications::split(&settings.prefetch);
         Ok(Self {
             client: client.clone(),
             access: Access::new(settings.token_file.clone())?,
-            feeds: Feeds::new(client.clone(), cache.clone(), &target, &settings.prefetch),
+            feeds: Feeds::new(client.clone(), cache.clone(), &target, documents),
+            applications: Applications { target: target.clone(), manifests },
             flags: FlagSets::new(client.clone(), &own, &settings.prefetch),
             converter: Arc::default(),
             secrets: Arc::new(Secrets::new(client.clone(), Arc::clone(&refusal), cache)),
@@ -174,7 +178,7 @@ impl Router {
         match (&head.method, parts.as_slice()) {
             (&Method::GET, ["livez"]) => return Ok(probes::live()),
             (&Method::GET, ["readyz"]) => {
-                return Ok(probes::ready(&self.feeds, &self.refusal));
+                return Ok(probes::ready(&self.feeds, &self.applications, &self.refusal));
             }
             (&Method::GET, ["metrics"]) => {
                 let streams = STREAMS_MAX - self.streams.available_permits();

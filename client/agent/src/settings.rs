@@ -20,7 +20,7 @@ pub struct Settings {
     pub listen: Vec<String>,
     /// The documents and secrets that programs can read: `APPLICATION/NAME`, `APPLICATION/*` or `*`.
     pub serve: Vec<String>,
-    /// Documents that are read at the start. The agent is ready when it has all of them.
+    /// Documents and applications that are read at the start. The agent is ready when it has all of them.
     #[serde(default)]
     pub prefetch: Vec<String>,
     /// Whether programs can read secrets by their names.
@@ -91,8 +91,18 @@ impl Settings {
             return Err(format!("http.prefetch: at most {PREFETCH_MAX} documents are possible"));
         }
         for name in &self.prefetch {
+            if Application::new(name).is_ok() {
+                if self.secrets && self.serves(&format!("{name}/*")) {
+                    continue;
+                }
+                return Err(format!(
+                    "http.prefetch: the application {name} needs {name}/* in http.serve, and http.secrets"
+                ));
+            }
             if !is_pattern(name) || name.ends_with('*') {
-                return Err(format!("http.prefetch: {name:?} is not APPLICATION/DOCUMENT"));
+                return Err(format!(
+                    "http.prefetch: {name:?} is not APPLICATION/DOCUMENT or APPLICATION"
+                ));
             }
             if !self.serves(name) {
                 return Err(format!(

@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use meridian_client::Client;
-use meridian_client::config::group::{DocumentSource, GroupOptions, GroupTarget};
+use meridian_client::config::group::{DocumentGroup, DocumentSource, GroupOptions, GroupTarget};
 
+use crate::applications;
 use crate::settings::{Settings, Target};
 
 /// How long to wait for the documents.
@@ -22,9 +23,21 @@ pub async fn read_once(client: &Client, settings: &Settings, own: Target) -> Res
         labels: own.labels,
         ..GroupTarget::default()
     };
-    let options = GroupOptions::default().cache(own.cache).withholding_flags();
-    let group = client.config_group_with(target, options);
-    let names: Vec<Arc<str>> = settings.prefetch.iter().map(|name| name.as_str().into()).collect();
+    let options = || GroupOptions::default().cache(own.cache.clone());
+
+    let (manifests, mut names) = applications::split(&settings.prefetch);
+    let group = client.config_group_with(target.clone(), options());
+    read(&group, &manifests).await?;
+    names.extend(
+        manifests.iter().filter_map(|name| applications::documents(&group.state(), name)).flatten(),
+    );
+    read(&client.config_group_with(target, options().withholding_flags()), &names).await
+}
+
+async fn read(group: &DocumentGroup, names: &[Arc<str>]) -> Result<(), String> {
+    if names.is_empty() {
+        return Ok(());
+    }
     group.add(names.iter().cloned()).map_err(|error| error.to_string())?;
     let mut states = group.subscribe();
     let is_complete = states.wait_for(|state| {
@@ -39,6 +52,7 @@ pub async fn read_once(client: &Client, settings: &Settings, own: Target) -> Res
             state.trouble.as_ref().map_or("no member has answered".into(), ToString::to_string);
         return Err(format!("the documents of http.prefetch cannot be read: {reason}"));
     }
+
     for (name, found) in &state.documents {
         let has_value = found.event.state.as_ref().is_some_and(|state| state.body.is_some());
         if !has_value {

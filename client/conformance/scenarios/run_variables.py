@@ -1,7 +1,11 @@
 """The variables that `meridian run APPLICATION` gives a program."""
 
-from adapter import ensure, expect
+import dataclasses
+import json
+
+from adapter import Adapter, ensure, eventually, expect
 from delivery.commands import environment_of, meridian
+from delivery.readers import READERS
 from scenario import Run, scenario
 
 _PROD = {"MERIDIAN_ENVIRONMENT": "prod"}
@@ -43,11 +47,12 @@ def conflicts(run: Run) -> None:
     store.put_secret(f"{shop}/db/password", "s3cret")
     store.put(f"{shop}/settings", {"db": {"password": f"${{secret:{shop}/db/password}}"}})
     store.put(f"{shop}/nginx.conf", "events {}")
+    store.put_secret(f"{shop}/keystore", "a\0b")
     store.run("flag", "create", f"{shop}/dark")
     store.run("secret", "put", f"{shop}/customer", "--subject=ann", given="Ann")
     found, told = environment_of(run, _PROD, shop)
     expect(found, {"MAX_ITEMS": "1", "DB_PASSWORD": "s3cret"}, "values and secrets")
-    ensure("nginx.conf" in told, "a document is left out without a note")
+    ensure("nginx.conf" in told and "keystore" in told, "a document is left out without a note")
     _, told = environment_of(run, _PROD, shop, f"--exclude={shop}/DB_PASSWORD", f"--exclude={shop}/db/password")
     ensure(f"no secret: {shop}/DB_PASSWORD\n" in told, f"an exclusion without effect: {told}")
 
@@ -111,3 +116,77 @@ def notes(run: Run) -> None:
 
     expect(environment_of(run, {}, run.limits)[0]["A"], "1", "the write went to the defaults")
     expect(meridian(run, _PROD, "config", "get", run.limits, "--env=prod").told, "", "with the option")
+
+
+@scenario(142, title="an SDK behind run has its target")
+def sdk_behind_run(run: Run) -> None:
+    store = run.open_store()
+    store.put(run.limits, {"max_items": 2}, "environment/prod")
+    store.put(run.limits, {"bucket": "eu"}, "region/eu")
+
+    command = (str(run.clusters.program), "run", run.application, "--env=prod", "--region=eu", "--")
+    language = dataclasses.replace(run.language, command=command + run.language.command)
+    variables = {"MERIDIAN_ENDPOINTS": run.clusters.open().endpoints, "MERIDIAN_ENVIRONMENT": "staging"}
+    adapter = Adapter(language, variables, run.scratch / "adapter.log")
+    run.finally_call(adapter.kill)
+    adapter.open(run.limits, "any", environment=None)
+    expect(adapter.value(), {"max_items": 2, "bucket": "eu"}, "the document of the SDK")
+
+
+@scenario(143, title="importing the env file of a Node program", needs_sdk=False)
+def node_file(run: Run) -> None:
+    store, shop, file = run.open_store(), run.application, run.scratch / ".env"
+    forms = ["a#b", "#fff", "a #b", '"a#b"', r"'c\\d'", r"`c\\d`", r'"\"a\""', r'"a\nb"', r'"a\tb"', '"a\nb"', r"a\b"]
+    file.write_text("".join(f"V_{number:02}={form}\n" for number, form in enumerate(forms)))
+    command = ["secret", "import", "env", ".env", f"--application={shop}", "--overwrite", "--apply", "--output=json"]
+    plan = json.loads(meridian(run, {}, *command).content)["converted"]
+
+    found, before = environment_of(run, {}, shop)[0], READERS["dotenv"]["Node's dotenv"](file)
+    changed = {name for name, value in before.items() if found[name] != value}
+    expect({entry["from"] for entry in plan if entry["note"]}, changed, "the secrets with a note")
+    told = meridian(run, {}, "config", "set", f"{shop}/env", "--file=.env", "--dry-run").told
+    expect({name for name in before if name in told}, changed, "the values with a note")
+
+    file.write_text("V_00=host\nV_01=password\n")
+    told = meridian(run, {}, *command).told
+    listed = store.request("GET", f"/v1/secrets?application={shop}")["secrets"]
+    expect(listed[0]["revision"], listed[1]["revision"], f"replaced secrets change together ({told})")
+
+
+@scenario(144, title="the first run from an agent in an outage", seconds=8, needs_sdk=False)
+def prefetched(run: Run) -> None:
+    store, shop, relay = run.open_store(), run.application, run.relay()
+    store.put_secret(f"{shop}/API_KEY@prod", "s3cret")
+    settings = {"environment": "prod", "cache": str(run.folder("agent"))}
+    agent = run.agent(run.clusters.open(), through=relay, settings=settings, http={"secrets": True, "prefetch": [shop]})
+    command = ["agent", "--config=agent.toml"]
+    eventually(10.0, "the agent is ready", lambda: meridian(run, {}, *command, "--ready").is_success)
+
+    relay.block()
+    variables = {"MERIDIAN_ENDPOINTS": agent.url}
+    expect(environment_of(run, variables, shop)[0], {"MAX_ITEMS": "1", "API_KEY": "s3cret"}, "from memory")
+
+    agent.kill()
+    store.put(run.limits, {"max_items": 2})
+    relay.unblock()
+    ensure(meridian(run, {"MERIDIAN_ENDPOINTS": relay.url}, *command, "--once").is_success, "--once fails")
+    relay.close()
+    agent.start()
+    expect(environment_of(run, variables, shop)[0], {"MAX_ITEMS": "2", "API_KEY": "s3cret"}, "from its cache")
+
+
+@scenario(145, title="writes of flags name hidden and remote rules", needs_sdk=False)
+def flag_notes(run: Run) -> None:
+    store, flag = run.open_store(), f"{run.application}/new"
+    store.run("flag", "create", flag)
+    store.run("flag", "rule", flag, "minors", "--attribute=age<=17", "--serve=off", "--env=prod")
+    told = meridian(run, {}, "flag", "rollout", flag, "50", "--region=eu").told
+    ensure("replace all rules of prod" in told, told)
+
+    shares = {"rollout": {"variations": [{"variation": number, "weight": 50_000} for number in (0, 1)]}}
+    common = {"on": True, "salt": "a", "variations": [True, False], "offVariation": 1}
+    serves = {"split": shares, "plain": {"variation": 0}}
+    flags = {name: common | {"key": name, "fallthrough": serve} for name, serve in serves.items()}
+    (run.scratch / "flags.json").write_text(json.dumps({"flags": flags}))
+    told = meridian(run, {}, "flag", "import", run.application, "flags.json", "--from=launchdarkly").told
+    ensure("1 of these flags (split)" in told, told)

@@ -226,6 +226,7 @@ export function release() {
     }
     await content.fill(file);
     await dialog.getByText('PIN skipped: it exists').waitFor();
+    await dialog.getByText('HASH dotenv for Node reads another value').waitFor();
     await dialog.getByLabel('Replace 1 existing secret').check();
     await dialog.getByText('secret shop/PIN: version 1 → version 2 in staging').waitFor();
     assert.doesNotMatch(await page.evaluate(() => JSON.stringify([sessionStorage, localStorage])), /a#b/);

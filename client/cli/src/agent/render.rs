@@ -247,7 +247,8 @@ mod tests {
     fn documents_are_written_in_every_format() {
         let value = json::read(br#"{"a":{"b":"x\"$y"},"n":1.0}"#).unwrap();
         let text = |format| {
-            String::from_utf8(document(&value, format, Naming::default(), Reader::Dotenv).unwrap()).unwrap()
+            String::from_utf8(document(&value, format, Naming::default(), Reader::Dotenv).unwrap())
+                .unwrap()
         };
         assert_eq!(text(Format::Env), "A_B='x\"$y'\nN=\"1.0\"\n");
         for format in [Format::Json, Format::Yaml, Format::Toml] {

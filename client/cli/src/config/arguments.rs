@@ -40,7 +40,7 @@ pub(crate) struct Target {
     pub(crate) env: String,
     /// The region
     #[arg(long, value_name = "NAME", default_value = "")]
-    region: String,
+    pub(crate) region: String,
     /// A label of the instance; can be repeated
     #[arg(long = "label", value_name = "NAME=VALUE")]
     labels: Vec<String>,

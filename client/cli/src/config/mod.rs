@@ -11,6 +11,7 @@ mod history;
 pub(crate) mod interpolation;
 pub(crate) mod layer_file;
 mod masks;
+pub(crate) mod node_dotenv;
 pub(crate) mod notes;
 mod on_call;
 mod plan;

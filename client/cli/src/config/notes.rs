@@ -15,10 +15,18 @@ use meridian_domain::config::source::{Content, STATE_BYTES_MAX, Source};
 use meridian_domain::config::value::Value;
 
 use super::commands::parse_document;
+use super::node_dotenv;
 
 /// Prints the notes about a file.
 pub(crate) fn report(file: &str, body: &[u8], format: &str) {
     super::interpolation::report(file, body, format);
+    if Format::named(format.trim_start_matches('.')) == Some(Format::Env) {
+        let names = node_dotenv::differences(&Format::Env.decode(body).unwrap_or_default());
+        if !names.is_empty() {
+            eprintln!("meridian: {file}: {}: {}", names.join(", "), node_dotenv::NOTE);
+        }
+    }
+
     let scalars = ambiguous_scalars(body, format);
     if !scalars.is_empty() {
         eprintln!(

@@ -77,6 +77,27 @@ pub(super) struct Import {
     options: ChangeOptions,
 }
 
+/// Names the flags that SDKs cannot evaluate by themselves, unlike those of the other system.
+fn note_remote_flags(definitions: &Definitions) {
+    const NAMES_MAX: usize = 20;
+
+    let compiled: Value =
+        serde_json::from_str(&flagd::for_sdk(&json!(definitions).to_string())).unwrap_or_default();
+    let is_local = |name: &str| compiled.get("extended").is_some_and(|it| it.get(name).is_some());
+    let remote = compiled.get("remote").and_then(Value::as_array).into_iter().flatten();
+    let mut names: Vec<&str> =
+        remote.filter_map(Value::as_str).filter(|name| !is_local(name)).collect();
+    let count = names.len();
+    names.truncate(NAMES_MAX);
+    if count > 0 {
+        eprintln!(
+            "meridian: SDKs ask a member for {count} of these flags ({}), for example because of their hashing. In an outage, new \
+             users get the default in the code, unless the program uses an agent",
+            names.join(", ")
+        );
+    }
+}
+
 fn parse_hashing(text: &str) -> Result<Hashing, String> {
     serde_json::from_value(Value::from(text)).map_err(|error| error.to_string())
 }
@@ -184,6 +205,8 @@ impl Import {
         if imported.has_recent_test() && !known.has_recent_test() {
             eprintln!("meridian: {NEEDS_RECENT_CLIENTS}");
         }
+        note_remote_flags(&imported);
+
         if parts.len() > 1 {
             known.groups.extend(imported.groups);
             known.segments.extend(imported.segments);

@@ -16,7 +16,9 @@ use meridian_domain::config::format::variables::{self, Case, Naming, Separator};
 use meridian_domain::config::pointer::Pointer;
 use meridian_domain::config::value::{Object, Value};
 
+use super::Target;
 use super::sources::{Manifest, Sources};
+use crate::sdk_variables::{ENVIRONMENT, REGION};
 
 /// The longest variable that Linux passes to a program, in bytes (`MAX_ARG_STRLEN`).
 const VARIABLE_BYTES_MAX: usize = 128 << 10;
@@ -82,9 +84,8 @@ impl Environment {
             }
         }
 
-        // With the equals sign and the terminating zero.
         let mut all = found.variables.iter();
-        match all.find(|(name, value)| name.len() + value.len() + 2 > VARIABLE_BYTES_MAX) {
+        match all.find(|(name, value)| !fits_in_variable(name, value)) {
             Some((name, _)) if cfg!(target_os = "linux") => Err(format!(
                 "{name} is too long: Linux allows 128 KiB for each variable; `meridian agent` writes \
                  longer values to files, and --exclude leaves a document or secret out"
@@ -106,6 +107,15 @@ impl Environment {
         }
     }
 
+    /// Lets an SDK in the program read its flags for the same target as these variables.
+    pub(super) fn add_target(&mut self, target: &Target) {
+        for (name, value) in [(ENVIRONMENT, &target.env), (REGION, &target.region)] {
+            if !value.is_empty() {
+                self.variables.entry(name.into()).or_insert_with(|| value.clone());
+            }
+        }
+    }
+
     /// Prints the notes that an earlier start did not have.
     pub(super) fn print_notes(&self, earlier: &Self) {
         for (kind, names) in &self.notes {
@@ -120,6 +130,11 @@ impl Environment {
     fn note(&mut self, kind: &'static str, name: impl Into<String>) {
         self.notes.entry(kind).or_default().insert(name.into());
     }
+}
+
+fn fits_in_variable(name: &str, value: &str) -> bool {
+    // With the equals sign and the terminating zero.
+    name.len() + value.len() + 2 <= VARIABLE_BYTES_MAX && !value.contains('\0')
 }
 
 /// A document with only this secret, and the cases in which it becomes a variable. `exists` says
@@ -221,6 +236,11 @@ impl Builder<'_> {
 
         for (key, text) in manifest.secrets.iter().filter(|(key, _)| is_wanted(key)) {
             let name = format!("{application}/{key}");
+            // A keystore for another consumer must not prevent the next start of this program.
+            if !fits_in_variable(key, text) {
+                self.found.note("left out, because they have a NUL or exceed 128 KiB", name);
+                continue;
+            }
             if manifest.binary.contains(&Pointer::root().child("secrets").child(key).to_string()) {
                 self.found.note("binary, and passed as Base64", &name);
             }

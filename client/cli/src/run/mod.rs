@@ -134,6 +134,7 @@ impl Run {
         let mut environment = Environment::of(sources, &self.naming, overrides)?;
         if !self.pristine {
             environment.note_replaced(overrides);
+            environment.add_target(sources.target);
         }
         Ok(environment)
     }

@@ -7,6 +7,7 @@ use meridian_domain::config::format::{dotenv, json};
 use meridian_domain::config::value::{Object, Value};
 
 use super::{ExternalSecret, ExternalSecrets, ImportOptions, read_file};
+use crate::config::node_dotenv;
 use crate::failure::Failure;
 
 #[derive(Debug, Args)]
@@ -28,6 +29,7 @@ impl EnvFile {
 fn convert(text: &str) -> Result<ExternalSecrets, Failure> {
     let variables =
         dotenv::read(text.as_bytes()).map_err(|fault| Failure::general(fault.to_string()))?;
+    let ambiguous = node_dotenv::differences(text);
     let mut found = ExternalSecrets::default();
     for (name, value) in variables.as_object().into_iter().flat_map(Object::in_order) {
         let value = match value {
@@ -38,7 +40,11 @@ fn convert(text: &str) -> Result<ExternalSecrets, Failure> {
         found.values.push(ExternalSecret {
             source: name.to_string(),
             name: name.to_string(),
-            note: value.contains("${").then_some("${..} in the value is not replaced"),
+            note: if ambiguous.binary_search(&name.to_string()).is_ok() {
+                Some(node_dotenv::NOTE)
+            } else {
+                value.contains("${").then_some("${..} in the value is not replaced")
+            },
             content: value.into_bytes(),
         });
     }

@@ -20,6 +20,7 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use meridian_client::Client;
+use meridian_client::config::api;
 use meridian_domain::secret::{SecretName, VALUE_BYTES_MAX};
 use serde_json::json;
 
@@ -152,6 +153,42 @@ impl SecretImport {
     }
 }
 
+async fn write(
+    client: &Client,
+    plan: &[(SecretName, ExternalSecret, Action)],
+) -> Result<(), Failure> {
+    // Another writer must not lose its version.
+    let writes = plan.iter().filter_map(|(name, value, action)| match action {
+        Action::Create => Some((name.to_string(), value.content.clone(), 0)),
+        Action::Replace(current) => Some((name.to_string(), value.content.clone(), *current)),
+        Action::Keep => None,
+    });
+    let writes: Vec<_> = writes.collect();
+
+    // A running program must not get a new host with an old password.
+    if writes.len() > 1 && writes.iter().any(|(.., version)| *version > 0) {
+        let edits = writes.iter().cloned().map(|(name, value, version)| {
+            let set = api::SetSecret { name, value: value.into(), expected_version: Some(version) };
+            api::ConfigEdit { edit: Some(api::Edit::SetSecret(set)) }
+        });
+        let change = Some(api::ChangeSet { edits: edits.collect(), ..api::ChangeSet::default() });
+        match client.change_commit(api::CommitChangeRequest { change }).await {
+            Ok(_) => return Ok(()),
+            Err(error) if error.outcome_unknown() => return Err(error.into()),
+            // Unlike a change, a single secret needs no approvals, and has no common limit.
+            Err(error) => eprintln!(
+                "meridian: writing the secrets one by one, so running programs can see a mixture; one change was refused: {}",
+                Failure::from(error).message()
+            ),
+        }
+    }
+
+    for (name, value, version) in writes {
+        client.secret_put_if(name, value, version).await?;
+    }
+    Ok(())
+}
+
 impl ImportOptions {
     /// The secrets by name. Values whose names are not valid are not converted, and neither is any of several values with one name.
     fn named(&self, found: &mut ExternalSecrets) -> BTreeMap<SecretName, ExternalSecret> {
@@ -218,17 +255,9 @@ impl ImportOptions {
             (name, value, action)
         });
         let plan: Vec<_> = plan.collect();
+
         if self.apply {
-            for (name, value, action) in &plan {
-                // Another writer must not lose its version.
-                let expected = match action {
-                    Action::Create => 0,
-                    Action::Replace(current) => *current,
-                    Action::Keep => continue,
-                };
-                let value = value.content.clone();
-                client.secret_put_if(name.to_string(), value, expected).await?;
-            }
+            write(client, &plan).await?;
         }
         self.show(out, &plan, &found.skipped)?;
         if let Some(application) = self.application.as_ref().filter(|_| self.apply) {

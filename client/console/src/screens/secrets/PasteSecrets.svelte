@@ -72,6 +72,7 @@
           <code>{key}</code>
           {#if version > 0 && !replaces}<State tone="warning">skipped: it exists</State>
           {:else if !bytes}<State tone="warning">empty</State>
+          {:else if parsed.ambiguous?.has(key)}<State tone="warning">dotenv for Node reads another value; between backticks, it stays as it is</State>
           {:else if bytes.includes('${')}<State tone="warning">{'${…}'} is stored as it is</State>
           {:else}<span class="muted">{plural(bytes.length, 'byte')}</span>{/if}
         </li>

@@ -16,11 +16,13 @@ const ESCAPES: Record<string, Record<string, string>> = {
 };
 
 const unquote = (text: string) => text.slice(1, -1).replace(/\\([^])/g, (whole, letter: string) => ESCAPES[text.charAt(0)]?.[letter] ?? whole);
+const unquoteLikeNode = (text: string) => (text.startsWith('"') ? text.replaceAll('\\n', '\n').replaceAll('\\r', '\r') : text).slice(1, -1);
 
-/** The variables of a file, or none and its first fault. The fault never quotes the file. */
-export function parseDotenv(file: string): { variables: Map<string, string>; fault?: string } {
+/** The variables of a file, or none and its first fault. The fault never quotes the file. The package `dotenv` reads `ambiguous` ones differently. */
+export function parseDotenv(file: string): { variables: Map<string, string>; ambiguous?: Set<string>; fault?: string } {
   const text = file.replace(/\r\n?/g, '\n');
   const variables = new Map<string, string>();
+  const ambiguous = new Set<string>();
   let position = 0;
   function take(pattern: RegExp): string | undefined {
     pattern.lastIndex = position;
@@ -38,6 +40,7 @@ export function parseDotenv(file: string): { variables: Map<string, string>; fau
     if (/^["'`]/.test(plain)) return fail('lacks its closing quote, or has text after it');
     if (/\p{Cf}/u.test(name) || isDisguised(plain)) return fail('contains an invisible character; remove it, or put the value in quotes');
     variables.set(name, quoted ? unquote(quoted) : plain);
+    if (quoted ? unquote(quoted) !== unquoteLikeNode(quoted) : plain.includes('#')) ambiguous.add(name);
   }
-  return { variables };
+  return { variables, ambiguous };
 }
