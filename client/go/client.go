@@ -111,6 +111,7 @@ func (c *Client) Close() {
 		c.tasks.Wait()
 		close(done)
 	}()
+	c.awaitLastEvents(done)
 	select {
 	case <-done:
 	case <-time.After(closeTimeout):

@@ -6,8 +6,11 @@ import (
 	"time"
 )
 
-// lastEventsTimeout ends before closeTimeout.
-const lastEventsTimeout = 1800 * time.Millisecond
+// Each answer extends the wait for the last events, so that a backlog is sent, but an outage delays the end only briefly.
+const (
+	lastBatchTimeout  = 1800 * time.Millisecond
+	lastEventsTimeout = 30 * time.Second
+)
 
 // Flush sends the events of experiments and the usage of flags now. It fails if they still wait for a member.
 func (c *Client) Flush(ctx context.Context) error {
@@ -19,10 +22,25 @@ func (c *Client) Flush(ctx context.Context) error {
 	return err
 }
 
+// awaitLastEvents waits until all flags have sent their last events, or all tasks have ended.
+func (c *Client) awaitLastEvents(tasksEnded <-chan struct{}) {
+	limit := time.After(lastEventsTimeout)
+	for _, ended := range c.openFlags.Range {
+		select {
+		case <-ended.(chan struct{}):
+		case <-tasksEnded:
+		case <-limit:
+			return
+		}
+	}
+}
+
 // startSending sends events and usage in the background, and a last time when ctx ends.
 func (c *Client) startSending(ctx context.Context, flags *Flags) {
-	c.openFlags.Store(flags, nil)
+	ended := make(chan struct{})
+	c.openFlags.Store(flags, ended)
 	c.start(func() {
+		defer close(ended)
 		defer c.openFlags.Delete(flags)
 
 		// After a failure, the next round sends the same.
@@ -36,7 +54,9 @@ func (c *Client) startSending(ctx context.Context, flags *Flags) {
 
 		ending, cancel := context.WithTimeout(context.Background(), lastEventsTimeout)
 		defer cancel()
-		flags.tracking.close(ending)
+		silence := time.AfterFunc(lastBatchTimeout, cancel)
+		defer silence.Stop()
+		flags.tracking.close(ending, func() { silence.Reset(lastBatchTimeout) })
 		_ = flags.usage.report(ending)
 	})
 }

@@ -16,9 +16,11 @@ import (
 
 const (
 	eventDelay           = time.Second
-	waitingEventBytesMax = 8 << 20
+	waitingEventBytesMax = 64 << 20
 	// Members accept requests of 1 MiB.
 	eventBatchBytesMax = 256 << 10
+
+	eventsLost = "meridian: events for experiments are lost"
 )
 
 // Expose tells experiments that a user has seen the variant of a flag. Events are sent in the background.
@@ -41,6 +43,7 @@ type tracking struct {
 	mu       sync.Mutex
 	waiting  []json.RawMessage
 	bytes    int
+	dropped  int
 	isClosed bool
 }
 
@@ -65,7 +68,7 @@ func (t *tracking) add(event, attributes map[string]any) {
 	case t.isClosed:
 		t.warn("the flags are closed")
 	case t.bytes+len(text) > waitingEventBytesMax:
-		t.warn("too many are waiting for a member")
+		t.dropped++
 	default:
 		t.waiting, t.bytes = append(t.waiting, text), t.bytes+len(text)
 	}
@@ -73,6 +76,16 @@ func (t *tracking) add(event, attributes map[string]any) {
 
 // send sends the events that are waiting now. After an error, they keep waiting.
 func (t *tracking) send(ctx context.Context) error {
+	return t.sendWithProgress(ctx, func() {})
+}
+
+func (t *tracking) sendWithProgress(ctx context.Context, afterBatch func()) error {
+	t.mu.Lock()
+	dropped := t.dropped
+	t.dropped = 0
+	t.mu.Unlock()
+	t.logLoss(dropped, "too many were waiting for a member; call Flush regularly")
+
 	select {
 	case t.sending <- struct{}{}:
 		defer func() { <-t.sending }()
@@ -98,6 +111,7 @@ func (t *tracking) send(ctx context.Context) error {
 			return err
 		}
 
+		afterBatch()
 		events = events[count:]
 		t.mu.Lock()
 		t.waiting, t.bytes = slices.Delete(t.waiting, 0, count), t.bytes-bytes
@@ -106,17 +120,26 @@ func (t *tracking) send(ctx context.Context) error {
 	return nil
 }
 
-func (t *tracking) close(ctx context.Context) {
+func (t *tracking) close(ctx context.Context, afterBatch func()) {
 	t.mu.Lock()
 	t.isClosed = true
 	t.mu.Unlock()
-	if err := t.send(ctx); err != nil {
-		t.warn(err.Error())
+	if err := t.sendWithProgress(ctx, afterBatch); err != nil {
+		t.mu.Lock()
+		lost := len(t.waiting)
+		t.mu.Unlock()
+		t.logLoss(lost, "no member has answered before Close ended; call Flush earlier")
+	}
+}
+
+func (t *tracking) logLoss(count int, reason string) {
+	if count > 0 {
+		t.config.client.log().Warn(eventsLost, "application", t.config.application, "count", count, "reason", reason)
 	}
 }
 
 func (t *tracking) warn(reason string) {
 	if !t.isWarned.Swap(true) {
-		t.config.client.log().Warn("meridian: events for experiments are lost", "application", t.config.application, "reason", reason)
+		t.config.client.log().Warn(eventsLost, "application", t.config.application, "reason", reason)
 	}
 }

@@ -13,6 +13,7 @@ from scenarios.flag_definitions import SWITCH, Flags, define
 from scenarios.reports import reported, wait_for_report
 
 _USERS = 40
+_BATCH_USERS = 20_000
 _AMOUNT = 2.5
 # Members take starts that are closer together for the same one.
 _START_SECONDS = 2.2
@@ -43,14 +44,14 @@ def evaluate(run: Run, adapter: Adapter) -> None:
     adapter.do("flag", **place, name="basket", type="boolean", default=False, context={"targetingKey": "ann"})
 
 
-def sell(run: Run, adapter: Adapter, group: str) -> None:
+def sell(run: Run, adapter: Adapter, group: str, count: int = _USERS) -> None:
     """Reports an exposure and a purchase for each user of a group."""
     place = {"application": run.application, "environment": "prod"}
-    users = [f"{group}-{number}" for number in range(_USERS)]
+    users = [f"{group}-{number}" for number in range(count)]
     adapter.do("track", **place, flag="basket", name="purchase", amount=_AMOUNT, users=users)
 
 
-def expect_sales(run: Run, store: Store, groups: int) -> None:
+def expect_sales(run: Run, store: Store, groups: int, count: int = _USERS) -> None:
     def results() -> tuple[Any, ...]:
         report = store.request("POST", "/v1/experiments/status", {"experiment": f"{run.application}/basket"})["report"]
         means = {round(mean, 6) for metric in report["metrics"] for mean in metric["values"].values()}
@@ -58,7 +59,7 @@ def expect_sales(run: Run, store: Store, groups: int) -> None:
         evaluations = sum(one["count"] for flag in usage for one in flag["variants"])
         return sum(one["units"] for one in report["units"]), means, evaluations
 
-    expected = (groups * _USERS, {_AMOUNT}, groups)
+    expected = (groups * count, {_AMOUNT}, groups)
     try:
         eventually(10.0, "the experiment has all events", lambda: results() == expected)
     except Failed:
@@ -190,3 +191,14 @@ def lost_stream(run: Run) -> None:
     store.put(run.limits, {"max_items": 2})
     adapter.wait_for_state("stale", 5.0)
     eventually(8.0, "the report names the stream", lambda: reported(run, store=store).get("place") == "stream")
+
+
+@scenario(147, title="a batch job loses no events", seconds=10, is_slow=True)
+def batch_job(run: Run) -> None:
+    store = run.open_store()
+    start_experiment(run, store)
+    adapter = run.adapter()
+    evaluate(run, adapter)
+    sell(run, adapter, "batch", _BATCH_USERS)
+    end(adapter, "return" if run.language.name in ("go", "rust") else "exit")
+    expect_sales(run, store, 1, _BATCH_USERS)

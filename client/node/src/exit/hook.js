@@ -15,7 +15,8 @@ const { Worker } = require('node:worker_threads');
 
 const REQUESTS_MS = 2_000;
 // Includes the start of the thread.
-const WAIT_MS = 4_000;
+const ROUND_MS = 5_000;
+const ROUNDS_MAX = 6;
 
 /** @type {Set<Session>} */
 const sessions = new Set();
@@ -53,9 +54,12 @@ function onExit(code) {
     const reports = Number(code) === 0 ? session.reports.lastCalls() : [];
 
     const calls = [...events, ...usage, ...reports];
-    if (calls.length > 0 && sendBlocking(session, calls).slice(0, events.length).includes(0)) {
-      session.logger.warn('events for experiments are lost: the process has ended before a member had them');
-    }
+    if (calls.length === 0) continue;
+
+    const results = sendBlocking(session, calls);
+    const lost = events.reduce((sum, call, at) => sum + (results[at] ? 0 : call.body.events.length), 0);
+    const reason = 'the process has ended before a member had them; await `flush` earlier';
+    if (lost > 0) session.logger.warn(`${lost} events for experiments are lost: ${reason}`);
   }
 }
 
@@ -74,7 +78,10 @@ function sendBlocking(session, calls) {
     const workerData = { ...session.settings.forThread(), timeoutMs: REQUESTS_MS, calls, results, done };
     // The modules that the program preloads must not run again.
     new Worker(script, { workerData, execArgv: [], env: { ...process.env, NODE_OPTIONS: '' } });
-    Atomics.wait(done, 0, 0, WAIT_MS);
+    for (let round = 0; round < ROUNDS_MAX; round++) {
+      const lastSent = results.lastIndexOf(1);
+      if (Atomics.wait(done, 0, 0, ROUND_MS) !== 'timed-out' || results.lastIndexOf(1) === lastSent) break;
+    }
   } catch (error) {
     session.logger.debug(`the last requests are not sent: ${error}`);
   }

@@ -9,7 +9,7 @@ const { jsonContext } = require('./context.js');
 
 const DELAY_MS = 1_000;
 const TIMEOUT_MS = 2_000;
-const WAITING_BYTES_MAX = 8 << 20;
+const WAITING_BYTES_MAX = 64 << 20;
 // Members accept requests of 1 MiB.
 const BATCH_BYTES_MAX = 256 << 10;
 
@@ -19,6 +19,7 @@ class Tracking {
   /** @type {{ event: object, bytes: number }[]} */
   #waiting = [];
   #bytes = 0;
+  #dropped = 0;
   /** @type {NodeJS.Timeout | undefined} */
   #timer;
   #sending = Promise.resolve(true);
@@ -41,7 +42,7 @@ class Tracking {
     const bytes = Buffer.byteLength(JSON.stringify(event));
     if (this.#path === undefined) this.#warn('they need the option `environment` of `config`');
     else if (this.#session.isClosed) this.#warn('the client is closed');
-    else if (this.#bytes + bytes > WAITING_BYTES_MAX) this.#warn('too many are waiting for a member');
+    else if (this.#bytes + bytes > WAITING_BYTES_MAX) this.#dropped += 1;
     else {
       this.#waiting.push({ event, bytes });
       this.#bytes += bytes;
@@ -56,6 +57,7 @@ class Tracking {
 
   /** The requests for all events that no member has confirmed. */
   lastCalls() {
+    this.#logDropped();
     return this.#batches().map((events) => this.#call(events));
   }
 
@@ -91,6 +93,9 @@ class Tracking {
       if (!isSent) break;
       for (const sent of this.#waiting.splice(0, batch.length)) this.#bytes -= sent.bytes;
     }
+
+    this.#logDropped();
+    if (!isSent && this.#session.isClosed) this.#logLoss(this.#waiting.length, 'the client is closed; await `flush` earlier');
     this.#timer = undefined;
     if (this.#waiting.length > 0) this.#schedule();
     return isSent;
@@ -106,11 +111,23 @@ class Tracking {
       this.#isWarned = false;
     } catch (caught) {
       const error = asMeridianError(caught);
-      if (error.isUnavailable && !this.#session.isClosed) return false;
+      if (error.isUnavailable) return false;
       this.#warn(error.message);
-      return !error.isUnavailable;
     }
     return true;
+  }
+
+  #logDropped() {
+    if (this.#dropped > 0) this.#logLoss(this.#dropped, 'too many were waiting for a member; await `flush` regularly');
+    this.#dropped = 0;
+  }
+
+  /**
+   * @param {number} count
+   * @param {string} reason
+   */
+  #logLoss(count, reason) {
+    this.#session.logger.warn(`${count} events for experiments are lost: ${reason}`);
   }
 
   /** @param {string} reason */

@@ -25,6 +25,9 @@ _UWSGI_OPTION = "py-call-uwsgi-fork-hooks"
 class Heir(Protocol):
     """Something with threads."""
 
+    events_sent_at: float
+    """The monotonic time of the last answer to a batch of events."""
+
     def abandon_connections(self) -> None:
         """Leaves the sockets to the parent."""
 

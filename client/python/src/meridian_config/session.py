@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 log = logging.getLogger("meridian")
 
 _CLOSE_SECONDS = 5.0
-_LAST_EVENTS_SECONDS = 2.0
+_LAST_EVENTS_SECONDS, _LAST_EVENTS_SECONDS_MAX = 2.0, 30.0
 _FAREWELL_SECONDS = 1.0
 _CALLBACK_THREADS_MAX = 64
 _REQUEST_THREADS_MAX = 32
@@ -45,6 +45,7 @@ class Session:
         self.settings = settings
         self.members = Members(settings)
         self.reports = Reports(self)
+        self.events_sent_at = 0.0
         self.is_closed = False
         self.is_exiting = False
         self.flags: dict[Hashable, Flags] = {}
@@ -184,7 +185,7 @@ class Session:
     def flush(self, timeout: float | None) -> None:
         self.ensure_open()
         deadline = time.monotonic() + (self.settings.timeout if timeout is None else timeout)
-        sent = [flags.flush(deadline) for flags in list(self.flags.values())]
+        sent = [flags.flush(lambda: max(deadline - time.monotonic(), 0.0)) for flags in list(self.flags.values())]
         if not all(sent):
             message = f"events or the usage of flags still wait for a member at {self.members.addresses()}"
             raise Unavailable(message, code="UNAVAILABLE")
@@ -244,9 +245,15 @@ class Session:
         self._send_last_events()
 
     def _send_last_events(self) -> None:
-        deadline = time.monotonic() + _LAST_EVENTS_SECONDS
+        began = time.monotonic()
+
+        def seconds_left() -> float:
+            # Each answer extends the wait, so that a backlog is sent, but an outage delays the end only briefly.
+            deadline = min(max(began, self.events_sent_at) + _LAST_EVENTS_SECONDS, began + _LAST_EVENTS_SECONDS_MAX)
+            return max(deadline - time.monotonic(), 0.0)
+
         for flags in list(self.flags.values()):
-            flags.flush(deadline)
+            flags.flush(seconds_left)
 
     def abandon_connections(self) -> None:
         self.members.reset()

@@ -11,13 +11,15 @@ import functools
 import os
 import sys
 import threading
+import time
 from collections.abc import Callable
 from types import FrameType, ModuleType
 from typing import Any
 
 from . import fork
 
-_SECONDS_MAX = 3.0
+# `os._exit` waits for another round only if events were sent in the last one.
+_ROUND_SECONDS, _ROUNDS_MAX = 3.0, 11
 # The exit code of a worker that Celery replaces after a number of tasks.
 _CELERY_RECYCLE = 155
 
@@ -76,7 +78,11 @@ def _before_os_exit(status: int) -> None:
     if fork.running_heirs():
         finishing = threading.Thread(target=_finish_all, args=(_is_failure(status),), daemon=True)
         finishing.start()
-        finishing.join(_SECONDS_MAX)
+        for _ in range(_ROUNDS_MAX):
+            began = time.monotonic()
+            finishing.join(_ROUND_SECONDS)
+            if all(heir.events_sent_at < began for heir in fork.running_heirs()):
+                break
 
 
 class _ObservedExit:

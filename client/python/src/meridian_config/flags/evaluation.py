@@ -4,6 +4,7 @@ import asyncio
 import concurrent.futures
 import threading
 import time
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from .. import fork
@@ -187,10 +188,10 @@ class Flags:
         result.count()
         return result
 
-    def flush(self, deadline: float) -> bool:
+    def flush(self, seconds_left: Callable[[], float]) -> bool:
         """Sends what was tracked and counted. Returns false if something still waits for a member."""
-        are_events_sent = self.tracking.send(max(deadline - time.monotonic(), 0.0))
-        return self._usage.send(max(deadline - time.monotonic(), 0.0)) and are_events_sent
+        are_events_sent = self.tracking.send(seconds_left)
+        return self._usage.send(seconds_left()) and are_events_sent
 
     def after_fork(self) -> None:
         self._opening = threading.Lock()

@@ -5,17 +5,20 @@ import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Supplier;
 
 /** The flags that a client has opened, and the threads for their requests in the background. */
 final class FlagSets {
   private record Key(String application, Target target, Path cache) {}
 
   private static final int SETS_MAX = 1_024;
+  private static final long LAST_EVENTS_MILLIS_MAX = 30_000;
 
   private final MeridianClient client;
   private final Map<Key, Flags> sets = new HashMap<>();
   private final Worker worker = new Worker("meridian-flags", 4);
   private final Worker evaluations = new Worker("meridian-evaluations", 64);
+  private volatile Deadline lastProgress = Deadline.after(0);
 
   FlagSets(MeridianClient client) {
     this.client = client;
@@ -44,21 +47,33 @@ final class FlagSets {
     evaluations.add(task);
   }
 
-  /** Sends the last counts and events. */
+  void noteProgress() {
+    lastProgress = Deadline.after(0);
+  }
+
+  /** Sends the last counts and events. Each answer extends the wait, so that a backlog is sent, but an outage costs only this time. */
   void flushLast(long millis) {
-    if (!flush(millis)) {
-      Log.write(Level.WARNING, "the last events of experiments or the usage of flags are lost: no member has answered");
+    noteProgress();
+    Deadline end = Deadline.after(LAST_EVENTS_MILLIS_MAX);
+    if (!flush(() -> Deadline.after(Math.min(lastProgress.plus(millis).leftMillis(), end.leftMillis())))) {
+      int events = all().stream().mapToInt(Flags::waitingEvents).sum();
+      String lost = events > 0 ? events + " events of experiments are lost" : "the last usage of flags is lost";
+      Log.write(Level.WARNING, lost + ": no member has answered; call `flush` earlier");
     }
   }
 
   /** Returns false if counts or events still wait for a member. */
   boolean flush(long millis) {
-    List<Flags> open;
-    synchronized (this) {
-      open = List.copyOf(sets.values());
-    }
     Deadline deadline = Deadline.after(millis);
-    return open.stream().map(flags -> flags.flush(deadline)).reduce(true, Boolean::logicalAnd);
+    return flush(() -> deadline);
+  }
+
+  private boolean flush(Supplier<Deadline> deadline) {
+    return all().stream().map(flags -> flags.flush(deadline)).reduce(true, Boolean::logicalAnd);
+  }
+
+  private synchronized List<Flags> all() {
+    return List.copyOf(sets.values());
   }
 
   void close(long millis) {

@@ -10,6 +10,7 @@ import java.util.TreeMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 
 /**
  * The feature flags of an application. Their definitions are followed like a document, with the same stream and cache.
@@ -251,8 +252,12 @@ public final class Flags {
   }
 
   /** Sends what members do not have yet. */
-  boolean flush(Deadline deadline) {
+  boolean flush(Supplier<Deadline> deadline) {
     boolean areEventsSent = tracking.send(deadline);
-    return usage.send(deadline) && areEventsSent;
+    return usage.send(deadline.get()) && areEventsSent;
+  }
+
+  int waitingEvents() {
+    return tracking.size();
   }
 }

@@ -7,19 +7,21 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
+import java.util.function.Supplier;
 
 /** Sends the events of experiments in batches. Each has an id, so members count it once even if it is sent again. */
 final class Tracking {
-  private static final int WAITING_MAX = 10_000;
+  private static final int WAITING_MAX = 200_000;
   private static final int BATCH_MAX = 500;
   private static final long DELAY_MILLIS = 1_000;
 
   private final MeridianClient client;
   private final String path;
 
-  /** Events stay here until a member has answered. Guarded by this object, like the next two. */
+  /** Events stay here until a member has answered. Guarded by this object, like the next three. */
   private final Deque<Map<String, Object>> waiting = new ArrayDeque<>();
 
+  private long dropped;
   private boolean isScheduled;
   private boolean isLogged;
 
@@ -34,7 +36,7 @@ final class Tracking {
         Map.of("context", Contexts.attributes(context), "id", UUID.randomUUID().toString(), "timestamp", System.currentTimeMillis()));
     synchronized (this) {
       if (waiting.size() >= WAITING_MAX) {
-        logLoss(WAITING_MAX + " events are waiting for a member");
+        dropped++;
         return;
       }
       waiting.add(event);
@@ -51,7 +53,7 @@ final class Tracking {
 
   private void sendAndContinue() {
     try {
-      send(Deadline.after(Members.REQUEST_MILLIS));
+      send(() -> Deadline.after(Members.REQUEST_MILLIS));
     } finally {
       synchronized (this) {
         isScheduled = false;
@@ -61,9 +63,11 @@ final class Tracking {
   }
 
   /** Sends the events that are waiting now. Returns false if no member has answered in time. */
-  boolean send(Deadline deadline) {
+  boolean send(Supplier<Deadline> batchDeadline) {
+    logDropped();
     for (int left = size(); left > 0; left -= BATCH_MAX) {
       List<Map<String, Object>> batch = next();
+      Deadline deadline = batchDeadline.get();
       if (batch.isEmpty() || deadline.leftMillis() <= 0) {
         return batch.isEmpty();
       }
@@ -78,11 +82,12 @@ final class Tracking {
         refusal = error;
       }
       finish(batch, refusal);
+      client.flags().noteProgress();
     }
     return true;
   }
 
-  private synchronized int size() {
+  synchronized int size() {
     return waiting.size();
   }
 
@@ -101,6 +106,13 @@ final class Tracking {
       isLogged = false;
     } else {
       logLoss(refusal.code().equals("NO_SUCH_PATH") ? "they need an environment; select one for the flags" : refusal.getMessage());
+    }
+  }
+
+  private synchronized void logDropped() {
+    if (dropped > 0) {
+      Log.write(Level.WARNING, dropped + " events of experiments are dropped: too many were waiting for a member; call `flush` regularly");
+      dropped = 0;
     }
   }
 
