@@ -3,6 +3,7 @@
 //! Without credentials in options or variables, a command uses the session of `meridian login`, or else the JWT of its job in GitHub
 //! Actions.
 
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,8 +18,8 @@ use super::credentials::Credentials;
 use super::failure::{DEFAULT_ENDPOINT, Failure};
 use super::github_actions::Job;
 use super::out::{Out, OutputFormat};
-use super::renewal;
 use super::stored_login::{self, StoredLogin};
+use super::{renewal, variables};
 
 /// The time limit of a request, unless `--timeout` is given.
 const TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
@@ -152,6 +153,24 @@ impl GlobalOptions {
             (None, Some(job)) => job.token().map(Some),
             (None, None) => self.credentials.token(),
         }
+    }
+
+    /// The options that an SDK needs to connect in the same way, as its variables. Those that are set
+    /// already belong to the program, and credentials are only passed as paths.
+    pub(super) fn variables_for_sdk(&self) -> Vec<(&'static str, OsString)> {
+        let path = |file: Option<&PathBuf>| Some(std::path::absolute(file?).ok()?.into_os_string());
+        let has_identity = ["MERIDIAN_TOKEN", "MERIDIAN_USER"].into_iter().any(variables::is_set);
+        let token_file = self.credentials.token_file().filter(|_| !has_identity);
+        let all = [
+            ("MERIDIAN_ENDPOINTS", self.given_endpoints().map(|urls| urls.join(",").into())),
+            ("MERIDIAN_TENANT", self.tenant().map(OsString::from)),
+            ("MERIDIAN_CACERT", path(self.cacert.as_ref())),
+            ("MERIDIAN_CERT", path(self.cert.as_ref())),
+            ("MERIDIAN_KEY", path(self.client_key.as_ref())),
+            ("MERIDIAN_TOKEN_FILE", path(token_file.as_ref())),
+        ];
+        let missing = all.into_iter().filter(|(name, _)| !variables::is_set(name));
+        missing.filter_map(|(name, value)| Some((name, value?))).collect()
     }
 
     /// The tenant that the user has named.

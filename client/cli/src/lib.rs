@@ -642,7 +642,8 @@ impl Commands {
                 let client = c.global.client()?;
                 c.own.run(&c.global, &client, &mut c.global.out()).await
             }
-            Self::Run(c) => {
+            Self::Run(mut c) => {
+                c.own.connection = c.global.variables_for_sdk();
                 let client = c.global.client_for_programs(c.own.near.locality())?;
                 c.own.run(&client).await
             }

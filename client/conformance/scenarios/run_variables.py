@@ -124,9 +124,12 @@ def sdk_behind_run(run: Run) -> None:
     store.put(run.limits, {"max_items": 2}, "environment/prod")
     store.put(run.limits, {"bucket": "eu"}, "region/eu")
 
-    command = (str(run.clusters.program), "run", run.application, "--env=prod", "--region=eu", "--")
+    endpoints = f"--endpoints={run.clusters.open().endpoints}"
+    command = (str(run.clusters.program), "run", run.application, endpoints, "--env=prod", "--region=eu", "--")
     language = dataclasses.replace(run.language, command=command + run.language.command)
-    variables = {"MERIDIAN_ENDPOINTS": run.clusters.open().endpoints, "MERIDIAN_ENVIRONMENT": "staging"}
+    variables = {"MERIDIAN_ENVIRONMENT": "staging"}
+    passed = meridian(run, {"MERIDIAN_ENDPOINTS": ""}, *command[1:], "printenv", "MERIDIAN_ENDPOINTS").content
+    expect(passed.strip(), run.clusters.open().endpoints, "the endpoints of the program")
     adapter = Adapter(language, variables, run.scratch / "adapter.log")
     run.finally_call(adapter.kill)
     adapter.open(run.limits, "any", environment=None)
@@ -190,3 +193,16 @@ def flag_notes(run: Run) -> None:
     (run.scratch / "flags.json").write_text(json.dumps({"flags": flags}))
     told = meridian(run, {}, "flag", "import", run.application, "flags.json", "--from=launchdarkly").told
     ensure("1 of these flags (split)" in told, told)
+
+
+@scenario(146, title="a name with dots does not pass a schema", needs_sdk=False)
+def dotted_names(run: Run) -> None:
+    store = run.open_store({"pool": {"max": 10}, "levels": {"org.example": "info"}})
+    fields = {"pool": {"properties": {"max": {"maximum": 100}}}, "levels": {"additionalProperties": {"type": "string"}}}
+    (run.scratch / "schema.json").write_text(json.dumps({"properties": fields}))
+    store.run("schema", "put", run.application, "--file", str(run.scratch / "schema.json"))
+    store.run("schema", "bind", run.application, run.limits)
+
+    for value, expected in (("900", "10"), ("90", "90"), ("101", "90")):
+        told = meridian(run, {}, "config", "set", run.limits, "/pool.max", value, "--env=prod").told
+        expect(environment_of(run, _PROD, run.application)[0]["POOL_MAX"], expected, told)

@@ -79,7 +79,7 @@ pub fn with_unique_names(effective: &Effective) -> Arc<Value> {
     Arc::new(value)
 }
 
-fn has_dotted_name(value: &Value) -> bool {
+pub(crate) fn has_dotted_name(value: &Value) -> bool {
     let Value::Object(object) = value else {
         return false;
     };

@@ -237,7 +237,7 @@ mod tests {
             (Format::Toml, "a\u{a0}= 1\n", "line 1, column 2"),
             (Format::Properties, "a=1\nport\u{a0}=80\n", "line 2"),
             (Format::Properties, "port=\u{a0}80\n", "line 1"),
-            (Format::Env, "\u{a0}PORT=80\n", "line 1, column 1"),
+            (Format::Env, "\u{200b}PORT=80\n", "line 1, column 1"),
         ] {
             let fault = format.read(text.as_bytes()).unwrap_err().to_string();
             assert!(fault.contains(place), "{text:?}: {fault}");

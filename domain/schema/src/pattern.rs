@@ -105,6 +105,11 @@ pub fn prepare(schema: &Value, path: &str) -> Result<Value, Invalid> {
     for (name, value) in fields {
         let below = format!("{path}/{}", keyword::escape_token(name));
         let translated = |text: &String| match translate(text) {
+            Ok(None) if is_too_large(text) => Err(Invalid::Pattern {
+                path: below.clone(),
+                pattern: text.clone(),
+                why: UNSUPPORTED.into(),
+            }),
             Ok(translated) => Ok(translated.unwrap_or_else(|| text.clone())),
             Err(why) => Err(Invalid::Pattern { path: below.clone(), pattern: text.clone(), why }),
         };
@@ -116,6 +121,16 @@ pub fn prepare(schema: &Value, path: &str) -> Result<Value, Invalid> {
         prepared.insert(if is_pattern { translated(name)? } else { name.clone() }, value);
     }
     Ok(prepared.into())
+}
+
+/// The backtracking engine would accept such a pattern, and count its repetitions one by one.
+fn is_too_large(pattern: &str) -> bool {
+    // Without Unicode, `\w` is as small as in ECMA-262.
+    let built = regex::bytes::RegexBuilder::new(pattern)
+        .unicode(false)
+        .size_limit(PATTERN_BYTES_MAX)
+        .build();
+    matches!(built, Err(regex::Error::CompiledTooBig(_)))
 }
 
 /// Translates a pattern with look-around from ECMA-262, where `\d` and `\w` are only ASCII.

@@ -73,6 +73,9 @@ pub(super) struct Run {
     /// The command and its arguments
     #[arg(last = true, required = true, value_name = "COMMAND")]
     command: Vec<OsString>,
+    /// Variables for an SDK in the command
+    #[arg(skip)]
+    pub(super) connection: Vec<(&'static str, OsString)>,
 }
 
 /// A document with a value `path` usually does not mean the directories of programs.
@@ -144,7 +147,7 @@ impl Run {
             return Err(Failure::usage("specify a command after --"));
         };
         let mut command = std::process::Command::new(program);
-        command.args(arguments);
+        command.args(arguments).envs(self.connection.iter().cloned());
         if self.pristine {
             command.env_clear();
         }

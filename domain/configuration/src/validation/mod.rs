@@ -1,5 +1,6 @@
 //! Validation of effective documents and of raw keys against the schemas they are bound to, and of feature flags.
 
+mod dotted_names;
 pub mod flags;
 pub mod purpose;
 pub mod raw_keys;
@@ -47,6 +48,12 @@ pub fn check(
             let rule =
                 format!("{} ({} of schema {})", found.message, found.rule, schema.compiled.name);
             all.push(violation(found.path.into(), rule, found.value.into()));
+        }
+    }
+
+    for (path, rule) in dotted_names::check(bound, effective) {
+        if !has_secret(effective, &path) {
+            all.push(violation(path, rule, String::new()));
         }
     }
     all

@@ -136,7 +136,14 @@ fn files_keep_their_text_and_errors_name_them() {
     let found = member.run_ok("ann", "run checkout/web --env prod --pristine -- env");
     let mut variables: Vec<&str> = found.lines().collect();
     variables.sort_unstable();
-    assert_eq!(variables, ["SERVER_NAME=shop", "SERVER_PORT=9090"]);
+    assert_eq!(
+        variables,
+        [
+            "SERVER_NAME=shop",
+            "SERVER_PORT=9090",
+            "meridian: punctuation becomes _ (--exact-names keeps it): /server.name"
+        ]
+    );
     let to = |name: &str| member.dir.path().join(name);
     let entry = |name| format!("[[file]]\nto = {:?}\ndocument = \"checkout/web\"\n", to(name));
     let files = ["web.properties", "web.json"].map(entry).concat();

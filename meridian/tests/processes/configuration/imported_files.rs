@@ -3,7 +3,7 @@
 use super::Member;
 use super::http::{get, send_request};
 
-const UNCHANGED: [(&str, &str); 15] = [
+const UNCHANGED: [(&str, &str); 16] = [
     ("cart.yml", "# agreed with the DBA\npool: 5\ndb.host: a # primary\nnone: []\n"),
     ("cart-prod.yml", "---\n# live\ndb.host: b\n"),
     ("mail.properties", "! old\r\nsmtp.port : 25\r\n"),
@@ -14,6 +14,7 @@ const UNCHANGED: [(&str, &str); 15] = [
     ("prod/limits.json", "{ }"),
     ("routes-prod.xml", "<routes/>\n"),
     ("routes-default.xml", "<default/>\n"),
+    ("labels_pt_BR.properties", "ok=Sim\n"),
     ("messages_de.properties", "hi=Grüße\n"),
     ("i18n/messages_pt_BR.properties", "hi=Olá\n"),
     ("openapi.yaml", "openapi: 3.0.0\npaths: {/v1.0: {example: null}}\n"),

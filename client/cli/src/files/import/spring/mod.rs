@@ -515,7 +515,7 @@ mod tests {
         assert_eq!(
             documents,
             [
-                r#"shop/application@defaults {"a":{"b":{"":"x","c":"y"}},"servers":[{"port":1},{"port":2}]}"#,
+                r#"shop/application@defaults {"a":{"b":"x"},"a.b":{"c":"y"},"servers":[{"port":1},{"port":2}]}"#,
                 r#"shop/application@environment/eu {"servers[1].port":91}"#,
                 r#"shop/application@environment/prod {"pin":"0644","servers[1].port":90}"#,
             ]

@@ -81,6 +81,9 @@ pub(super) fn convert(
 /// the description of an API, or a list. In doubt it becomes an application, which serves both uses.
 pub(super) fn is_resource(file: &File, all: &[File]) -> bool {
     if file.format == "properties" {
+        if file.stem == "ValidationMessages" || file.folder.split('/').any(|it| it == "i18n") {
+            return true;
+        }
         let bundle = bundle_of(&file.stem).unwrap_or(&file.stem);
         return all
             .iter()
@@ -98,8 +101,12 @@ pub(super) fn is_resource(file: &File, all: &[File]) -> bool {
     }
 }
 
-/// `messages` for `messages_de` and `messages_pt_BR`. The suffix alone proves nothing: `orders_db`.
+/// `messages` for `messages_de`, and `labels` for `labels_pt_BR`. A language alone proves nothing: `orders_db`.
 fn bundle_of(stem: &str) -> Option<&str> {
+    if let [_, .., b'_', b'a'..=b'z', b'a'..=b'z', b'_', b'A'..=b'Z', b'A'..=b'Z'] = stem.as_bytes()
+    {
+        return stem.rsplitn(3, '_').last();
+    }
     let end = stem.to_ascii_lowercase().find("messages_")? + "messages".len();
     let (bundle, locale) = stem.split_at_checked(end)?;
     (locale.split('_').nth(1)?.len() == 2).then_some(bundle)
