@@ -151,3 +151,29 @@ def behind_nginx(run: Run) -> None:
     for service in services:
         service.wait_for("MAX_ITEMS", "2")
     ensure("HTTP/2" in meridian(run, {}, "watch", "key", *endpoints[0]).told, "a watch of keys gives no reason")
+
+
+@scenario(148, title="run starts no half change after a new token", seconds=15, needs_sdk=False)
+def whole_changes(run: Run) -> None:
+    store, shop, token = run.secured_store(), run.application, run.scratch / "token"
+    store.put_secret(f"{shop}/KEY", "1")
+    issue = ["access", "token", "issue", f"--app={shop}", "--env=prod", "--output=json"]
+    first = json.loads(store.run(*issue))
+    token.write_text(first["secret"])
+
+    variables = {"MERIDIAN_ENDPOINTS": run.clusters.secured().endpoints, "MERIDIAN_TOKEN_FILE": str(token)}
+    command = [str(run.clusters.program), "run", shop, "--env=prod", "--restart-on-change", "--", "sh", "-c"]
+    starts = run.scratch / "starts"
+    starts.touch()
+    # The streams connect again after random pauses, so one program could be right by chance.
+    for _ in range(4):
+        run.process("run", [*command, "echo $MAX_ITEMS/$KEY >> starts; exec sleep 600"], run.scratch, variables)
+    eventually(20.0, "all have started", lambda: starts.read_text().count("1/1") == 4)
+
+    store.run("access", "token", "revoke", first["id"])
+    store.put(run.limits, {"max_items": 2})
+    store.put_secret(f"{shop}/KEY", "2")
+    time.sleep(3)
+    token.write_text(json.loads(store.run(*issue))["secret"])
+    eventually(30.0, "all have the change", lambda: starts.read_text().count("2/2") == 4)
+    expect(set(starts.read_text().split()), {"1/1", "2/2"}, "the values at each start")

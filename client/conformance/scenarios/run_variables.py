@@ -99,10 +99,13 @@ def permissions(run: Run) -> None:
 
 @scenario(137, title="commands name what they ignore", needs_sdk=False)
 def notes(run: Run) -> None:
-    run.open_store({"smtp": {"port": 25}})
+    store = run.open_store()
+    revision = store.put(run.limits, {"smtp": {"port": 25}})
+    store.put_secret(f"{run.application}/key", "later")
     for command, expected in [
         (f"config set {run.limits} /a 1", "ignores MERIDIAN_ENVIRONMENT"),
         (f"secret rotate {run.application}/key", "ignores MERIDIAN_ENVIRONMENT"),
+        (f"config rollback --application {run.application} --to {revision} --dry-run", f"{run.application}/key"),
         (f"config get {run.limits}", "ignores MERIDIAN_ENVIRONMENT"),
         (f"run {run.limits} --env staging -- true", "MERIDIAN_ENVIRONMENT=prod is ignored"),
         (f"run {run.application} --env production -- true", "did you mean `prod`"),

@@ -39,6 +39,7 @@ pub(super) fn file(
     {
         return Ok(bytes.clone());
     }
+
     let documents = documents.into_iter().map(|(name, document)| (name, document.value));
     let documents: Vec<(String, Value)> = documents.collect();
     match (&item.template, documents.as_slice()) {

@@ -1,7 +1,7 @@
 //! The commands of `meridian config` that change configuration with one edit.
 
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use clap::Args;
 use meridian_client::config::api;
@@ -12,6 +12,7 @@ use super::commands::{name_invalid_file, read_content, set_content};
 use super::{Sources, json_or_text, notes};
 use crate::config::commands::is_text;
 use crate::failure::Failure;
+use crate::out::Out;
 
 #[derive(Debug, Args)]
 pub(super) struct SetArgs {
@@ -152,6 +153,39 @@ pub(super) struct RollbackArgs {
 }
 
 impl RollbackArgs {
+    pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
+        super::submit_edits(client, out, &self.options, vec![self.edit()]).await?;
+        self.note_later_secrets(client).await;
+        Ok(())
+    }
+
+    /// A rollback never changes secrets, so an old host can meet a new password.
+    async fn note_later_secrets(&self, client: &Client) {
+        const NAMES_MAX: usize = 10;
+
+        // The rollback does not need the permission to list secrets.
+        let mut later = client.secrets(&self.application).await.unwrap_or_default();
+        match parse_when(&self.to) {
+            api::When::Revision(revision) => later.retain(|it| it.revision > revision),
+            api::When::UnixMs(ms) => {
+                later.retain(|it| it.changed > UNIX_EPOCH + Duration::from_millis(ms));
+            }
+            api::When::Label(name) => {
+                let all = client.config_labels(api::ListLabelsRequest {}).await.unwrap_or_default();
+                let label = all.labels.iter().find(|label| label.name == name);
+                later.retain(|it| label.is_none_or(|label| it.revision > label.revision));
+            }
+        }
+
+        if !later.is_empty() {
+            let names: Vec<&str> = later.iter().take(NAMES_MAX).map(|it| &*it.name).collect();
+            eprintln!(
+                "meridian: secrets that were changed later keep their values, such as {}; `change revert` and `secret rollback` restore them",
+                names.join(", ")
+            );
+        }
+    }
+
     pub(super) fn edit(&self) -> api::Edit {
         let mut restore =
             api::Restore { application: self.application.clone(), ..api::Restore::default() };

@@ -256,9 +256,7 @@ impl Config {
             Verb::History(history) => history.run(client, out).await?,
             Verb::Copy(named) => named.run(client, out, "document", Operation::Copy).await?,
             Verb::Rename(named) => named.run(client, out, "document", Operation::Rename).await?,
-            Verb::Rollback(rollback) => {
-                submit_edits(client, out, &rollback.options, vec![rollback.edit()]).await?;
-            }
+            Verb::Rollback(rollback) => rollback.run(client, out).await?,
             Verb::Keep(keep) => {
                 submit_edits(client, out, &keep.options, vec![keep.edit()]).await?;
             }

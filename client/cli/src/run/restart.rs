@@ -15,6 +15,8 @@ use crate::failure::Failure;
 
 /// The documents and secrets of one change arrive in separate streams, usually within this time.
 const SETTLE_TIME: Duration = Duration::from_millis(100);
+/// How long a restart waits for streams that connect again. One can have lost its permission.
+const RECONNECT_TIME_MAX: Duration = Duration::from_secs(30);
 /// The pause after a new document of an application could not be opened.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -42,9 +44,8 @@ impl Restarter<'_> {
                 return Ok(supervisor.wait().await);
             }
 
-            // The start can fail because all variables together are too long.
-            let changed = self.run.environment(&self.sources, self.overrides).unwrap_or(changed);
             changed.print_notes(&self.environment);
+            // The start can fail because all variables together are too long.
             match supervisor.start(self.run.build_command(&changed)?) {
                 Ok(()) => {
                     self.sources.report_applied(&changed.numbers);
@@ -63,7 +64,7 @@ impl Restarter<'_> {
         let (mut restart_at, mut retry_at, mut last_problem) = (None, None, None);
         loop {
             tokio::select! {
-                () = self.sources.changed() => tokio::time::sleep(SETTLE_TIME).await,
+                () = self.sources.changed() => self.settle().await,
                 () = sleep_until(restart_at.or(retry_at)) => {}
             }
             let updated = self.sources.update().await.map_err(|it| it.message().to_owned());
@@ -86,6 +87,20 @@ impl Restarter<'_> {
                 }
             }
         }
+    }
+
+    /// Waits for the other parts of a change. After an outage or a new token, the streams return
+    /// seconds apart, and a new host must not get the old password.
+    async fn settle(&self) {
+        let deadline = Instant::now() + RECONNECT_TIME_MAX;
+        while Instant::now() < deadline {
+            let was_partly_stale = self.sources.is_partly_stale();
+            tokio::time::sleep(SETTLE_TIME).await;
+            if !was_partly_stale && !self.sources.is_partly_stale() {
+                return;
+            }
+        }
+        eprintln!("meridian: some documents or secrets are still stale; using the others");
     }
 
     fn schedule_restart(&self) -> Instant {

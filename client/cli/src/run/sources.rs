@@ -149,6 +149,14 @@ impl<'s> Sources<'s> {
         select_all(manifests.chain(documents).chain([std::future::pending().boxed_local()])).await;
     }
 
+    /// Whether some sources follow changes while others do not, so that half a change may be here.
+    pub(super) fn is_partly_stale(&self) -> bool {
+        let manifests = self.manifests.values().map(Live::is_stale);
+        let states: BTreeSet<bool> =
+            manifests.chain(self.documents.iter().map(|(_, live)| live.is_stale())).collect();
+        states.len() > 1
+    }
+
     /// Waits until the cache has all values.
     pub(super) async fn kept(&self) {
         for live in self.manifests.values() {
