@@ -11,7 +11,7 @@ from scenarios import flag_cases
 from scenarios.access import allow, token_file
 from scenarios.flag_cases import CONTEXTS, LOGIC, switch
 from scenarios.flag_definitions import SWITCH, Flags, case
-from scenarios.life_cycle import expect_sales, sell, start_experiment
+from scenarios.life_cycle import evaluate, expect_sales, sell, start_experiment
 
 _LABELS = {"tier": "canary", "zone": "a"}
 _QUERY = "?region=eu&labels=tier=canary,zone=a"
@@ -142,6 +142,7 @@ def events_of_region(run: Run) -> None:
     excluded.do("close")
 
     included = run.adapter(region="us")
+    evaluate(run, included)
     sell(run, included, "us")
     included.do("close")
     expect_sales(run, store, 1)

@@ -123,14 +123,14 @@ async function allFlags({ application, environment, region, labels }, contexts) 
 
 /** @param {any} order */
 async function open(order) {
-  const { id, application, document, type, environment, region, cache, beside, beside_flag: flag } = order;
+  const { id, application, document, type, environment, region, labels, cache, beside, beside_flag: flag } = order;
   const check = async (/** @type {any} */ value) => {
     if (value.max_items > 1000) throw new Error(`${value.max_items} items are too many`);
   };
   const parser = /** @type {any} */ (TYPES[/** @type {keyof TYPES} */ (type)]);
   const fallback =
     'default' in order ? { default: type === 'limits' ? parser.parse(order.default) : order.default } : {};
-  const found = client.config(application, { environment, region, cache }).document(document);
+  const found = client.config(application, { environment, region, labels, cache }).document(document);
   const value = await found.live(parser, { ...(type === 'limits' ? { check } : {}), ...fallback });
   orders.set(id, order);
   return follow(id, value, async () => ({
