@@ -75,6 +75,8 @@ pub struct Rotation {
     pub problem: Option<RotationProblem>,
     /// Whether it keeps failing and needs an operator.
     pub needs_operator: bool,
+    /// Whether [`Client::rotation_end_connections`] is unfinished.
+    pub is_ending_connections: bool,
 }
 
 /// The last failure of a rotation.
@@ -155,8 +157,26 @@ impl Client {
     /// grace period of the last rotation ends, and the previous credential becomes invalid.
     pub async fn rotation_run(&self, secret: impl Into<String>, end_grace: bool) -> Result<()> {
         let secret = secret.into();
-        let request = api::RunRotationRequest { secret, end_grace };
+        let request =
+            api::RunRotationRequest { secret, end_grace, end_connections_after_seconds: None };
         self.change(Call::write("rotation run"), request, rotation_methods::RUN).await.map(drop)
+    }
+
+    /// Requests a rotation after a leak. At most `after` the new value has become current, all earlier credentials are
+    /// revoked and their connections end. Returns `false` if the member is too old for this, and only rotates.
+    pub async fn rotation_end_connections(
+        &self,
+        secret: impl Into<String>,
+        after: Duration,
+    ) -> Result<bool> {
+        let request = api::RunRotationRequest {
+            secret: secret.into(),
+            end_grace: true,
+            end_connections_after_seconds: Some(seconds(after)),
+        };
+        let answer =
+            self.change(Call::write("rotation run"), request, rotation_methods::RUN).await?;
+        Ok(answer.ending_connections)
     }
 
     /// Pauses or resumes the schedule. A rotation in progress is finished.
@@ -280,5 +300,6 @@ fn read_rotation(rotation: api::Rotation) -> Rotation {
             time: time(problem.unix_ms),
         }),
         needs_operator: rotation.needs_operator,
+        is_ending_connections: rotation.ending_connections,
     }
 }

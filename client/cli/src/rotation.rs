@@ -64,7 +64,12 @@ enum Verb {
         /// End the grace period of the last rotation: the previous credential becomes invalid
         #[arg(long)]
         end_grace: bool,
-        /// Wait until the new value is current, for at most this time
+        /// After a leak: give programs 10s, or this time, to switch; then revoke all earlier credentials and end their
+        /// connections (PostgreSQL)
+        #[arg(long, value_name = "AFTER", value_parser = humantime::parse_duration)]
+        #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "10s")]
+        end_connections: Option<Duration>,
+        /// Wait until the new value is current and `--end-connections` is done, for at most this time
         #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
         wait: Option<Duration>,
         #[command(flatten)]
@@ -228,8 +233,9 @@ impl Rotations {
                 verb.run(client, out).await?;
                 return Ok(ExitCode::SUCCESS);
             }
-            Verb::Run { name, end_grace, wait, .. } => {
-                run(client, &name.full(), *end_grace, wait.filter(|_| !guard.proposes())).await?
+            Verb::Run { name, end_grace, end_connections, wait, .. } => {
+                let wait = wait.filter(|_| !guard.proposes());
+                run(client, &name.full(), *end_grace, *end_connections, wait).await?
             }
             Verb::Pause { name } => {
                 client.rotation_pause(name.full(), true).await?;
@@ -310,23 +316,43 @@ async fn run(
     client: &Client,
     name: &str,
     end_grace: bool,
+    end_connections: Option<Duration>,
     wait: Option<Duration>,
 ) -> Result<String, Failure> {
     let before = client.rotation(name).await?.rotations;
-    client.rotation_run(name, end_grace).await?;
+    if let Some(after) = end_connections {
+        if !client.rotation_end_connections(name, after).await? {
+            let what = format!("{name} is being rotated, but this member cannot end connections");
+            return Err(Failure::usage(what).hint(
+                "upgrade the cluster, or end them in the database with pg_terminate_backend",
+            ));
+        }
+    } else {
+        client.rotation_run(name, end_grace).await?;
+    }
+
     let Some(wait) = wait else {
         return Ok(format!("the rotation of {name} starts now"));
     };
     let began = Instant::now();
     loop {
         let rotation = client.rotation(name).await?;
-        if rotation.rotations > before {
-            return Ok(format!("{name} has a new value"));
-        }
+        let missing = match end_connections {
+            _ if rotation.rotations <= before => "has no new value yet",
+            None => return Ok(format!("{name} has a new value")),
+            Some(_) if rotation.is_ending_connections => {
+                "has a new value, but the connections of earlier ones have not ended yet"
+            }
+            Some(_) => {
+                return Ok(format!(
+                    "{name} has a new value; earlier ones are revoked, and their connections have ended"
+                ));
+            }
+        };
         if began.elapsed() >= wait {
             let problem = rotation.problem.map(|problem| problem.explanation);
             let hint = problem.unwrap_or_else(|| "the leader continues in the background".into());
-            return Err(Failure::usage(format!("{name} has no new value yet")).hint(hint));
+            return Err(Failure::usage(format!("{name} {missing}")).hint(hint));
         }
         tokio::time::sleep(WAIT_INTERVAL).await;
     }
@@ -375,6 +401,7 @@ fn to_json(rotation: &Rotation) -> Value {
         "failures": rotation.failures,
         "problem": problem,
         "needs_operator": rotation.needs_operator,
+        "ending_connections": rotation.is_ending_connections,
     })
 }
 
@@ -431,6 +458,7 @@ fn show(out: &mut Out, rotation: &Rotation) -> Result<(), Failure> {
             ("Rotated", rotation.rotated.map(rfc3339)),
             ("Next rotation", rotation.next.map(rfc3339)),
             ("Old value until", rotation.grace_until.map(rfc3339)),
+            ("Old connections", rotation.is_ending_connections.then(|| "will be ended".into())),
         ];
         for (label, text) in rows {
             if let Some(text) = text {

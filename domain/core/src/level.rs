@@ -229,8 +229,24 @@ features! {
     /// Kill switches, revocations and aborts may exceed the quota of their tenant. Older members would reject them in apply.
     STOP_RESERVE = 6, "kill switches in a tenant that has reached its quota";
 
+    /// Layers of alert rules name the rules of earlier releases. Older members cannot read such rows.
+    PROMETHEUS_TIMING = 6, "the timing of Prometheus for new alert rules: until then, a rule without `for` waits five minutes";
+
     /// Patterns of schemas can look ahead and behind. Older members cannot compile such schemas.
     LOOK_AROUND = 6, "look-ahead and look-behind in the patterns of schemas";
+
+    /// A waiting change can have several direct writes. Older members would apply it without the
+    /// values of its secrets.
+    JOINED_WRITES = 6, "several writes of secrets or rotations in one waiting change";
+
+    /// The record of an object of secrets has an extension. Older members cannot read it.
+    OBJECT_EXTENSIONS = 6, "keys with any characters, `undelete` and earlier versions with inherited keys, for Vault's clients";
+
+    /// Backups can go to Google Cloud and Azure. Older members could not write them.
+    CLOUD_BUCKETS = 6, "backups at gs:// and az://";
+
+    /// Rotations store the reason of a failure, and a request to end connections. Older members cannot read such rows.
+    ROTATION_DETAILS = 6, "`rotation run --end-connections`, and the reasons of failures in `rotation show`";
 }
 
 /// The highest level that this program supports.

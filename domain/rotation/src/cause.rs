@@ -21,12 +21,24 @@ pub enum Cause {
     Locked,
     /// The change of the secret was rejected.
     Rejected,
+    /// The target answers, but TLS cannot be established.
+    Tls,
+    /// The target accepts the new credential, but programs could not use it like the current one.
+    LessAccess,
 }
 
 impl Cause {
     /// Whether another value may succeed.
     pub fn is_refusal(self) -> bool {
         matches!(self, Self::Refused | Self::Forgotten)
+    }
+
+    /// The nearest cause that members before level 6 can read.
+    pub(crate) fn before_level_6(self) -> Self {
+        match self {
+            Self::Tls | Self::LessAccess => Self::NotPermitted,
+            other => other,
+        }
     }
 
     /// The name in the API and in metrics.
@@ -41,6 +53,8 @@ impl Cause {
             Self::CurrentInvalid => "current-invalid",
             Self::Locked => "locked",
             Self::Rejected => "rejected",
+            Self::Tls => "tls",
+            Self::LessAccess => "less-access",
         }
     }
 
@@ -65,6 +79,12 @@ impl Cause {
             }
             Self::CurrentInvalid => {
                 "the target does not accept the current value; store a valid one with `meridian secret put`"
+            }
+            Self::Tls => {
+                "TLS with the target fails; check its certificate and the `ca-file` in the members' settings"
+            }
+            Self::LessAccess => {
+                "the new credential has less access than the current one; the log of the leader has the difference"
             }
             Self::Locked => "the leader cannot open the secrets of the tenant; unlock its keyring",
             Self::Rejected => {

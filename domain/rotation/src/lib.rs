@@ -48,6 +48,6 @@ pub use request::{
     AdvanceRotation, ChangeRotation, Due, DueRotations, ListRotations, Operation, ReadRotation,
 };
 pub use rows::StoredRotation;
-pub use state::{NEVER, OPERATOR_FAILURES, Phase, Problem, Rotation, Run};
+pub use state::{NEVER, OPERATOR_FAILURES, Phase, Problem, Revocation, Rotation, Run};
 pub use step::{Answer, Progress, Step, next_step};
 pub use transition::{Labels, Resolution, SecretEdit, Transition};

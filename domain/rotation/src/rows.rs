@@ -23,7 +23,7 @@ use meridian_core::view::View;
 use crate::cause::Cause;
 use crate::policy::{Alphabet, Policy, Rotator};
 use crate::rejection::RotationRejection;
-use crate::state::{Phase, Problem, Rotation, Run};
+use crate::state::{Phase, Problem, Revocation, Rotation, Run};
 use crate::transition::Labels;
 
 /// A stored rotation with the labels of its secret.
@@ -140,8 +140,9 @@ pub(crate) fn delete_owner(target: &str) -> Op {
 encoding! {
     struct Rotation {
         policy, is_paused, phase, fence, next_ms, is_requested, rotated_ms, rotations, failures, refusals, problem,
-        kept_ms as kept
+        kept_ms as kept, reason as reason, revocation as revocation
     }
+    struct Revocation { grace_seconds, is_replaced }
     struct Policy { rotator, interval_seconds, at_minute, grace_seconds }
     enum Rotator {
         0 => Random { length, alphabet },
@@ -168,6 +169,8 @@ encoding! {
         6 => CurrentInvalid,
         7 => Locked,
         8 => Rejected,
+        9 => Tls,
+        10 => LessAccess,
     }
 }
 
@@ -185,12 +188,39 @@ mod kept {
     }
 
     pub fn read(row: &mut Reader<'_>) -> Option<u64> {
-        if row.is_at_end() {
-            return Some(0);
+        match row.clone().byte() {
+            None | Some(0) => Some(0),
+            Some(_) => row.number().filter(|kept_ms| *kept_ms != 0),
         }
-        row.number().filter(|kept_ms| *kept_ms != 0)
     }
 }
+
+/// Optional fields that follow `kept_ms`. Each begins with a zero, which `kept_ms` never does, and its tag.
+macro_rules! tagged {
+    ($($field:ident = $tag:literal),+) => {$(
+        #[allow(clippy::ref_option, clippy::option_option, reason = "like all encodings")]
+        mod $field {
+            use meridian_core::codec::{Encoding, Reader, Writer};
+
+            pub fn write<T: Encoding>(field: &Option<T>, row: &mut Writer) {
+                if let Some(value) = field {
+                    row.fixed_bytes(&[0, $tag]);
+                    value.write(row);
+                }
+            }
+
+            pub fn read<T: Encoding>(row: &mut Reader<'_>) -> Option<Option<T>> {
+                if row.clone().fixed_bytes() != Some([0, $tag]) {
+                    return Some(None);
+                }
+                row.fixed_bytes::<2>()?;
+                T::read(row).map(Some)
+            }
+        }
+    )+};
+}
+
+tagged!(reason = 1, revocation = 2);
 
 #[cfg(test)]
 mod tests {
@@ -224,6 +254,8 @@ mod tests {
             refusals: 1,
             problem: Some(Problem { cause: Cause::Forgotten, at_ms: 998 }),
             kept_ms: 0,
+            reason: None,
+            revocation: None,
         }
     }
 
@@ -237,6 +269,22 @@ mod tests {
         let frozen = [&frozen[..], b"\xac\x02"].concat();
         assert_eq!(kept.encode(), frozen);
         assert_eq!(Rotation::decode(&frozen), Some(kept));
+    }
+
+    #[test]
+    fn the_fields_of_level_6_follow_the_others() {
+        let revocation = Some(Revocation { grace_seconds: 10, is_replaced: true });
+        for (rotation, end) in [
+            (Rotation { revocation, ..sample() }, &b"\0\x02\x0a\x01"[..]),
+            (
+                Rotation { kept_ms: 3, reason: Some("x".into()), revocation, ..sample() },
+                b"\x03\0\x01\x01x\0\x02\x0a\x01",
+            ),
+        ] {
+            let frozen = [&sample().encode()[..], end].concat();
+            assert_eq!(rotation.encode(), frozen);
+            assert_eq!(Rotation::decode(&frozen), Some(rotation));
+        }
     }
 
     #[test]

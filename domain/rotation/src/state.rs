@@ -37,6 +37,19 @@ pub struct Rotation {
     /// When an operator last decided to keep the value, from which the schedule counts then; zero: not since the last rotation.
     /// Only from level 3 on.
     pub kept_ms: u64,
+    /// The explanation of `problem`, if the target gave a more exact one than its cause. From level 6 on.
+    pub reason: Option<Box<str>>,
+    /// An unfinished request to end the connections of all earlier credentials. From level 6 on.
+    pub revocation: Option<Revocation>,
+}
+
+/// The response to a leak: a run with a short grace period, after which only the new credential has connections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Revocation {
+    /// The time that programs get to switch, unless the grace period of the policy is shorter.
+    pub grace_seconds: u32,
+    /// Whether the run has made its value CURRENT. Until then, a grace period belongs to the run before it.
+    pub is_replaced: bool,
 }
 
 /// The versions of a run.
@@ -91,6 +104,8 @@ impl Rotation {
             refusals: 0,
             problem: None,
             kept_ms: 0,
+            reason: None,
+            revocation: None,
         }
     }
 

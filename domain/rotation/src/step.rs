@@ -90,7 +90,9 @@ pub fn next_step(rotation: &Rotation, labels: Labels, progress: Progress, now_ms
         }
         Phase::Restoring { run, version, .. } => restore(rotation, run, version, labels, progress),
         Phase::Grace { .. } if rotation.awaits_grace() => Step::Commit(Transition::BeginGrace),
-        Phase::Grace { run, until_ms } => check(run, until_ms <= now_ms, labels, progress),
+        Phase::Grace { run, until_ms } => {
+            check(rotation, run, until_ms <= now_ms, labels, progress)
+        }
     }
 }
 
@@ -123,7 +125,7 @@ fn restore(
 
 /// During the grace period, the target must keep accepting CURRENT: it may forget it after a failover of its own, and an
 /// operator may have made the old version CURRENT again.
-fn check(run: Run, is_over: bool, labels: Labels, progress: Progress) -> Step {
+fn check(rotation: &Rotation, run: Run, is_over: bool, labels: Labels, progress: Progress) -> Step {
     let Some(current) = labels.current else {
         return Step::Commit(Transition::Finish);
     };
@@ -138,6 +140,10 @@ fn check(run: Run, is_over: bool, labels: Labels, progress: Progress) -> Step {
         Progress::Valid if !is_over => Step::Commit(Transition::Checked),
         Progress::Valid => match labels.previous {
             Some(previous) if current == run.new => Step::Retire { previous, current },
+            // An edit of the new value does not cancel a revocation. Only a return to the former version does.
+            Some(previous) if rotation.revocation.is_some() && Some(current) != run.former => {
+                Step::Retire { previous, current }
+            }
             _ => Step::Commit(Transition::Finish),
         },
         Progress::Retired => Step::Commit(Transition::Finish),

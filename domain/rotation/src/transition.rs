@@ -3,9 +3,9 @@
 use meridian_core::time::MINUTE_MS;
 
 use crate::cause::Cause;
-use crate::policy::Policy;
+use crate::policy::{Policy, Rotator};
 use crate::rejection::RotationRejection;
-use crate::state::{NEVER, Phase, Problem, Rotation, Run};
+use crate::state::{NEVER, Phase, Problem, Revocation, Rotation, Run};
 
 /// The first and the longest pause after a failure.
 const PAUSE_MS_MIN: u64 = 1_000;
@@ -127,6 +127,7 @@ impl Rotation {
                 self.succeed(now_ms.saturating_add(pause).min(until_ms));
             }
             (Transition::Finish, Phase::Grace { .. }) => {
+                self.revocation.take_if(|revocation| revocation.is_replaced);
                 self.phase = Phase::Idle;
                 self.succeed(self.due_ms(now_ms));
                 if labels.previous.is_some() {
@@ -153,6 +154,7 @@ impl Rotation {
         self.phase = Phase::Grace { run, until_ms };
         self.rotated_ms = now_ms;
         self.kept_ms = 0;
+        self.revocation = self.revocation.map(|it| Revocation { is_replaced: true, ..it });
         self.rotations = self.rotations.saturating_add(1);
         self.is_requested = false;
         self.succeed(now_ms);
@@ -160,14 +162,15 @@ impl Rotation {
     }
 
     fn grace_until_ms(&self, now_ms: u64) -> u64 {
-        let grace_ms = u64::from(self.policy.grace_seconds) * 1_000;
-        now_ms.saturating_add(grace_ms)
+        let limit = self.revocation.map_or(u32::MAX, |revocation| revocation.grace_seconds);
+        now_ms.saturating_add(u64::from(self.policy.grace_seconds.min(limit)) * 1_000)
     }
 
     fn succeed(&mut self, next_ms: u64) {
         self.failures = 0;
         self.refusals = 0;
         self.problem = None;
+        self.reason = None;
         self.next_ms = next_ms;
     }
 
@@ -175,6 +178,7 @@ impl Rotation {
         self.failures = self.failures.saturating_add(1);
         self.refusals += u32::from(cause.is_refusal());
         self.problem = Some(Problem { cause, at_ms: now_ms });
+        self.reason = None;
         self.next_ms = self.retry_ms(now_ms);
     }
 
@@ -216,7 +220,8 @@ impl Rotation {
         policy: Policy,
         now_ms: u64,
     ) -> Result<(), RotationRejection> {
-        if self.phase != Phase::Idle && policy.rotator != self.policy.rotator {
+        let is_running = self.phase != Phase::Idle || self.revocation.is_some();
+        if is_running && policy.rotator != self.policy.rotator {
             return Err(RotationRejection::Running { secret: secret.into() });
         }
         self.policy = policy;
@@ -224,6 +229,7 @@ impl Rotation {
             Phase::Idle => {
                 self.failures = 0;
                 self.problem = None;
+                self.reason = None;
                 self.next_ms = self.due_ms(now_ms);
             }
             Phase::Grace { run, until_ms } => {
@@ -262,6 +268,24 @@ impl Rotation {
         Ok(())
     }
 
+    /// Requests a [`Revocation`]. A run in progress becomes one, because its value cannot have leaked yet.
+    pub fn revoke(&mut self, grace_seconds: u32, now_ms: u64) -> Result<(), RotationRejection> {
+        if !matches!(self.policy.rotator, Rotator::PostgreSql { .. }) {
+            let what = "only a PostgreSQL target can end connections; use `--end-grace` instead";
+            return Err(RotationRejection::Invalid { what: what.into() });
+        }
+
+        if let Phase::Grace { until_ms, .. } | Phase::Restoring { grace_ms: Some(until_ms), .. } =
+            &mut self.phase
+        {
+            *until_ms = now_ms.min(*until_ms);
+        }
+        self.revocation = Some(Revocation { grace_seconds, is_replaced: false });
+        self.is_requested = true;
+        self.next_ms = now_ms;
+        Ok(())
+    }
+
     /// Pauses or resumes the schedule.
     pub fn pause(&mut self, is_paused: bool, now_ms: u64) {
         self.is_paused = is_paused;
@@ -276,7 +300,7 @@ impl Rotation {
             return false;
         };
         let has_former = run.former.is_some() && labels.previous.is_some();
-        has_former && self.policy.rotator.has_exclusive_target()
+        has_former && self.policy.rotator.has_exclusive_target() || self.revocation.is_some()
     }
 
     /// Applies the decision of an operator.
@@ -301,6 +325,7 @@ impl Rotation {
                 let edit = self.abandon(run, labels, now_ms);
                 self.is_requested = false;
                 self.kept_ms = now_ms;
+                self.revocation = None;
                 self.succeed(self.due_ms(now_ms));
                 Ok(edit)
             }
@@ -375,6 +400,31 @@ mod tests {
         assert_eq!(keep(6_000), Ok(SecretEdit::ExpirePrevious));
         assert_eq!((rotation.phase, rotation.next_ms), (Phase::Idle, DAY_MS));
         assert_eq!((rotation.failures, rotation.problem), (0, None));
+    }
+
+    #[test]
+    fn a_revocation_outlasts_the_earlier_grace_period_and_ends_with_its_own() {
+        let mut rotation = rotation(None);
+        assert!(rotation.revoke(10, 0).is_err());
+        rotation.policy.rotator = Rotator::PostgreSql { target: "orders".into() };
+        rotation.phase = Phase::Grace { run: Run { new: 2, former: Some(1) }, until_ms: DAY_MS };
+        rotation.revoke(10, 5_000).unwrap();
+
+        let (labels, new, former) = (Labels::default(), 3, Some(2));
+        for transition in [
+            Transition::Finish,
+            Transition::Stage { new, former },
+            Transition::Promote,
+            Transition::BeginGrace,
+        ] {
+            (rotation, _) = rotation.after(transition, labels, 5_000);
+            assert!(rotation.revocation.is_some(), "{transition:?}");
+        }
+        assert_eq!(rotation.phase, Phase::Grace { run: Run { new, former }, until_ms: 15_000 });
+
+        // An ordinary run that follows at once has the usual grace period.
+        rotation.request("shop/db", true, 6_000).unwrap();
+        assert_eq!(rotation.after(Transition::Finish, labels, 6_000).0.revocation, None);
     }
 
     #[test]

@@ -213,6 +213,7 @@ impl Run {
             secret: self.secret.clone(),
             transition,
             value,
+            reason: None,
             revision: stored.revision,
             secret_revision: stored.secret_revision,
         };

@@ -196,9 +196,13 @@ impl RotationService for Rotations {
 
     async fn run(&self, request: Request<RunRotationRequest>) -> Answer<RunRotationResponse> {
         let message = request.get_ref();
-        let operation = Operation::Run { ends_grace: message.end_grace };
+        let operation = match message.end_connections_after_seconds {
+            Some(grace_seconds) => Operation::Revoke { grace_seconds },
+            None => Operation::Run { ends_grace: message.end_grace },
+        };
+        let ending_connections = matches!(operation, Operation::Revoke { .. });
         let revision = self.change(&request, &message.secret, operation).await?;
-        Ok(Response::new(RunRotationResponse { revision }))
+        Ok(Response::new(RunRotationResponse { revision, ending_connections }))
     }
 
     async fn pause(&self, request: Request<PauseRotationRequest>) -> Answer<PauseRotationResponse> {

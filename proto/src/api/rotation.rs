@@ -112,7 +112,7 @@ pub fn rotation(stored: &StoredRotation) -> v1::Rotation {
     };
     let problem = rotation.problem.map(|problem| v1::RotationProblem {
         cause: problem.cause.name().into(),
-        explanation: problem.cause.explanation().into(),
+        explanation: rotation.reason.as_deref().unwrap_or(problem.cause.explanation()).into(),
         unix_ms: problem.at_ms,
     });
     v1::Rotation {
@@ -133,6 +133,7 @@ pub fn rotation(stored: &StoredRotation) -> v1::Rotation {
         failures: rotation.failures,
         problem,
         needs_operator: rotation.needs_operator(),
+        ending_connections: rotation.revocation.is_some(),
     }
 }
 

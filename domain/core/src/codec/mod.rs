@@ -92,7 +92,7 @@ impl Writer {
 }
 
 /// Decodes a row. Every method returns `None` if the data is invalid.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Reader<'a> {
     rest: &'a [u8],
     version: u8,

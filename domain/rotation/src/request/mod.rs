@@ -96,6 +96,10 @@ pub enum Operation {
         /// Whether to end the grace period of the last rotation.
         ends_grace: bool,
     },
+    /// Runs now, and ends the connections of all earlier credentials. See [`crate::Revocation`].
+    Revoke {
+        grace_seconds: u32,
+    },
     Pause,
     Resume,
     Resolve(Resolution),
@@ -108,6 +112,8 @@ pub struct AdvanceRotation {
     pub transition: Transition,
     /// The new value, for [`Transition::Stage`].
     pub value: Option<SealedWith>,
+    /// The explanation for tenants, for [`Transition::Failed`].
+    pub reason: Option<Box<str>>,
     /// The revisions of the rotation and of the secret from which the step follows.
     pub revision: Revision,
     pub secret_revision: Revision,
@@ -298,6 +304,10 @@ impl ChangeRotation {
         let mut edit = SecretEdit::None;
         match &self.operation {
             Operation::Run { ends_grace } => rotation.request(&secret, *ends_grace, call.now_ms)?,
+            Operation::Revoke { grace_seconds } => {
+                view.cluster().require_level(level::ROTATION_DETAILS)?;
+                rotation.revoke(*grace_seconds, call.now_ms)?;
+            }
             Operation::Pause => rotation.pause(true, call.now_ms),
             Operation::Resume => rotation.pause(false, call.now_ms),
             Operation::Resolve(resolution) => {
@@ -357,6 +367,7 @@ impl FeatureWrite for ChangeRotation {
             Operation::Set(_) => "set",
             Operation::Remove => "remove",
             Operation::Run { .. } => "run",
+            Operation::Revoke { .. } => "end the connections of earlier credentials and run",
             Operation::Pause => "pause",
             Operation::Resume => "resume",
             Operation::Resolve(Resolution::Retry) => "retry",
@@ -453,7 +464,15 @@ impl LeaderWrite for AdvanceRotation {
         }
         let (labels, now_ms) = (before.labels, call.now_ms);
         let transition = self.numbered(call)?;
-        let (rotation, edit) = before.rotation.after(transition, labels, now_ms);
+        let (mut rotation, edit) = before.rotation.after(transition, labels, now_ms);
+        if let (Transition::Failed(cause), Some(problem)) = (transition, &mut rotation.problem) {
+            if call.view.cluster().level() < level::ROTATION_DETAILS {
+                problem.cause = cause.before_level_6();
+            } else {
+                rotation.reason.clone_from(&self.reason);
+            }
+        }
+
         let value = self.value.as_ref();
         let mut txn = edit_secret(call, secret, edit, value)?;
         let guards = [

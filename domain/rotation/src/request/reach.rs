@@ -23,6 +23,10 @@ pub(super) fn of_request(view: &dyn View, request: &ChangeRotation) -> Reach {
         Operation::Set(policy) => ("set", None, Some((present(), properties(policy)))),
         Operation::Remove => ("remove", None, Some((present(), vec![]))),
         Operation::Run { .. } => ("run", replacement, Some((vec![], vec![("run", "now".into())]))),
+        Operation::Revoke { grace_seconds } => {
+            let end = ("end connections", format!("after {grace_seconds} s"));
+            ("run", replacement, Some((vec![], vec![("run", "now".into()), end])))
+        }
         Operation::Resolve(_) => ("resolve", replacement, None),
         // The approved settings stay.
         Operation::Pause => ("pause", None, None),
