@@ -3,9 +3,10 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use http::{HeaderMap, HeaderValue, Method, header};
 use meridian_client::Client;
 use meridian_domain::access::trust::is_fetchable;
-use meridian_notifier::client::{builder, plain_builder};
+use meridian_notifier::url::Url;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value as Json;
 
@@ -76,25 +77,23 @@ impl Job {
     }
 
     async fn fetch(&self) -> Result<String, String> {
-        if !is_fetchable(&self.url) {
-            return Err(format!("{URL_VARIABLE} is not an https:// URL"));
-        }
         // Plain HTTP is only accepted on this host.
-        let builder = if self.url.starts_with("http://") { plain_builder() } else { builder() };
-        let failed = |error: reqwest::Error| error.without_url().to_string();
-        let client = builder.timeout(TIMEOUT).build().map_err(failed)?;
-        let request = client.get(&self.url).bearer_auth(self.request_token.text());
-        let mut response = request.send().await.map_err(failed)?;
-        if !response.status().is_success() {
-            return Err(format!("status {}", response.status()));
+        let url = Url::parse(&self.url).filter(|_| is_fetchable(&self.url));
+        let url = url.ok_or_else(|| format!("{URL_VARIABLE} is not an https:// URL"))?;
+        let bearer = HeaderValue::try_from(format!("Bearer {}", self.request_token.text()));
+        let bearer = bearer.map_err(|_| format!("{TOKEN_VARIABLE} is not valid"))?;
+
+        let client = meridian_notifier::Client::new(TIMEOUT).with_body_limit(BODY_BYTES_MAX);
+        let headers = HeaderMap::from_iter([(header::AUTHORIZATION, bearer)]);
+        let response = client
+            .request(Method::GET, &url, "", headers, "")
+            .await
+            .map_err(|error| error.to_string())?;
+        if !response.status.is_success() {
+            return Err(format!("status {}", response.status));
         }
-        let mut body = vec![];
-        while body.len() <= BODY_BYTES_MAX
-            && let Some(part) = response.chunk().await.map_err(failed)?
-        {
-            body.extend_from_slice(&part);
-        }
-        let answer: Json = serde_json::from_slice(&body).unwrap_or_default();
+
+        let answer: Json = serde_json::from_slice(&response.body).unwrap_or_default();
         let token = answer.get("value").and_then(Json::as_str);
         token.map(str::to_owned).ok_or_else(|| "the answer contains no JWT".into())
     }

@@ -278,6 +278,8 @@ impl Members {
         headers.extend(bearer.map(|value| (header::AUTHORIZATION, value)));
         let cacert = self.cacert.as_deref().unwrap_or(Path::new("")).to_string_lossy();
         let client = meridian_notifier::Client::new(TIMEOUT);
+        // As in the SDK, a proxy sees no request to a member in plain text.
+        let client = if url.is_secure { client } else { client.direct() };
         let sent = client.post(&url.join(path), &cacert, headers, body.to_string()).await;
         let response = sent.map_err(|error| {
             let failure = Failure::general(format!("no answer from {member}: {error}"));

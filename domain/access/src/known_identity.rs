@@ -69,7 +69,16 @@ impl KnownIdentity {
     /// Whether it shows that a human has it. Workloads have JWTs and certificates, too, but no name for people and no address.
     pub fn is_personal(&self) -> bool {
         let is_address = self.identity.starts_with("jwt:") && self.identity.contains('@');
-        self.user().is_some() || !self.display_name.is_empty() || is_address
+        let has_name = !self.display_name.is_empty() || is_address;
+        self.user().is_some() || (has_name && !self.is_service_account())
+    }
+
+    /// Keycloak gives its service accounts a login name, and Google an address.
+    fn is_service_account(&self) -> bool {
+        let is_reserved = |name: &String| {
+            name.starts_with("service-account-") || name.ends_with(".gserviceaccount.com")
+        };
+        self.claimed_names().iter().any(is_reserved)
     }
 
     /// The names by which it is linked: its own without kind and issuer, and its addresses. The name of a program links nobody.

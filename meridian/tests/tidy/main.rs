@@ -67,7 +67,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("proto", &["domain", "api"]),
     // The log, Raft and backups know no feature, so a change of one does not compile them again.
     ("storage", &["core", "access", "audit", "record"]),
-    ("storage/archive", &["core", "audit", "storage", "private-file"]),
+    ("storage/archive", &["core", "audit", "storage", "private-file", "outbound"]),
     ("storage/keyring", &["secret-value", "private-file"]),
     ("raft", &["core", "audit", "record", "storage"]),
     // Every program that reads a value compiles these.
@@ -97,6 +97,8 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ),
     ("client/openfeature", &["client"]),
     ("proto/private-file", &[]),
+    ("proto/outbound", &[]),
+    ("node/notifier", &["runtime", "domain", "outbound"]),
     ("node/http", &[]),
     ("node/document-http", &["domain", "proto"]),
     ("node/write", &["domain", "proto", "storage", "raft"]),
@@ -113,6 +115,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "http",
             "rotator",
             "notifier",
+            "outbound",
             "private-file",
         ],
     ),

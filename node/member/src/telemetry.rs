@@ -10,6 +10,8 @@ use std::os::fd::AsFd;
 use std::sync::Arc;
 use std::time::Duration;
 
+use meridian_notifier::tls;
+use meridian_outbound::Outbound;
 use meridian_raft::trace::{self, Propagator};
 use opentelemetry::global;
 use opentelemetry::propagation::{Extractor, Injector};
@@ -28,7 +30,6 @@ use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{Layer, Registry};
 
 use crate::settings::Settings;
-use crate::tls::external;
 
 /// Timeout for connecting to the collector. Exporting a batch has its own timeout.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -255,13 +256,16 @@ fn collector(endpoint: &str, ca_file: &str) -> Result<Channel, String> {
     };
     let mut address = Endpoint::from_shared(url).map_err(reason)?.connect_timeout(CONNECT_TIMEOUT);
     if address.uri().scheme() == Some(&http::uri::Scheme::HTTPS) {
-        let authorities = external::authorities(ca_file).map_err(|error| error.to_string())?;
+        let authorities = tls::authorities(ca_file).map_err(|error| error.to_string())?;
         let tls = ClientTlsConfig::new().trust_anchors(authorities.roots);
         address = address.tls_config(tls).map_err(reason)?;
     } else if !ca_file.is_empty() {
         return Err("--otlp-ca-file needs a collector with https://".into());
     }
-    Ok(address.connect_lazy())
+    Ok(match Outbound::current()?.proxies.tunnel(address.uri()) {
+        Some(tunnel) => address.connect_with_connector_lazy(tunnel),
+        None => address.connect_lazy(),
+    })
 }
 
 /// Continues the trace of the caller if the headers have a `traceparent`.

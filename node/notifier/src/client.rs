@@ -1,17 +1,19 @@
 //! The HTTP client for services outside of the cluster.
 //!
 //! Each request uses a new connection, so that a load balancer can select another receiver and no connection stays open to a
-//! service that is rarely used. Redirects are responses like others: only the settings determine where requests go. For the
-//! same reason, the proxies of the environment are not used. Callers decide whether a request is repeated.
+//! service that is rarely used. Redirects are responses like others: only the settings determine where requests go, and
+//! through which proxy ([`meridian_outbound`]). Callers decide whether a request is repeated.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use bytes::{Bytes, BytesMut};
 use chrono::DateTime;
-use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use meridian_domain::text::first_chars;
+use meridian_outbound::Outbound;
 use parking_lot::Mutex;
+use rustls::RootCertStore;
 use serde_json::Value as Json;
 
 use crate::url::Url;
@@ -77,6 +79,7 @@ pub struct Client {
     body_bytes_max: usize,
     /// Certificate authorities in PEM that replace those of all requests.
     authorities: Option<String>,
+    is_direct: bool,
     /// Clients by the path of the file with certificate authorities (`None`: without TLS), and when the file was read. There are at
     /// most as many as there are settings.
     clients: Mutex<BTreeMap<Option<String>, (Instant, reqwest::Client)>>,
@@ -89,6 +92,7 @@ impl Client {
             time_limit,
             body_bytes_max: BODY_BYTES_MAX,
             authorities: None,
+            is_direct: false,
             clients: Mutex::default(),
         }
     }
@@ -103,6 +107,12 @@ impl Client {
     #[must_use]
     pub fn with_authorities(self, pem: &str) -> Self {
         Self { authorities: Some(pem.to_owned()), ..self }
+    }
+
+    /// Uses no proxy.
+    #[must_use]
+    pub fn direct(self) -> Self {
+        Self { is_direct: true, ..self }
     }
 
     pub fn time_limit(&self) -> Duration {
@@ -135,11 +145,33 @@ impl Client {
         headers.remove(header::HOST);
         headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
         headers.insert(header::USER_AGENT, HeaderValue::from_static("meridian"));
-        let client = self.client(url.is_secure.then_some(ca_file))?;
+
+        let outbound = Outbound::current().map_err(Failure::Setting)?;
+        // No proxy matches the empty URI.
+        let route: Uri = if self.is_direct {
+            Uri::default()
+        } else {
+            url.to_string().parse().unwrap_or_default()
+        };
+        let proxy = outbound.proxies.of(&route);
+        let uses_tls = url.is_secure
+            || proxy.as_ref().is_some_and(|proxy| proxy.scheme_str() == Some("https"));
+        let client = self.client(outbound, uses_tls.then_some(ca_file))?;
+
         let request = client.request(method, target).headers(headers).body(body.into());
-        let sent = tokio::time::timeout(self.time_limit, self.send(request));
-        let sent = sent.await.map_err(|_| Failure::Timeout(self.time_limit))?;
-        let response = sent.map_err(|error| url.address.unreachable(&cause(error)))?;
+        let sent =
+            tokio::time::timeout(self.time_limit, self.send(request)).await.map_err(|_| {
+                let timeout = Failure::Timeout(self.time_limit);
+                if proxy.is_some() {
+                    url.address.unreachable(&outbound.explain(&route, &timeout))
+                } else {
+                    timeout
+                }
+            })?;
+        let response = sent.map_err(|error| {
+            url.address.unreachable(&outbound.explain(&route, &error.without_url()))
+        })?;
+
         let sizes = response.headers.iter().map(|(name, value)| name.as_str().len() + value.len());
         if sizes.sum::<usize>() > HEAD_BYTES_MAX {
             return Err(url.address.unreachable(&"the headers of the response are too large"));
@@ -160,7 +192,11 @@ impl Client {
         Ok(Response { status: response.status(), headers, body: body.freeze(), is_truncated })
     }
 
-    fn client(&self, ca_file: Option<&str>) -> Result<reqwest::Client, Failure> {
+    fn client(
+        &self,
+        outbound: &Outbound,
+        ca_file: Option<&str>,
+    ) -> Result<reqwest::Client, Failure> {
         let key = ca_file.map(str::to_owned);
         let mut clients = self.clients.lock();
         if let Some((at, client)) = clients.get(&key)
@@ -168,32 +204,29 @@ impl Client {
         {
             return Ok(client.clone());
         }
-        let builder = match ca_file {
-            Some(ca_file) => {
-                let config = match &self.authorities {
-                    Some(pem) => tls::config_of_text(pem)?,
-                    None => tls::config(ca_file)?,
-                };
-                builder().no_proxy().tls_backend_preconfigured(config)
-            }
-            None => plain_builder(),
-        };
-        let builder = builder.retry(reqwest::retry::never()).http1_only().pool_max_idle_per_host(0);
+
+        let builder = outbound.client(match (ca_file, &self.authorities) {
+            (None, _) => RootCertStore::empty(),
+            (Some(_), Some(pem)) => tls::authorities_of_text(pem)?,
+            (Some(ca_file), None) => tls::authorities(ca_file)?,
+        });
+        let builder = if self.is_direct { builder.no_proxy() } else { builder };
+        let builder = builder.retry(reqwest::retry::never()).pool_max_idle_per_host(0);
         let client = builder.build().map_err(|error| Failure::Setting(cause(error)))?;
         clients.insert(key, (Instant::now(), client.clone()));
         Ok(client)
     }
 }
 
-/// The base of every HTTP client of the program. It follows no redirects.
+/// The base of the HTTP clients for servers nearby, such as members and Kubernetes. It uses no proxy, and follows no redirects.
 pub fn builder() -> reqwest::ClientBuilder {
-    reqwest::Client::builder().redirect(reqwest::redirect::Policy::none())
+    reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).no_proxy()
 }
 
-/// A [`builder`] for plain HTTP without a proxy. It loads no certificate authorities, so it also
+/// A [`builder`] for plain HTTP. It loads no certificate authorities, so it also
 /// works on a system that has none.
 pub fn plain_builder() -> reqwest::ClientBuilder {
-    builder().no_proxy().tls_certs_only([])
+    builder().tls_certs_only([])
 }
 
 /// The innermost cause of an error, without the URL, whose path can contain credentials.

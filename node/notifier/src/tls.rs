@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use meridian_outbound::{Outbound, add_authorities};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::{ClientConfig, RootCertStore};
@@ -9,39 +10,33 @@ use tokio_rustls::TlsConnector;
 
 use crate::Failure;
 
-/// TLS that trusts the authorities of a PEM file, or those of the system if `ca_file` is empty.
+/// TLS that trusts the [`authorities`] for `ca_file`.
 pub fn connector(ca_file: &str) -> Result<TlsConnector, Failure> {
-    Ok(TlsConnector::from(Arc::new(config(ca_file)?)))
+    let config = ClientConfig::builder().with_root_certificates(authorities(ca_file)?);
+    Ok(TlsConnector::from(Arc::new(config.with_no_client_auth())))
 }
 
-/// The settings of [`connector`].
-pub(crate) fn config(ca_file: &str) -> Result<ClientConfig, Failure> {
+/// The authorities of a PEM file. If `ca_file` is empty, those of the system and of `--outbound-ca-file`.
+pub fn authorities(ca_file: &str) -> Result<RootCertStore, Failure> {
     let mut roots = RootCertStore::empty();
     if ca_file.is_empty() {
-        // The store of a system may contain certificates that rustls does not support.
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+        roots = Outbound::current().and_then(Outbound::authorities).map_err(Failure::Setting)?;
     } else {
-        let fail = |what: String| Failure::Setting(format!("{ca_file}: {what}"));
-        let certificates = CertificateDer::pem_file_iter(ca_file);
-        for certificate in certificates.map_err(|error| fail(error.to_string()))? {
-            let certificate = certificate.map_err(|error| fail(error.to_string()))?;
-            let added = roots.add(certificate);
-            added.map_err(|error| fail(error.to_string()))?;
-        }
+        add_authorities(&mut roots, ca_file.as_ref()).map_err(Failure::Setting)?;
     }
     if roots.is_empty() {
         let what = "there are no certificate authorities; set `ca-file`";
         return Err(Failure::Setting(what.into()));
     }
-    Ok(ClientConfig::builder().with_root_certificates(roots).with_no_client_auth())
+    Ok(roots)
 }
 
-/// TLS that trusts the authorities in a PEM text.
-pub(crate) fn config_of_text(pem: &str) -> Result<ClientConfig, Failure> {
+/// The authorities in a PEM text.
+pub(crate) fn authorities_of_text(pem: &str) -> Result<RootCertStore, Failure> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem.as_bytes()).flatten());
     if roots.is_empty() {
         return Err(Failure::Setting("the certificate authorities are not valid PEM".into()));
     }
-    Ok(ClientConfig::builder().with_root_certificates(roots).with_no_client_auth())
+    Ok(roots)
 }

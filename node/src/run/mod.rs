@@ -164,9 +164,13 @@ pub fn until_stopped(loaded: Loaded, ready: impl FnOnce(&Member)) -> Result<(), 
         .build()
         .map_err(|error| Failure::Start(format!("cannot start the async runtime: {error}")))?;
     run_to_end(runtime, async {
-        let _telemetry = telemetry::start(&settings).map_err(|error| {
+        let started = settings
+            .outbound
+            .install()
+            .and_then(|()| telemetry::start(&settings).map_err(|error| error.to_string()));
+        let _telemetry = started.map_err(|error| {
             eprintln!("meridian: {error}");
-            Failure::Settings(error.to_string())
+            Failure::Settings(error)
         })?;
         for note in notes {
             tracing::info!("{note}");

@@ -138,6 +138,7 @@ fn open_archive(
     if let Some(file) = file {
         keys.extend(identities(&file.backups.identity).map_err(|error| general(&error))?);
     }
+    member.settings.outbound.install().map_err(Failure::usage)?;
     let path = |text: &String| (!text.is_empty()).then(|| PathBuf::from(text));
     let access = ArchiveAccess {
         identity: args.identity.clone(),

@@ -45,6 +45,7 @@ use meridian_domain::access::grant::{AccessContext, AuthMethod};
 use meridian_domain::access::key::SecretKey;
 use meridian_domain::access::required::{Requirement, Target};
 use meridian_domain::access::sign_in::SignInId;
+use meridian_domain::access::trust::TrustedIssuer;
 use meridian_domain::access::verb::Verb;
 use meridian_domain::access::{Caller, Identity, IdentityKind, Principal, document, trust};
 use meridian_domain::key::Space;
@@ -54,6 +55,7 @@ use meridian_domain::rejection::Rejection;
 use meridian_domain::view::View;
 pub use meridian_runtime::clock::unix_ms;
 use meridian_storage::store::Store;
+use rand::seq::SliceRandom as _;
 
 use self::cache::{AuthnCache, Rights};
 use self::credentials::{Credentials, PresentedToken};
@@ -299,11 +301,15 @@ impl Authn {
         join_all(ready).await;
     }
 
-    /// Fetches the keys of trusted issuers in the background, before a caller needs them.
-    pub fn prefetch_issuer_keys(&self) {
-        for (tenant, issuer) in self.homes.all_issuers(&self.store) {
-            self.issuers.prefetch(tenant, &issuer);
+    /// Fetches the keys of trusted issuers in the background, before a caller needs them. Returns the issuers.
+    pub fn prefetch_issuer_keys(&self) -> Vec<(TenantId, Arc<TrustedIssuer>)> {
+        let mut trusted = self.homes.all_issuers(&self.store);
+        // Only a few fetches run at once, and silent issuers must not always be the first.
+        trusted.shuffle(&mut rand::rng());
+        for (tenant, issuer) in &trusted {
+            self.issuers.prefetch(*tenant, issuer);
         }
+        trusted
     }
 
     /// Returns a key of the cluster, if it exists.

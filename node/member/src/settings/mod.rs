@@ -106,6 +106,8 @@ pub struct Settings {
     pub audit: audit::Audit,
     /// Access of this member to the storage of backups.
     pub backup: Backup,
+    /// The proxy and the certificate authorities for services outside of the cluster.
+    pub outbound: meridian_outbound::Settings,
     /// The systems whose credentials this member can rotate.
     pub rotation: Rotation,
     /// Encryption of the files of this member.
@@ -139,7 +141,7 @@ pub struct Encryption {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Backup {
-    /// Credentials in the format of `~/.aws/credentials`; empty: this member can only use folders.
+    /// Credentials for a bucket, in the format of its cloud; empty: this member can only use folders.
     pub credentials_file: String,
     /// Certificate authorities of the storage, PEM; empty: those of the system.
     pub ca_file: String,
@@ -352,6 +354,7 @@ impl Default for Settings {
             log: Log::default(),
             audit: audit::Audit::default(),
             backup: Backup::default(),
+            outbound: meridian_outbound::Settings::default(),
             rotation: Rotation::default(),
             encryption: Encryption::default(),
             endpoints: vec![],

@@ -364,12 +364,27 @@ pub const SETTINGS: &[Setting] = &[
     setting(
         "backup.credentials-file",
         "backup-credentials-file",
-        "Credentials for the bucket of the backups, in the format of ~/.aws/credentials",
+        "Credentials for the bucket of the backups: like ~/.aws/credentials, a JSON key of Google, or a connection string of Azure",
     ),
     setting(
         "backup.ca-file",
         "backup-ca-file",
         "Certificate authorities of the storage of the backups, PEM [default: those of the system]",
+    ),
+    setting(
+        "outbound.proxy",
+        "outbound-proxy",
+        "Proxy for all HTTP requests that leave the cluster: http://[USER:PASSWORD@]HOST:PORT [default: HTTPS_PROXY and HTTP_PROXY]",
+    ),
+    setting(
+        "outbound.no-proxy",
+        "outbound-no-proxy",
+        "Domains, addresses and ranges that are reached without the proxy; *: all [default: NO_PROXY]",
+    ),
+    setting(
+        "outbound.ca-file",
+        "outbound-ca-file",
+        "Certificate authorities for services outside of the cluster, in addition to those of the system, PEM",
     ),
     setting(
         "encryption.enabled",

@@ -14,7 +14,6 @@
 pub mod certificate;
 pub mod clients;
 pub mod expiry;
-pub mod external;
 pub mod self_signed;
 mod servers;
 

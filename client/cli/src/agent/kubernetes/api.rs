@@ -70,7 +70,7 @@ impl Api {
         if authorities.is_empty() {
             return Err(format!("{} contains no certificate in PEM", ca_file.display()));
         }
-        let client = builder().no_proxy().tls_certs_only(authorities).timeout(TIMEOUT);
+        let client = builder().tls_certs_only(authorities).timeout(TIMEOUT);
         Ok(Self {
             client: client.user_agent("meridian-agent").build().map_err(cause)?,
             server: server.trim_end_matches('/').into(),

@@ -19,6 +19,7 @@ use meridian_domain::access::trust::{TrustedIssuer, is_fetchable};
 use meridian_domain::limits::ISSUER_KEYS_BYTES_MAX;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::text::first_chars;
+use meridian_notifier::client::Response;
 use meridian_notifier::url::Url;
 use meridian_notifier::{Client, Failure};
 use serde_json::{Map, Value};
@@ -27,7 +28,7 @@ use super::Source;
 use crate::authn::jwt;
 use crate::authn::jwt::keys::Keys;
 use crate::settings::Settings;
-use crate::tls::{TlsError, external};
+use crate::tls::{self, TlsError};
 
 /// Time limit for a fetch, including discovery.
 pub const TIMEOUT: Duration = Duration::from_secs(5);
@@ -80,8 +81,8 @@ pub enum FetchError {
     #[error("the HTTP request failed: {0}")]
     Request(#[from] Failure),
     /// The status is not 200. This includes redirects.
-    #[error("unexpected status {0}; redirects are not followed")]
-    Status(StatusCode),
+    #[error("unexpected status {0}{1}")]
+    Status(StatusCode, &'static str),
     /// The body is too large.
     #[error("the response is larger than {ISSUER_KEYS_BYTES_MAX} bytes")]
     Body,
@@ -101,7 +102,9 @@ impl Fetch {
     pub fn from_settings(settings: &Settings) -> Result<Self, TlsError> {
         let access = &settings.access;
         // A wrong file is an error at the start, and not at the first sign-in.
-        external::authorities(&access.jwt_ca_file)?;
+        if !access.jwt_ca_file.is_empty() {
+            tls::authorities(access.jwt_ca_file.as_ref())?;
+        }
         let mut hosts = access.jwt_key_hosts.clone();
         // Otherwise a tenant could make the member request any address that it can reach.
         if hosts.is_empty() && !settings.is_production() {
@@ -199,6 +202,7 @@ impl Fetch {
             value.map_err(|error| FetchError::ServiceAccount(std::io::Error::other(error)))?;
         value.set_sensitive(true);
         let own = Self {
+            client: Arc::new(client().direct()),
             ca_file: dir.join("ca.crt").to_string_lossy().into(),
             hosts: [ANY_HOST.to_owned()].into(),
             ..self.clone()
@@ -257,12 +261,26 @@ impl Fetch {
         headers.insert(header::ACCEPT, HeaderValue::from_static(ACCEPTED));
         let response = self.client.request(method, &url, &self.ca_file, headers, body).await?;
         if response.status != StatusCode::OK {
-            return Err(FetchError::Status(response.status));
+            return Err(FetchError::Status(response.status, advice(&response)));
         }
         if response.is_truncated {
             return Err(FetchError::Body);
         }
         Ok((response.headers, response.body))
+    }
+}
+
+/// Explains a refusal with fixed texts, because its body may repeat the request (RFC 6749, 5.2).
+fn advice(response: &Response) -> &'static str {
+    let body = jwt::object(&response.body).unwrap_or_default();
+    match body.get("error").and_then(Value::as_str) {
+        // Keycloak sends the second code for a wrong secret.
+        Some("invalid_client" | "unauthorized_client") => {
+            "; the provider rejects the client: check `client-id`, and whether the secret in `client-secret-file` has expired"
+        }
+        Some("invalid_grant") => "; the code has expired, or was used before: sign in again",
+        _ if response.status.is_redirection() => "; redirects are not followed",
+        _ => "",
     }
 }
 

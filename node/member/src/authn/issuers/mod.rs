@@ -1,4 +1,4 @@
-//! Keys of JWT issuers: fetched on demand and cached.
+//! Keys of JWT issuers: fetched ahead of their use or on demand, and cached.
 //!
 //! ```text
 //!   JWT -> are the keys of its issuer cached, fresh, and contain its key?  --yes--> continue
@@ -9,7 +9,8 @@
 //!
 //! Keys are fresh for as long as the source says, at most [`FRESH_MAX`]. After that a revoked key is no longer
 //! accepted. Keys that are nearly stale are fetched in the background. If a source does not respond, its last keys
-//! remain valid for [`STALE_MAX`]. The least recently used sources are removed if there are more than [`SOURCES_MAX`],
+//! remain valid for [`STALE_MAX`], and requests with these keys do not wait for further attempts.
+//! The least recently used sources are removed if there are more than [`SOURCES_MAX`],
 //! or more than [`SOURCES_PER_TENANT_MAX`] of the tenant.
 //!
 //! A slow or endless response occupies one task for [`fetch::TIMEOUT`], and requests wait at most [`WAIT_MAX`] for it.
@@ -54,6 +55,8 @@ pub const FRESH_MIN: Duration = Duration::from_mins(1);
 pub const FRESH_MAX: Duration = Duration::from_hours(1);
 /// How long stale keys remain valid if their source does not respond.
 pub const STALE_MAX: Duration = Duration::from_hours(1);
+/// Maximum time between two fetches in the background, so that an outage is reported long before the keys expire.
+const CHECK_EVERY: Duration = Duration::from_mins(5);
 /// Maximum time that a request waits for keys.
 pub const WAIT_MAX: Duration = Duration::from_secs(3);
 /// Maximum number of requests that wait for the same source. Others use the cached keys.
@@ -186,7 +189,7 @@ impl CachedSource {
         }
         let may_fetch =
             self.last_attempt.is_none_or(|at| now.saturating_duration_since(at) >= FETCH_EVERY);
-        match (known && fresh, self.fetching || may_fetch) {
+        match (known && (fresh || self.failure.is_some()), self.fetching || may_fetch) {
             (_, false) => Action::UseCached,
             (true, true) => Action::Background,
             (false, true) if self.done.receiver_count() >= WAITING_MAX => Action::Background,
@@ -206,13 +209,17 @@ impl Issuers {
         &self.fetch
     }
 
-    /// Starts a fetch if the keys are not fresh. Never displaces keys that callers use.
+    /// Starts a fetch if the keys will soon be stale. Never displaces keys that callers use.
     pub fn prefetch(&self, tenant: TenantId, issuer: &TrustedIssuer) {
         let source = Source::of(issuer);
         let sources = self.sources.lock();
         let is_due = match sources.by_source.get(&source) {
             Some(state) => {
-                let pause = if state.failure.is_some() { FRESH_MIN } else { state.fresh };
+                let pause = if state.failure.is_some() {
+                    2 * FETCH_EVERY
+                } else {
+                    CHECK_EVERY.min(state.fresh.mul_f64(0.8))
+                };
                 state.last_attempt.is_none_or(|at| at.elapsed() >= pause)
             }
             None => sources.by_source.len() < SOURCES_MAX,
@@ -303,10 +310,7 @@ impl Issuers {
             }
         }
         let keys = self.keys(tenant, issuer).ok_or("they are not a valid key set")?;
-        if !issuer.algorithms.iter().any(|algorithm| keys.has(None, *algorithm)) {
-            return Err("there is no key for one of its `algorithms`".into());
-        }
-        Ok(())
+        check_algorithms(issuer, &keys)
     }
 
     /// Starts a fetch, or joins the running one. `None` if the tenant may not start another one.
@@ -331,6 +335,19 @@ impl Issuers {
 
     fn failure(&self, source: &Source) -> Option<String> {
         self.sources.lock().by_source.get(source)?.failure.clone()
+    }
+
+    /// Fails if the last fetch would have left a restarted member without keys for this issuer.
+    pub fn check(&self, issuer: &TrustedIssuer) -> Result<(), String> {
+        let sources = self.sources.lock();
+        let Some(state) = sources.by_source.get(&Source::of(issuer)) else {
+            return Ok(());
+        };
+        match (&state.failure, &state.keys) {
+            (Some(failure), _) => Err(failure.clone()),
+            (None, Some(keys)) => check_algorithms(issuer, keys),
+            (None, None) => Ok(()),
+        }
     }
 
     /// Why there is no key for a JWT; `None` if there is one.
@@ -388,13 +405,15 @@ impl Issuers {
             let fetched = fetch.keys(&source).await;
             let outcome = if fetched.is_ok() { "ok" } else { "failed" };
             metrics::KEY_FETCHES.with_label_values(&[outcome]).inc();
-            if let Err(error) = &fetched {
-                tracing::warn!(source = source.url(), %error, "cannot fetch the keys of a JWT issuer");
-            }
             let fetched = fetched.map_err(|error| error.to_string());
             sources.lock().finish_fetch(tenant, &source, fetched);
         });
     }
+}
+
+fn check_algorithms(issuer: &TrustedIssuer, keys: &Keys) -> Result<(), String> {
+    let is_usable = issuer.algorithms.iter().any(|algorithm| keys.has(None, *algorithm));
+    is_usable.then_some(()).ok_or_else(|| "there is no key for one of its `algorithms`".into())
 }
 
 impl Sources {
@@ -451,6 +470,9 @@ impl Sources {
             return;
         };
         state.fetching = false;
+        if let (Err(error), None) = (&fetched, &state.failure) {
+            tracing::warn!(source = source.url(), %error, "cannot fetch the keys of a JWT issuer");
+        }
         state.failure = fetched.as_ref().err().cloned();
         if let Ok(fetched) = fetched {
             state.keys = Some(Arc::new(fetched.keys));
@@ -511,6 +533,10 @@ mod tests {
         // A fetch has just failed, so the cached keys must be used.
         state.last_attempt = Some(start + FRESH);
         assert_eq!(need(&state, "a", start + FRESH), "nothing");
+        state.failure = Some("no answer".into());
+        assert_eq!(need(&state, "a", before), "beside");
+        assert_eq!(need(&state, "unknown", before), "wait");
+        assert_eq!(need(&state, "a", late), "wait");
     }
 
     #[test]

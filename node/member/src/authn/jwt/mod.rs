@@ -30,9 +30,9 @@ pub(super) use self::json::object;
 /// Prefix of a JWT: `{"` in base64url.
 pub const PREFIX: &[u8] = b"eyJ";
 /// Maximum length of a JWT in bytes.
-pub const BYTES_MAX: usize = 16 * 1024;
+pub const BYTES_MAX: usize = 32 * 1024;
 /// Maximum number of groups in a JWT.
-pub const GROUPS_MAX: usize = 256;
+pub const GROUPS_MAX: usize = 1_024;
 /// Maximum length of the name of a subject or group in bytes.
 pub const NAME_BYTES_MAX: usize = 256;
 /// Maximum number of audiences in a JWT.
@@ -161,7 +161,7 @@ impl<'a> Jwt<'a> {
             _ => None,
         };
         match self.claim(name) {
-            Some(Value::Array(all)) => all.iter().take(GROUPS_MAX).filter_map(text).collect(),
+            Some(Value::Array(all)) => all.iter().filter_map(text).collect(),
             one => one.and_then(text).into_iter().collect(),
         }
     }
@@ -266,7 +266,7 @@ impl<'a> Jwt<'a> {
             return Some(vec![]);
         }
         match self.claim(claim) {
-            None => Some(vec![]),
+            None | Some(Value::Null) => Some(vec![]),
             Some(Value::Array(all)) if all.len() <= GROUPS_MAX => all.iter().map(name_of).collect(),
             Some(name @ Value::String(_)) => Some(vec![name_of(name)?]),
             Some(_) => None,
@@ -276,7 +276,7 @@ impl<'a> Jwt<'a> {
     /// Entra ID sends a reference instead of more than 200 groups (OpenID Connect Core 1.0, 5.6.2), or only the fact that there are
     /// some.
     fn omits_groups(&self, claim: &str) -> bool {
-        if claim.is_empty() || self.claim(claim).is_some() {
+        if claim.is_empty() || self.claim(claim).is_some_and(|groups| !groups.is_null()) {
             return false;
         }
         let references = self.claims.get("_claim_names").and_then(Value::as_object);
