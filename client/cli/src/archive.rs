@@ -16,7 +16,7 @@ use crate::time::parse_past;
 #[group(id = "from", multiple = true)]
 #[command(group(ArgGroup::new("backup_key").args(["identity", "recovery_file"]).multiple(true)))]
 pub struct ArchiveLocation {
-    /// The location of the archive of backups: a folder, or s3://BUCKET/PREFIX?region=REGION
+    /// The location of the archive of backups: s3://BUCKET/PREFIX?region=REGION, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX, or a folder
     #[arg(long = "from", value_name = "LOCATION", requires = "backup_key")]
     pub location: Option<String>,
     /// The recovery file of `meridian init`, for the location, credentials and keys that no other option names; - is standard input
@@ -30,7 +30,7 @@ pub struct ArchiveAccess {
     /// File with the private key of the backups, as `age-keygen` writes it
     #[arg(long, value_name = "FILE", requires = "from")]
     pub identity: Option<PathBuf>,
-    /// File with the credentials for the bucket, in the format of ~/.aws/credentials
+    /// File with the credentials for the bucket: like ~/.aws/credentials, a JSON key of Google, or a connection string of Azure
     #[arg(long = "credentials", id = "storage_credentials", value_name = "FILE")]
     pub credentials: Option<PathBuf>,
     /// Certificate authority of the bucket's server, in PEM

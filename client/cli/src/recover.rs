@@ -158,7 +158,7 @@ pub struct CopyLocations {
     /// A file of `meridian snapshot save`; can be repeated
     #[arg(long, value_name = "FILE")]
     pub backup: Vec<PathBuf>,
-    /// The location of the archive of backups: a folder, or s3://BUCKET/PREFIX?region=REGION
+    /// The location of the archive of backups: s3://BUCKET/PREFIX?region=REGION, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX, or a folder
     #[arg(long, value_name = "LOCATION", requires = "identity")]
     pub from: Option<String>,
 }

@@ -6,6 +6,7 @@ use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, LeaderWrite, Required};
 use meridian_access::setting::SettingRead;
 use meridian_core::codec::StoredRow as _;
+use meridian_core::level::CLOUD_BUCKETS;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::{Target, on_cluster};
 use meridian_core::txn::Txn;
@@ -144,6 +145,10 @@ impl FeatureWrite for Change {
         let new =
             Setting { has_cluster_key: true, full_at_minute: FULL_AT_MINUTE, ..Setting::default() };
         let setting = self.apply(before.unwrap_or(new))?;
+        if ["gs://", "az://"].iter().any(|scheme| setting.location.starts_with(scheme)) {
+            call.view.cluster().require_level(CLOUD_BUCKETS)?;
+        }
+
         let mut txn = rows::write(SETTING_KEY, version, setting.encode());
         let (known, version) = rows::read(call.view, ARCHIVE_KEY, KnownArchive::decode)?;
         // Without a location, the operator may delete the archive.

@@ -67,7 +67,7 @@ pub async fn check_location(pipeline: &Pipeline, location: &str) -> Result<(), B
     let access = files(&pipeline.settings);
     let check = async { parsed.open_in_time(access).await?.probe().await };
     match tokio::time::timeout(LOCATION_TIMEOUT, check).await {
-        Ok(Err(error)) if is_folder || error.is_wrong_location() => Err(invalid(error)),
+        Ok(Err(error)) if is_folder || !error.lacks_credentials() => Err(invalid(error)),
         Err(_) if is_folder => Err(BackupRejection::Invalid {
             what: format!("{}: {location} does not answer", pipeline.settings.name),
         }),

@@ -156,15 +156,22 @@ impl ArchiveError {
         matches!(self, Self::Storage { .. } | Self::Timeout { .. } | Self::Interrupted)
     }
 
-    /// Whether the location must be corrected: the storage answers, but has no such bucket, or cannot store backups.
-    pub fn is_wrong_location(&self) -> bool {
-        use object_store::Error::NotFound;
-        match self {
-            Self::Storage { source, .. } => matches!(**source, NotFound { .. }),
-            Self::Denied { .. } | Self::Unconditional { .. } => true,
-            _ => false,
-        }
+    /// Whether a request was not sent, because there were no credentials for it.
+    pub fn lacks_credentials(&self) -> bool {
+        let Self::Storage { source, .. } = self else {
+            return false;
+        };
+        let cause = root(source);
+        cause.is::<UnreadableCredentials>() || cause.is::<RoleError>()
     }
+}
+
+/// The file with the credentials cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot read credentials from {}: {reason}", .path.display())]
+pub(crate) struct UnreadableCredentials {
+    pub path: std::path::PathBuf,
+    pub reason: String,
 }
 
 /// No credentials were issued for a role. It has no source, so that [`cause`] shows the role.
@@ -182,7 +189,21 @@ pub(crate) fn cause(error: &object_store::Error) -> String {
     let text = innermost(error);
     // Answers in XML also contain identifiers of the request.
     if let Some((code, message)) = element(&text, "Code").zip(element(&text, "Message")) {
+        // Azure has them in further lines of the message.
+        let message = message.lines().next().unwrap_or_default();
         return format!("{} ({code})", message.trim_end_matches('.'));
+    }
+    // So have the refusals of services for tokens.
+    let answer = text
+        .find('{')
+        .and_then(|start| serde_json::from_str::<serde_json::Value>(text.get(start..)?).ok());
+    if let Some(description) =
+        answer.as_ref().and_then(|answer| answer.get("error_description")?.as_str())
+    {
+        return format!(
+            "no token was issued: {}",
+            description.split("Trace ID").next().unwrap_or_default().trim()
+        );
     }
     let line = text.lines().next().unwrap_or_default();
     line.trim_end_matches([':', ' ']).to_owned()
@@ -191,7 +212,14 @@ pub(crate) fn cause(error: &object_store::Error) -> String {
 /// Whether the storage rejected the credentials. `object_store` reports this as a general error for lists.
 pub(crate) fn is_denial(error: &object_store::Error) -> bool {
     use object_store::Error::{PermissionDenied, Unauthenticated};
-    const CODES: [&str; 3] = ["AccessDenied", "InvalidAccessKeyId", "SignatureDoesNotMatch"];
+    const CODES: [&str; 6] = [
+        "AuthenticationFailed",
+        "AuthorizationFailure",
+        "AuthorizationPermissionMismatch",
+        "AccessDenied",
+        "InvalidAccessKeyId",
+        "SignatureDoesNotMatch",
+    ];
     matches!(error, PermissionDenied { .. } | Unauthenticated { .. })
         || element(&innermost(error), "Code").is_some_and(|code| CODES.contains(&code))
 }
@@ -205,11 +233,15 @@ pub(crate) fn is_unsupported(error: &object_store::Error) -> bool {
 }
 
 fn innermost(error: &object_store::Error) -> String {
-    let mut cause: &dyn std::error::Error = error;
+    root(error).to_string()
+}
+
+fn root(error: &object_store::Error) -> &(dyn std::error::Error + 'static) {
+    let mut cause: &(dyn std::error::Error + 'static) = error;
     while let Some(source) = cause.source() {
         cause = source;
     }
-    cause.to_string()
+    cause
 }
 
 /// The text of the first XML element with this name.
@@ -251,6 +283,14 @@ mod tests {
             ("502 Bad Gateway: <html>\n<body>", "502 Bad Gateway: <html>"),
             ("503 Service Unavailable: ", "503 Service Unavailable"),
             (answer, "The specified bucket does not exist (NoSuchBucket)"),
+            (
+                "<Code>Gone</Code><Message>It is gone.\nRequestId:7f3a</Message>",
+                "It is gone (Gone)",
+            ),
+            (
+                r#"401: {"error_description":"Expired. Trace ID: 7f3a"}"#,
+                "no token was issued: Expired.",
+            ),
         ] {
             assert_eq!(cause(&generic(text)), shown);
             assert!(!is_denial(&generic(text)), "{text}");

@@ -30,10 +30,11 @@ pub(super) struct Answers {
     /// The namespace of the release; without it, `default`
     #[arg(long, value_name = "NAME")]
     namespace: Option<String>,
-    /// Where backups go: s3://BUCKET/PREFIX?region=REGION, or the absolute path of a folder that all members share
+    /// Where backups go: s3://BUCKET/PREFIX?region=REGION, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX, or the absolute path of a folder
+    /// that all members share
     #[arg(long, value_name = "LOCATION")]
     backups: Option<String>,
-    /// File with the credentials for the bucket, in the format of ~/.aws/credentials
+    /// File with the credentials for the bucket: like ~/.aws/credentials, a JSON key of Google, or a connection string of Azure
     #[arg(long, value_name = "FILE")]
     backup_credentials: Option<PathBuf>,
     /// Certificate authority of the bucket's server, in PEM
@@ -86,8 +87,10 @@ impl Answers {
             }
         }
         if self.backups.is_none() {
-            self.backups = ask("Backups: s3://BUCKET/PREFIX?region=REGION, or a shared folder")?;
-            let is_bucket = self.backups.as_ref().is_some_and(|text| text.starts_with("s3://"));
+            self.backups = ask(
+                "Backups: s3://BUCKET/PREFIX?region=REGION, gs://.., az://.., or a shared folder",
+            )?;
+            let is_bucket = self.backups.as_ref().is_some_and(|text| text.contains("://"));
             if is_bucket && self.backup_credentials.is_none() {
                 let file = ask("File with the credentials for the bucket")?;
                 self.backup_credentials = file.map(PathBuf::from);

@@ -82,7 +82,7 @@ pub struct Backups {
     pub recipient: String,
     /// The private key, as the text of a file of `age-keygen`.
     pub identity: String,
-    /// For a bucket: the text of a file like `~/.aws/credentials`.
+    /// For a bucket: the text of the file with its credentials.
     pub credentials: Option<String>,
     /// The certificate authority of the bucket's server, in PEM.
     pub ca: Option<String>,
@@ -108,8 +108,7 @@ impl Choices {
         }
         check_location(&self.location)?;
         // The chart can also use the identity of the pod.
-        if self.location.starts_with("s3://") && self.credentials.is_none() && self.chart.is_none()
-        {
+        if self.location.contains("://") && self.credentials.is_none() && self.chart.is_none() {
             return Err(Failure::usage("a bucket needs --backup-credentials"));
         }
         self.rules.as_deref().map(RulesFile::parse).transpose().map(drop)
@@ -291,11 +290,13 @@ fn check_members(members: &[Member], chart: Option<&Release>) -> Result<(), Fail
 /// Members check the rest when backups are turned on. The path of a folder is also written into a unit of systemd.
 fn check_location(location: &str) -> Result<(), Failure> {
     let is_folder = location.starts_with('/') && location.chars().all(files::is_plain);
-    if is_folder || location.strip_prefix("s3://").is_some_and(|bucket| !bucket.is_empty()) {
+    let is_bucket = matches!(location.split_once("://"), Some(("s3" | "gs" | "az", bucket)) if !bucket.is_empty());
+    if is_folder || is_bucket {
         return Ok(());
     }
     let problem = if location.is_empty() { "is missing" } else { "is not valid" };
     Err(Failure::usage(format!("the location of the backups {problem}")).hint(
-        "--backups takes s3://BUCKET/PREFIX?region=REGION, or an absolute path of letters, digits and ._-/",
+        "--backups takes s3://BUCKET/PREFIX?region=REGION, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX, \
+         or an absolute path of letters, digits and ._-/",
     ))
 }

@@ -16,10 +16,11 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use object_store::CredentialProvider;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, AwsCredential, AwsCredentialProvider};
-use object_store::{ClientOptions, CredentialProvider, RetryConfig};
 
 use super::Bucket;
+use super::transport::Transport;
 use crate::error::{RoleError, cause};
 
 /// The name of sessions in the logs of the cloud.
@@ -38,13 +39,12 @@ pub(super) struct Role {
 pub(super) struct TokenService {
     /// `None` unless the bucket is in Amazon S3.
     default_endpoint: Option<String>,
-    client: ClientOptions,
-    retry: RetryConfig,
+    transport: Transport,
 }
 
 impl TokenService {
-    pub fn new(bucket: &Bucket, client: ClientOptions, retry: RetryConfig) -> Self {
-        Self { default_endpoint: default_endpoint(bucket), client, retry }
+    pub fn new(bucket: &Bucket, transport: Transport) -> Self {
+        Self { default_endpoint: default_endpoint(bucket), transport }
     }
 
     /// The source of the credentials of a role. Sends no request.
@@ -65,8 +65,8 @@ impl TokenService {
                 role.session.as_deref().unwrap_or(SESSION),
             )
             .with_config(AmazonS3ConfigKey::StsEndpoint, url.as_str())
-            .with_client_options(self.client.clone())
-            .with_retry(self.retry.clone())
+            .with_http_connector(self.transport.clone())
+            .with_retry(self.transport.retry())
             .build();
         let exchange = Arc::clone(client.map_err(|error| cause(&error))?.credentials());
         Ok(Arc::new(RoleCredentials { role, exchange }))
@@ -78,8 +78,17 @@ fn default_endpoint(bucket: &Bucket) -> Option<String> {
     let is_region = region.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
     // Anybody can own a bucket with the name `sts`, and Amazon S3 serves it at sts.s3.amazonaws.com and similar names.
     let is_region = is_region && region.contains('-') && !region.to_lowercase().starts_with("s3");
-    let domain = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
+    let domain = amazon_domain(region);
     (bucket.endpoint.is_empty() && is_region).then(|| format!("https://sts.{region}.{domain}"))
+}
+
+/// The domain of Amazon's services in a region.
+pub(super) fn amazon_domain(region: &str) -> &'static str {
+    match region.split('-').next() {
+        Some("cn") => "amazonaws.com.cn",
+        Some("eusc") => "amazonaws.eu",
+        _ => "amazonaws.com",
+    }
 }
 
 /// Names the role in errors of the exchange.

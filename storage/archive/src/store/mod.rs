@@ -127,6 +127,16 @@ impl Store {
         }
     }
 
+    /// Tries to list, read and write, and changes nothing. Returns whether the storage has any archive.
+    pub async fn check(&self) -> Result<bool, ArchiveError> {
+        let archives = self.folders("").await?;
+        // A missing probe is not created: the folder may be an empty mount point.
+        if let Some(content) = self.read(PROBE).await? {
+            self.create(PROBE, content).await?;
+        }
+        Ok(!archives.is_empty())
+    }
+
     /// Creates an object unless it exists. The object is durable when this returns.
     pub async fn create(&self, name: &str, bytes: Bytes) -> Result<Created, ArchiveError> {
         let mark = self.mark.as_ref().and_then(|mark| mark.get());
@@ -199,7 +209,10 @@ impl Store {
         let mut items = vec![];
         while let Some(next) = self.within("list", folder, found.next()).await? {
             let meta = next.map_err(|source| failed("list", folder, source))?;
-            if let Some(item) = item(&path, &meta) {
+            // Some storage ignores the offset.
+            if let Some(item) = item(&path, &meta)
+                && after.is_none_or(|after| *item.name > *after)
+            {
                 items.push(item);
             }
             if items.len() > OBJECTS_MAX {
