@@ -10,6 +10,7 @@ use crate::connect::{Call, Client};
 use crate::error::{Error, Kind, Result};
 use crate::time::{optional_time, time};
 
+pub use meridian_api::v1::BackupKeyPeriod;
 pub use meridian_backup::Setting as BackupSetting;
 pub use meridian_backup::{Change as BackupChange, Retention as BackupRetention};
 
@@ -104,6 +105,15 @@ impl Client {
             full_tried: answer.full_tried,
             verification_tried: answer.verification_tried,
         })
+    }
+
+    /// Returns which keys open the secrets in the backups, as the last requested verification has found. Members of
+    /// earlier versions return nothing.
+    pub async fn backup_key_periods(&self) -> Result<Vec<BackupKeyPeriod>> {
+        let request = api::BackupStatusRequest {};
+        let answer =
+            self.call(Call::read("backup status"), request, backup_methods::STATUS).await?;
+        Ok(answer.key_periods)
     }
 
     /// Changes the setting of backups. `None` keeps the current value. Returns the new setting.

@@ -100,7 +100,8 @@ pub struct EncryptionStatus {
     pub journal: EncryptedFiles,
     /// Whether the version store is encrypted.
     pub is_history_encrypted: bool,
-    /// Why the encryption of existing data does not continue; empty if it does.
+    /// Why its keys would fail at its next start, or why the encryption of existing data does not continue; empty if all is
+    /// well.
     pub problem: String,
 }
 

@@ -91,7 +91,8 @@ pub mod subject;
 mod tenant;
 
 pub use backup::{
-    BackupChange, BackupList, BackupPoint, BackupRetention, BackupSetting, BackupStatus, FullBackup,
+    BackupChange, BackupKeyPeriod, BackupList, BackupPoint, BackupRetention, BackupSetting,
+    BackupStatus, FullBackup,
 };
 pub use break_glass::{BreakGlassSession, SharesStatus};
 pub use connect::Client;
@@ -113,8 +114,8 @@ pub use lease::{Grant, KeepAlive, Lease, LeaseStatus};
 pub use locality::Locality;
 pub use lock::{Lock, LockBuilder};
 pub use maintenance::{
-    Alarm, AlarmKind, ClusterStatusResponse, FinishUpgradeResponse, GrowthForecast, HashKv,
-    MemberStatus, MeridianStatus, MissingForProduction, SpaceWarning, UpgradeStatus,
+    Alarm, AlarmKind, ClusterStatusResponse, FailingJob, FinishUpgradeResponse, GrowthForecast,
+    HashKv, MemberStatus, MeridianStatus, MissingForProduction, SpaceWarning, UpgradeStatus,
 };
 pub use member::{Member, Membership};
 pub use meridian_core::kv::KeyValue;

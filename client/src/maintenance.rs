@@ -11,7 +11,7 @@ use meridian_api::etcdserverpb::maintenance_methods;
 use meridian_api::v1 as api;
 
 pub use meridian_api::v1::{
-    ClusterStatusResponse, FinishUpgradeResponse, GrowthForecast, MissingForProduction,
+    ClusterStatusResponse, FailingJob, FinishUpgradeResponse, GrowthForecast, MissingForProduction,
     SpaceWarning, UpgradeStatus,
 };
 

@@ -13,7 +13,7 @@ use meridian_domain::key::Space;
 use meridian_domain::name::TenantId;
 use meridian_domain::revision::LogId;
 use meridian_member::keyring::key_file::KeyFile;
-use meridian_node::backup::secrets::needed;
+use meridian_node::backup::secrets::NeededKeys;
 use meridian_storage::fault::Fault;
 use meridian_storage::machine::Machine;
 use meridian_storage::row::{Rows, Version};
@@ -53,33 +53,55 @@ impl SourceSettings {
         }
     }
 
+    fn keys(&self) -> Option<NeededKeys> {
+        // The first byte is the version of the row.
+        NeededKeys::of(self.slots.as_ref()?.get(1..)?)
+    }
+
     /// The flags for `meridian server`.
     pub fn flags(&self) -> Vec<String> {
         let mut flags = vec![];
         if self.slots.is_some() {
             flags.push("--encryption".to_owned());
         }
+        if self.keys().is_some_and(|keys| keys.has_key_service && !keys.has_key_file) {
+            flags.push("--encryption-kms-socket SOCKET".to_owned());
+        }
         let backup = self.backup.as_deref().and_then(Setting::decode);
-        if backup.is_some_and(|backup| backup.location.starts_with("s3://")) {
+        if backup.is_some_and(|backup| backup.location.contains("://")) {
             flags.push("--backup-credentials-file FILE".to_owned());
         }
         flags
     }
 
-    /// The key file of a member with this data directory. `None` if the cluster was not encrypted.
+    /// The key file of a member with this data directory. `None` if no key file opens the secrets.
     pub fn key_file(&self, data_dir: &Path) -> Option<PathBuf> {
-        self.slots.as_ref().map(|_| KeyFile::of("", data_dir).path)
+        self.keys().filter(|keys| keys.has_key_file).map(|_| KeyFile::of("", data_dir).path)
     }
 
     /// What must happen before secrets can be read, for a member with this data directory. `None` if the cluster has none.
     pub fn next_step(&self, data_dir: &Path) -> Option<String> {
-        // The first byte is the version of the row.
-        let needed = needed(self.slots.as_ref()?.get(1..)?)?;
-        let key_file = self.key_file(data_dir)?;
+        let keys = self.keys()?;
+        let copy = self.key_file(data_dir).map(|path| {
+            let path = path.display();
+            format!("copy the key file to {path} and make it readable for its owner only")
+        });
+        let enable =
+            "enable that key in the key service, and name its plugin with --encryption-kms-socket";
+        let before: Vec<&str> =
+            copy.as_deref().into_iter().chain(keys.has_key_service.then_some(enable)).collect();
+
+        let unseal = "`meridian keys unseal` after the start";
+        let steps = match before.join("; or ") {
+            before if before.is_empty() => format!("Run {unseal}"),
+            before if keys.has_manual_slot || keys.has_key_file => {
+                format!("Before the start, {before}; or run {unseal}")
+            }
+            before => format!("Before the start, {before}"),
+        };
         Some(format!(
-            "The secrets of this cluster are encrypted, and can be read only with {needed}. Before the start, copy the key file to {} \
-             and make it readable for its owner only; or run `meridian keys unseal` after the start",
-            key_file.display()
+            "The secrets of this cluster are encrypted, and can be read only with {}. {steps}",
+            keys.text
         ))
     }
 }

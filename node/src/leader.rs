@@ -23,11 +23,20 @@ use meridian_domain::name::{TenantId, TenantName};
 use meridian_domain::query::Read;
 use meridian_domain::revision::Revision;
 use meridian_domain::view::ClusterView as _;
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_raft::status::MemberState;
 use meridian_storage::store::Tenant;
 use tokio::sync::watch;
 use tokio_util::task::JoinMap;
+
+const JOB: Job = Job::new(
+    "due-work",
+    "the leader cannot read which work of a tenant is due",
+    "check the disk of this member, and that all members have the same version",
+)
+.of_leader()
+.about_tenants();
 
 /// What a leader knows between two rounds. Dropping it must abort the tasks that it has started.
 pub trait LeaderWork: Send {
@@ -107,13 +116,10 @@ async fn read_due<R: Read>(
     read: &R,
 ) -> Option<R::Answer> {
     let ctx = pipeline.system_context(tenant.clone());
-    match pipeline.read(&ctx, read, Consistency::Serializable).await {
-        Ok(answer) => Some(answer.content),
-        Err(error) => {
-            tracing::debug!(%tenant, ?read, %error, "cannot read what a tenant has to do");
-            None
-        }
-    }
+    let answer = pipeline.read(&ctx, read, Consistency::Serializable).await;
+    let kind = std::any::type_name::<R>().rsplit("::").next().unwrap_or_default();
+    pipeline.record_job(&JOB, &format!("{tenant} ({kind})"), &answer);
+    Some(answer.ok()?.content)
 }
 
 /// The tenants that had nothing to do, each with its revision. Only a write can change that, so they are not read again before: a

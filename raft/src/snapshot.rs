@@ -70,6 +70,8 @@ struct Inner {
     log_growth: AtomicU64,
     /// Whether a new snapshot is needed at once because the newest one is damaged or missing.
     needed: AtomicBool,
+    /// Why the snapshot that is due could not be created.
+    failure: Mutex<Option<Fault>>,
 }
 
 /// A snapshot file with the membership at its position.
@@ -140,7 +142,16 @@ impl Snapshots {
         let current = Mutex::new(current);
         let grown = AtomicU64::new(0);
         let wanted = AtomicBool::new(false);
-        let inner = Inner { disk, dir, cluster, store, current, log_growth: grown, needed: wanted };
+        let inner = Inner {
+            disk,
+            dir,
+            cluster,
+            store,
+            current,
+            log_growth: grown,
+            needed: wanted,
+            failure: Mutex::default(),
+        };
         Ok(Self { inner: Arc::new(inner) })
     }
 
@@ -341,6 +352,11 @@ impl Snapshots {
         has_changed && needed < free_bytes && needed + FREED_BYTES_MIN < growth + last_bytes
     }
 
+    /// Why the snapshot that is due could not be created.
+    pub fn failure(&self) -> Option<Fault> {
+        self.inner.failure.lock().clone()
+    }
+
     /// Creates snapshots whenever they are due, until the state turns out to be inconsistent. `made` is called after
     /// each snapshot, `broken` in that case.
     pub async fn create_when_due<F, G>(
@@ -356,12 +372,14 @@ impl Snapshots {
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
             if !self.is_due(&due) {
+                *self.inner.failure.lock() = None;
                 continue;
             }
             let result = match self.view(&machine).await {
                 Ok(view) => self.build(view).await,
                 Err(fault) => Err(fault),
             };
+            *self.inner.failure.lock() = result.as_ref().err().cloned();
             match result {
                 Ok(_) => made().await,
                 Err(fault @ Fault::Inconsistent { .. }) => {

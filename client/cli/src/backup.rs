@@ -6,10 +6,12 @@ use std::time::{Duration, Instant};
 
 use clap::{Args, Subcommand};
 use meridian_client::{
-    BackupChange, BackupList, BackupPoint, BackupRetention, BackupSetting, BackupStatus, Client,
+    BackupChange, BackupKeyPeriod, BackupList, BackupPoint, BackupRetention, BackupSetting,
+    BackupStatus, Client,
 };
 use serde_json::{Value, json};
 
+use super::backup_keys;
 use super::failure::Failure;
 use super::global_options::GlobalOptions;
 use super::out::{Out, member_id, size};
@@ -24,8 +26,8 @@ const NO_LOCATION: &str = "none";
 
 /// What an operator must know before the first backup is needed.
 const SECRETS_NOTICE: &str = "meridian: to restore these backups, you need the private key of one of the public keys. Secrets \
-                              need another key besides, which is in no backup: a key file, a passphrase or shares. `meridian \
-                              keys status` shows them";
+                              need another key besides, which is in no backup: a key file, a key service, a passphrase or \
+                              shares. `meridian keys status` shows them";
 
 /// The header of the setting and the state of backups.
 const HEADER: [&str; 2] = ["BACKUPS", ""];
@@ -44,7 +46,8 @@ enum Verb {
     List,
     /// Restore the newest full backup into a copy on the member that writes backups, and compare the state
     ///
-    /// Members do this after each full backup. The copy serves nobody and is deleted.
+    /// Members do this after each full backup. The copy serves nobody and is deleted. The command also lists the points
+    /// in time whose secrets the present keys can restore, and fails if the newest one needs a key that is gone.
     Verify(Waiting),
     /// Create a full backup now
     Now(Waiting),
@@ -153,7 +156,7 @@ impl Backup {
                 let status = waiting.wait(client, &is_done).await?;
                 let point = status.as_ref().and_then(|status| status.full);
                 let point = point.filter(|point| point.index >= index);
-                show_result(out, "full backup", index, status.as_ref(), point)?;
+                show_result(out, "full backup", index, status.as_ref(), point, &[])?;
             }
             Verb::Verify(waiting) => {
                 let before = client.backup_status().await?.verified;
@@ -165,7 +168,10 @@ impl Backup {
                     let is_new = status.verified != before && status.verified_through >= index;
                     status.verified.filter(|_| is_new)
                 });
-                show_result(out, "verification", index, status.as_ref(), point)?;
+                let periods =
+                    if point.is_some() { client.backup_key_periods().await? } else { vec![] };
+                show_result(out, "verification", index, status.as_ref(), point, &periods)?;
+                backup_keys::check(&periods)?;
             }
             Verb::Set(set) => {
                 let current = client.backup_status().await?.setting;
@@ -259,6 +265,7 @@ fn show_result(
     index: u64,
     status: Option<&BackupStatus>,
     point: Option<BackupPoint>,
+    periods: &[BackupKeyPeriod],
 ) -> Result<(), Failure> {
     let text = match (status, point) {
         (None, _) => format!("{what} requested; `meridian backup status` shows the result"),
@@ -270,8 +277,12 @@ fn show_result(
             return Err(with_problems(failure, status));
         }
     };
-    let json = json!({"requested_index": index, "complete": point.map(point_json)});
-    out.done(&json, text)
+
+    let mut json = json!({"requested_index": index, "complete": point.map(point_json)});
+    if let Some(fields) = json.as_object_mut().filter(|_| !periods.is_empty()) {
+        fields.insert("key_periods".into(), periods.iter().map(backup_keys::to_json).collect());
+    }
+    out.done(&json, [vec![text], backup_keys::lines(periods)].concat().join("\n"))
 }
 
 fn minute(minute: u32) -> String {

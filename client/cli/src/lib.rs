@@ -56,6 +56,7 @@ mod approval;
 mod audit;
 mod auth;
 mod backup;
+mod backup_keys;
 mod break_glass;
 mod certificate;
 mod completion;

@@ -1,9 +1,10 @@
-//! The part of `meridian status` below the members: growth, an unfinished upgrade, and what is missing for production.
+//! The part of `meridian status` below the members: failing jobs, growth, an unfinished upgrade, and what is missing for production.
 
 use std::io;
 
 use meridian_client::{
-    ClusterStatusResponse, GrowthForecast, MissingForProduction, SpaceWarning, UpgradeStatus,
+    ClusterStatusResponse, FailingJob, GrowthForecast, MissingForProduction, SpaceWarning,
+    UpgradeStatus,
 };
 use serde_json::{Value, json};
 
@@ -25,6 +26,8 @@ pub(super) struct Readiness<'a> {
     /// One for each quota.
     space_warnings: Vec<&'a SpaceWarning>,
     rules_ages: RulesAges<'a>,
+    /// Each with the name of its member.
+    failing_jobs: Vec<(&'a str, &'a FailingJob)>,
 }
 
 impl<'a> Readiness<'a> {
@@ -34,8 +37,9 @@ impl<'a> Readiness<'a> {
             let member = answer.member.as_ref();
             all.members += 1;
             all.rules_ages.add(answer);
+            let name = member.map_or("", |member| member.name.as_str());
+            all.failing_jobs.extend(answer.failing_jobs.iter().map(|job| (name, job)));
             for found in &answer.missing {
-                let name = member.map_or("", |member| member.name.as_str());
                 match all.missing.iter_mut().find(|(known, _)| *known == found) {
                     Some((_, names)) => names.push(name),
                     None => all.missing.push((found, vec![name])),
@@ -82,6 +86,18 @@ impl<'a> Readiness<'a> {
         let space_warnings = self.space_warnings.iter().map(|it| {
             json!({"tenant": it.tenant, "used_percent": it.used_percent, "problem": it.problem, "next_step": it.next_step})
         });
+        let failing_jobs = self.failing_jobs.iter().map(|(member, job)| {
+            json!({
+                "member": member,
+                "name": job.name,
+                "problem": job.problem,
+                "cause": job.cause,
+                "next_step": job.next_step,
+                "since": rfc3339_ms(job.since_unix_ms),
+            })
+        });
+
+        fields.insert("failing_jobs".into(), failing_jobs.collect());
         fields.insert("space_warnings".into(), space_warnings.collect());
         fields.insert("missing_for_production".into(), missing.collect());
         fields.insert("upgrade".into(), json!(self.upgrade.map(upgrade::to_json)));
@@ -92,6 +108,17 @@ impl<'a> Readiness<'a> {
     }
 
     pub(super) fn print(&self, out: &mut Out) -> io::Result<()> {
+        for (member, job) in &self.failing_jobs {
+            let since = rfc3339_ms(job.since_unix_ms);
+            out.line("")?;
+            out.line(format!(
+                "Job {} fails on {member} since {since}: {}.",
+                job.name, job.problem
+            ))?;
+            out.line(format!("  Cause: {}", job.cause))?;
+            out.line(format!("  Next: {}", job.next_step))?;
+        }
+
         self.rules_ages.print(out)?;
         if self.audit_trail_bytes > 0 {
             let size = size(self.audit_trail_bytes);

@@ -29,6 +29,7 @@ async fn a_damaged_snapshot_and_a_damaged_log_are_replaced() {
     for (folder, ending) in [("snapshots", "snapshot"), ("wal", "wal")] {
         overwrite(&files(&data.join(folder), ending)[0], 3_000);
         assert!(!own.verify().await, "{folder}");
+        assert!(own.pipeline.failing_jobs().iter().any(|it| it.job.name == "own-files"));
         let deadline = Instant::now() + Duration::from_secs(60);
         while files(&data.join("snapshots"), "snapshot").is_empty() || !own.verify().await {
             assert!(Instant::now() < deadline, "{folder} is not repaired");

@@ -35,6 +35,7 @@ use meridian_domain::kv::LeaseId;
 use meridian_domain::name::TenantId;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::view::ClusterView;
+use meridian_member::jobs::Job;
 use meridian_member::metrics::metric;
 use meridian_member::pipeline::{Pipeline, RequestContext};
 use meridian_member::status::{EtcdError, RequestError};
@@ -49,6 +50,15 @@ use tokio::sync::RwLock;
 use tokio::time::Instant;
 
 use super::deadlines::{Deadlines, Grant, LeaseKey};
+
+const JOB: Job = Job::new(
+    "leases",
+    "expired leases and their keys are not removed",
+    "check `meridian status --cluster` for alarms and members that do not answer",
+)
+.of_leader()
+.about_tenants()
+.forgotten_after(Duration::from_mins(1));
 
 /// The minimum interval of sweeps, which find new and revoked leases.
 const SWEEP_INTERVAL_MIN: Duration = Duration::from_millis(500);
@@ -415,6 +425,7 @@ impl Lessor {
         match self.pipeline.write(&ctx, Intent::LeaseExpire { id, term }).await {
             Ok(_) => {
                 EXPIRED.inc();
+                self.pipeline.jobs.clear(&JOB, ctx.tenant.as_str());
                 self.deadlines.lock().remove_grant(grant);
             }
             Err(RequestError::Rejection(Rejection::LeaseNotFound)) => {
@@ -422,7 +433,7 @@ impl Lessor {
             }
             // Retried in the next round if this member is still the leader.
             Err(error) => {
-                tracing::debug!(lease = id, code = error.code(), "could not expire a lease");
+                self.pipeline.jobs.fail(&JOB, ctx.tenant.as_str(), &error);
             }
         }
     }

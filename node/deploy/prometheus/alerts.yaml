@@ -289,6 +289,14 @@ groups:
         annotations:
           summary: "{{ $value }} notifications of {{ $labels.job }} were not delivered"
           description: "`meridian alert undelivered` shows them with the reason."
+      - alert: MeridianJobFails
+        expr: meridian_node_job_failing > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The background job {{ $labels.task }} of {{ $labels.instance }} keeps failing"
+          description: "`meridian status --cluster` shows the cause and the next step. Read them before you restart the member."
       - alert: MeridianCertificateExpires
         expr: meridian_node_certificate_expires_seconds > 0 and meridian_node_certificate_expires_seconds - time() < 14 * 86400
         for: 5m

@@ -16,8 +16,16 @@ use meridian_domain::view::ClusterView as _;
 use meridian_raft::{Delay, Peer, Unavailable};
 use tokio::time::Instant;
 
+use crate::jobs::Job;
 use crate::pipeline::Pipeline;
 use crate::status::RequestError;
+
+const JOB: Job = Job::new(
+    "host-records",
+    "the records of the hosts are outdated",
+    "check `meridian status --cluster` for alarms and members that do not answer",
+)
+.of_leader();
 
 /// Interval of the checks whether a change of the membership is committed.
 const POLL: Duration = Duration::from_millis(10);
@@ -51,10 +59,8 @@ impl<'a> HostRecords<'a> {
 
     /// As [`HostRecords::update`], for callers that need no result: the leader repeats it.
     pub async fn try_update(self) {
-        if self.pipeline.store.cluster().level() >= level::HOST_RECORDS
-            && let Err(error) = self.update().await
-        {
-            tracing::debug!(%error, "could not update the records of the hosts");
+        if self.pipeline.store.cluster().level() >= level::HOST_RECORDS {
+            self.pipeline.jobs.record(&JOB, &self.update().await);
         }
     }
 

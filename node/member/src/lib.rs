@@ -39,6 +39,7 @@ pub mod audience;
 pub mod flag_usage;
 pub mod growth;
 pub mod instances;
+pub mod jobs;
 pub mod metering;
 pub mod request_counts;
 pub mod survey;

@@ -14,7 +14,16 @@ use meridian_domain::rejection::Rejection;
 use meridian_domain::revision::Revision;
 use meridian_domain::rollout::{Status, StoredRollout, rows};
 use meridian_domain::view::{ClusterView as _, View};
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::{Consistency, Pipeline};
+
+const JOB: Job = Job::new(
+    "change-messages",
+    "changes are not announced to their followers",
+    "check `meridian status --cluster` for alarms and members that do not answer",
+)
+.of_leader()
+.about_tenants();
 
 /// How far the leader has looked.
 #[derive(Default)]
@@ -43,19 +52,15 @@ impl ChangeFeed {
         }
         let question = ReadMessages { after, documents: Arc::clone(&read.documents), rollouts };
         let ctx = pipeline.system_context(tenant.clone());
-        match pipeline.read(&ctx, &question, Consistency::Serializable).await {
-            Ok(found) => {
-                if !found.content.has_news {
-                    self.quiet_until = found.content.until;
-                }
-                Some(found.content)
-            }
-            // Alerts go on, and the next check asks again.
-            Err(error) => {
-                tracing::debug!(%tenant, %error, "the changes of a tenant could not be announced");
-                None
-            }
+        let found = pipeline.read(&ctx, &question, Consistency::Serializable).await;
+        pipeline.record_job(&JOB, tenant.as_str(), &found);
+
+        // After an error, alerts go on, and the next check asks again.
+        let found = found.ok()?.content;
+        if !found.has_news {
+            self.quiet_until = found.until;
         }
+        Some(found)
     }
 }
 

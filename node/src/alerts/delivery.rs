@@ -17,6 +17,7 @@ use meridian_domain::secret::read::ReadValue;
 use meridian_domain::secret::{Label, Selector};
 use meridian_keyring::tenant::SecretBytes;
 use meridian_member::authn::unix_ms;
+use meridian_member::jobs::Job;
 use meridian_member::secrets::Secrets;
 use meridian_notifier::Endpoint;
 use meridian_notifier::receiver::Sending;
@@ -27,6 +28,15 @@ use tokio_util::task::JoinMap;
 
 use super::{CALL_TIMEOUT, Shared, advertised_host, console_page, metrics};
 use crate::leader;
+
+const JOB: Job = Job::new(
+    "notifications",
+    "notifications do not reach a receiver",
+    "check its endpoint; `meridian alert undelivered` lists those that were given up",
+)
+.of_leader()
+.about_tenants()
+.forgotten_after(Duration::from_mins(30));
 
 /// The maximum number of deliveries of a tenant at the same time.
 const DELIVERIES_MAX: usize = 8;
@@ -319,6 +329,14 @@ async fn attempt(
         }
     };
     metrics::DELIVERIES.with_label_values(&[result]).inc();
+
+    let (jobs, subject) = (&shared.pipeline.jobs, format!("{tenant}/{receiver}"));
+    match &attempt {
+        Attempt::Accepted => jobs.clear(&JOB, &subject),
+        Attempt::Failed { problem, .. } | Attempt::Refused { problem } => {
+            jobs.fail(&JOB, &subject, problem);
+        }
+    }
     Some(attempt)
 }
 

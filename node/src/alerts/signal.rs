@@ -4,6 +4,7 @@
 //! |---|---|---|
 //! | metrics of the leader ([`METRICS`]) | `default` | a value is above its limit |
 //! | members | `default` | a member does not answer, or reports an error |
+//! | jobs ([`meridian_member::jobs`]) | `default` | a background job of a member keeps failing |
 //! | certificates | `default` | one of a member expires soon |
 //! | growth | `default` | the quota or the disk of the leader is full within 30 days |
 //! | quotas | that of the quota; `default` for the store | 90 % are used; 80 % of the store |
@@ -54,6 +55,7 @@ const EXPIRES_NOW_MS: u64 = 3 * DAY_MS;
 
 const MEMBERS: Id = Id(*b"members.........");
 const CERTIFICATES: Id = Id(*b"certificates....");
+const JOBS: Id = Id(*b"jobs............");
 const GROWTH: Id = Id(*b"growth..........");
 const QUOTAS: Id = Id(*b"quotas..........");
 const BUDGETS: Id = Id(*b"budgets.........");
@@ -213,6 +215,7 @@ impl Signals {
         let others = [
             MEMBERS,
             CERTIFICATES,
+            JOBS,
             GROWTH,
             QUOTAS,
             BUDGETS,
@@ -328,6 +331,7 @@ pub async fn watch(shared: Arc<Shared>, status: Arc<LocalStatus>) {
                 let members = survey.members.iter().flat_map(member_conditions);
                 observations.push(observation(MEMBERS, 3 * MINUTE_MS, members.collect()));
                 observations.push(certificates(&survey.members, now_ms));
+                observations.push(failing_jobs(&survey.members));
                 observations.push(filling(&shared.pipeline));
             }
             tenants.insert(name, Arc::new(observations));
@@ -351,17 +355,17 @@ fn observation(id: Id, for_ms: u64, conditions: Vec<ActiveCondition>) -> Observa
     }
 }
 
-/// A condition of the cluster. `label` distinguishes several alerts of the same name.
-fn condition(
-    alert: &str,
-    severity: &str,
-    label: Option<(&str, &str)>,
+/// A condition of the cluster. `own_labels` distinguish several alerts of the same name.
+fn condition<'a>(
+    alert: &'a str,
+    severity: &'a str,
+    own_labels: impl IntoIterator<Item = (&'a str, &'a str)>,
     summary: &str,
     description: &str,
 ) -> ActiveCondition {
     let scope = Scope { application: CLUSTER_APPLICATION.into(), environment: "".into() };
     let labels = [("alertname", alert), ("severity", severity)];
-    let labels: Vec<(&str, &str)> = labels.into_iter().chain(label).collect();
+    let labels: Vec<(&str, &str)> = labels.into_iter().chain(own_labels).collect();
     let texts = [("summary", summary), ("description", description)];
     ActiveCondition::of(scope, &labels, &texts)
 }
@@ -431,12 +435,26 @@ fn member_conditions(member: &MemberOverview) -> Vec<ActiveCondition> {
         );
         conditions.push(warn("MemberClockDiffers", &summary, &hint));
     }
-    // Both are in the errors as well.
-    if let Some(error) = member.errors.first().filter(|_| conditions.is_empty()) {
+    // Both are in the errors as well, and so are failing jobs.
+    let has_other = conditions.is_empty() && member.errors.len() > member.failing_jobs.len();
+    if let Some(error) = member.errors.first().filter(|_| has_other) {
         let summary = format!("The member {name} reports a problem");
         conditions.push(warn("MemberProblem", &summary, error));
     }
     conditions
+}
+
+/// There is no delay, because members report only persistent failures.
+fn failing_jobs(members: &[MemberOverview]) -> Observation {
+    let conditions = members.iter().flat_map(|member| {
+        member.failing_jobs.iter().map(|job| {
+            let labels = [("member", member.name.as_str()), ("task", job.name.as_str())];
+            let summary = format!("Member {}: {}", member.name, job.problem);
+            let hint = format!("Cause: {}. Next: {}.", job.cause, job.next_step);
+            condition("JobFails", "warning", labels, &summary, &hint)
+        })
+    });
+    observation(JOBS, 0, conditions.collect())
 }
 
 fn certificates(members: &[MemberOverview], now_ms: u64) -> Observation {
@@ -617,6 +635,6 @@ mod tests {
     #[test]
     fn ids_of_signals_are_unique() {
         let known = Signals::default().of(&TenantName::new("a").unwrap()).known;
-        assert_eq!(known.len(), METRICS.len() + 13);
+        assert_eq!(known.len(), METRICS.len() + 14);
     }
 }

@@ -13,6 +13,7 @@ use meridian_domain::name::TenantName;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::view::{ClusterView as _, View as _};
 use meridian_member::authn::unix_ms;
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::Consistency;
 use meridian_member::status::RequestError;
 use meridian_member::threads::block_in_place;
@@ -22,12 +23,18 @@ use super::delivery::Deliveries;
 use super::evaluation::Evaluations;
 use super::{CHECK_INTERVAL, Shared, metrics};
 
+const JOB: Job = Job::new(
+    "alerts",
+    "the alerts of a tenant are not updated",
+    "check the quota of the tenant, and `meridian status --cluster` for alarms",
+)
+.of_leader()
+.about_tenants();
+
 /// The number of checks without anything to do after which the task of a tenant ends.
 const IDLE_CHECKS: u32 = 10;
 /// The pause after a check that could not store all changes, or while messages wait for their turn.
 const SHORT_PAUSE: Duration = Duration::from_millis(50);
-/// After each such number of checks that failed one after the other, the log has a warning.
-const FAILURES_REPORTED: u32 = 60;
 
 /// The task of a tenant.
 pub struct TenantAlerts {
@@ -72,21 +79,15 @@ impl TenantAlerts {
 
     /// Runs until the tenant has neither alerts nor rules. Returns the revision at which this was the case.
     pub async fn run(mut self) -> i64 {
-        let (mut idle, mut failures) = (0, 0_u32);
+        let mut idle = 0;
         loop {
             let checked = self.check().await;
-            failures = if checked.is_ok() { 0 } else { failures + 1 };
+            self.shared.pipeline.jobs.record_for(&JOB, self.name.as_str(), &checked);
             idle = if matches!(checked, Ok(true)) { idle + 1 } else { 0 };
-            if let Err(error) = checked {
+            if checked.is_err() {
                 // Without a quorum, or after a change of a user. The next check reads everything again.
                 self.read = None;
                 self.has_more = false;
-                let tenant = &self.name;
-                if failures.is_multiple_of(FAILURES_REPORTED) {
-                    tracing::warn!(%tenant, %error, failures, "the alerts of a tenant cannot be updated");
-                } else {
-                    tracing::debug!(%tenant, %error, "the alerts of a tenant could not be updated");
-                }
             }
             if let (Some((revision, _)), true) = (&self.read, idle >= IDLE_CHECKS) {
                 return *revision;

@@ -23,6 +23,7 @@ use meridian_domain::level;
 use meridian_domain::name::{TenantId, TenantName};
 use meridian_domain::view::ClusterView;
 use meridian_member::authn::unix_ms;
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::settings::audit as settings;
 use meridian_proto::record::audit::decode;
@@ -33,6 +34,13 @@ use tokio::time::Instant;
 use crate::audit::meter;
 use crate::audit::sink::{Batch, DeliveryError, Sink};
 use crate::audit::trees::{self, Tree};
+
+const JOB: Job = Job::new(
+    "audit-cursors",
+    "the progress of an audit sink is not stored, so a new leader would repeat records",
+    "check `meridian status --cluster` for alarms and members that do not answer",
+)
+.of_leader();
 
 /// Interval between checks for new records.
 const CHECK_EVERY: Duration = Duration::from_millis(200);
@@ -215,7 +223,9 @@ impl Exporter {
                 before,
             });
             let ctx = self.pipeline.system_context(default.clone());
-            match self.pipeline.write(&ctx, intent).await {
+            let written = self.pipeline.write(&ctx, intent).await;
+            self.pipeline.record_job(&JOB, &self.settings.name, &written);
+            match written {
                 Ok(_) => {
                     self.replicated.insert(tenant, before);
                 }

@@ -10,9 +10,16 @@ use meridian_domain::intent::Intent;
 use meridian_domain::level;
 use meridian_domain::name::TenantName;
 use meridian_domain::view::ClusterView;
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
 
 use super::key::{KeyError, SigningKey};
+
+const JOB: Job = Job::new(
+    "audit-key",
+    "this member cannot sign audit checkpoints and backups",
+    "put its key back where `--audit-key-file` says",
+);
 
 /// The interval of attempts to publish the key.
 const RETRY: Duration = Duration::from_millis(500);
@@ -27,12 +34,10 @@ pub async fn publish_key(pipeline: &Pipeline) {
         if pipeline.store.cluster().level() < level::AUDIT {
             continue;
         }
-        match published_key(pipeline).await {
-            Ok(key) if is_published(pipeline, &key) => return,
-            Ok(_) => {}
-            Err(error) => {
-                tracing::debug!(%error, "cannot publish the key that signs audit checkpoints");
-            }
+        let key = published_key(pipeline).await;
+        pipeline.jobs.record(&JOB, &key);
+        if key.is_ok_and(|key| is_published(pipeline, &key)) {
+            return;
         }
         pause = (2 * pause).min(RETRY_MAX);
     }

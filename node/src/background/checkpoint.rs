@@ -24,6 +24,7 @@ use meridian_domain::intent::Intent;
 use meridian_domain::level;
 use meridian_domain::name::TenantId;
 use meridian_domain::view::ClusterView;
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
 use meridian_runtime::task;
 use meridian_storage::fault::Fault;
@@ -33,6 +34,13 @@ use crate::audit::checkpoints::CheckpointStore;
 use crate::audit::key::SigningKey;
 use crate::audit::meter;
 use crate::audit::trees::{self, Tree, earlier_tree, origin};
+
+const JOB: Job = Job::new(
+    "audit-checkpoints",
+    "checkpoints of the audit trail are not stored on this member",
+    "check the disk and the permissions of the data directory",
+)
+.forgotten_after(Duration::from_hours(2));
 
 /// Why a head was not signed.
 #[derive(Debug, thiserror::Error)]
@@ -108,8 +116,8 @@ impl Signer {
             heads.retain(|tenant| existing.contains(&tenant));
             heads.store(&newest)
         });
-        if let Ok(Err(error)) = stored.await {
-            tracing::warn!(%error, "could not store checkpoints");
+        if let Ok(stored) = stored.await {
+            self.pipeline.jobs.record(&JOB, &stored);
         }
     }
 

@@ -20,6 +20,7 @@ use meridian_domain::name::TenantId;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::revision::Revision;
 use meridian_domain::tenant::Retention;
+use meridian_member::jobs::Job;
 use meridian_member::metrics::metric;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::settings::AutoCompaction;
@@ -27,6 +28,14 @@ use meridian_member::status::RequestError;
 use meridian_storage::store::Tenant;
 use prometheus::{IntCounter, register_int_counter};
 use tokio::time::Instant;
+
+const JOB: Job = Job::new(
+    "compaction",
+    "old versions are not compacted",
+    "check `meridian status --cluster` for alarms and members that do not answer",
+)
+.of_leader()
+.about_tenants();
 
 /// Interval of the checks of all tenants.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -108,18 +117,18 @@ impl Compactor {
     async fn compact(&self, tenant: &Tenant, revision: Revision) {
         let name = tenant.record().name.clone();
         let ctx = self.pipeline.system_context(name);
-        match self.pipeline.write(&ctx, Intent::Compact { revision }).await {
-            Ok(_) => {
-                COMPACTIONS.inc();
-                tracing::debug!(tenant = %ctx.tenant, revision, "compacted");
+        let written = self.pipeline.write(&ctx, Intent::Compact { revision }).await;
+        if written.is_ok() {
+            COMPACTIONS.inc();
+            tracing::debug!(tenant = %ctx.tenant, revision, "compacted");
+        }
+
+        match written {
+            // A client was faster.
+            Err(RequestError::Rejection(Rejection::Compacted { .. })) => {
+                self.pipeline.jobs.clear(&JOB, ctx.tenant.as_str());
             }
-            // The revision was compacted by another request, or the tenant was deleted.
-            Err(RequestError::Rejection(
-                Rejection::Compacted { .. } | Rejection::TenantNotFound { .. },
-            )) => {}
-            Err(refusal) => {
-                tracing::debug!(tenant = %ctx.tenant, code = refusal.code(), "could not compact");
-            }
+            written => self.pipeline.record_job(&JOB, ctx.tenant.as_str(), &written),
         }
     }
 }

@@ -10,8 +10,16 @@ use meridian_domain::command::AdminCommand;
 use meridian_domain::intent::Intent;
 use meridian_domain::name::TenantName;
 use meridian_domain::view::ClusterView;
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::status::RequestError;
+
+const JOB: Job = Job::new(
+    "removed-members",
+    "the records of removed members are not deleted",
+    "check `meridian status --cluster` for alarms and members that do not answer",
+)
+.of_leader();
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -19,13 +27,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 pub async fn forget(pipeline: Arc<Pipeline>) {
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
-        if pipeline.leadership.borrow().is_leader
-            && let Err(refusal) = forget_once(&pipeline).await
-        {
-            tracing::debug!(
-                code = refusal.code(),
-                "could not delete the record of a removed member"
-            );
+        if pipeline.leadership.borrow().is_leader {
+            pipeline.record_job(&JOB, "", &forget_once(&pipeline).await);
         }
     }
 }

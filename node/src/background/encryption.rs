@@ -8,7 +8,6 @@
 //!               Therefore members publish which slot they use                                 --> row `keyring-users`
 //!   keys        storage keys from before the last request for a rotation are replaced
 //!   root key    the leader encrypts the keys of tenants with a new one, and then removes the old one
-//!   key service the leader lets it encrypt its slots again after it has changed its key
 //!   tenants     open keys are forgotten after the tenant has destroyed its keys
 //!   old data    once all members support encryption, a member with existing data gets a keyring. Then its log continues in
 //!               encrypted segments, a new snapshot replaces the old ones, the log before it is purged, and the version store
@@ -31,6 +30,7 @@ use meridian_keyring::slot::{Method, NewSlot, SLOTS_MAX, Slot, SlotId};
 use meridian_keyring::{Keyring, SlotTable};
 use meridian_member::authn::unix_ms;
 use meridian_member::directory::snapshots_dir;
+use meridian_member::jobs::Job;
 use meridian_member::keyring::open::{self, KeySources, OpenError};
 use meridian_member::keyring::{ChangeError, EncryptionProgress, Locked, SlotRequest};
 use meridian_member::pipeline::Pipeline;
@@ -46,6 +46,12 @@ use meridian_storage::snapshot;
 use meridian_storage::wal::Wal;
 use tokio::time::Instant;
 
+const JOB: Job = Job::new(
+    "encryption",
+    "the keys of the cluster are not taken over, or existing data is not encrypted",
+    "`meridian keys status --cluster` shows the slots and the progress",
+);
+
 /// The interval of the checks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The interval until the keys are available after a start, because clients wait for them.
@@ -59,7 +65,7 @@ const PUBLICATION_TIME: Duration = Duration::from_secs(5);
 /// How long the leader waits until it uses a new root key, so that the other members have taken it over.
 const ADOPTION_TIME: Duration = Duration::from_secs(10);
 
-/// How often the leader asks its key service which key it uses, and open keys of tenants are checked.
+/// How often open keys of tenants are checked.
 const SLOW_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Why a step failed.
@@ -113,6 +119,11 @@ pub async fn run(pipeline: Arc<Pipeline>, wal: Wal) {
                 Err(error) => outcome = Err(error),
             }
         }
+        match pipeline.keyring().locked() {
+            Some(locked @ Locked::NoSlot) => pipeline.jobs.fail(&JOB, "", &locked),
+            _ => pipeline.jobs.record(&JOB, &outcome),
+        }
+
         let problem = outcome.err().map(|error| error.to_string());
         let problem = problem.unwrap_or_default();
         if problem != last_problem && !problem.is_empty() {
@@ -189,55 +200,9 @@ async fn keep_keys(pipeline: &Arc<Pipeline>, waiting: &mut Waiting) -> Result<()
     if waiting.slow.get_or_insert_with(Instant::now).elapsed() >= SLOW_INTERVAL {
         waiting.slow = None;
         Secrets::new(pipeline).forget_destroyed_keys();
-        renew_service_slots(pipeline).await?;
     }
     // The last step: after too many rotations it fails, and nothing else depends on it.
     rotate(pipeline, shared.rotation_unix_ms).await
-}
-
-/// Lets the key service of this member encrypt its slots again if it uses another key now, so that its old key is not needed any
-/// more. Only as the leader.
-async fn renew_service_slots(pipeline: &Pipeline) -> Result<(), StepError> {
-    let sources = KeySources::of(&pipeline.settings);
-    let (Some(service), true) = (sources.service(), pipeline.leadership.borrow().is_leader) else {
-        return Ok(());
-    };
-    let slots = |keyring: &Keyring| keyring.table().slots().to_vec();
-    let Ok(slots) = pipeline.keyring().with(slots) else {
-        return Ok(());
-    };
-    let key_id = match service.key_id().await {
-        Ok(key_id) => key_id,
-        Err(error) => {
-            tracing::warn!(%error, "members may not be able to open their data at their next start");
-            return Ok(());
-        }
-    };
-    for slot in slots {
-        let Method::Service(encrypted) = &slot.method else {
-            continue;
-        };
-        if encrypted.key_id == key_id {
-            continue;
-        }
-        // Members can have different services. This one opens only its own slots.
-        let Ok(renewed) = service.renew(encrypted, slot.key).await else {
-            continue;
-        };
-        if renewed.key_id == encrypted.key_id {
-            continue;
-        }
-        let plan = |keyring: &Keyring| {
-            let version = keyring.table().version();
-            (keyring.renew_slot(slot.id, renewed), version)
-        };
-        let (table, version) = pipeline.keyring().with(plan).map_err(RequestError::from)?;
-        replace(pipeline, &table?, Some(version), vec![]).await?;
-        tracing::info!(slot = %slot.id, "the key service has encrypted the slot with its new key");
-        // The next one needs the new slots.
-        return Ok(());
-    }
-    Ok(())
 }
 
 /// Makes the slots of this member those of the cluster, if it is the leader or has waited long enough for one with keys.
@@ -270,7 +235,7 @@ async fn publish(pipeline: &Pipeline, since: &mut Option<Instant>) -> Result<(),
 }
 
 /// Writes the slots of the cluster as this member.
-async fn replace(
+pub(super) async fn replace(
     pipeline: &Pipeline,
     table: &SlotTable,
     replaces: Option<u64>,
@@ -534,7 +499,7 @@ async fn measure(pipeline: &Arc<Pipeline>, wal: &Wal) -> Result<EncryptionProgre
     })
 }
 
-async fn blocking<T: Send + 'static>(
+pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, StepError> {
     let done = task::spawn_blocking(work).await;

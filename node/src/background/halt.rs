@@ -7,7 +7,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use meridian_member::cluster_halt;
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
+
+const JOB: Job = Job::new(
+    "halt",
+    "the halt of the cluster, or its end, has not reached every tenant",
+    "check the quota of the tenant, and `meridian status --cluster` for alarms",
+)
+.of_leader()
+.about_tenants();
 
 /// Interval of the checks of all tenants.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -19,8 +28,6 @@ pub async fn copy(pipeline: Arc<Pipeline>) {
         if !pipeline.leadership.borrow().is_leader {
             continue;
         }
-        if let Err(error) = cluster_halt::copy_to_tenants(&pipeline).await {
-            tracing::info!(%error, "the halt of the cluster is not in every tenant yet");
-        }
+        pipeline.jobs.record(&JOB, &cluster_halt::copy_to_tenants(&pipeline).await);
     }
 }

@@ -22,6 +22,7 @@ use meridian_domain::name::TenantName;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::view::ClusterView;
 use meridian_member::authn::unix_ms;
+use meridian_member::jobs::Job;
 use meridian_member::metrics::metric;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::status::RequestError;
@@ -29,6 +30,12 @@ use meridian_runtime::task;
 use meridian_storage::audit_log::AuditLog;
 use prometheus::{IntGauge, register_int_gauge};
 use tokio::time::Instant;
+
+const JOB: Job = Job::new(
+    "audit-journal",
+    "the audit journal of this member is not replicated or not cleaned up",
+    "check its disk, and its connection to the leader",
+);
 
 /// The maximum time between batches.
 const BATCH_INTERVAL: Duration = Duration::from_secs(1);
@@ -101,11 +108,10 @@ async fn batch(pipeline: &Arc<Pipeline>, log: &AuditLog) -> Option<bool> {
         );
         return start_new_journal(log);
     }
-    if let Err(fault) = log.remove_up_to(applied) {
-        tracing::warn!(%fault, "could not delete replicated records of the audit journal");
-    }
+    pipeline.jobs.record_for(&JOB, "deletion", &log.remove_up_to(applied));
     PENDING.set(leadership.durable.saturating_sub(applied) as i64);
     if known.is_some() && applied == leadership.durable {
+        pipeline.jobs.clear(&JOB, "replication");
         return None;
     }
     let reader = log.clone();
@@ -131,7 +137,9 @@ async fn batch(pipeline: &Arc<Pipeline>, log: &AuditLog) -> Option<bool> {
         first_seq: applied + 1,
         records,
     });
-    match pipeline.write(&ctx, intent).await {
+    let written = pipeline.write(&ctx, intent).await;
+    pipeline.record_job(&JOB, "replication", &written);
+    match written {
         Ok(_) => Some(true),
         Err(RequestError::Rejection(Rejection::AuditOutOfOrder { expected })) => {
             // The local state was older than the state of the leader.
@@ -141,10 +149,7 @@ async fn batch(pipeline: &Arc<Pipeline>, log: &AuditLog) -> Option<bool> {
             }
             Some(false)
         }
-        Err(refusal) => {
-            tracing::debug!(code = refusal.code(), "could not replicate audit records yet");
-            Some(false)
-        }
+        Err(_) => Some(false),
     }
 }
 

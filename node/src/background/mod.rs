@@ -1,5 +1,6 @@
 //! Background tasks of a member. They write through the pipeline like any client, so their writes are replicated,
-//! authorized and watched. Unless noted, a task only works while this member is the leader.
+//! authorized and watched. Unless noted, a task only works while this member is the leader. Each reports its persistent
+//! failures to [`meridian_member::jobs`].
 //!
 //! ```text
 //!   leases      expires leases and answers renewals ([`meridian_data_plane::leases`])
@@ -18,6 +19,8 @@
 //!   growth      measures how fast data and audit trails grow (on every member; proposes nothing)
 //!   journal     replicates the audit journal of this member (on every member)
 //!   encryption  shares the keyring, and encrypts existing data (on every member)
+//!   key_slots   tries and repairs the keys for the next start (on every member)
+//!   failures    exports the failing jobs as a metric (on every member; proposes nothing)
 //!   placement   moves votes and leadership according to the placement policy
 //!   rotation    rotates credentials ([`crate::rotation`])
 //!   muted       reports that a restored cluster waits for its activation (on every member)
@@ -27,10 +30,12 @@ pub mod checkpoint;
 pub mod compactor;
 pub mod departed;
 pub mod encryption;
+pub mod failures;
 pub mod growth;
 pub mod halt;
 pub mod hosts;
 pub mod journal;
+pub mod key_slots;
 pub mod last_contact;
 pub mod level;
 pub mod muted;
@@ -68,7 +73,7 @@ pub fn start(
     tasks: &TaskTracker,
 ) {
     let spawn = |part: futures::future::BoxFuture<'static, ()>| {
-        let stop = stop.clone();
+        let (stop, part) = (stop.clone(), pipeline.jobs.supervised(part));
         tasks.spawn(async move {
             tokio::select! {
                 biased;
@@ -89,6 +94,7 @@ pub fn start(
     spawn(Box::pin(growth::measure(Arc::clone(pipeline))));
     spawn(Box::pin(journal::send(Arc::clone(pipeline))));
     spawn(Box::pin(Arc::clone(controller).run()));
+    spawn(Box::pin(failures::publish(Arc::clone(pipeline))));
     spawn(Box::pin(muted::report(Arc::clone(pipeline))));
     let signer = Signer::new(Arc::clone(pipeline), Arc::clone(heads));
     spawn(Box::pin(signer.run()));

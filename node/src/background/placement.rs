@@ -28,6 +28,7 @@ use meridian_domain::placement::{
 };
 use meridian_member::authn::unix_ms;
 use meridian_member::host_records::HostRecords;
+use meridian_member::jobs::Job;
 use meridian_member::metrics;
 use meridian_member::pipeline::{Consistency, Pipeline, RequestContext};
 use meridian_member::status::RequestError;
@@ -38,6 +39,13 @@ use meridian_storage::mutant;
 use parking_lot::Mutex;
 use prost::Message as _;
 use tokio::time::Instant;
+
+const JOB: Job = Job::new(
+    "placement",
+    "the placement policy is not applied",
+    "`meridian placement show` has the last steps",
+)
+.of_leader();
 
 /// Interval of the checks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -112,9 +120,7 @@ impl Controller {
                 continue;
             }
             let checked = self.check(&mut leadership, term).await;
-            if let Err(error) = checked {
-                tracing::debug!(%error, "could not check the placement of the members");
-            }
+            self.pipeline.jobs.record(&JOB, &checked);
 
             // Without a policy there are no spares, and no history.
             if leadership.is_some() {

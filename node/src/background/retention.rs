@@ -20,6 +20,7 @@ use meridian_domain::level;
 use meridian_domain::name::TenantId;
 use meridian_domain::view::ClusterView;
 use meridian_member::authn::unix_ms;
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::settings::audit::Sink;
 use meridian_proto::record::audit::decode;
@@ -29,6 +30,14 @@ use meridian_storage::fault::Fault;
 
 use crate::audit::meter;
 use crate::audit::trees::{self, Tree};
+
+const JOB: Job = Job::new(
+    "audit-retention",
+    "old audit records are not pruned",
+    "check the disk of this member, and `meridian status --cluster` for alarms",
+)
+.of_leader()
+.forgotten_after(Duration::from_mins(30));
 
 /// The longest interval of the checks.
 const CHECK_INTERVAL_MAX: Duration = Duration::from_mins(10);
@@ -62,11 +71,12 @@ async fn prune(pipeline: &Arc<Pipeline>, tree: Tree, before_ms: u64) {
     let sinks = &pipeline.settings.audit.sinks;
     let (bound, _) = prunable_before(&tree, sinks, &taken);
     let tenant = tree.tenant;
+    let subject = format!("trail {}", tenant.0);
     let looked = task::spawn_blocking(move || expired_before(&tree.trail, bound, before_ms));
     let before = match looked.await {
         Ok(Ok(Some(before))) => before,
-        Ok(Ok(None)) | Err(_) => return,
-        Ok(Err(fault)) => return tracing::warn!(%fault, "could not read old audit records"),
+        Ok(Ok(None)) | Err(_) => return pipeline.jobs.clear(&JOB, &subject),
+        Ok(Err(fault)) => return pipeline.jobs.fail(&JOB, &subject, &fault),
     };
     let of = if tenant == TenantId::SYSTEM { TenantId::DEFAULT } else { tenant };
     let Some(name) = pipeline.store.tenant(of).map(|of| of.record().name.clone()) else {
@@ -74,11 +84,10 @@ async fn prune(pipeline: &Arc<Pipeline>, tree: Tree, before_ms: u64) {
     };
     let intent =
         Intent::Admin(AdminCommand::AuditPrune { cluster: tenant == TenantId::SYSTEM, before });
-    match pipeline.write(&pipeline.system_context(name), intent).await {
-        Ok(_) => meter::PRUNED.inc(),
-        Err(refusal) => {
-            tracing::debug!(code = refusal.code(), "could not prune bodies of audit records");
-        }
+    let written = pipeline.write(&pipeline.system_context(name), intent).await;
+    pipeline.record_job(&JOB, &subject, &written);
+    if written.is_ok() {
+        meter::PRUNED.inc();
     }
 }
 

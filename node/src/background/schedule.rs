@@ -23,12 +23,21 @@ use meridian_domain::incident::halt::ReadHalts;
 use meridian_domain::intent::Intent;
 use meridian_domain::limits;
 use meridian_domain::name::TenantName;
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::status::RequestError;
 use prometheus::{IntGauge, register_int_gauge};
 use tokio::time::Instant;
 
 use crate::leader::{self, IdleTenants, LeaderWork};
+
+const JOB: Job = Job::new(
+    "scheduled-changes",
+    "a scheduled change cannot be written",
+    "check `meridian status --cluster` for alarms and members that do not answer",
+)
+.of_leader()
+.about_tenants();
 
 /// Interval of the checks of all tenants.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -185,7 +194,14 @@ async fn try_apply(
     let intent = Intent::feature(ConfigIntent {
         operation: ChangeOperation::Apply { change: change.clone() },
     });
-    match pipeline.write(&ctx, intent).await {
+    let written = pipeline.write(&ctx, intent).await;
+    match &written {
+        // A rejection has the alert `ScheduledChangeStuck`.
+        Ok(_) | Err(RequestError::Rejection(_)) => pipeline.jobs.clear(&JOB, tenant.as_str()),
+        Err(error) => pipeline.jobs.fail(&JOB, tenant.as_str(), error),
+    }
+
+    match written {
         Ok(receipt) => {
             let revision = receipt.revision;
             tracing::info!(%tenant, %change, revision, "a scheduled change took effect");

@@ -19,6 +19,7 @@ use meridian_domain::view::ClusterView as _;
 use meridian_domain::{level, rejections};
 use meridian_member::authn::unix_ms;
 use meridian_member::directory;
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::status::RequestError;
 use meridian_private_file as private_file;
@@ -26,6 +27,11 @@ use meridian_proto::api::v1::UpgradeStatus;
 use meridian_runtime::task;
 
 use super::level::{raise_to, supported};
+
+const JOB: Job =
+    Job::new("upgrade", "the upgrade does not finish by itself", "run `meridian upgrade finish`")
+        .of_leader()
+        .forgotten_after(Duration::from_mins(1));
 
 const NOTE_FILE: &str = "upgraded";
 /// Short, because a member sees its own earlier version only until it has published the new one.
@@ -110,7 +116,7 @@ pub async fn finish_when_due(pipeline: Arc<Pipeline>) {
             && note.is_some_and(|note| is_due(&pipeline, note))
             && let Err(refusal) = raise_to(&pipeline, level).await
         {
-            tracing::warn!(%refusal, "could not finish the upgrade");
+            pipeline.jobs.fail(&JOB, "", &refusal);
             tokio::time::sleep(RETRY_PAUSE).await;
         }
         tokio::time::sleep(CHECK_INTERVAL).await;

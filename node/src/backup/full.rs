@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use meridian_archive::clock::time_of;
 use meridian_archive::full::{Full, Source, Verified, mark_verified, upload};
-use meridian_archive::log::{Tail, join};
+use meridian_archive::log::{Tail, Until, join};
 use meridian_archive::retention::{Policy, sweep};
 use meridian_archive::{Archive, ArchiveError, Catalog, Origin};
 use meridian_domain::backup::{Request, Retention, Setting};
@@ -22,13 +22,22 @@ use meridian_domain::intent::Intent;
 use meridian_domain::time::{DAY_MS, MINUTE_MS};
 use meridian_domain::view::ClusterView;
 use meridian_member::authn::unix_ms;
+use meridian_member::jobs::Job;
 use meridian_member::version;
+use prost::Message as _;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::error::BackupError;
 use super::metrics::FUTURE_MS;
-use super::{Backups, base, verification};
+use super::{Backups, base, key_periods, verification};
+
+const JOB: Job = Job::new(
+    "backup-upkeep",
+    "old backups are not deleted, or files of the log are not joined",
+    "check the storage; `meridian backup list` names unreadable objects",
+)
+.forgotten_after(Duration::from_hours(2));
 
 /// The interval for checking whether something is due.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -93,7 +102,7 @@ pub(super) async fn run(
         upkeep.verify_if_due().await;
         if joined.elapsed() > JOIN_INTERVAL {
             joined = Instant::now();
-            log_failure("join files of the log", join(archive).await.err());
+            backups.pipeline.jobs.record_for(&JOB, "joining", &join(archive).await);
         }
         if swept.elapsed() > SWEEP_INTERVAL {
             swept = Instant::now();
@@ -219,7 +228,7 @@ impl Upkeep<'_> {
                 }
                 // Only the newest one is verified later.
                 if !self.archive.keys().identities.is_empty()
-                    && let Err(error) = self.verify(&full).await
+                    && let Err(error) = self.verify(&full, false).await
                 {
                     tracing::warn!(%error, "cannot verify the first full backup");
                 }
@@ -292,7 +301,7 @@ impl Upkeep<'_> {
                 return;
             }
             self.set_activity("verifying a full backup");
-            let verified = self.verify(&full).await;
+            let verified = self.verify(&full, is_requested).await;
             self.set_activity("");
             match verified {
                 Ok(verified) => {
@@ -319,17 +328,30 @@ impl Upkeep<'_> {
         self.backups.update(|own| own.verification_tried = own.verification_tried.max(requested));
     }
 
-    async fn verify(&self, full: &Full) -> Result<Verified, BackupError> {
+    /// With `tries_keys`, also finds out which points the present keys can restore. That can need older backups, so it is
+    /// done only on request.
+    async fn verify(&self, full: &Full, tries_keys: bool) -> Result<Verified, BackupError> {
         let seal = self.backups.pipeline.keyring().seal();
+        let (scratch, mut spans) = (self.backups.scratch(), vec![]);
         let through =
-            verification::verify(self.archive, full, &self.backups.scratch(), seal).await?;
+            verification::verify(self.archive, full, Until::Newest, &scratch, seal, &mut spans)
+                .await?;
+        if tries_keys {
+            self.set_activity("trying the keys for the secrets in the backups");
+            let periods = key_periods::find(self.backups, self.archive, full, spans).await?;
+            let encoded = periods.iter().map(|period| period.encode_to_vec().into()).collect();
+            self.backups.update(|own| own.key_periods = encoded);
+        }
+
         let verified = Verified { index: full.manifest.applied.index, through, time_ms: unix_ms() };
         mark_verified(self.archive, &verified).await?;
         Ok(verified)
     }
 
     async fn delete_old(&self) {
-        match sweep(self.archive, &policy(self.setting.retention)).await {
+        let swept = sweep(self.archive, &policy(self.setting.retention)).await;
+        self.backups.pipeline.jobs.record_for(&JOB, "deletion", &swept);
+        match swept {
             Ok(swept) if swept.is_denied => {
                 tracing::debug!(
                     "the storage does not permit to delete old backups; its own rules must do it"
@@ -339,8 +361,7 @@ impl Upkeep<'_> {
                 let (fulls, objects) = (swept.fulls, swept.objects);
                 tracing::info!(fulls, objects, "deleted old backups");
             }
-            Ok(_) => {}
-            Err(error) => log_failure("delete old backups", Some(error)),
+            Ok(_) | Err(_) => {}
         }
     }
 
@@ -380,12 +401,6 @@ impl Backups {
 pub fn policy(retention: Retention) -> Policy {
     let Retention { log_days, daily, weekly, monthly, yearly } = retention;
     Policy { log_days, daily, weekly, monthly, yearly }
-}
-
-fn log_failure(work: &'static str, error: Option<ArchiveError>) {
-    if let Some(error) = error {
-        tracing::warn!(%error, "cannot {work}; it is tried again later");
-    }
 }
 
 #[cfg(test)]

@@ -32,6 +32,7 @@ mod access;
 mod base;
 mod error;
 mod full;
+mod key_periods;
 mod metrics;
 mod owner;
 mod request;

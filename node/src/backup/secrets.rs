@@ -16,7 +16,7 @@ use meridian_domain::encryption::SharedKeyring;
 use meridian_domain::name::TenantId;
 use meridian_domain::secret::rows::tenant_keys;
 use meridian_keyring::error::KeyringError;
-use meridian_keyring::slot::{Method, file};
+use meridian_keyring::slot::{Method, Slot, file};
 use meridian_keyring::tenant::TenantKeys;
 use meridian_keyring::{Keyring, Owner, SlotTable};
 use meridian_member::keyring::key_file::KeyFile;
@@ -49,9 +49,7 @@ pub enum SecretsError {
 impl StoredSecrets {
     /// Finds the secrets of a state. `None` if its cluster has no root key that this version can read.
     pub fn of(store: &Store) -> Option<Self> {
-        let cluster = store.tenant(TenantId::DEFAULT)?;
-        let slots = SharedKeyring::of(&cluster.view()).ok()?.slots?;
-        let table = SlotTable::decode(&slots).ok()?;
+        let table = slot_table(store)?;
         let tenants = store.tenants().into_iter();
         let tenants = tenants.filter_map(|tenant| tenant_keys(&tenant.view()).ok().flatten());
         Some(Self { table, tenants: tenants.map(|(keys, _)| keys).collect() })
@@ -64,16 +62,7 @@ impl StoredSecrets {
 
     /// The secrets of which one is needed, as text.
     pub fn needed(&self) -> String {
-        let slots = self.table.slots().iter().map(|slot| {
-            let what = match &slot.method {
-                Method::File => "the key file".to_owned(),
-                Method::Passphrase(_) => "the passphrase".to_owned(),
-                Method::Shares { needed, made } => format!("{needed} of the {made} shares"),
-                Method::Service(_) => "the key service".to_owned(),
-            };
-            format!("{what} of slot {}", slot.id.0)
-        });
-        slots.collect::<Vec<_>>().join(", or ")
+        needed(self.table.slots())
     }
 
     /// Whether only key files open the secrets.
@@ -130,10 +119,53 @@ impl StoredSecrets {
     }
 }
 
-/// The secrets of which one opens these slots, as text. `None` if this version cannot read them.
-pub fn needed(slots: &[u8]) -> Option<String> {
-    let table = SlotTable::decode(slots).ok()?;
-    Some(StoredSecrets { table, tenants: vec![] }.needed())
+/// The slots of a state. `None` if its cluster has no root key that this version can read.
+pub(super) fn slot_table(store: &Store) -> Option<SlotTable> {
+    let cluster = store.tenant(TenantId::DEFAULT)?;
+    SlotTable::decode(&SharedKeyring::of(&cluster.view()).ok()?.slots?).ok()
+}
+
+/// The secrets of which one opens these slots, as text.
+pub(super) fn needed<'a>(slots: impl IntoIterator<Item = &'a Slot>) -> String {
+    let slots = slots.into_iter().map(|slot| {
+        let number = slot.id.0;
+        match &slot.method {
+            Method::File => format!("the key file of slot {number}"),
+            Method::Passphrase(_) => format!("the passphrase of slot {number}"),
+            Method::Shares { needed, made } => {
+                format!("{needed} of the {made} shares of slot {number}")
+            }
+            Method::Service(encrypted) => {
+                format!("the key service of slot {number} with its key {:?}", encrypted.key_id)
+            }
+        }
+    });
+    slots.collect::<Vec<_>>().join(", or ")
+}
+
+/// The keys that a restored cluster needs.
+pub struct NeededKeys {
+    /// The secrets of which one is sufficient.
+    pub text: String,
+    pub has_key_file: bool,
+    pub has_key_service: bool,
+    /// Whether there is a passphrase or shares.
+    pub has_manual_slot: bool,
+}
+
+impl NeededKeys {
+    /// `None` if this version cannot read the encoded slots.
+    pub fn of(slots: &[u8]) -> Option<Self> {
+        let table = SlotTable::decode(slots).ok()?;
+        let has =
+            |is_kind: fn(&Method) -> bool| table.slots().iter().any(|slot| is_kind(&slot.method));
+        Some(Self {
+            text: needed(table.slots()),
+            has_key_file: has(|method| *method == Method::File),
+            has_key_service: has(|method| matches!(method, Method::Service(_))),
+            has_manual_slot: has(|method| !method.is_automatic()),
+        })
+    }
 }
 
 /// The problem that the secrets are lost with the disk of this member, because only a key file on it opens them. `None` if there

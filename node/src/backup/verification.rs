@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use meridian_archive::full::{Full, download};
-use meridian_archive::log::{Entries, LogReader, Until};
+use meridian_archive::log::{Entries, LogReader, Point, Until};
 use meridian_archive::{Archive, ArchiveError};
 use meridian_domain::revision::LogId;
+use meridian_keyring::SlotTable;
 use meridian_member::threads::at_low_priority;
 use meridian_raft::offline;
 use meridian_runtime::task;
@@ -21,6 +22,7 @@ use meridian_storage::seal::Seal;
 use meridian_storage::snapshot::{self, SnapshotFile};
 
 use super::error::BackupError;
+use super::secrets::slot_table;
 
 /// The directory of the copy in the data directory. It is deleted before and after each verification.
 pub(super) const SCRATCH: &str = "backup-verification";
@@ -28,17 +30,28 @@ pub(super) const SCRATCH: &str = "backup-verification";
 /// The memory of a state in relation to the size of its snapshot, rounded up.
 const MEMORY_PER_SNAPSHOT_BYTE: u64 = 3;
 
+/// Consecutive points with the same key slots.
+pub(super) struct Span {
+    pub first: Point,
+    pub last: Point,
+    /// `None` if the cluster had no keys.
+    pub slots: Option<SlotTable>,
+}
+
 /// Deletes what a verification left behind when the process was killed.
 pub(super) fn delete_remains(scratch: &Path) {
     Scratch(scratch.to_owned()).delete();
 }
 
 /// Restores a full backup and the log after it. Returns the last entry that was replayed. `seal` encrypts the copy.
+/// The restored points are added to `spans`, also those before an error.
 pub(super) async fn verify(
     archive: &Archive,
     full: &Full,
+    until: Until,
     scratch: &Path,
     seal: Arc<dyn Seal>,
+    spans: &mut Vec<Span>,
 ) -> Result<LogId, BackupError> {
     check_memory(full)?;
     let directory = Scratch::create(scratch)?;
@@ -54,11 +67,15 @@ pub(super) async fn verify(
         let index = machine.applied().index;
         return Err(BackupError::OtherState { index });
     }
+    add_point(spans, full.point(), &machine);
+
     let start = full.manifest.applied.index;
     let anchor = full.manifest.log.tail();
-    let mut log = LogReader::open(archive, start, anchor, Until::Newest).await?;
+    let mut log = LogReader::open(archive, start, anchor, until).await?;
     while let Some(entries) = log.next().await? {
+        let time_ms = entries.time_ms;
         machine = blocking(move || replay(machine, &entries)).await?;
+        add_point(spans, Point { log_id: machine.applied(), time_ms }, &machine);
     }
     let applied = machine.applied();
     // The version store ends its threads, which blocks. Its files are deleted after that.
@@ -69,6 +86,14 @@ pub(super) async fn verify(
     })
     .await?;
     Ok(applied)
+}
+
+fn add_point(spans: &mut Vec<Span>, point: Point, machine: &Machine) {
+    let slots = slot_table(&machine.store());
+    match spans.last_mut() {
+        Some(span) if span.slots == slots => span.last = point,
+        _ => spans.push(Span { first: point, last: point, slots }),
+    }
 }
 
 fn load(

@@ -105,6 +105,7 @@ impl Backups {
             log_problem: String::new(),
             full_problem: String::new(),
             verification_problem: String::new(),
+            key_periods: vec![],
             // This member tries again what failed.
             full_tried: before.full_tried.min(before.full_index),
             verification_tried: before.verification_tried.min(before.verified_through),

@@ -25,6 +25,7 @@ use meridian_domain::name::TenantId;
 use meridian_domain::revision::Revision;
 use meridian_domain::view::{ClusterView as _, View as _};
 use meridian_member::authn::unix_ms;
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::status::RequestError;
 use meridian_raft::Unavailable;
@@ -35,6 +36,15 @@ use tokio::time::Instant;
 use super::Collector;
 use super::members::ASK_MEMBER_STATE;
 use crate::leader::{self, LeaderWork};
+
+const JOB: Job = Job::new(
+    "compliance",
+    "compliance controls are not evaluated",
+    "check the quota of the tenant, and `meridian status --cluster` for alarms",
+)
+.of_leader()
+.about_tenants()
+.forgotten_after(Duration::from_mins(30));
 
 /// The peer method that evaluates the controls of a tenant: its ID and the day, 4 bytes each, to [`StoreRun`].
 pub const ASK_CONTROLS: u16 = 67;
@@ -165,9 +175,9 @@ impl LeaderWork for Evaluations {
                 continue;
             }
             let begin = Instant::now();
-            if let Err(error) = self.collector.update(&tenant, day).await {
-                let tenant = tenant.record().name.clone();
-                tracing::warn!(%tenant, %error, "cannot evaluate the compliance controls; retrying");
+            let updated = self.collector.update(&tenant, day).await;
+            self.collector.pipeline.record_job(&JOB, tenant.record().name.as_str(), &updated);
+            if updated.is_err() {
                 continue;
             }
             self.last.insert(tenant.id(), Evaluated { revisions, day, at: Instant::now() });

@@ -18,6 +18,7 @@ use meridian_domain::level;
 use meridian_domain::name::{TenantId, TenantName};
 use meridian_domain::view::View as _;
 use meridian_member::authn::unix_ms;
+use meridian_member::jobs::Job;
 use meridian_member::metering::ASK_TENANT_USAGE;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::status::RequestError;
@@ -29,6 +30,15 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use crate::leader;
+
+const JOB: Job = Job::new(
+    "costs",
+    "the usage of tenants is not stored, or not compared with budgets",
+    "check the price list, and the quota of the tenant `default`",
+)
+.of_leader()
+.about_tenants()
+.forgotten_after(Duration::from_mins(30));
 
 /// The peer method that asks the leader to store the usage of all members: an empty message to [`peer::StoreUsageAnswer`].
 pub const ASK_STORE: u16 = 65;
@@ -224,6 +234,7 @@ impl Collector {
             return Ok(());
         }
         let report = at_low_priority(|| Report::of(&view, Month::at(now_ms), now_ms));
+        self.pipeline.jobs.record_for(&JOB, "budgets", &report);
         let state = match &report {
             Ok(Report { allocation: Some(allocation), bill, .. }) => {
                 BudgetState::of(allocation, bill)
@@ -252,7 +263,9 @@ impl Collector {
             return Ok(());
         };
         let ctx = self.pipeline.system_context(name);
-        match self.pipeline.write(&ctx, intent).await {
+        let written = self.pipeline.write(&ctx, intent).await;
+        self.pipeline.record_job(&JOB, "usage", &written);
+        match written {
             Ok(_) => Ok(()),
             Err(RequestError::Unavailable(unavailable)) => Err(unavailable),
             // For example a full quota. The batches stay with their members.

@@ -21,6 +21,7 @@ use meridian_domain::name::{TenantId, TenantName};
 use meridian_domain::time::DAY_MS;
 use meridian_domain::view::View as _;
 use meridian_member::authn::unix_ms;
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::status::RequestError;
 use meridian_member::threads::block_in_place;
@@ -31,6 +32,14 @@ use tokio::sync::Semaphore;
 use tokio_util::task::JoinMap;
 
 use crate::leader::{self, LeaderWork};
+
+const JOB: Job = Job::new(
+    "forecasts",
+    "a forecast is not stored",
+    "check the quota of the tenant, and `meridian status --cluster` for alarms",
+)
+.of_leader()
+.about_tenants();
 
 /// The time between two looks at the plans.
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -133,10 +142,8 @@ impl LeaderWork for Leader {
                 let label = forecast.scaling.name.clone();
                 let history = histories.remove(&(name.clone(), label.clone())).flatten();
                 // Boxed, because the future of a round is large.
-                if let Err(error) = Box::pin(self.advance(&name, forecast, history)).await {
-                    let code = error.code();
-                    tracing::info!(tenant = %name, forecast = %label, code, "a forecast cannot be stored yet");
-                }
+                let advanced = Box::pin(self.advance(&name, forecast, history)).await;
+                self.pipeline.record_job(&JOB, &format!("{name}/{label}"), &advanced);
             }
         }
         let now_ms = unix_ms();

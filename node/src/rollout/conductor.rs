@@ -23,12 +23,21 @@ use meridian_domain::rollout::observation::{ObserveRollout, RolloutObservation};
 use meridian_domain::rollout::request::{AdvanceRollout, ReadRollout};
 use meridian_domain::rollout::{Evidence, Rollout, RolloutRejection, Status, StoredRollout};
 use meridian_member::authn::unix_ms;
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::status::RequestError;
 use tokio::time::Instant;
 
 use super::analysis::{Analyses, measurable_ms};
 use crate::service::rollout::reports;
+
+const JOB: Job = Job::new(
+    "rollouts",
+    "a rollout is not observed, so it neither continues nor aborts",
+    "check the quota of the tenant, and `meridian status --cluster` for alarms",
+)
+.of_leader()
+.about_tenants();
 
 /// The shortest pause between two observations.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
@@ -102,13 +111,10 @@ impl Conductor {
     pub async fn run(mut self) {
         loop {
             let begin = Instant::now();
-            match self.advance().await {
-                Ok(true) => {}
-                Ok(false) => return,
-                Err(error) => {
-                    let (tenant, change) = (&self.tenant, &self.change);
-                    tracing::info!(%tenant, %change, %error, "cannot observe a rollout now");
-                }
+            let continues = self.advance().await;
+            self.pipeline.record_job(&JOB, &format!("{}/{}", self.tenant, self.change), &continues);
+            if matches!(continues, Ok(false)) {
+                return;
             }
             let waited = std::mem::take(&mut self.waited);
             let pause = begin.elapsed().saturating_sub(waited) * PAUSE_FACTOR;

@@ -39,7 +39,7 @@ pub fn start(pipeline: &Arc<Pipeline>, stop: &CancellationToken, tasks: &TaskTra
         running: JoinMap::new(),
         idle: IdleTenants::default(),
     };
-    let task = leader::work(Arc::clone(pipeline), begin).boxed();
+    let task = pipeline.jobs.supervised(leader::work(Arc::clone(pipeline), begin).boxed());
     tasks.spawn(stop.clone().run_until_cancelled_owned(task));
 }
 

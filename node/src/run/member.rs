@@ -217,13 +217,14 @@ impl Member {
     /// Starts the tasks that run until the member stops. `published` becomes true when the member serves clients.
     fn start_background(&self, certificates: PortCertificates, published: watch::Sender<bool>) {
         let pipeline = || Arc::clone(&self.pipeline);
+        let jobs = || Arc::clone(&self.pipeline.jobs);
         rollout::start(&self.pipeline, &self.stop, &self.tasks);
         self.spawn(Box::pin(alerts::run(pipeline(), self.services.status())));
         if let Some(certificates) = certificates.client {
-            self.spawn(certificates.reload_on_change(self.reload.subscribe()));
+            self.spawn(certificates.reload_on_change(self.reload.subscribe(), jobs()));
         }
         if let Some(certificates) = certificates.peer {
-            self.spawn(certificates.reload_on_change(self.reload.subscribe()));
+            self.spawn(certificates.reload_on_change(self.reload.subscribe(), jobs()));
         }
         let (urls, data_dir) = (self.client_urls.clone(), self.data_dir().to_owned());
         self.spawn(publish(pipeline(), urls, data_dir.clone(), published));
@@ -231,6 +232,7 @@ impl Member {
         self.spawn(assurance::run(pipeline()));
         self.spawn(background::last_contact::run(pipeline(), self.wal.clone()));
         self.spawn(background::encryption::run(pipeline(), self.wal.clone()));
+        self.spawn(background::key_slots::check_regularly(pipeline(), self.wal.clone()));
         self.spawn(self.own_files().watch_place());
         self.spawn(self.own_files().verify_regularly());
     }
@@ -245,7 +247,7 @@ impl Member {
         let stop = self.stop.clone();
         // One type for all tasks, so that tokio's code for tasks is compiled once.
         let task: BoxFuture<'static, ()> = Box::pin(task);
-        self.tasks.spawn(stop.run_until_cancelled_owned(task));
+        self.tasks.spawn(stop.run_until_cancelled_owned(self.pipeline.jobs.supervised(task)));
     }
 
     /// The URLs for clients. A port 0 of the settings is replaced by the port that the system chose.

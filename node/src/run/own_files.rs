@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
 use meridian_raft::Unavailable;
 use meridian_runtime::task;
@@ -22,6 +23,15 @@ use meridian_storage::wal::verify::FoundDamage;
 use prometheus::{IntCounter, IntGauge, register_int_counter, register_int_gauge};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
+
+const JOB: Job = Job::new(
+    "own-files",
+    "the last verification found a damaged or unreadable file",
+    "check the disk, and replace the member if this recurs; the verification is repeated every \
+     hour",
+)
+.reported_after(Duration::ZERO)
+.forgotten_after(Duration::from_hours(24));
 
 /// The interval for checking that the log is at its path.
 const PLACE_INTERVAL: Duration = Duration::from_secs(2);
@@ -93,7 +103,9 @@ impl OwnFiles {
         self.read(|files, pace| files.pipeline.replica.verify_snapshot(pace)).await;
         loop {
             sleep(PAUSE).await;
-            self.verify().await;
+            if self.verify().await {
+                self.pipeline.jobs.clear(&JOB, "");
+            }
         }
     }
 
@@ -107,7 +119,7 @@ impl OwnFiles {
         let snapshot = snapshot.await;
         let log = self.read(|files, pace| files.wal.verify(pace)).await;
         if let Some(Some(FoundDamage { fault, last_index })) = &log {
-            report(fault);
+            report(&self.pipeline, fault);
             match replica.snapshot().await {
                 Ok(covered) => replica.purge_log(covered.index.min(*last_index)).await,
                 Err(fault) => {
@@ -148,19 +160,18 @@ impl OwnFiles {
         result
             .inspect_err(|fault| {
                 if !self.stop.is_cancelled() {
-                    report(fault);
+                    report(&self.pipeline, fault);
                 }
             })
             .ok()
     }
 }
 
-fn report(fault: &Fault) {
+fn report(pipeline: &Pipeline, fault: &Fault) {
+    pipeline.jobs.fail(&JOB, "", fault);
     if fault.is_damage() || fault.is_not_found() {
         DAMAGE.inc();
         tracing::error!(%fault, "a file of this member is damaged; check its disk");
-    } else {
-        tracing::warn!(%fault, "could not verify the files of this member");
     }
 }
 

@@ -19,10 +19,11 @@ use meridian_member::status::RequestError;
 use meridian_proto::api::backup as wire;
 use meridian_proto::api::v1::backup_service_server::BackupService;
 use meridian_proto::api::v1::{
-    BackupPoint, BackupStatusRequest, BackupStatusResponse, CreateBackupRequest,
+    BackupKeyPeriod, BackupPoint, BackupStatusRequest, BackupStatusResponse, CreateBackupRequest,
     CreateBackupResponse, FullBackup, ListBackupsRequest, ListBackupsResponse, SetBackupRequest,
     SetBackupResponse, VerifyBackupRequest, VerifyBackupResponse,
 };
+use prost::Message as _;
 use tonic::{Request, Response};
 
 use crate::backup::{Backups, check_location, check_setting, open_archive, secrets};
@@ -128,10 +129,15 @@ impl BackupService for Backup {
         problems.retain(|problem| !problem.is_empty());
         // The log is archived at once, but restores nothing without a full backup, which can take minutes.
         let has_full = progress.full_unix_ms > 0;
+        let key_periods = progress
+            .key_periods
+            .iter()
+            .filter_map(|period| BackupKeyPeriod::decode(&period[..]).ok());
         Ok(Response::new(BackupStatusResponse {
             setting: Some(wire::setting(&state.setting)),
             muted: self.pipeline.store.cluster().is_muted(),
             writer_id: state.writer.member,
+            key_periods: key_periods.collect(),
             writer_id_hex: match state.writer.member {
                 0 => String::new(),
                 id => format!("{id:x}"),

@@ -33,8 +33,8 @@ use meridian_proto::api::v1::cluster_service_server::ClusterService;
 use meridian_proto::api::v1::{
     ActivateClusterRequest, ActivateClusterResponse, AddMemberRequest, AddMemberResponse,
     ClusterHost, ClusterMember, ClusterOverviewRequest, ClusterOverviewResponse,
-    ClusterStatusRequest, ClusterStatusResponse, FinishUpgradeRequest, FinishUpgradeResponse,
-    GrowthForecast, Position, Role, SpaceWarning, StateDigest,
+    ClusterStatusRequest, ClusterStatusResponse, FailingJob, FinishUpgradeRequest,
+    FinishUpgradeResponse, GrowthForecast, Position, Role, SpaceWarning, StateDigest,
 };
 use meridian_raft::{Location, NewMember, Peer, Unavailable, identity};
 use meridian_runtime::task;
@@ -123,6 +123,7 @@ impl LocalStatus {
             errors,
             members,
             hosts: hosts(&self.pipeline),
+            failing_jobs: failing_jobs(&self.pipeline, false),
             epoch: cluster.epoch().number,
             muted: cluster.is_muted(),
             staleness_ms: self.pipeline.data_age().map(staleness_ms),
@@ -154,6 +155,19 @@ fn status_from_files(pipeline: &Pipeline) -> ClusterStatusResponse {
         full,
         ..ClusterStatusResponse::default()
     }
+}
+
+/// These are not among the errors of etcd's status: tools restart a member with such an error, and a
+/// member whose key is gone must keep running.
+fn failing_jobs(pipeline: &Pipeline, sees_tenants: bool) -> Vec<FailingJob> {
+    let jobs = pipeline.failing_jobs().into_iter().map(|failing| FailingJob {
+        name: failing.job.name.into(),
+        problem: failing.job.problem.into(),
+        cause: failing.cause(sees_tenants).into(),
+        next_step: failing.job.next_step.into(),
+        since_unix_ms: unix_ms().saturating_sub(failing.duration.as_millis() as u64),
+    });
+    jobs.collect()
 }
 
 /// The most urgent shortages of space.
@@ -271,7 +285,9 @@ impl ClusterService for Cluster {
             self.pipeline.permits(&rules, &ctx.requester, Action::Read(&Tenants)).is_ok()
         });
         let space_warnings = space_warnings(&self.pipeline, sees_tenants);
-        Ok(Response::new(ClusterStatusResponse { space_warnings, ..self.local.read().await? }))
+        let failing_jobs = failing_jobs(&self.pipeline, sees_tenants);
+        let status = self.local.read().await?;
+        Ok(Response::new(ClusterStatusResponse { space_warnings, failing_jobs, ..status }))
     }
 
     async fn overview(

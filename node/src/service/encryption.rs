@@ -42,6 +42,7 @@ use tonic::{Request, Response};
 use zeroize::Zeroizing;
 
 use crate::background::encryption::{StepError, adopt, own_user, plan_own_slot, shared_keyring};
+use crate::background::key_slots;
 
 pub struct Encryption {
     pipeline: Arc<Pipeline>,
@@ -253,13 +254,15 @@ impl EncryptionService for Encryption {
         if progress.problem.is_empty() && progress.log.plain > 0 {
             progress.problem = waiting_for_backups(&self.pipeline).unwrap_or_default().into();
         }
+        let problems = [progress.problem, key_slots::problem(&self.pipeline).unwrap_or_default()];
+        let problems: Vec<_> = problems.into_iter().filter(|it| !it.is_empty()).collect();
         let mut response = EncryptionStatusResponse {
             encrypted: keyring.seal().is_encrypting(),
             log: files(progress.log),
             snapshots: files(progress.snapshots),
             journal: files(progress.journal),
             history_encrypted: keyring.seal().is_encrypting() && !progress.history_is_plain,
-            problem: progress.problem,
+            problem: problems.join("; "),
             member: self.pipeline.settings.name.clone(),
             ..EncryptionStatusResponse::default()
         };

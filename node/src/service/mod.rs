@@ -133,7 +133,7 @@ impl Services {
         pipeline.replica.set_delegate(answers);
         background::start(pipeline, &lessor, &heads, &controller, stop, tasks);
         let spawn = |task: BoxFuture<'static, ()>| {
-            tasks.spawn(stop.clone().run_until_cancelled_owned(task));
+            tasks.spawn(stop.clone().run_until_cancelled_owned(pipeline.jobs.supervised(task)));
         };
         spawn(Box::pin(Arc::clone(&backups).run()));
         spawn(Box::pin(crate::compliance::evaluation::run(crate::compliance::Collector {

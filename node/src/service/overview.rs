@@ -97,6 +97,7 @@ fn overview(
     let applied = answer.applied.map_or(0, |applied| applied.index);
     // Only the member itself knows the commit from which its program was built.
     let version = answer.member.as_ref().map_or(&known.version, |member| &member.version).clone();
+    let jobs = answer.failing_jobs.iter().map(|job| format!("{}: {}", job.problem, job.cause));
     MemberOverview {
         answered: true,
         version,
@@ -105,7 +106,8 @@ fn overview(
         disk_bytes: answer.disk_bytes,
         memory_bytes: answer.memory_bytes,
         uptime_seconds: answer.uptime_seconds,
-        errors: answer.errors.clone(),
+        errors: answer.errors.iter().cloned().chain(jobs).collect(),
+        failing_jobs: answer.failing_jobs.clone(),
         certificate_expires_unix_ms: answer.certificate_expires_unix_ms,
         disk_full: answer.disk_full,
         clock_ahead_ms: answer.clock_ahead_ms,

@@ -98,8 +98,7 @@ impl EncryptionService for Waiting {
             recoverable: table.is_recoverable(),
             encrypted: true,
             locked: "this member has no key for its data".into(),
-            hint: "open it with `meridian keys unseal`; its log says why no key file opens it"
-                .into(),
+            hint: "open it with `meridian keys unseal`; its log says why no key opens it".into(),
             ..EncryptionStatusResponse::default()
         }))
     }

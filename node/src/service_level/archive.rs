@@ -12,9 +12,19 @@ use meridian_domain::service_level::request::{
 };
 use meridian_domain::time::HOUR_MS;
 use meridian_member::authn::unix_ms;
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::status::RequestError;
 use meridian_storage::store::Tenant;
+
+const JOB: Job = Job::new(
+    "service-level-archive",
+    "the results of service levels are not archived",
+    "check the quota of the tenant `default`",
+)
+.of_leader()
+.about_tenants()
+.forgotten_after(Duration::from_mins(15));
 
 const INTERVAL: Duration = Duration::from_mins(5);
 /// Clients report failures up to a day later, also those of the last month.
@@ -48,9 +58,7 @@ impl Archive {
         let copied = tenants.iter().map(|(name, id)| (name.as_str().into(), *id)).collect();
         let before = std::mem::replace(&mut self.copied, copied);
         let tenants = tenants.into_iter().map(|(name, _)| name).collect();
-        if let Err(error) = copy(pipeline, tenants, &before).await {
-            tracing::debug!(%error, "cannot archive the results of service levels yet");
-        }
+        pipeline.record_job(&JOB, "", &copy(pipeline, tenants, &before).await);
     }
 }
 

@@ -31,6 +31,7 @@ use meridian_domain::service_level::request::{
 };
 use meridian_domain::service_level::{AdvanceServiceLevels, Batch, Counts, IsDue, KnownLevels};
 use meridian_domain::view::View as _;
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::request_counts::ASK_REQUESTS;
 use meridian_member::status::RequestError;
@@ -40,6 +41,14 @@ use meridian_storage::store::Tenant;
 use self::archive::Archive;
 use self::queries::Queries;
 use crate::leader::{self, LeaderWork};
+
+const JOB: Job = Job::new(
+    "service-levels",
+    "service levels are not measured",
+    "check the quota of the tenant, and `meridian status --cluster` for alarms",
+)
+.of_leader()
+.about_tenants();
 
 /// The time between two rounds. It is a part of the time until somebody is called.
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -158,8 +167,7 @@ impl Leader {
                     active.push(Active { tenant, revision, view });
                 }
                 Err(error) => {
-                    let code = error.code();
-                    tracing::debug!(tenant = %tenant.record().name, code, "cannot read service levels");
+                    self.pipeline.jobs.fail(&JOB, ctx.tenant.as_str(), &error);
                 }
             }
         }
@@ -196,10 +204,7 @@ impl Leader {
         step: &AdvanceServiceLevels,
     ) -> Result<bool, RequestError> {
         let outcome = self.write(active, step).await;
-        if let Err(error) = &outcome {
-            let (tenant, code) = (&active.tenant.record().name, error.code());
-            tracing::debug!(%tenant, code, "cannot store service levels yet");
-        }
+        self.pipeline.record_job(&JOB, active.tenant.record().name.as_str(), &outcome);
         match outcome {
             // For example a full quota. Waiting for this tenant would delay the others.
             Err(RequestError::Rejection(_)) => Ok(true),

@@ -383,6 +383,11 @@ impl Replica {
         })
     }
 
+    /// Why the snapshot that is due could not be created. The log grows meanwhile.
+    pub fn snapshot_failure(&self) -> Option<Fault> {
+        self.core.snapshots.failure()
+    }
+
     /// Reads applied entries from the log, beginning with `from`: up to `to` or about `bytes_max` bytes. Empty if `from`
     /// is purged or not applied yet.
     pub fn applied_entries(

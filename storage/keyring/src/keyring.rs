@@ -304,6 +304,11 @@ impl Keyring {
         slot.ok().map(|slot| slot.id)
     }
 
+    /// The key of that slot, so that a key service can encrypt it again after it has lost its own key.
+    pub fn own_slot_key(&self) -> Key {
+        self.slot_key.duplicate()
+    }
+
     /// The cipher for the files of this member.
     pub fn storage_cipher(&self) -> Result<StorageCipher, CryptoFailure> {
         let keys = self.storage.iter();

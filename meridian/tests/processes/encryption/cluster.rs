@@ -9,7 +9,7 @@ use crate::healing::processes::Processes;
 use crate::live::member::wait_until;
 
 /// Runs a command with a member. Returns whether it succeeded, and its output.
-fn run(cluster: &Processes, at: usize, words: &str) -> (bool, String) {
+pub fn run(cluster: &Processes, at: usize, words: &str) -> (bool, String) {
     let output = Command::new(test_support::program())
         .args(words.split_whitespace())
         .env("MERIDIAN_ENDPOINTS", &cluster.members[at].client)

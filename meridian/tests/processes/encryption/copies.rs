@@ -6,11 +6,12 @@ use super::{readable_files, status, write_canaries};
 use crate::live::member::{Member, wait_until};
 
 /// The example of the standard of age.
-const PUBLIC: &str = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
-const PRIVATE: &str = "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX";
+pub const PUBLIC: &str = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
+pub const PRIVATE: &str =
+    "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX";
 
 /// The JSON output of a command. Progress may follow it.
-fn json(output: &str) -> Value {
+pub fn json(output: &str) -> Value {
     serde_json::from_str(output.lines().next().unwrap()).unwrap()
 }
 

@@ -2,6 +2,8 @@
 
 mod cluster;
 mod copies;
+mod key_changes;
+mod key_service;
 mod production;
 
 use std::fs;

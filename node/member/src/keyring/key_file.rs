@@ -43,6 +43,11 @@ impl KeyFile {
         file::read(&self.path)
     }
 
+    /// Whether the key came through a pipe, which cannot be read a second time. Blocks.
+    pub fn is_pipe(&self) -> bool {
+        std::fs::metadata(&self.path).is_ok_and(|found| !found.is_file() && !found.is_dir())
+    }
+
     /// Reads the key, or creates it if there is no file. Blocks.
     pub fn read_or_create(&mut self) -> Result<Key, KeyFileError> {
         if self.path.exists() {

@@ -118,17 +118,8 @@ impl KeyService {
         Ok(NewSlot::service(key, encrypted)?)
     }
 
-    /// Lets the service encrypt the key of a slot again, with the key that it uses now.
-    pub async fn renew(
-        &self,
-        encrypted: &ServiceKey,
-        expected: KeyId,
-    ) -> Result<ServiceKey, ServiceError> {
-        let key = self.decrypt(encrypted, expected).await?;
-        self.encrypt(&key).await
-    }
-
-    async fn encrypt(&self, key: &Key) -> Result<ServiceKey, ServiceError> {
+    /// Lets the service encrypt the key of a slot with the key that it uses now.
+    pub async fn encrypt(&self, key: &Key) -> Result<ServiceKey, ServiceError> {
         let request = EncryptRequest { plaintext: key.expose().to_vec(), uid: uid() };
         let response: EncryptResponse = self.call("Encrypt", request).await?;
         let annotations = response.annotations.into_iter();

@@ -21,10 +21,10 @@ rejections! {
         NotRecoverable => Precondition "KEYS_NOT_RECOVERABLE",
             "add a passphrase with `meridian keys slot add passphrase`, or shares with `meridian keys slot add shamir`";
         /// No secret of this member opens a slot of the cluster.
-        #[error("meridian: the key file of this member opens none of the slots of the cluster")]
+        #[error("meridian: the key file or key service of this member opens none of the slots of the cluster")]
         NoSlot => Precondition "KEYS_LOCKED",
-            "open them with `meridian keys unseal` on this member, or start it with the --encryption-key-file of the others. If \
-             all keys of the cluster are lost, begin with new ones: `meridian keys reset`";
+            "open them with `meridian keys unseal` on this member, or start it with the --encryption-key-file or \
+             --encryption-kms-socket of the others. If all keys of the cluster are lost, begin with new ones: `meridian keys reset`";
     }
 }
 

@@ -27,7 +27,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use meridian_keyring::error::KeyringError;
 use meridian_keyring::file::{self, FileError};
-use meridian_keyring::{Keyring, Owner};
+use meridian_keyring::{Keyring, LockedKeyring, Owner};
 use meridian_storage::seal::Progress;
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
@@ -128,6 +128,11 @@ impl KeyringHandle {
     /// Encrypts and decrypts the files of this member. Without keys, files are written in plain text.
     pub fn seal(&self) -> Arc<StorageSeal> {
         Arc::clone(&self.seal)
+    }
+
+    /// Reads the file of the keyring, as the next start will. Blocks.
+    pub fn read_file(&self) -> Result<LockedKeyring, FileError> {
+        file::read(&self.path, self.owner)
     }
 
     /// Uses a keyring from now on: new files are encrypted. A new keyring is written first. Blocks.

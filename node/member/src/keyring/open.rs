@@ -94,6 +94,11 @@ impl KeySources {
         self.service.as_ref()
     }
 
+    /// The key file, unless this member uses only a key service.
+    pub fn key_file(&self) -> Option<&KeyFile> {
+        self.has_key_file.then_some(&self.key_file)
+    }
+
     /// A slot for the key file of this member, which is created if it does not exist, or for its key service.
     pub async fn new_slot(&mut self) -> Result<NewSlot, OpenError> {
         match &self.service {

@@ -11,11 +11,9 @@ use std::fs::{File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
-use std::time::Instant;
 
 use meridian_domain::codec::{Encoding as _, Reader, Writer};
 use meridian_domain::cost::Batch;
-use meridian_raft::log_limit::LogLimit;
 use sha2::{Digest as _, Sha256};
 
 const NAMES: [&str; 2] = ["usage-0", "usage-1"];
@@ -30,6 +28,8 @@ pub struct Files {
     open: [Option<File>; 2],
     /// Increases with each file that is written.
     number: u64,
+    /// Why the last write has failed.
+    pub failure: Option<io::Error>,
 }
 
 impl Files {
@@ -38,17 +38,15 @@ impl Files {
         let found = NAMES.into_iter().filter_map(|name| read(&directory.join(name)));
         let newest = found.max_by_key(|(number, _)| *number);
         let (number, batches) = newest.unwrap_or_default();
-        (Self { directory: directory.to_owned(), open: [None, None], number }, batches)
+        (
+            Self { directory: directory.to_owned(), open: [None, None], number, failure: None },
+            batches,
+        )
     }
 
     /// Writes the batches to the older file. Counting continues if the disk has a problem.
     pub fn write<'b>(&mut self, batches: impl Iterator<Item = &'b Batch>) {
-        static LIMIT: LogLimit = LogLimit::new();
-        if let Err(error) = self.try_write(batches)
-            && LIMIT.admit(Instant::now()).is_some()
-        {
-            tracing::warn!(%error, "cannot save the usage of tenants; it is lost if this member stops now");
-        }
+        self.failure = self.try_write(batches).err();
     }
 
     fn try_write<'b>(&mut self, batches: impl Iterator<Item = &'b Batch>) -> io::Result<()> {

@@ -206,6 +206,11 @@ impl Metering {
         batches.files = Some(files);
     }
 
+    /// Why the batches could not be saved the last time.
+    pub fn save_failure(&self) -> Option<String> {
+        self.batches.lock().files.as_ref()?.failure.as_ref().map(ToString::to_string)
+    }
+
     /// Whether there is something to save: new counts, or an hour has ended.
     pub fn is_changed(&self) -> bool {
         self.is_changed.load(Ordering::Relaxed) || self.batches.lock().current.hour != hour()

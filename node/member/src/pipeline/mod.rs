@@ -57,6 +57,7 @@ use crate::directory::Ids;
 use crate::flag_usage::FlagUsage;
 use crate::growth::Growth;
 use crate::instances::Registry;
+use crate::jobs::{Failing, Job, Jobs};
 use crate::journal::Journal;
 use crate::keyring::KeyringHandle;
 use crate::metering::{Metering, RequestKind};
@@ -97,6 +98,8 @@ pub struct Pipeline {
     pub growth: Growth,
     /// What the status says about all users and tenants.
     pub survey: Survey,
+    /// The background jobs that keep failing.
+    pub jobs: Arc<Jobs>,
     /// Requests for the service levels of the store.
     pub request_counts: Arc<RequestCounts>,
     /// Audit records of events without a log entry, such as denials.
@@ -136,6 +139,7 @@ impl Pipeline {
             metering: Arc::default(),
             growth: Growth::default(),
             survey: Survey::default(),
+            jobs: Arc::default(),
             request_counts: Arc::default(),
             journal: Arc::default(),
             policies: Policies::default(),
@@ -159,6 +163,24 @@ impl Pipeline {
     pub fn count_always(&self, tenant: &Tenant, kind: RequestKind) {
         self.admission.charge(&tenant.record());
         self.metering.charge(tenant.id(), kind);
+    }
+
+    /// Records the result of a background job's request. A deliberate halt of automation and
+    /// a deleted tenant are not failures.
+    pub fn record_job<T>(&self, job: &Job, subject: &str, result: &Result<T, RequestError>) {
+        match result {
+            Ok(_) | Err(RequestError::Rejection(Rejection::TenantNotFound { .. })) => {
+                self.jobs.clear(job, subject);
+            }
+            Err(error) if error.code() == "AUTOMATION_HALTED" => self.jobs.clear(job, subject),
+            Err(error) => self.jobs.fail(job, subject, error),
+        }
+    }
+
+    /// The background jobs of this member that keep failing.
+    pub fn failing_jobs(&self) -> Vec<Failing> {
+        let is_leader = self.leadership.borrow().is_leader;
+        self.jobs.failing(is_leader)
     }
 
     /// The keyring of this member.

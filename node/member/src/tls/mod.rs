@@ -35,8 +35,16 @@ use tokio::sync::watch;
 
 use self::clients::{ClientVerifier, Files};
 use self::servers::Trusted;
+use crate::jobs::{Job, Jobs};
 use crate::metrics;
 use crate::settings::{Client, Handshake, Tls};
+
+const JOB: Job = Job::new(
+    "certificates",
+    "the changed certificate files cannot be used, so a restart would fail",
+    "correct the files; the member uses the earlier ones meanwhile",
+)
+.reported_after(Duration::from_secs(15));
 
 /// The TLS versions with `--tls-min-version TLS1.3`.
 static TLS13_ONLY: &[&SupportedProtocolVersion] = &[&TLS13];
@@ -218,9 +226,9 @@ impl<T: Send + Sync + 'static> Certificates<T> {
 
     /// Reloads when a file has changed and when `requested` is notified. Returns when the sender of `requested` is
     /// dropped.
-    pub async fn reload_on_change(self, mut requested: watch::Receiver<u64>) {
+    pub async fn reload_on_change(self, mut requested: watch::Receiver<u64>, jobs: Arc<Jobs>) {
         let mut seen = self.fingerprint();
-        let mut failed = None;
+        let mut failed: Option<(_, String)> = None;
         let mut period = Period::default();
         loop {
             period.check(self.port, &self.files.cert_file);
@@ -232,7 +240,13 @@ impl<T: Send + Sync + 'static> Certificates<T> {
                 },
             };
             let now = self.fingerprint();
-            if !forced && (now == seen || failed.as_ref() == Some(&now)) {
+            failed.take_if(|(files, _)| *files != now);
+            jobs.record_for(
+                &JOB,
+                self.port,
+                &failed.as_ref().map_or(Ok(()), |(_, error)| Err(error)),
+            );
+            if !forced && (now == seen || failed.is_some()) {
                 continue;
             }
             let outcome = match self.reload() {
@@ -246,7 +260,7 @@ impl<T: Send + Sync + 'static> Certificates<T> {
                 // The next attempt is made after another change. While files are replaced one by one, they may not
                 // match until the last one is written.
                 Err(error) => {
-                    failed = Some(now);
+                    failed = Some((now, error.to_string()));
                     tracing::error!(
                         port = self.port,
                         %error,

@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use meridian_domain::access::key;
 use meridian_member::authn::issuers::KeySets;
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::pipeline::assurance::Contact;
 use meridian_runtime::task;
@@ -26,6 +27,12 @@ use meridian_storage::wal::Wal;
 use tokio::time::Instant;
 
 use self::record::{LastContact, Moment};
+
+const JOB: Job = Job::new(
+    "last-contact",
+    "after a restart, this member could not serve without its cluster",
+    "check the disk and the permissions of the data directory",
+);
 
 const CONTACT_FILE: &str = "last-contact";
 const KEYS_FILE: &str = "issuer-keys";
@@ -80,7 +87,7 @@ async fn record_cuts(pipeline: &Pipeline, wal: &Wal, mut keys: KeySets) {
 
 async fn record_regularly(pipeline: &Pipeline, wal: &Wal, mut keys: KeySets) {
     let interval = INTERVAL_MAX.min(pipeline.settings.max_rules_age() / 20);
-    let (mut has_failed, mut needed_at) = (false, Instant::now());
+    let mut needed_at = Instant::now();
     loop {
         // Before its first contact, a member may be cut off without knowing it yet.
         let contact = pipeline.contact();
@@ -101,10 +108,7 @@ async fn record_regularly(pipeline: &Pipeline, wal: &Wal, mut keys: KeySets) {
         let kept = if needed_at.elapsed() < REFETCH_TIME { keys.clone() } else { KeySets::new() };
 
         let recorded = record(pipeline, wal, &mut keys, kept).await;
-        if let (Err(error), false) = (&recorded, has_failed) {
-            tracing::warn!(%error, "cannot record the last contact with the cluster");
-        }
-        has_failed = recorded.is_err();
+        pipeline.jobs.record(&JOB, &recorded);
 
         let changed = pipeline.assurance.until(|now| now != contact);
         let _ = tokio::time::timeout(interval, changed).await;

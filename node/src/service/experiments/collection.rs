@@ -29,6 +29,7 @@ use meridian_domain::rejection::Rejection;
 use meridian_domain::view::ClusterView as _;
 use meridian_flagd::Flags;
 use meridian_member::authn::unix_ms;
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::{Consistency, LongWork, Pipeline};
 use meridian_member::request::RequestContext;
 use meridian_member::status::RequestError;
@@ -40,6 +41,14 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::metrics;
+
+const JOB: Job = Job::new(
+    "experiment-events",
+    "the events of an experiment are not counted",
+    "check the quota of the tenant, and `meridian status --cluster` for alarms",
+)
+.about_tenants()
+.forgotten_after(Duration::from_mins(1));
 
 /// The maximum number of events of a request.
 pub const EVENTS_MAX: usize = 10_000;
@@ -229,10 +238,13 @@ impl Collection {
             };
             let ctx = self.pipeline.system_context(tenant.clone());
             match self.pipeline.write(&ctx, Intent::feature(count)).await {
-                Ok(_) => break,
+                Ok(_) => {
+                    self.pipeline.jobs.clear(&JOB, &format!("{tenant}/{name}"));
+                    break;
+                }
                 Err(RequestError::Rejection(rejection)) if is_missing(&rejection) => break,
                 Err(error) => {
-                    tracing::debug!(%tenant, experiment = %name, %error, "events wait to be counted");
+                    self.pipeline.jobs.fail(&JOB, &format!("{tenant}/{name}"), &error);
                     tokio::time::sleep(RETRY_PAUSE).await;
                 }
             }

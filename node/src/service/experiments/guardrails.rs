@@ -15,12 +15,22 @@ use meridian_domain::experiment::{
 use meridian_domain::intent::Intent;
 use meridian_domain::name::TenantName;
 use meridian_domain::rejection::Rejection;
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::status::RequestError;
 use tokio::time::Instant;
 
 use super::metrics;
 use crate::leader::{self, IdleTenants, LeaderWork};
+
+const JOB: Job = Job::new(
+    "guardrails",
+    "an experiment violates a guardrail, but was not stopped",
+    "stop it with `meridian experiment stop`",
+)
+.of_leader()
+.about_tenants()
+.forgotten_after(Duration::from_mins(2));
 
 /// Interval of the checks of all tenants.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -62,6 +72,7 @@ impl LeaderWork for Guardrails {
                 } else if let Err(error) = stop(pipeline, &tenant, &violation).await {
                     let (experiment, metric) = (&violation.name, &violation.metric);
                     metrics::BLOCKED.inc();
+                    pipeline.jobs.fail(&JOB, &format!("{tenant}/{experiment}"), &error);
                     tracing::warn!(%tenant, %experiment, metric, %error, "a guardrail is violated, but the experiment was not stopped");
                     waiting.insert(key, Instant::now() + RETRY_PAUSE);
                 }

@@ -54,8 +54,8 @@ pub fn start(
 ) -> Arc<Collection> {
     metrics::create();
     let events = Arc::new(Collection::new(Arc::clone(pipeline)));
-    tasks.spawn(Arc::clone(&events).run(stop.clone()));
-    let guardrails = guardrails::watch(Arc::clone(pipeline)).boxed();
+    tasks.spawn(pipeline.jobs.supervised(Arc::clone(&events).run(stop.clone()).boxed()));
+    let guardrails = pipeline.jobs.supervised(guardrails::watch(Arc::clone(pipeline)).boxed());
     tasks.spawn(stop.clone().run_until_cancelled_owned(guardrails));
     events
 }

@@ -16,12 +16,22 @@ use meridian_domain::intent::Intent;
 use meridian_domain::level;
 use meridian_domain::name::TenantId;
 use meridian_member::flag_usage::{ASK_USAGE, read_set};
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::status::RequestError;
 use meridian_proto::peer;
 use tokio::time::Instant;
 
 use crate::leader::{self, LeaderWork};
+
+const JOB: Job = Job::new(
+    "flag-usage",
+    "the usage of feature flags is not stored, so used flags can appear unused",
+    "check the quota of the tenant, and `meridian status --cluster` for alarms",
+)
+.of_leader()
+.about_tenants()
+.forgotten_after(Duration::from_mins(30));
 
 /// How often evaluations are stored. A stopped member loses those since the last time.
 const INTERVAL: Duration = Duration::from_mins(10);
@@ -110,7 +120,9 @@ async fn write(pipeline: &Pipeline, tenant: TenantId, batches: Vec<Batch>) -> bo
     let name = tenant.record().name.clone();
     let intent = Intent::feature(MergeUsage { batches });
     let ctx = pipeline.system_context(name.clone());
-    match pipeline.write(&ctx, intent).await {
+    let written = pipeline.write(&ctx, intent).await;
+    pipeline.record_job(&JOB, name.as_str(), &written);
+    match written {
         Ok(_) => true,
         // For example a full quota. Waiting for this tenant would delay the others.
         Err(RequestError::Rejection(rejection)) => {
@@ -118,10 +130,6 @@ async fn write(pipeline: &Pipeline, tenant: TenantId, batches: Vec<Batch>) -> bo
             tracing::warn!(tenant = %name, code, "the usage of feature flags is not stored");
             true
         }
-        Err(error) => {
-            let code = error.code();
-            tracing::debug!(tenant = %name, code, "cannot store the usage of feature flags yet");
-            false
-        }
+        Err(_) => false,
     }
 }

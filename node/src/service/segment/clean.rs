@@ -6,9 +6,19 @@ use std::time::Duration;
 use meridian_domain::intent::Intent;
 use meridian_domain::level;
 use meridian_domain::segment::{CleanKeys, is_used};
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
 
 use crate::leader;
+
+const JOB: Job = Job::new(
+    "segments",
+    "unused keys of segments are not removed",
+    "check `meridian status --cluster` for alarms and members that do not answer",
+)
+.of_leader()
+.about_tenants()
+.forgotten_after(Duration::from_mins(15));
 
 /// A tenant that changes its keys every second has some hundred replaced sets after this time.
 const INTERVAL: Duration = Duration::from_mins(5);
@@ -28,9 +38,7 @@ async fn clean(pipeline: &Pipeline) {
         }
         let name = tenant.record().name.clone();
         let ctx = pipeline.system_context(name.clone());
-        if let Err(error) = pipeline.write(&ctx, Intent::feature(CleanKeys)).await {
-            let code = error.code();
-            tracing::debug!(tenant = %name, code, "cannot remove unused keys of segments yet");
-        }
+        let written = pipeline.write(&ctx, Intent::feature(CleanKeys)).await;
+        pipeline.record_job(&JOB, name.as_str(), &written);
     }
 }

@@ -16,6 +16,7 @@ use meridian_domain::level;
 use meridian_domain::subject::record::{self, StoredErasure};
 use meridian_domain::subject::{Erased, scheduled};
 use meridian_member::authn::unix_ms;
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::secrets::Secrets;
 use meridian_member::status::RequestError;
@@ -25,6 +26,14 @@ use tokio::time::Instant;
 
 use super::traces;
 use crate::leader;
+
+const JOB: Job = Job::new(
+    "erasures",
+    "an erasure does not continue",
+    "check `meridian keys status --cluster`, and `meridian status --cluster` for alarms",
+)
+.of_leader()
+.about_tenants();
 
 /// Interval of the checks of all tenants.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -56,13 +65,9 @@ pub async fn run(pipeline: Arc<Pipeline>) {
 async fn round(pipeline: &Pipeline, purged: &mut Purged) {
     let mut shredded = 0;
     for tenant in pipeline.store.tenants() {
-        match work_on(pipeline, &tenant).await {
-            Ok(index) => shredded = shredded.max(index),
-            Err(error) => {
-                let tenant = tenant.record().name.clone();
-                tracing::warn!(%tenant, %error, "cannot continue an erasure; retrying");
-            }
-        }
+        let index = work_on(pipeline, &tenant).await;
+        pipeline.record_job(&JOB, tenant.record().name.as_str(), &index);
+        shredded = shredded.max(index.unwrap_or(0));
     }
     let is_time = purged.at.is_none_or(|at| at.elapsed() >= PURGE_INTERVAL);
     if shredded > purged.index && is_time {

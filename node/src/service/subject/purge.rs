@@ -15,12 +15,19 @@ use std::time::Duration;
 
 use meridian_domain::view::View as _;
 use meridian_member::directory::{remove_durably, snapshots_dir, write_durably};
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
 use meridian_runtime::task;
 use meridian_storage::disk::OsDisk;
 use meridian_storage::fault::Fault;
 use meridian_storage::snapshot;
 use tokio::sync::{Mutex, Notify};
+
+const JOB: Job = Job::new(
+    "erased-data",
+    "erased data remains in the files of this member",
+    "check the disk and the permissions of the data directory",
+);
 
 /// The name of the file.
 const FILE: &str = "purge";
@@ -100,13 +107,11 @@ impl Purge {
                 self.is_new.notified().await;
                 continue;
             }
-            match self.remove(before).await {
-                Ok(true) => {
-                    tracing::info!(before, "removed what was left of erased data");
-                    continue;
-                }
-                Ok(false) => {}
-                Err(fault) => tracing::warn!(%fault, "cannot remove what is left of erased data"),
+            let removed = self.remove(before).await;
+            self.pipeline.jobs.record(&JOB, &removed);
+            if matches!(removed, Ok(true)) {
+                tracing::info!(before, "removed what was left of erased data");
+                continue;
             }
             let _ = tokio::time::timeout(RETRY_PAUSE, self.is_new.notified()).await;
         }
