@@ -18,15 +18,16 @@ COPY . .
 ARG COMMIT=
 ENV MERIDIAN_COMMIT=$COMMIT
 RUN cargo build --profile dist --locked -p meridian && install -m 0755 target/dist/meridian /meridian
-RUN mkdir /data
+# COPY keeps the mode of the directories inside its source, but not of the source itself.
+RUN mkdir /data && mkdir -m 0770 /data/meridian
 
 FROM gcr.io/distroless/cc-debian12:nonroot
 COPY --from=build /meridian /usr/local/bin/meridian
 COPY LICENSE /usr/share/doc/meridian/LICENSE
 LABEL org.opencontainers.image.licenses=Apache-2.0
 # A new volume takes the owner of this directory, so the member can write to it. A directory of the host that is mounted here
-# must belong to 65532.
-COPY --from=build --chown=65532:65532 /data /var/lib/meridian
+# must belong to 65532. A user whose id the platform assigns is in the group 0.
+COPY --from=build --chown=65532:0 /data/ /var/lib/
 VOLUME ["/var/lib/meridian"]
 EXPOSE 2379 2380 2381
 # As numbers: Kubernetes can not tell by a name that this is not root.

@@ -7,6 +7,7 @@ Needs `helm`, and the packages kubernetes-validate and pyyaml.
 """
 
 import json
+import re
 import subprocess
 import sys
 import tempfile
@@ -17,10 +18,12 @@ from typing import Any
 import kubernetes_validate
 import manifest
 import yaml
+from release import expect, expect_in, parent_chart
 
 FOLDER = Path(__file__).resolve().parent
 REQUIRED = {"tls.secretName": "certificates", "encryption.secretName": "key"}
 ISSUER = {"tls.secretName": "", "tls.certManager.issuerRef.name": "internal"}
+ONLY_KMS = {"encryption.secretName": "", "settings.encryption-kms-socket": "/run/kms/socket"}
 EVERYTHING = {f"{name}.enabled": "true" for name in ("agent", "serviceMonitor", "rules", "networkPolicy")} | {
     "agent.tokenSecretName": "agent",
     "agent.config": '[http]\nserve = ["checkout/*"]\n',
@@ -53,6 +56,7 @@ CASES: dict[str, dict[str, str]] = {
     "certificates of cert-manager": ISSUER,
     "everything": ISSUER | EVERYTHING,
     "identities of pods": EVERYTHING | {"backup.credentialsSecretName": "", "backup.roleArn": "arn:aws:iam::1:role/backups", "agent.tokenSecretName": ""},
+    "only a key service, and an assigned user": EVERYTHING | ONLY_KMS | {"userId": "assigned"},
     "one member": {"replicas": "1"},
     "five members": {"replicas": "5"},
 }
@@ -157,6 +161,53 @@ def check_restarts() -> None:
         sys.exit("the template of the pods does not depend on `config`")
 
 
+def variable(values: dict[str, str], name: str) -> list[str]:
+    """All values of a variable in the container of a member."""
+    container = members(render(values))["template"]["spec"]["containers"][0]
+    return [one["value"] for one in container["env"] if one["name"] == name]
+
+
+def refusal(values: dict[str, str]) -> str:
+    """The error for these values; empty if there is none."""
+    try:
+        render(values)
+    except subprocess.CalledProcessError as error:
+        return str(error.stderr)
+    return ""
+
+
+def check_derived_settings() -> None:
+    """Checks that the chart recognises a setting in each of its three places."""
+    own = "https://own.example"
+    for values, expected in (
+        ({}, ["https://meridian.example"]),
+        ({"ingress.host": "*.example"}, []),
+        ({"config.console.public-url": own}, []),
+        ({"settings.public-url": own}, [own]),
+        ({"extraEnv[0].name": "MERIDIAN_PUBLIC_URL", "extraEnv[0].value": own}, [own]),
+    ):
+        expect(variable({"ingress.host": "meridian.example"} | values, "MERIDIAN_PUBLIC_URL"), expected, f"the public URL with {values}")
+
+    no_key = {"encryption.secretName": ""}
+    expect(variable(no_key | {"config.encryption.kms-socket": "/socket"}, "MERIDIAN_ENCRYPTION_KEY_FILE"), [], "key files")
+    expect_in("encryption-kms-socket", refusal(no_key))
+
+
+def check_users() -> None:
+    """Checks the ids of all pods, including hooks and the patch for sidecars."""
+    for user, expected in (("assigned", set()), ("1000680000", {"1000680000"})):
+        text = json.dumps(render(EVERYTHING | {"userId": user}))
+        expect(set(re.findall(r'(?:runAsUser|runAsGroup|fsGroup)"?: ([\w.+]+)', text)), expected, f"the ids with userId={user}")
+
+
+def check_condition() -> None:
+    """Checks that `enabled=false` turns a dependency off, and is not ignored without a parent."""
+    with tempfile.TemporaryDirectory() as folder:
+        command = ["helm", "template", str(parent_chart(Path(folder))), "--set", "meridian.enabled=false"]
+        expect(subprocess.run(command, check=True, capture_output=True, text=True).stdout.strip(), "", "the objects")
+    expect_in("condition", refusal({"enabled": "false"}))
+
+
 def check_manifest() -> None:
     """Checks that the manifest is current and valid."""
     if manifest.FILE.read_text() != manifest.generate():
@@ -184,6 +235,9 @@ def main() -> None:
     check_sidecar()
     check_network_policy()
     check_restarts()
+    check_derived_settings()
+    check_users()
+    check_condition()
     check_manifest()
 
 

@@ -3,6 +3,7 @@
 import json
 import os
 import secrets
+import shutil
 import subprocess
 import threading
 import urllib.request
@@ -29,6 +30,15 @@ def expect_in(part: str, text: str) -> None:
     """Fails unless a text has a part."""
     if part not in text:
         raise AssertionError(f"expected {part!r} in:\n{text}")
+
+
+def parent_chart(folder: Path) -> Path:
+    """Writes a chart that has Meridian's as a dependency."""
+    shutil.copytree(CHART, folder / "charts/meridian")
+    dependency = {"name": "meridian", "version": "*", "condition": "meridian.enabled"}
+    (folder / "Chart.yaml").write_text(json.dumps({"apiVersion": "v2", "name": "platform", "version": "1.0.0", "dependencies": [dependency]}))
+    (folder / "values.yaml").write_text("global: {team: platform}")
+    return folder
 
 
 class Release:
@@ -65,15 +75,17 @@ class Release:
     def pod(self, name: str) -> Pod:
         return until(f"the pod {name} exists", lambda: self.kubelet.pod(name))
 
-    def install(self, values: Json, chart: Path = CHART) -> None:
-        """Installs with Secrets that were made without `meridian init`, and an administrator who has a certificate."""
+    def create_secrets(self) -> Json:
+        """Makes Secrets without `meridian init`, and an administrator who has a certificate. Returns the values that name them."""
         for arguments in (["authority"], ["member", "meridian", *(f"{name}.meridian-peers" for name in MEMBERS)], ["client", ADMINISTRATOR]):
             self.run(self._program, "certificate", *arguments, "--directory", ".")
         self.kubectl("create", "secret", "generic", "tls", "--from-file=ca.crt=ca.pem,tls.crt=meridian.pem,tls.key=meridian-key.pem")
         self.kubectl("create", "secret", "generic", "key", f"--from-literal=key={secrets.token_hex(32)}")
         self._credentials = ["--cacert=ca.pem", "--cert=admin.pem", "--key=admin-key.pem"]
-        required = {"tls": {"secretName": "tls"}, "encryption": {"secretName": "key"}, "cluster": {"initialAdmin": ADMINISTRATOR}}
-        self.helm("install", "meridian", chart, values=required | values)
+        return {"tls": {"secretName": "tls"}, "encryption": {"secretName": "key"}, "cluster": {"initialAdmin": ADMINISTRATOR}}
+
+    def install(self, values: Json, chart: Path = CHART) -> None:
+        self.helm("install", "meridian", chart, values=self.create_secrets() | values)
         self.settle()
 
     def install_with_init(self) -> None:
@@ -84,6 +96,14 @@ class Release:
         self.helm("install", "meridian", CHART, "--values", "meridian-setup/values.yaml", "--set", "backup.claimName=backups", "--wait")
         self.pod("meridian-0").execute("init", "finish", "--recovery-file", "-", text=(self.folder / "meridian-setup/recovery.toml").read_text())
         self._credentials = ["--cacert=meridian-setup/ca.pem", "--user=root", "--password-file=meridian-setup/root-password"]
+
+    def add_offline_slot(self) -> None:
+        """Adds the slot that secrets need in production. Administrators may not, so a custodian does."""
+        custodian = "spiffe://test/custodian"
+        self.run(self._program, "certificate", "client", custodian, "--directory", ".")
+        self.meridian("access", "bind", "add", custodian, "meridian:cluster-key-custodian", "--cluster")
+        access = [f"--endpoints=https://meridian-0.meridian-peers:{local_port(2379)}", "--cacert=ca.pem", "--cert=custodian.pem", "--key=custodian-key.pem"]
+        self.run(self._program, *access, "keys", "slot", "add", "shamir", "--needed=2", "--shares=3")
 
     def upgrade(self, values: Json, *options: str) -> None:
         self.helm("upgrade", "meridian", CHART, "--reuse-values", *options, values=values)

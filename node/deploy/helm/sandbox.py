@@ -7,7 +7,6 @@ addresses and ports in variables, arguments and ConfigMaps are replaced with tho
 import base64
 import re
 import shlex
-import shutil
 import tempfile
 from dataclasses import dataclass
 from pathlib import Path
@@ -18,6 +17,8 @@ from control_plane import Api, Json
 PROGRAM = "/usr/local/bin/meridian"
 IMAGE_VARIABLES = {"MERIDIAN_MODE": "production", "MERIDIAN_DATA_DIR": "/var/lib/meridian"}
 SYSTEM = ["/lib", "/lib64", "/usr/lib", "/dev", "/proc"]
+# For pods without a user. OpenShift assigns such ids, with the group 0 and without a name in the image.
+ASSIGNED_USER = 1000680000
 
 
 def local_port(port: int) -> int:
@@ -109,6 +110,8 @@ class Sandbox:
     def _value(self, source: Json) -> str:
         if reference := source.get("configMapKeyRef"):
             return str(self._node.get(f"configmaps/{reference['name']}")["data"][reference["key"]])
+        if reference := source.get("secretKeyRef"):
+            return base64.b64decode(self._node.get(f"secrets/{reference['name']}")["data"][reference["key"]]).decode()
         # Pods have no labels of a region or zone here.
         fields = {"metadata.name": self._pod["metadata"]["name"], "spec.nodeName": self._pod["spec"]["nodeName"]}
         return str(fields.get(source["fieldRef"]["fieldPath"], ""))
@@ -135,5 +138,8 @@ class Sandbox:
             (target if source.is_dir() else target.parent).mkdir(parents=True, exist_ok=True)
             target.touch()
             steps.append(["mount", "-o", options, str(source), str(target)])
-        steps.append(["exec", shutil.which("chroot") or "/usr/sbin/chroot", str(root), PROGRAM, *map(self._local, arguments)])
+
+        security = self._pod["spec"].get("securityContext", {}) | container.get("securityContext", {})
+        user = [f"--map-user={security.get('runAsUser', ASSIGNED_USER)}", f"--map-group={security.get('runAsGroup', 0)}"]
+        steps.append(["exec", "unshare", *user, f"--root={root}", PROGRAM, *map(self._local, arguments)])
         return ["unshare", "--mount", "sh", "-c", " && ".join(map(shlex.join, steps))], variables | {"PATH": "/usr/bin:/bin"}

@@ -6,6 +6,7 @@ of its own: it reaches no network, and ends with this program.
 """
 
 import argparse
+import base64
 import json
 import os
 import ssl
@@ -22,13 +23,15 @@ from pathlib import Path
 
 import yaml
 from control_plane import Api, Json, control_plane, until
+from key_service import key_service
 from kubelet import Kubelet
-from release import CHART, Release, expect, expect_in
+from release import CHART, Release, expect, expect_in, parent_chart
 from sandbox import Node, local_port
 
 # The last commit whose chart declared the members itself.
 EARLIER_COMMIT = "26ec1243"
 SLACK_PORT = 24291
+PROXY_LOGIN = "members:hidden"
 ISOLATED = "CHART_SCENARIOS_ISOLATED"
 
 
@@ -168,25 +171,29 @@ def upgrade(release: Release) -> None:
 
 
 class Slack(BaseHTTPRequestHandler):
-    """Accepts a message."""
+    """A proxy with Slack behind it: accepts a message that comes with the password of the proxy."""
 
     def do_POST(self) -> None:
         self.rfile.read(int(self.headers["Content-Length"]))
-        self.send_response(200)
+        is_known = self.headers["Proxy-Authorization"] == f"Basic {base64.b64encode(PROXY_LOGIN.encode()).decode()}"
+        self.send_response(200 if is_known else 407)
         self.end_headers()
         self.wfile.write(b"ok")
 
 
 def settings(release: Release) -> None:
-    """Values alone set up an identity provider, Slack, an audit sink and a role for backups."""
+    """Values alone set up an identity provider, Slack behind a proxy, an audit sink and a role for backups."""
     release.install({})
-    release.kubectl("create", "secret", "generic", "slack", f"--from-literal=url=http://127.0.0.1:{SLACK_PORT}/hook")
+    release.kubectl("create", "secret", "generic", "slack", "--from-literal=url=http://slack.example/hook")
+    release.kubectl("create", "secret", "generic", "proxy", f"--from-literal=url=http://{PROXY_LOGIN}@127.0.0.1:{SLACK_PORT}")
     values: Json = {
         "config": {
             "console": {"providers": [{"name": "Okta", "tenant": "default", "issuer": "https://localhost:24290", "client-id": "meridian"}]},
             "endpoints": [{"name": "team", "kind": "slack", "secret-file": "/etc/meridian/slack/url"}],
             "audit": {"sinks": [{"name": "siem", "file": {"path": "/var/log/meridian/audit.jsonl", "rotate-bytes": 268435456, "keep": 0}}]},
         },
+        "settings": {"outbound-no-proxy": ".svc,.cluster.local", "outbound-ca-file": "/etc/meridian/tls/ca.crt"},
+        "extraEnv": [{"name": "MERIDIAN_OUTBOUND_PROXY", "valueFrom": {"secretKeyRef": {"name": "proxy", "key": "url"}}}],
         "extraVolumes": [{"name": "slack", "secret": {"secretName": "slack", "defaultMode": 0o440}}, {"name": "audit", "emptyDir": {}}],
         "extraVolumeMounts": [{"name": "slack", "mountPath": "/etc/meridian/slack"}, {"name": "audit", "mountPath": "/var/log/meridian"}],
         "backup": {"roleArn": "arn:aws:iam::123456789012:role/backups", "stsEndpoint": "https://localhost:24290"},
@@ -207,6 +214,39 @@ def settings(release: Release) -> None:
         threading.Thread(target=slack.handle_request, daemon=True).start()
         # It fails unless the message is delivered.
         release.meridian("alert", "test", "shop")
+
+
+def subchart(release: Release) -> None:
+    """As a dependency, with an assigned user and only a key service, members serve a secret after all have restarted."""
+    chart = parent_chart(release.folder / "platform")
+    # The image has no plugin, so the socket is on a claim instead of a volume of the pod.
+    release.create("PersistentVolumeClaim", "kms", {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Mi"}}})
+    claim = release.kubelet.node.get("persistentvolumeclaims/kms")["metadata"]["uid"]
+    values = release.create_secrets() | {
+        "enabled": True,
+        "fullnameOverride": "meridian",
+        "userId": "assigned",
+        "encryption": {},
+        "ingress": {"host": "meridian.example"},
+        "settings": {"encryption-kms-socket": "/run/kms/socket"},
+        "extraVolumes": [{"name": "kms", "persistentVolumeClaim": {"claimName": "kms"}}],
+        "extraVolumeMounts": [{"name": "kms", "mountPath": "/run/kms"}],
+    }
+
+    with key_service(release.folder / "volumes" / claim / "socket"):
+        release.helm("install", "platform", chart, values={"meridian": values})
+        release.settle()
+        release.cluster_id(voters=3)
+        release.add_offline_slot()
+        release.meridian("app", "create", "shop")
+        release.meridian("secret", "put", "shop/key", text="hidden")
+
+        with release.writing("upgrading"):
+            release.helm("upgrade", "platform", chart, values={"meridian": values | {"podLabels": {"team": "platform"}}})
+            release.settle()
+        expect([release.kubelet.starts[name] for name in release.kubelet.ready()], [2] * 3, "starts of each member")
+        expect(release.meridian("secret", "get", "shop/key").strip(), "hidden", "the secret")
+        expect(list(release.folder.glob("volumes/*/data.key")), [], "key files")
 
 
 def restore(release: Release) -> None:
@@ -253,7 +293,7 @@ def earlier(release: Release) -> None:
 
 
 SCENARIOS: dict[str, Callable[[Release], None]] = {
-    scenario.__name__.replace("_", "-"): scenario for scenario in (first_day, scale, volumes, upgrade, settings, restore, earlier)
+    scenario.__name__.replace("_", "-"): scenario for scenario in (first_day, scale, volumes, upgrade, settings, subchart, restore, earlier)
 }
 
 

@@ -157,6 +157,8 @@ def check_image(file: Path, scratch: Path) -> None:
     if os.geteuid() == 0:
         (volume,) = settings["Volumes"]
         serve(["chroot", f"--userspec={settings['User']}", str(root), program], volume)
+        # As on OpenShift: an assigned id, in the group 0.
+        serve(["chroot", "--userspec=1000680000:0", str(root), program], f"{volume}/assigned")
     else:
         serve([f"{root}{program}"], str(scratch / "data"))
 

@@ -60,8 +60,9 @@ def file_system(program: Path, license_file: Path) -> Tree:
     files.add("etc/group", f"root:x:0:\nmeridian:x:{USER}:\n".encode())
     files.add("etc/nsswitch.conf", b"hosts: files dns\n")
     files.add("tmp", None, 0o1777)
-    # A new volume takes the owner of this folder, so the member can write to it.
-    files.add("var/lib/meridian", None, 0o700, USER)
+    # A new volume takes the owner of this folder, so the member can write to it. A user whose id the platform assigns
+    # is in its group.
+    files.add("var/lib/meridian", None, 0o770, USER)
     return files
 
 

@@ -9,7 +9,7 @@ from pathlib import Path, PurePosixPath
 
 @dataclass(frozen=True)
 class Entry:
-    """A file, or a folder if it has no content."""
+    """A file, or a folder if it has no content. Its group is always 0."""
 
     content: bytes | None
     mode: int
@@ -53,7 +53,7 @@ def tar(files: Tree, unix_time: int) -> bytes:
         for path, entry in sorted(files.entries.items()):
             header = tarfile.TarInfo(path)
             header.mtime, header.mode = unix_time, entry.mode
-            header.uid = header.gid = entry.owner
+            header.uid = entry.owner
             if entry.content is None:
                 header.type = tarfile.DIRTYPE
                 archive.addfile(header)

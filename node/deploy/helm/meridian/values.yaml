@@ -1,5 +1,8 @@
 # Every value with its default. `helm show values` prints this file; docs/kubernetes.md explains the first steps.
 
+# For the `condition` of a chart that depends on this one.
+enabled: true
+
 # Members. New ones join by themselves. Before you lower this number, remove the last members with `meridian member remove`.
 replicas: 3
 
@@ -25,7 +28,8 @@ tls:
     # For example {name: internal, kind: ClusterIssuer}
     issuerRef: {}
 
-# Required: a secret with the entry `key`, which encrypts the data. The chart never creates it, so that no upgrade can replace it.
+# A secret with the entry `key`, which encrypts the data. The chart never creates it, so that no upgrade can replace it.
+# Required, unless settings.encryption-kms-socket names the socket of a KMS plugin.
 encryption:
   secretName: ""
 
@@ -52,6 +56,9 @@ storage:
 resources:
   requests: {cpu: "1", memory: 1Gi}
   limits: {memory: 4Gi}
+
+# The user and group of all pods, including hooks and agents. `assigned` leaves them to the platform, as OpenShift demands.
+userId: 65532
 
 nodeSelector: {}
 tolerations: []
@@ -81,7 +88,7 @@ service:
 
 # An Ingress for the Service. Its controller must speak TLS to the members.
 ingress:
-  # No Ingress if empty.
+  # No Ingress if empty. Links in messages lead to this host, unless settings.public-url is set.
   host: ""
   className: ""
   annotations: {}
@@ -100,9 +107,9 @@ stopDelaySeconds: 300
 readinessPath: /readyz
 
 backup:
-  # A secret with the entry `credentials`, in the format of ~/.aws/credentials. `meridian backup set` turns backups on.
+  # A secret with the entry `credentials`, for S3, Google Cloud or Azure (docs/backups.md). `meridian backup set` turns backups on.
   credentialsSecretName: ""
-  # Instead of keys: a role that trusts the service account of the members, and the audience of its token.
+  # Instead of keys for S3: a role that trusts the service account of the members, and the audience of its token.
   roleArn: ""
   audience: sts.amazonaws.com
   # The service that exchanges the token, for other storage than Amazon S3.

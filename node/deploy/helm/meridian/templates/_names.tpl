@@ -80,11 +80,18 @@ capabilities:
   drop: ["ALL"]
 {{- end }}
 
+{{/* Empty if the platform assigns it. */}}
+{{- define "meridian.userId" -}}
+{{- if ne (toString .Values.userId) "assigned" }}{{ .Values.userId | default 65532 | int64 }}{{ end }}
+{{- end }}
+
 {{- define "meridian.podSecurity" -}}
 runAsNonRoot: true
-runAsUser: 65532
-runAsGroup: 65532
-fsGroup: 65532
+{{- with include "meridian.userId" . }}
+runAsUser: {{ . }}
+runAsGroup: {{ . }}
+fsGroup: {{ . }}
+{{- end }}
 # Once is enough: for a large volume it takes minutes.
 fsGroupChangePolicy: OnRootMismatch
 seccompProfile:

@@ -90,7 +90,11 @@ containers:
 volumes:
   - {name: settings, configMap: {name: {{ $name }}-settings}}
   - {name: tls, secret: {secretName: {{ include "meridian.certificate" . }}, defaultMode: 0440}}
-  - {name: encryption, secret: {secretName: {{ required "set encryption.secretName: it encrypts the data (docs/kubernetes.md)" .Values.encryption.secretName }}, defaultMode: 0440}}
+  {{- if .Values.encryption.secretName }}
+  - {name: encryption, secret: {secretName: {{ .Values.encryption.secretName }}, defaultMode: 0440}}
+  {{- else if not (include "meridian.hasSetting" (dict "Values" .Values "flag" "encryption-kms-socket" "section" "encryption" "key" "kms-socket")) }}
+  {{- fail "set encryption.secretName, or settings.encryption-kms-socket: one of them encrypts the data (docs/kubernetes.md)" }}
+  {{- end }}
   {{- with .Values.backup.credentialsSecretName }}
   - {name: backup, secret: {secretName: {{ . }}, defaultMode: 0440}}
   {{- end }}
@@ -178,7 +182,9 @@ volumeMounts:
   - {name: data, mountPath: /var/lib/meridian}
   - {name: settings, mountPath: /etc/meridian/settings, readOnly: true}
   - {name: tls, mountPath: /etc/meridian/tls, readOnly: true}
+  {{- if .Values.encryption.secretName }}
   - {name: encryption, mountPath: /etc/meridian/encryption, readOnly: true}
+  {{- end }}
   {{- if or .Values.backup.credentialsSecretName .Values.backup.roleArn }}
   - {name: backup, mountPath: /etc/meridian/backup, readOnly: true}
   {{- end }}
@@ -216,7 +222,16 @@ MERIDIAN_TRUSTED_CA_FILE: /etc/meridian/tls/ca.crt
 MERIDIAN_PEER_CERT_FILE: /etc/meridian/tls/tls.crt
 MERIDIAN_PEER_KEY_FILE: /etc/meridian/tls/tls.key
 MERIDIAN_PEER_TRUSTED_CA_FILE: /etc/meridian/tls/ca.crt
+{{- if .Values.encryption.secretName }}
 MERIDIAN_ENCRYPTION_KEY_FILE: /etc/meridian/encryption/key
+{{- end }}
+{{- /* The variable would override the settings file. A wildcard is no address. */}}
+{{- $hasUrl := include "meridian.hasSetting" (dict "Values" .Values "flag" "public-url" "section" "console" "key" "public-url") }}
+{{- with (.Values.ingress).host }}
+{{- if not (or $hasUrl (hasPrefix "*" .)) }}
+MERIDIAN_PUBLIC_URL: https://{{ . }}
+{{- end }}
+{{- end }}
 {{- if or .Values.backup.credentialsSecretName .Values.backup.roleArn }}
 MERIDIAN_BACKUP_CREDENTIALS_FILE: /etc/meridian/backup/credentials
 {{- end }}

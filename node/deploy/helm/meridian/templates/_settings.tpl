@@ -16,6 +16,14 @@ Without a connection, as in `helm template`, `lookup` returns nothing, not even 
 {{- end }}
 {{- end }}
 
+{{/* Not empty if the values have a setting: as `flag` in `settings`, as its variable in `extraEnv`, or as `section` and `key` in `config`. */}}
+{{- define "meridian.hasSetting" -}}
+{{- if or (get .Values.settings .flag) (dig .section .key "" (.Values.config | default dict)) }}true{{ end }}
+{{- range .Values.extraEnv }}
+{{- if eq .name (printf "MERIDIAN_%s" ($.flag | replace "-" "_" | upper)) }}true{{ end }}
+{{- end }}
+{{- end }}
+
 {{/* The files of the ConfigMap with the settings. */}}
 {{- define "meridian.settingsFiles" -}}
 {{- $config := deepCopy (.Values.config | default dict) }}

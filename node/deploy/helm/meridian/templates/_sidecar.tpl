@@ -24,8 +24,10 @@ initContainers:
     # The pod belongs to the program, so these apply to this container only.
     securityContext:
       runAsNonRoot: true
-      runAsUser: 65532
-      runAsGroup: 65532
+      {{- with include "meridian.userId" . }}
+      runAsUser: {{ . }}
+      runAsGroup: {{ . }}
+      {{- end }}
       seccompProfile: {type: RuntimeDefault}
       {{- include "meridian.restrictions" . | nindent 6 }}
     volumeMounts:

@@ -1,5 +1,8 @@
 {{- $name := include "meridian.name" . }}
 {{- $member := merge (dict "component" "member") . }}
+{{- if eq (toString .Values.enabled) "false" }}
+{{- fail "enabled is false, which only works with `condition: meridian.enabled` in the dependencies of a parent chart" }}
+{{- end }}
 {{- include "meridian.checkChanges" $member }}
 apiVersion: apps/v1
 kind: StatefulSet
