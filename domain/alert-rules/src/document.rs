@@ -48,13 +48,27 @@ impl<T: Default> Parsed<T> {
     }
 }
 
+/// A text. As in the files of Prometheus, numbers and truth values need no quotes.
+pub(crate) struct Scalar(pub Box<str>);
+
+impl<'de> Deserialize<'de> for Scalar {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        match Json::deserialize(deserializer)? {
+            Json::String(text) => Ok(Self(text.into())),
+            Json::Null => Ok(Self("".into())),
+            Json::Array(_) | Json::Object(_) => Err(de::Error::custom("expected a text")),
+            other => Ok(Self(other.to_string().into())),
+        }
+    }
+}
+
 /// A duration in a document, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Milliseconds(pub u64);
 
 impl<'de> Deserialize<'de> for Milliseconds {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let text = String::deserialize(deserializer)?;
+        let Scalar(text) = Scalar::deserialize(deserializer)?;
         let nanoseconds = meridian_schema::format::duration(&text);
         let milliseconds = nanoseconds.map(|nanoseconds| nanoseconds / 1_000_000);
         milliseconds.map(Self).ok_or_else(|| de::Error::custom("expected a duration such as 5m"))

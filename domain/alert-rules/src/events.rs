@@ -40,6 +40,26 @@ fn is_of_name(c: char) -> bool {
     c.is_ascii_alphanumeric() || c == '_' || c == ':'
 }
 
+/// Whether a query contains a name outside of its strings and comments.
+pub(crate) fn uses(query: &str, name: &str) -> bool {
+    code(query).split(|c| !is_of_name(c)).any(|word| word == name)
+}
+
+/// The metrics whose events a query counts, each with its condition for the label `job`, if any.
+pub fn metrics(query: &str) -> Vec<(&str, Option<String>)> {
+    let code = code(query);
+    let each = code.match_indices(WINDOW_RANGE).filter_map(|(at, _)| {
+        let before = code.get(..at)?.trim_end();
+        let name = query.get(before.trim_end_matches(is_of_name).len()..before.len())?;
+        let conditions = query.get(before.len()..at)?;
+        let mut each = conditions.split(['{', ',', '}']).map(|it| it.replace([' ', '"', '\''], ""));
+        // Without a name in front, the conditions contain it.
+        let name = if name.is_empty() { conditions } else { name };
+        Some((name, each.find(|it| it.starts_with("job="))))
+    });
+    each.collect()
+}
+
 /// Whether an operator has the events of a window on its right side.
 fn applies_to_window(code: &str, operator: char) -> bool {
     // The depths of the right operands that have begun.

@@ -21,8 +21,11 @@ pub mod schedule;
 
 pub mod data;
 pub mod events;
+pub mod origin;
 mod service_level;
 pub mod thresholds;
+
+pub mod notice;
 
 mod encoding;
 

@@ -10,10 +10,10 @@ pub fn expand(text: &str, labels: &LabelSet, value: &str) -> Box<str> {
     let mut rest = text;
     while let Some((before, after)) = rest.split_once("{{") {
         let Some((template, after)) = after.split_once("}}") else { break };
-        expanded += before;
+        expanded += if template.starts_with("- ") { before.trim_end() } else { before };
         expanded +=
             &evaluate(template, labels, value).unwrap_or_else(|| format!("{{{{{template}}}}}"));
-        rest = after;
+        rest = if template.ends_with(" -") { after.trim_start() } else { after };
     }
     expanded += rest;
     expanded.into()
@@ -25,48 +25,97 @@ pub fn unknown(text: &str) -> Option<&str> {
     templates.find(|template| evaluate(template, &LabelSet::new(), "0").is_none()).map(str::trim)
 }
 
+/// The text of a template: an operand, and the functions that are applied to it.
 fn evaluate(template: &str, labels: &LabelSet, value: &str) -> Option<String> {
-    let template = template.trim();
+    let template = template.strip_prefix("- ").unwrap_or(template);
+    let template = template.strip_suffix(" -").unwrap_or(template);
+    let mut stages = template.split('|').map(str::trim);
+    let first = stages.next()?;
+
     // Both `$value | humanize` and `humanize $value` are usual.
-    let parts = template.split_once('|');
-    let parts =
-        parts.or_else(|| template.rsplit_once(' ').map(|(function, name)| (name, function)));
-    let (name, function) = parts.unwrap_or((template, ""));
-    let text = match name.trim() {
-        "$value" | ".Value" => value,
-        name => {
-            let label = name.strip_prefix("$labels.").or_else(|| name.strip_prefix(".Labels."))?;
-            labels.get(label).map_or("", |value| value)
+    let text = operand(first, labels, value).or_else(|| {
+        let (function, name) = first.rsplit_once(' ')?;
+        apply(function.trim(), operand(name, labels, value)?)
+    })?;
+    stages.try_fold(text, |text, function| apply(function, text))
+}
+
+fn operand(name: &str, labels: &LabelSet, value: &str) -> Option<String> {
+    let label = |name: &str| labels.get(name).map(ToString::to_string).unwrap_or_default();
+    match name.split_whitespace().collect::<Vec<_>>().as_slice() {
+        ["$value" | ".Value"] => {
+            Some(value.parse().map(|number| go_number(number, 6)).unwrap_or_default())
         }
-    };
-    if function.is_empty() {
-        return Some(text.into());
+        ["$labels" | ".Labels"] => {
+            let pairs: Vec<_> =
+                labels.iter().map(|(name, text)| format!("{name}:{text}")).collect();
+            Some(format!("map[{}]", pairs.join(" ")))
+        }
+        ["index", "$labels" | ".Labels", name] => {
+            Some(label(name.strip_prefix('"')?.strip_suffix('"')?))
+        }
+        [name] => {
+            let name = name.strip_prefix("$labels.").or_else(|| name.strip_prefix(".Labels."))?;
+            name.chars().all(|c| c.is_alphanumeric() || c == '_').then(|| label(name))
+        }
+        _ => None,
     }
-    let number = text.parse().ok().filter(|number: &f64| number.is_finite());
-    let formatted = format_number(function.trim(), number.unwrap_or_default())?;
-    Some(if number.is_some() { formatted } else { text.into() })
+}
+
+fn apply(function: &str, text: String) -> Option<String> {
+    match function {
+        "toUpper" => Some(text.to_uppercase()),
+        "toLower" => Some(text.to_lowercase()),
+        _ => {
+            let number = text.parse().ok();
+            let formatted = format_number(function, number.unwrap_or_default())?;
+            Some(if number.is_some() { formatted } else { text })
+        }
+    }
 }
 
 fn format_number(function: &str, number: f64) -> Option<String> {
-    const SMALL: [&str; 4] = ["m", "u", "n", "p"];
+    const SMALL: [&str; 8] = ["m", "u", "n", "p", "f", "a", "z", "y"];
     let is_small = number != 0.0 && number.abs() < 1.0;
     Some(match function {
+        "humanize" | "humanize1024" | "humanizeDuration" if !number.is_finite() => {
+            four_digits(number)
+        }
         "humanize" if is_small => scaled(number, 1e-3, &SMALL),
-        "humanize" => scaled(number, 1e3, &["k", "M", "G", "T", "P", "E"]),
-        "humanize1024" => scaled(number, 1024.0, &["Ki", "Mi", "Gi", "Ti", "Pi", "Ei"]),
+        "humanize" => scaled(number, 1e3, &["k", "M", "G", "T", "P", "E", "Z", "Y"]),
+        "humanize1024" => scaled(number, 1024.0, &["ki", "Mi", "Gi", "Ti", "Pi", "Ei", "Zi", "Yi"]),
         "humanizePercentage" => format!("{}%", four_digits(number * 100.0)),
         "humanizeDuration" if is_small => format!("{}s", scaled(number, 1e-3, &SMALL)),
         "humanizeDuration" => duration(number),
         _ => {
             let digits = function.strip_prefix("printf \"%.")?.strip_suffix("f\"")?;
             let digits = digits.parse().ok().filter(|digits: &usize| *digits <= 17)?;
-            format!("{number:.digits$}")
+            if number.is_finite() { format!("{number:.digits$}") } else { plain_number(number) }
         }
     })
 }
 
-fn four_digits(number: f64) -> f64 {
-    format!("{number:.3e}").parse().unwrap_or(number)
+/// A number as the API of Prometheus writes it: without an exponent.
+pub fn plain_number(number: f64) -> String {
+    match (number.is_infinite(), number > 0.0) {
+        (true, true) => "+Inf".into(),
+        (true, false) => "-Inf".into(),
+        (false, _) => number.to_string(),
+    }
+}
+
+/// Go's `%g`, which writes an exponent for small numbers, and for more than `digits` whole digits.
+fn go_number(number: f64, digits: i32) -> String {
+    let text = format!("{number:e}");
+    let (mantissa, exponent) = text.split_once('e').unwrap_or_default();
+    match exponent.parse::<i32>() {
+        Ok(exponent) if !(-4..digits).contains(&exponent) => format!("{mantissa}e{exponent:+03}"),
+        _ => plain_number(number),
+    }
+}
+
+fn four_digits(number: f64) -> String {
+    go_number(format!("{number:.3e}").parse().unwrap_or(number), 4)
 }
 
 /// The number with a prefix, each of which is `base` times the one before.
@@ -127,7 +176,8 @@ mod tests {
 
     #[test]
     fn other_templates_stay_and_are_found() {
-        for template in ["if $value", "$value | title", "$labels", "$value | humanize | title"] {
+        for template in ["if $value", "$value | title", "$externalURL", "$value | humanize | title"]
+        {
             let text = format!("a {{{{ {template} }}}}");
             assert_eq!(*expand(&text, &LabelSet::new(), "7"), *text);
             assert_eq!(unknown(&text), Some(template));

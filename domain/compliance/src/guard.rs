@@ -73,8 +73,7 @@ pub fn preview(
     }
     let stamp =
         WriteStamp { revision: 0, author: author.into(), at_ms: now_ms, change: set.id.clone() };
-    let row =
-        |state: &Bytes| Row { state: state.clone(), stamps: vec![stamp.clone()], blame: vec![] };
+    let row = |state: &Bytes| Row::new(state.clone(), vec![stamp.clone()]);
     let mut ops: Vec<Op> = rows
         .iter()
         .map(|changed| match &changed.after {

@@ -56,6 +56,7 @@ pub mod resolve;
 pub mod explain;
 
 pub mod authors;
+pub mod earlier_rules;
 pub mod manifest;
 pub mod outcome;
 pub mod parts;

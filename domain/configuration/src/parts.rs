@@ -140,7 +140,7 @@ mod tests {
     fn effective(layers: &[&str]) -> Effective {
         let filled = layers.iter().enumerate().map(|(index, text)| {
             let content = read(text.as_bytes()).unwrap();
-            let row = Row { state: content.encode(), stamps: vec![], blame: vec![] };
+            let row = Row::new(content.encode(), vec![]);
             FilledLayer {
                 layer: Layer {
                     application: None,

@@ -57,7 +57,7 @@ impl FeatureWrite for RewriteHistory {
             return Err(SecretRejection::OtherKeys.into());
         };
         let stamps = held.kept_stamp().into_iter().collect();
-        let row = Row { state: record.encode(), stamps, blame: vec![] };
+        let row = Row::new(record.encode(), stamps);
         let unchanged =
             Compare::equal(Space::CONFIG, KeyRange::single(key.encode()), Operand::Mod(*revision));
         let put = Op::put(Space::CONFIG, key.encode(), row.encode());

@@ -8,8 +8,19 @@
 //!   |<------ before ------>|<-interval-->|        before: six hours, or a week if a query has no series in them
 //! ```
 //!
-//! While only one of two queries has samples, nobody knows whether all requests fail or its counter is just not scraped. These
-//! intervals stay open until both have samples again, and are then counted together. If that takes too long, they are not measured.
+//! If the good events are [a part of the total's series](Scrapes::Together), their absence means
+//! that all requests fail. These intervals stay open until both queries have samples again, and are
+//! then counted together. If that takes too long, they are not measured.
+//!
+//! With two different counters, failures are only a difference, and a gap of one counter looks the
+//! same. So an interval with a difference waits for the next one:
+//!
+//! ```text
+//!   the next interval has         because                     result
+//!   no samples                    a gap has begun             not measured, up to the gap's end
+//!   the opposite difference       a counter was late          the differences cancel out
+//!   anything else                 requests have failed        counted
+//! ```
 
 use std::collections::BTreeMap;
 
@@ -17,7 +28,7 @@ use meridian_core::time::{DAY_MS, HOUR_MS, MINUTE_MS};
 
 use crate::burn::Ratio;
 use crate::calendar::Month;
-use crate::documents::{Definition, Objective, Queries};
+use crate::documents::{Definition, Objective, Queries, Scrapes};
 use crate::state::{Announcement, BEFORE_MS, RECENT_MS};
 
 /// The shortest interval, and the unit of measured time.
@@ -46,6 +57,15 @@ impl Sums {
         queries.needs_errors || self.total.is_some() == self.part.is_some()
     }
 
+    /// Whether samples are missing without which the failures of this time are unknown.
+    pub fn are_unknown(self, queries: &Queries) -> bool {
+        match queries.scrapes {
+            Scrapes::Together => false,
+            Scrapes::Histogram => !self.are_comparable(queries),
+            Scrapes::Apart => self.total.is_none() || self.part.is_none(),
+        }
+    }
+
     fn events(self, queries: &Queries) -> Events {
         let total = self.total.unwrap_or_default();
         let bad = match self.part {
@@ -69,10 +89,9 @@ impl Events {
         all.fold(Self::default(), |a, b| Self { total: a.total + b.total, bad: a.bad + b.bad })
     }
 
-    /// Whether a part is larger than the whole, by more than estimates for this time can explain. `shifted_ms` is the time whose
-    /// events one of the counters may have reported late.
-    fn are_impossible(self, length_ms: u64, shifted_ms: u64) -> bool {
-        let share = ((2 * SKEW_MS + shifted_ms) as f64 / length_ms.max(1) as f64).max(0.0001);
+    /// Whether a part is larger than the whole, by more than estimates for this time can explain.
+    fn are_impossible(self, length_ms: u64) -> bool {
+        let share = ((2 * SKEW_MS) as f64 / length_ms.max(1) as f64).max(0.0001);
         let tolerance = self.total.abs() * share + 2.0;
         self.bad < -tolerance || self.bad > self.total + tolerance
     }
@@ -168,6 +187,8 @@ pub struct Reading {
     seen: Sums,
     /// [`Observation::after`] of the last interval.
     previous: Sums,
+    /// Whether the last interval ended in [unknown](Sums::are_unknown) time.
+    is_in_gap: bool,
 }
 
 impl Reading {
@@ -212,8 +233,18 @@ impl Reading {
             // A failure that has lasted so long keeps its alert. One of earlier queries does not.
             return ((self.after_ms == 0).then(Vec::new), Some(problem));
         }
+
+        let recent = found.get(&RECENT_MS).copied().unwrap_or_default();
+        if recent.are_unknown(queries) && !recent.are_comparable(queries) {
+            let name = if recent.total.is_none() { "totalQuery" } else { queries.part_name() };
+            let problem = format!(
+                "{name} has no recent samples, unlike the other query, so this time is not measured; check whether its target is up and scraped"
+            );
+            return (None, Some(problem));
+        }
+
         let each = found.iter().map(|(ms, sums)| (*ms, sums.events(queries).rounded()));
-        let is_impossible = long.events(queries).are_impossible(LOOKBACK_MS, 0);
+        let is_impossible = long.events(queries).are_impossible(LOOKBACK_MS);
         (Some(each.collect()), is_impossible.then(|| too_many(queries)))
     }
 
@@ -233,7 +264,9 @@ impl Reading {
         // An hour in which maintenance begins or ends is read in short steps.
         let edges = announced.iter().flat_map(|it| [it.period.from_ms, it.period.until_ms]);
         let edges = edges.filter(|at_ms| !at_ms.is_multiple_of(HOUR_MS) && *at_ms > from_ms);
-        let whole_ms = edges.map(|at_ms| at_ms - from_ms).fold(left_ms, u64::min);
+        // So is the last hour, because the last interval may have to wait for the next one.
+        let whole_ms =
+            edges.map(|at_ms| at_ms - from_ms).fold(left_ms.saturating_sub(STEP_MS), u64::min);
         let (step_ms, count) = if from_ms.is_multiple_of(HOUR_MS) && whole_ms >= HOUR_MS {
             (HOUR_MS, (whole_ms / HOUR_MS).min(hours_max))
         } else {
@@ -253,6 +286,16 @@ impl Reading {
         self.end_ms += found.length_ms;
         self.see(found.after);
         self.previous = found.after;
+
+        // The interval after a gap has the events that a counter has gained meanwhile, or some of them.
+        let follows_gap = std::mem::replace(&mut self.is_in_gap, found.last.are_unknown(queries));
+        if self.is_in_gap || follows_gap {
+            self.open.clear();
+            // An open interval is not stored, so a new leader finds the gap, too.
+            self.open.extend(self.is_in_gap.then(|| Interval { start_ms, ..Interval::default() }));
+            return;
+        }
+
         // One of the counters did not exist yet, so there is nothing to wait for.
         if self.open.is_empty() && !found.before.are_comparable(queries) {
             return;
@@ -260,7 +303,13 @@ impl Reading {
         let [before, after] = [found.before, found.after].map(|sums| sums.events(queries));
         let estimate = Events { total: after.total - before.total, bad: after.bad - before.bad };
         let measured_ms = found.measured_ms;
-        self.open.push(Interval { start_ms, measured_ms, estimate, ..Interval::default() });
+        let interval = Interval { start_ms, measured_ms, estimate, ..Interval::default() };
+        if queries.scrapes != Scrapes::Together {
+            self.add_difference(interval);
+            return;
+        }
+
+        self.open.push(interval);
         let length_ms = self.end_ms - self.closed_ms();
         if length_ms > GAP_MS_MAX - DAY_MS {
             self.open.clear();
@@ -269,12 +318,28 @@ impl Reading {
         }
     }
 
+    /// Counts the interval that has waited for this one. This one waits if its counters differ.
+    fn add_difference(&mut self, mut next: Interval) {
+        if let Some(waiting) = self.open.last_mut() {
+            let (first, second) = (waiting.estimate.bad, next.estimate.bad);
+            if first * second < 0.0 {
+                let late = first.abs().min(second.abs()).copysign(first);
+                waiting.estimate.bad -= late;
+                next.estimate.bad += late;
+            }
+            self.close(next.start_ms - self.closed_ms());
+        }
+
+        self.open.push(next);
+        if next.estimate.bad.abs() < 0.5 {
+            self.close(self.end_ms - next.start_ms);
+        }
+    }
+
     /// Counts the open intervals together, and gives each the same share of failures.
     fn close(&mut self, length_ms: u64) {
         let sum = Events::sum(self.open.iter().map(|interval| interval.estimate));
-        // Several intervals have waited for one counter. Its gap can have begun in the last step before them, which still had samples.
-        let shifted_ms = if self.open.len() > 1 { STEP_MS } else { 0 };
-        let is_possible = !sum.are_impossible(length_ms, shifted_ms);
+        let is_possible = !sum.are_impossible(length_ms);
         let skew = sum.total.abs() * SKEW_MS as f64 / length_ms.max(MINUTE_MS) as f64 + 1.0;
         let count = self.open.len() as f64;
         for mut interval in std::mem::take(&mut self.open) {
@@ -311,7 +376,7 @@ impl Reading {
         }
         let sum = Events::sum(self.closed.iter().map(|interval| interval.estimate));
         let first_ms = self.closed.first().map_or(self.end_ms, |interval| interval.start_ms);
-        if sum.are_impossible(self.end_ms - first_ms, 0) {
+        if sum.are_impossible(self.end_ms - first_ms) {
             return Err(too_many(queries));
         }
         Ok(&self.closed)

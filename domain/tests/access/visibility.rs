@@ -612,7 +612,7 @@ fn a_page_of_documents_needs_a_limited_number_of_decisions() {
             create_revision: 1,
             mod_revision: 1,
             version: 1,
-            value: Row { state, stamps: vec![by.clone()], blame: vec![] }.encode(),
+            value: Row::new(state, vec![by.clone()]).encode(),
             lease: 0,
         };
         fixture.tenant.keys.insert((Space::CONFIG, kv.key.clone()), kv);

@@ -128,6 +128,30 @@ fn receivers_are_known_without_rules_and_alerts() {
     assert!(documents.documents.channels(&scope("shop", "prod")).is_some());
 }
 
+#[test]
+fn rules_of_earlier_releases_keep_their_timing_through_edits() {
+    let mut fixture = ConfigFixture::with_alerts();
+    let mut seconds_after = |level: u32, rules: &[(&str, Option<&str>)]| {
+        let rules = rules
+            .iter()
+            .map(|(name, wait)| serde_json::json!({"alert": name, "expr": "up", "for": wait}));
+        let document =
+            serde_json::json!({"groups": [{"name": "g", "rules": rules.collect::<Vec<_>>()}]});
+        fixture.tenant.level = level;
+        fixture.set_document("shop/alert-thresholds@defaults", &document.to_string());
+        let known = fixture.read(&ReadForLeader::default()).unwrap().documents;
+        let seconds: Vec<u64> = known.documents.rules().map(|rule| rule.for_ms / 1_000).collect();
+        (seconds, fixture.problems().iter().filter(|it| it.contains("five minutes")).count())
+    };
+
+    let upgraded = level::PROMETHEUS_TIMING;
+    let all = [("Old", None), ("OldShort", Some("10s")), ("New", None), ("NewShort", Some("10s"))];
+    assert_eq!(seconds_after(upgraded - 1, &all[..2]), (vec![300, 10], 1));
+    assert_eq!(seconds_after(upgraded, &all), (vec![300, 10, 0, 60], 1));
+    assert_eq!(seconds_after(upgraded, &[("Old", Some("0s"))]), (vec![0], 0));
+    assert_eq!(seconds_after(upgraded, &all), (vec![300, 10, 0, 60], 1));
+}
+
 /// Earlier versions have accepted every field.
 #[test]
 fn an_unknown_field_is_a_problem_and_does_not_affect_the_rest() {
@@ -146,7 +170,8 @@ fn an_unknown_field_is_a_problem_and_does_not_affect_the_rest() {
         let is_named = |problem: &String| problem.contains(document) && problem.contains(name);
         assert!(problems.iter().any(is_named), "{name}: {problems:?}");
     }
-    assert_eq!(fixture.problems().len(), 3, "{:?}", fixture.problems());
+    // The fourth says that the rule waits five minutes.
+    assert_eq!(fixture.problems().len(), 4, "{:?}", fixture.problems());
     let documents = fixture.read(&ReadForLeader::default()).unwrap().documents;
     assert_eq!(documents.documents.rules().count(), 1);
     assert!(documents.documents.channels(&scope("shop", "")).unwrap().receiver("team").is_some());

@@ -333,8 +333,8 @@ async fn an_analysis_without_an_answer_is_no_success_and_a_failed_one_aborts() {
         "",
         r#"{"metric":{},"value":[1,"NaN"]}"#,
         "",
+        r#"{"metric":{},"value":[1,"-Inf"]}"#,
         r#"{"metric":{},"value":[1,"+Inf"]}"#,
-        r#"{"metric":{},"value":[1,"0.5"]}"#,
     ])
     .await;
     let (member, _dir) = with_metrics(&address).await;
@@ -366,7 +366,7 @@ async fn an_analysis_without_an_answer_is_no_success_and_a_failed_one_aborts() {
     })
     .await;
     let why = status(&client, "sale", "aborted", "analysis").await.explanation;
-    assert!(why.contains("errors (0.5 at 20") && why.contains("`result[0] < 0.01`"), "{why}");
+    assert!(why.contains("errors (inf at 20") && why.contains("`result[0] < 0.01`"), "{why}");
     uses(&first, 5).await;
     member.stop().await;
 }

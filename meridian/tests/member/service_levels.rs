@@ -29,8 +29,13 @@ fn gap(minute: u64, from: u64, until: u64) -> Option<(u64, u64)> {
     (minute <= from || minute >= until).then(|| (100 * (minute - failed), 100 * failed))
 }
 
+/// A counter that begins again at the end of a gap.
+fn restarted(minute: u64) -> Option<u64> {
+    if minute < 500 { Some(100 * minute) } else { Some(100 * minute.checked_sub(680)?) }
+}
+
 /// Minute zero is a full hour for series whose names begin with `gap`.
-const SERIES: [(&str, Counter); 18] = [
+const SERIES: [(&str, Counter); 24] = [
     ("gap{code='200'}", |m| Some(gap(m, 330, 810)?.0)),
     ("gap{code='500'}", |m| Some(gap(m, 330, 810)?.1)),
     // The last hour of the gap has a single sample, which is too little for an increase.
@@ -55,6 +60,19 @@ const SERIES: [(&str, Counter); 18] = [
     ("served{code='200'}", |m| (!(500..680).contains(&m)).then_some(100 * m)),
     // The same, beginning two minutes before the end of an interval.
     ("gapserved{code='200'}", |m| (!(538..718).contains(&m)).then_some(100 * m)),
+    // Three minutes around the end of an hour.
+    ("gapbrief{code='200'}", |m| (!(537..541).contains(&m)).then_some(100 * m)),
+    // The program restarts while nobody scrapes it, so the events of the gap are lost.
+    ("restarted{code='200'}", restarted),
+    // The gap has not ended yet.
+    ("stopped{code='200'}", |m| (m < MINUTES - 43).then_some(100 * m)),
+    // Real failures, which end shortly before a gap in the same hour.
+    ("gapfailed{code='200'}", |m| {
+        (!(520..580).contains(&m)).then(|| 100 * (m - during(m, 485, 505)))
+    }),
+    // One metric in two jobs.
+    ("jobs{job='proxy'}", |m| Some(100 * m)),
+    ("jobs{job='web'}", restarted),
     // A histogram, and a bucket that has got another label.
     ("time_bucket{le='1.0'}", |m| Some(98 * m)),
     ("time_bucket{le='1'}", |m| (m < 700).then_some(98 * m)),
@@ -78,6 +96,11 @@ async fn start_prometheus(dir: &std::path::Path) -> (Child, String) {
     let blocks = "tsdb create-blocks-from --max-block-duration=60h openmetrics series data";
     let made = Command::new("promtool").args(blocks.split(' ')).current_dir(dir).output().await;
     assert!(made.unwrap().status.success());
+    run_prometheus(dir).await
+}
+
+/// Starts a Prometheus with the file `prometheus.yml` of a directory, and returns its URL.
+pub async fn run_prometheus(dir: &std::path::Path) -> (Child, String) {
     let mut command = Command::new("prometheus");
     command.args(["--config.file=prometheus.yml", "--storage.tsdb.path=data"]);
     command.arg("--web.listen-address=127.0.0.1:0").current_dir(dir);
@@ -96,6 +119,15 @@ async fn start_prometheus(dir: &std::path::Path) -> (Child, String) {
     (child, format!("http://{address}"))
 }
 
+/// A member that queries this Prometheus.
+pub async fn member_with(url: &str, dir: &std::path::Path) -> SecuredMember {
+    let config = dir.join("meridian.toml");
+    let endpoint =
+        format!("[[endpoints]]\nname = \"prometheus\"\nkind = \"prometheus\"\nurl = \"{url}\"\n");
+    std::fs::write(&config, endpoint).unwrap();
+    SecuredMember::with(&[("config", config.to_str().unwrap())]).await
+}
+
 struct Test {
     secured: SecuredMember,
     _prometheus: Option<(Child, tempfile::TempDir)>,
@@ -109,12 +141,7 @@ impl Test {
     async fn with_prometheus() -> Self {
         let dir = tempfile::tempdir().unwrap();
         let (child, url) = start_prometheus(dir.path()).await;
-        let config = dir.path().join("meridian.toml");
-        let endpoint = format!(
-            "[[endpoints]]\nname = \"prometheus\"\nkind = \"prometheus\"\nurl = \"{url}\"\n"
-        );
-        std::fs::write(&config, endpoint).unwrap();
-        let secured = SecuredMember::with(&[("config", config.to_str().unwrap())]).await;
+        let secured = member_with(&url, dir.path()).await;
         Self { secured, _prometheus: Some((child, dir)) }
     }
 
@@ -174,8 +201,7 @@ async fn objectives_count_the_events_of_real_counters() {
         (("reset", "sum(reset{code='200'})", "sum(reset)"), 12_000, 0),
         (("rare", &rate("rare{code='200'}"), &rate("rare")), 14, 0),
         (("late", &without_errors, &rate("late")), 600, 0),
-        (("served", "served", "seen"), 0, 0),
-        (("gapserved", "gapserved", "seen"), 0, 0),
+        (("failed", "gapfailed", "seen"), 2_000, 65),
         (("time", "time_bucket{le='1.0'}", "time_count"), 2_940, 0),
     ];
     test.set(&[("sla-targets", document(&cases.map(|(objective, ..)| objective)))]).await;
@@ -184,9 +210,7 @@ async fn objectives_count_the_events_of_real_counters() {
         let (_, shown) = test.run(&format!("slo show shop/{name} -o json")).await;
         let found: Value = serde_json::from_str(&shown).unwrap();
         let number = |field: &str| found[field].as_u64().unwrap();
-        // Samples can end up to five minutes before the end of an interval.
-        let tolerance = if name.ends_with("served") { 450 } else { bad / 30 + 1 };
-        assert!(number("bad").abs_diff(bad) <= tolerance, "{shown}");
+        assert!(number("bad").abs_diff(bad) <= bad / 30 + 1, "{shown}");
         assert!((number("unmeasured_seconds") / 60).abs_diff(minutes) <= 10, "{shown}");
     }
     test.until("config set shop/limits /a 2 --dry-run", |it| {
@@ -195,6 +219,38 @@ async fn objectives_count_the_events_of_real_counters() {
     .await;
     let (succeeded, output) = test.run("config unset shop/sla-targets").await;
     assert!(!succeeded && output.contains("could end the restriction"), "{output}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "with tools: prometheus"]
+async fn a_gap_in_scraping_is_unknown_time_and_freezes_nothing() {
+    let test = Test::with_prometheus().await;
+    // With the minutes that were not measured.
+    let cases = [
+        (("good", "served", "seen"), 185),
+        (("edge", "gapserved", "seen"), 185),
+        (("total", "seen", "gapserved"), 185),
+        (("brief", "gapbrief", "seen"), 0),
+        (("brieftotal", "seen", "gapbrief"), 0),
+        (("restart", "restarted", "seen"), 185),
+        (("both", "restarted", "served"), 185),
+        (("jobs", "jobs{job='web'}", "jobs{job='proxy'}"), 185),
+        (("stopped", "stopped", "seen"), 40),
+    ];
+    test.set(&[("sla-targets", document(&cases.map(|(objective, _)| objective)))]).await;
+    test.until("slo list -o json", |output| !output.contains(r#""reached":null"#)).await;
+
+    for ((name, ..), minutes) in cases {
+        let (_, shown) = test.run(&format!("slo show shop/{name} -o json")).await;
+        let found: Value = serde_json::from_str(&shown).unwrap();
+        let number = |field: &str| found[field].as_u64().unwrap();
+        // Of 144,000 events. Prometheus estimates the ends of each range.
+        assert!(number("bad") <= 10, "{shown}");
+        assert!((number("unmeasured_seconds") / 60).abs_diff(minutes) <= 10, "{shown}");
+    }
+    assert!(test.run("slo list").await.1.contains("goodQuery has no recent samples"));
+    let (succeeded, output) = test.run("config set shop/limits /a 2").await;
+    assert!(succeeded, "{output}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

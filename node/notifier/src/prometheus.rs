@@ -1,11 +1,11 @@
 //! Queries of Prometheus, and of databases with its HTTP API.
 //!
-//! A result is only an answer if it is complete. Warnings (a store did not respond, for example), `NaN` and infinite values
-//! are no answer. Nobody may take them for "everything is fine", nor for an alert.
+//! A result is only an answer if it is complete. One with a warning (a store did not respond, for
+//! example) is none. Nobody may take it for "everything is fine", nor for an alert.
 //!
 //! ```text
-//!   query     any number of series, also none: each series is an alert
-//!   number    exactly one: the value of a condition. No series is no answer
+//!   query     any number of series, also none: each is an alert, whatever its value
+//!   number    exactly one: the value of a condition. No series, or `NaN`, is no answer
 //!   range     at most one, at several times: a history with gaps, read in pieces
 //! ```
 
@@ -32,12 +32,15 @@ const PIECE_POINTS_MAX: u64 = 10_000;
 const SHRINKS_MAX: u32 = 4;
 /// The beginning of a remark about a query, which says nothing about the completeness of its result.
 const NOTICE: &str = "PromQL info:";
+/// The beginning of a warning about series that a function has skipped. The other series are right,
+/// and Prometheus raises their alerts.
+const SKIPPED: &str = "PromQL warning:";
 
 /// The value of a series.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Sample {
     pub labels: BTreeMap<String, String>,
-    /// Finite.
+    /// Can be infinite or `NaN`. That of a native histogram is `NaN`.
     pub value: f64,
 }
 
@@ -58,9 +61,7 @@ pub enum NoAnswer {
     /// The result may be incomplete.
     #[error("the result has a warning: {0}")]
     Warning(String),
-    #[error(
-        "the result contains a value that is not a finite number, such as a share of no requests; a comparison like `> 0.01` leaves it out"
-    )]
+    #[error("the result is not a finite number, such as a share of no requests")]
     NotFinite,
     #[error("the result has no series")]
     Empty,
@@ -206,16 +207,21 @@ fn for_tenants(text: &str, headers: &HeaderMap) -> String {
     line.take(TEXT_CHARS_MAX).collect()
 }
 
-/// Evaluates an expression that has one value, at a time.
+/// Evaluates an expression that has one value, at a time. The value can be infinite.
 pub async fn number(
     client: &Client,
     endpoint: &Endpoint,
     expression: &str,
     time_ms: u64,
 ) -> Result<f64, NoAnswer> {
-    let samples = query(client, endpoint, expression, time_ms).await?;
-    match samples.as_slice() {
+    let parameters = format!("time={}", seconds(time_ms));
+    ask(client, endpoint, "/api/v1/query", &parameters, expression, parse_number).await
+}
+
+fn parse_number(status: u16, body: &[u8]) -> Result<f64, NoAnswer> {
+    match samples(data(status, body, &[NOTICE])?)?.as_slice() {
         [] => Err(NoAnswer::Empty),
+        [sample] if sample.value.is_nan() => Err(NoAnswer::NotFinite),
         [sample] => Ok(sample.value),
         several => Err(NoAnswer::SeveralSeries(several.len())),
     }
@@ -264,8 +270,8 @@ struct Series {
     value: Option<(f64, String)>,
 }
 
-/// The data of a complete response.
-fn data<D: DeserializeOwned>(status: u16, body: &[u8]) -> Result<D, NoAnswer> {
+/// The data of a complete response. `harmless` are the beginnings of warnings that do not count.
+fn data<D: DeserializeOwned>(status: u16, body: &[u8], harmless: &[&str]) -> Result<D, NoAnswer> {
     let refused = |text: &str| NoAnswer::Refused { status, text: text.into() };
     let body = match serde_json::from_slice::<Body<D>>(body) {
         // Mimir responds in plain text, and proxies with pages of their own.
@@ -279,7 +285,8 @@ fn data<D: DeserializeOwned>(status: u16, body: &[u8]) -> Result<D, NoAnswer> {
         Ok(body) => body,
     };
     // Thanos has no member `infos`.
-    if let Some(warning) = body.warnings.into_iter().flatten().find(|it| !it.starts_with(NOTICE)) {
+    let counts = |warning: &String| !harmless.iter().any(|start| warning.starts_with(start));
+    if let Some(warning) = body.warnings.into_iter().flatten().find(counts) {
         return Err(NoAnswer::Warning(warning));
     }
     if body.is_partial {
@@ -291,7 +298,7 @@ fn data<D: DeserializeOwned>(status: u16, body: &[u8]) -> Result<D, NoAnswer> {
 }
 
 fn parse_range(status: u16, body: &[u8]) -> Result<Vec<(u64, f64)>, NoAnswer> {
-    let RangeData::Matrix(series) = data(status, body)?;
+    let RangeData::Matrix(series) = data(status, body, &[NOTICE])?;
     let values = match series.as_deref().unwrap_or_default() {
         [] => return Ok(vec![]),
         [series] => &series.values,
@@ -305,17 +312,20 @@ fn parse_range(status: u16, body: &[u8]) -> Result<Vec<(u64, f64)>, NoAnswer> {
 }
 
 fn parse(status: u16, body: &[u8]) -> Result<Vec<Sample>, NoAnswer> {
-    let series = match data(status, body)? {
+    samples(data(status, body, &[NOTICE, SKIPPED])?)
+}
+
+fn samples(data: Data) -> Result<Vec<Sample>, NoAnswer> {
+    let series = match data {
         Data::Vector(series) => series,
         Data::Scalar(value) => vec![Series { metric: BTreeMap::new(), value: Some(value) }],
     };
     let samples = series.into_iter().map(|Series { metric, value }| {
-        let value = value.and_then(|(_, text)| text.parse().ok());
-        let value = value.filter(|value: &f64| value.is_finite())?;
+        let value = value.map_or(Ok(f64::NAN), |(_, text)| text.parse()).ok()?;
         Some(Sample { labels: metric, value })
     });
     let samples: Option<Vec<_>> = samples.collect();
-    samples.ok_or(NoAnswer::NotFinite)
+    samples.ok_or_else(|| NoAnswer::Unreadable("a value is not a number".into()))
 }
 
 #[cfg(test)]
@@ -345,13 +355,23 @@ mod tests {
     }
 
     #[test]
+    fn a_series_with_any_value_is_an_answer_but_not_a_number() {
+        let series = r#"{"value":[1,"NaN"]},{"value":[1,"+Inf"]},{"histogram":[1,{"count":"2"}]}"#;
+        assert_eq!(vector(series, r#","warnings":["PromQL warning: no le"]"#).unwrap().len(), 3);
+
+        let number = |value: &str, warnings: &[&str]| {
+            let data = serde_json::json!({"resultType": "scalar", "result": [1, value]});
+            let body = serde_json::json!({"status": "success", "data": data, "warnings": warnings});
+            parse_number(200, body.to_string().as_bytes())
+        };
+        assert_eq!(number("+Inf", &[]), Ok(f64::INFINITY));
+        assert_eq!(number("NaN", &[]), Err(NoAnswer::NotFinite));
+        assert!(matches!(number("1", &["PromQL warning: no le"]), Err(NoAnswer::Warning(_))));
+    }
+
+    #[test]
     fn an_incomplete_result_is_no_answer() {
-        for value in ["NaN", "+Inf", "-Inf", "x"] {
-            let series = format!(r#"{{"metric":{{}},"value":[1,"{value}"]}}"#);
-            assert_eq!(vector(&series, ""), Err(NoAnswer::NotFinite), "{value}");
-        }
-        let histogram = r#"{"metric":{},"histogram":[1,{"count":"2"}]}"#;
-        assert_eq!(vector(histogram, ""), Err(NoAnswer::NotFinite));
+        assert!(matches!(vector(r#"{"value":[1,"x"]}"#, ""), Err(NoAnswer::Unreadable(_))));
         assert_eq!(vector("", r#","warnings":["PromQL info: no counter"]"#), Ok(vec![]));
         let warned = vector("", r#","warnings":["PromQL info: no counter","a store is away"]"#);
         assert_eq!(warned, Err(NoAnswer::Warning("a store is away".into())));

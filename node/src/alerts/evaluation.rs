@@ -8,8 +8,9 @@ use std::sync::Arc;
 
 use meridian_domain::alert::alert::{ActiveCondition, Delays, Source, State};
 use meridian_domain::alert::documents::data::DataState;
-use meridian_domain::alert::documents::template::expand;
-use meridian_domain::alert::documents::thresholds::Rule;
+use meridian_domain::alert::documents::origin::Origin;
+use meridian_domain::alert::documents::template::plain_number;
+use meridian_domain::alert::documents::thresholds::{ALERTS_MAX, Rule};
 use meridian_domain::alert::step::{Observation, observations};
 use meridian_domain::alert::{Documents, Id, Scope, Tables};
 use meridian_domain::name::TenantName;
@@ -24,8 +25,6 @@ use super::Shared;
 const QUERIES_MAX: usize = 8;
 /// How long queries may have no answer before that is an alert, in milliseconds.
 const UNANSWERED_MS: u64 = 300_000;
-/// The label of Prometheus with the name of a metric. An alert is not about one metric.
-const METRIC_NAME: &str = "__name__";
 
 /// The result of a rule.
 struct RuleResult {
@@ -121,30 +120,22 @@ impl Evaluations {
 
     fn take(&mut self, rule: Rule, answer: Answer, tables: &Tables) {
         self.evaluated.insert(rule.id);
-        match answer {
-            Ok(RuleResult { samples, .. }) if samples.len() > rule.alerts_max => {
-                let problem = format!(
-                    "the query has {} series; the limit of the group is {}",
-                    samples.len(),
-                    rule.alerts_max
-                );
-                self.problems.insert(rule.id, (rule.scope, rule.name, problem));
-            }
-            Ok(found) => {
-                self.problems.remove(&rule.id);
-                let conditions = found.samples.into_iter().map(|sample| condition(&rule, sample));
-                for new in observations(&rule, conditions.collect(), found.data, tables) {
-                    // An older result that could not be stored is obsolete.
-                    self.finished.retain(|other| other.source != new.source);
-                    self.finished.push(new);
-                }
-            }
-            Err(why) => {
-                let (tenant, name) = (&self.tenant, &rule.name);
-                tracing::info!(%tenant, rule = %name, %why, "the query of an alert has no answer");
-                let problem = (rule.scope, rule.name, why.to_string());
-                self.problems.insert(rule.id, problem);
-            }
+        let (found, problem) = match answer {
+            Ok(result) => judge(&rule, result, tables),
+            Err(why) => (vec![], Some(why.to_string())),
+        };
+        for new in found {
+            // An older result that could not be stored is obsolete.
+            self.finished.retain(|other| other.source != new.source);
+            self.finished.push(new);
+        }
+
+        if let Some(why) = problem {
+            let (tenant, name) = (&self.tenant, &rule.name);
+            tracing::info!(%tenant, rule = %name, %why, "the query of an alert has no answer");
+            self.problems.insert(rule.id, (rule.scope, rule.name, why));
+        } else {
+            self.problems.remove(&rule.id);
         }
     }
 
@@ -213,10 +204,11 @@ async fn ask(shared: &Shared, tenant: &TenantName, rule: &Rule) -> Answer {
     let endpoint = endpoint.map_err(|failure| NoAnswer::Failure(failure.to_string()))?;
     // Closed only when the process ends.
     let _permit = shared.calls.acquire().await;
-    let samples = query(&shared.client, endpoint, &rule.expression, unix_ms()).await?;
+    let at_ms = unix_ms().saturating_sub(rule.offset_ms);
+    let samples = query(&shared.client, endpoint, &rule.expression, at_ms).await?;
     let data = match &rule.data {
         Some(data) => {
-            let found = query(&shared.client, endpoint, &data.expression, unix_ms()).await?;
+            let found = query(&shared.client, endpoint, &data.expression, at_ms).await?;
             DataState::of(found.first().map(|sample| sample.value))
         }
         None => DataState::Present,
@@ -224,22 +216,36 @@ async fn ask(shared: &Shared, tenant: &TenantName, rule: &Rule) -> Answer {
     Ok(RuleResult { samples, data })
 }
 
-/// The alert of a series: its labels and those of the rule.
-fn condition(rule: &Rule, sample: Sample) -> ActiveCondition {
-    let labels = sample.labels.into_iter();
-    let labels = labels.filter(|(name, _)| name != METRIC_NAME);
-    let labels = labels.map(|(name, value)| (name.into(), value.into()));
-    let value = sample.value.to_string();
-    let mut all: meridian_domain::alert::LabelSet = labels.collect();
-    let own = rule.labels.iter();
-    let own: Vec<_> = own.map(|(name, text)| (name.clone(), expand(text, &all, &value))).collect();
-    all.extend(own);
-    let annotations = rule.annotations.iter();
-    let annotations = annotations.map(|(name, text)| (name.clone(), expand(text, &all, &value)));
-    ActiveCondition {
-        scope: rule.scope.clone(),
-        annotations: annotations.collect(),
-        labels: all,
-        value: value.into(),
+/// What follows from a result, and why the evaluation has failed, if it has.
+fn judge(rule: &Rule, result: RuleResult, tables: &Tables) -> (Vec<Observation>, Option<String>) {
+    let count = result.samples.len();
+    if let Some(limit) = rule.limit.filter(|limit| count > *limit) {
+        // As in Prometheus, this is the only failure that ends the alerts of the rule.
+        let delays = Delays { for_ms: 0, keep_firing_ms: 0 };
+        let ended = Observation { source: Source::Rule(rule.id), delays, conditions: vec![] };
+        let problem = format!("the query has {count} series; the limit of the group is {limit}");
+        return (vec![ended], Some(problem));
     }
+    if count > ALERTS_MAX {
+        let problem =
+            format!("the query has {count} series; aggregate them to {ALERTS_MAX} or fewer");
+        return (vec![], Some(problem));
+    }
+
+    let conditions: Vec<_> = result.samples.into_iter().map(|it| condition(rule, it)).collect();
+    let distinct: BTreeSet<_> = conditions.iter().map(|it| &it.labels).collect();
+    // A rule of an earlier release has merged such series, and must not fall silent.
+    if distinct.len() < count && rule.origin == Origin::Present {
+        let problem = "several series have the same labels after those of the rule are applied; aggregate them, or keep a label that tells them apart";
+        return (vec![], Some(problem.into()));
+    }
+    (observations(rule, conditions, result.data, tables), None)
+}
+
+/// The alert of a series.
+fn condition(rule: &Rule, sample: Sample) -> ActiveCondition {
+    let series = sample.labels.into_iter().map(|(name, value)| (name.into(), value.into()));
+    let (labels, annotations) = rule.texts(&series.collect(), sample.value);
+    let value = plain_number(sample.value).into();
+    ActiveCondition { scope: rule.scope.clone(), labels, annotations, value }
 }

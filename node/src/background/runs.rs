@@ -285,6 +285,10 @@ impl Leader {
             };
             match prometheus::query(&self.client, source, &condition.query, at_ms).await {
                 Ok(samples) if samples.is_empty() => Answer::NoResult,
+                // A share of no requests says nothing about the service.
+                Ok(samples) if samples.iter().all(|sample| sample.value.is_nan()) => {
+                    Answer::Unknown
+                }
                 Ok(_) => Answer::Result,
                 Err(error) => {
                     let (tenant, run) = (&self.tenant, self.run);

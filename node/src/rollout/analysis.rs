@@ -191,6 +191,10 @@ impl Analyses {
 
 fn judge(result: f64, condition: &Condition, at_ms: u64) -> Finding {
     if condition.holds(result) {
+        // An infinite share of errors is a failure, but a division by zero proves no success.
+        if result.is_infinite() {
+            return Finding::NoAnswer(prometheus::NoAnswer::NotFinite.to_string().into());
+        }
         return Finding::Passed;
     }
     let at = rfc3339(at_ms);

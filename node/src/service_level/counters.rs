@@ -86,15 +86,32 @@ impl<'a> Counters<'a> {
         Ok(true)
     }
 
+    /// The observations of the first intervals; at least one.
     async fn observe(
         &self,
-        intervals: Intervals,
+        mut intervals: Intervals,
         mut previous: Sums,
     ) -> Result<Vec<Observation>, NoAnswer> {
-        let Intervals { from_ms, step_ms, count } = intervals;
-        let steps = (step_ms / STEP_MS) as usize;
-        let short = Intervals { from_ms, step_ms: STEP_MS, count: count * steps as u64 };
-        let samples = self.at_ends(short, STEP_MS).await?;
+        let mut steps = (intervals.step_ms / STEP_MS) as usize;
+        let short =
+            Intervals { step_ms: STEP_MS, count: intervals.count * steps as u64, ..intervals };
+        // With the step before and the step after them.
+        let wider = Intervals { from_ms: short.from_ms - STEP_MS, count: short.count + 2, ..short };
+        let samples = self.at_ends(wider, STEP_MS).await?;
+
+        // An hour in which a gap begins or ends is read in short steps, so that the rest of it counts.
+        let has_edge = |around: &[Sums]| {
+            let unknown = around.iter().filter(|sums| sums.are_unknown(self.queries)).count();
+            (1..around.len()).contains(&unknown)
+        };
+        match samples.windows(steps + 2).step_by(steps).position(has_edge).filter(|_| steps > 1) {
+            Some(0) => (intervals, steps) = (Intervals { count: steps as u64, ..short }, 1),
+            Some(hours) => intervals.count = hours as u64,
+            None => {}
+        }
+
+        let Intervals { from_ms, step_ms, .. } = intervals;
+        let samples = samples.get(1..).unwrap_or_default();
         let ranges = self.ranges(intervals, LOOKBACK_MS).await?;
         let mut found = vec![];
         for ((samples, (before, after)), index) in samples.chunks(steps).zip(ranges).zip(0..) {
@@ -180,6 +197,9 @@ fn by_window(samples: &[Sample]) -> Result<BTreeMap<u64, f64>, String> {
     for sample in samples {
         let window = sample.labels.get(WINDOW_LABEL).and_then(|window| window.parse().ok());
         let window = window.ok_or("the result has no window; the query must return one series")?;
+        if !sample.value.is_finite() {
+            return Err(NoAnswer::NotFinite.to_string());
+        }
         if found.insert(window, sample.value).is_some() {
             return Err(
                 "the result has several series; aggregate them, for example with `sum`".into()

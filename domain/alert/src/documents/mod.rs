@@ -16,10 +16,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_alert_rules::Parsed;
+use meridian_alert_rules::origin::Origins;
+use meridian_alert_rules::{Parsed, notice};
 use meridian_configuration::authors::contributions;
 use meridian_configuration::binding::plain_json;
 use meridian_configuration::change::outbound_permissions;
+use meridian_configuration::earlier_rules;
 use meridian_configuration::layer::{Place, Target};
 use meridian_configuration::name::{Application, Document, Environment};
 use meridian_configuration::pointer::Pointer;
@@ -34,7 +36,7 @@ use meridian_core::view::View;
 use serde_json::Value as Json;
 
 pub use meridian_alert_rules::{
-    Scope, calendar, channels, data, escalation, route, schedule, template, thresholds,
+    Scope, calendar, channels, data, escalation, origin, route, schedule, template, thresholds,
 };
 
 use self::channels::Channels;
@@ -115,14 +117,13 @@ impl KnownDocuments {
 }
 
 impl Documents {
-    /// The rules with templates that would reach people as they are written. The rules still work, so writes accept them.
-    pub fn unknown_templates(&self) -> Vec<Problem> {
-        let each = self.rules().filter_map(|rule| {
-            let mut texts = rule.labels.values().chain(rule.annotations.values());
-            let unknown = texts.find_map(|text| template::unknown(text))?;
-            let Rule { name, scope, .. } = rule;
-            let text = format!("the rule {name} of {scope}: `{{{{ {unknown} }}}}` is not supported, and stays in the text");
-            Some(Problem { application: scope.application.clone(), text: text.into() })
+    /// Where rules differ from Prometheus; see [`notice`].
+    pub fn notices(&self) -> Vec<Problem> {
+        let each = self.scopes.iter().flat_map(|(scope, documents)| {
+            notice::of(&documents.rules).into_iter().map(move |(name, text)| Problem {
+                application: scope.application.clone(),
+                text: format!("the rule {name} of {scope}: {text}").into(),
+            })
         });
         each.collect()
     }
@@ -145,7 +146,8 @@ impl Documents {
         let mut scopes = BTreeMap::new();
         for scope in documents.scopes_with(THRESHOLDS)? {
             let rules = documents.get(&scope, Purpose::AlertRules)?;
-            let rules = rules.map(|document| thresholds::parse(&scope, &document));
+            let origins = documents.origins(&scope).unwrap_or_default();
+            let rules = rules.map(|document| thresholds::parse(&scope, &document, &origins));
             let rules = documents.note(&scope, THRESHOLDS, rules.unwrap_or_default());
             scopes.insert(scope, rules);
         }
@@ -300,6 +302,16 @@ impl DocumentReader<'_> {
                 Ok(None)
             }
         }
+    }
+
+    /// The origins of the rules of a scope. `None` if it has no readable document.
+    fn origins(&self, scope: &Scope) -> Option<Origins> {
+        let application = Application::new(&scope.application).ok()?;
+        let environment = Environment::new(&scope.environment).ok();
+        let target = Target { environment, ..Target::default() };
+        let document = Document::new(THRESHOLDS).ok()?;
+        let found = self.resolver.effective(&application, &document, &target).ok()??;
+        Some(earlier_rules::origins(&found))
     }
 
     /// The authors of a part of the channels. `None` if they cannot be found, so that nothing is done in their name.

@@ -206,7 +206,7 @@ impl Read for ListAlerts {
         let documents = documents(call.view, &tables)?;
         let unnotified = unnotified(&tables, &documents);
         let mut unusable = documents.unusable_credentials(call.view, call.now_ms);
-        unusable.extend(documents.unknown_templates());
+        unusable.extend(documents.notices());
         let problems = documents.problems.into_iter().chain(unnotified).chain(unusable);
         let problems = problems.filter(|problem| is_wanted(&problem.application));
         Ok(AlertList { alerts, problems: problems.map(|problem| problem.text).collect() })

@@ -149,6 +149,8 @@ impl ActiveCondition {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests")]
 
+    use meridian_alert_rules::origin::Origins;
+
     use super::*;
     use crate::documents::thresholds;
 
@@ -161,7 +163,7 @@ mod tests {
         );
         let document = serde_json::from_str(&document).unwrap();
         let scope = Scope { application: "shop".into(), environment: "prod".into() };
-        let mut parsed = thresholds::parse(&scope, &document);
+        let mut parsed = thresholds::parse(&scope, &document, &Origins::default());
         assert_eq!((parsed.content.len(), parsed.problems), (1, vec![]));
         parsed.content.remove(0)
     }

@@ -120,7 +120,7 @@ pub(super) fn ops(set: &ChangeSet, now: &WriteStamp) -> Vec<Op> {
         if digest.is_empty() {
             return Space::CONFIG.delete(key);
         }
-        let row = Row { state: digest.clone(), stamps: vec![now.clone()], blame: vec![] };
+        let row = Row::new(digest.clone(), vec![now.clone()]);
         Space::CONFIG.put(key, row.encode())
     });
     each.collect()

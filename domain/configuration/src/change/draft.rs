@@ -324,7 +324,7 @@ pub(super) fn set(
     if held.as_ref().map(|held| &held.row.state) == state.as_ref() {
         return Ok(());
     }
-    let row = state.map(|state| Row { state, stamps: vec![now.clone()], blame: vec![] });
+    let row = state.map(|state| Row::new(state, vec![now.clone()]));
     draft.set(key, row);
     Ok(())
 }
@@ -422,7 +422,8 @@ pub(super) fn set_layer(
     let previous = stored.as_ref().zip(stored_content.as_deref());
     let previous = previous.map(|(held, content)| (&held.row, content, held.revision));
     let (stamps, blame) = row::blame(now.clone(), &content, previous);
-    let row = Row { state, stamps, blame };
+    let earlier_rules = crate::earlier_rules::after_write(draft.level(), layer, stored.as_deref())?;
+    let row = Row { state, stamps, blame, earlier_rules };
     draft.set_content(&key, row, content);
     Ok(())
 }

@@ -122,7 +122,7 @@ impl Step {
     }
 
     fn put(&self, key: Bytes, stamps: Vec<WriteStamp>) -> Op {
-        Space::CONFIG.put(key, Row { state: self.encode(), stamps, blame: vec![] }.encode())
+        Space::CONFIG.put(key, Row::new(self.encode(), stamps).encode())
     }
 }
 

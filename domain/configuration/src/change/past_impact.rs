@@ -55,7 +55,7 @@ fn compute(
     past: &HistoryEntry,
     request: Request<'_>,
 ) -> Result<Impact, Rejection> {
-    let row = |state: Bytes| Row { state, stamps: vec![past.stamp()], blame: vec![] };
+    let row = |state: Bytes| Row::new(state, vec![past.stamp()]);
     let items = past.record.items.iter().map(|item| Some((Key::decode(&item.key)?, item)));
     let items: Vec<_> =
         items.collect::<Option<_>>().ok_or(ConfigRejection::Unreadable { what: "a key" })?;

@@ -84,7 +84,7 @@ impl<'v> PastRows<'v> {
                 vec![self.stamp(last)?],
             );
             self.view.spend(state.as_ref().map_or(0, Bytes::len))?;
-            found.insert(key, state.map(|state| Row { state, stamps, blame: vec![] }));
+            found.insert(key, state.map(|state| Row::new(state, stamps)));
         }
         Ok(found)
     }

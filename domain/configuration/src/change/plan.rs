@@ -151,7 +151,7 @@ pub fn withdraw(call: Call<'_>, change: &ChangeId) -> Result<Txn, Rejection> {
     let mut ops = vec![delete(&Key::Waiting(change.clone()))];
     if view.cluster().level() >= level::WITHDRAWAL_MESSAGES {
         let stamps = vec![stamp(&author(call)?, now_ms, change)];
-        ops.push(put(&Key::Withdrawal, &Row { state: bytes::Bytes::new(), stamps, blame: vec![] }));
+        ops.push(put(&Key::Withdrawal, &Row::new(bytes::Bytes::new(), stamps)));
     }
     guarded_txn(&reader, ops, &[])
 }
@@ -565,7 +565,7 @@ fn propose(
         seen: vec![],
         intentions: rule_intention::of(&draft, set)?,
     };
-    let row = Row { state: waiting.encode(), stamps: vec![now], blame: vec![] };
+    let row = Row::new(waiting.encode(), vec![now]);
     let mut txn = guarded_txn(reader, vec![put(&key, &row)], &[])?;
     txn.compares.extend(key_guards);
     segment::mark_used(&draft, now_ms, &mut txn)?;
@@ -601,7 +601,7 @@ fn approve(
     let mut stamps = vec![stamp(caller, now_ms, change)];
     // They say when the change was proposed and approved by the others (`standing`).
     stamps.extend(review::dated_stamps(&held));
-    let row = Row { state: waiting.encode(), stamps, blame: vec![] };
+    let row = Row::new(waiting.encode(), stamps);
     guarded_txn(reader, vec![put(&Key::Waiting(change.clone()), &row)], &[])
 }
 

@@ -6,10 +6,13 @@ use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use meridian_alert_rules::{Scope, notice, thresholds};
 use meridian_core::rejection::Rejection;
 
+use crate::binding::plain_json;
 use crate::change::diff::{Difference, diff};
 use crate::change::sensitive::{Sensitive, masked_path};
+use crate::earlier_rules;
 use crate::format::json;
 use crate::key::Key;
 use crate::layer::{Layer, Target};
@@ -51,6 +54,8 @@ pub enum NoteKind {
     BecomesEmpty,
     /// Meridian reads the document, but not these fields of its schema.
     Ignored { schema: &'static str, fields: Vec<String> },
+    /// An alert rule does not mean what it means in Prometheus. The text names the rule.
+    UnlikePrometheus { text: String },
 }
 
 /// The notes of a change, each with the environments to which it applies.
@@ -177,6 +182,12 @@ impl Collector {
         {
             note(&Pointer::root(), kind);
         }
+        if purpose == Some(Purpose::AlertRules) {
+            for kind in unlike_prometheus(application, target, new) {
+                note(&Pointer::root(), kind);
+            }
+        }
+
         for (index, edited) in new.layers.iter().enumerate() {
             let Some(edit) = self.edits.get(&edited.layer) else { continue };
             if self.uncommented.contains(&edited.layer) {
@@ -216,6 +227,19 @@ fn ignored(
     let purpose = purpose.or(figures)?;
     let fields = purpose.new_ignored_fields(before, after);
     (!fields.is_empty()).then_some(NoteKind::Ignored { schema: purpose.schema(), fields })
+}
+
+fn unlike_prometheus(
+    application: &Application,
+    target: &Target,
+    rules: &Effective,
+) -> Vec<NoteKind> {
+    let environment = target.environment.as_ref().map_or("", Environment::as_str);
+    let scope = Scope { application: application.as_str().into(), environment: environment.into() };
+    let document = plain_json::from_value(&rules.template).unwrap_or_default();
+    let rules = thresholds::parse(&scope, &document, &earlier_rules::origins(rules)).content;
+    let texts = notice::of(&rules).into_iter().map(|(name, text)| format!("rule {name}: {text}"));
+    texts.map(|text| NoteKind::UnlikePrometheus { text }).collect()
 }
 
 fn has_comments(layer: Option<&Arc<DecodedRow>>) -> Result<bool, Rejection> {
@@ -296,6 +320,10 @@ impl Note {
                     "the file of {document} at {} is written anew, without its comments",
                     by.place
                 )
+            }
+            NoteKind::UnlikePrometheus { text } if shows_values => format!("{document}, {text}"),
+            NoteKind::UnlikePrometheus { .. } => {
+                format!("a rule of {document} has another meaning than in Prometheus")
             }
             NoteKind::BecomesEmpty => format!("{document} has no values any more {places}"),
             NoteKind::Ignored { schema, fields } => format!(

@@ -72,7 +72,7 @@ pub(super) fn ops(
     let (view, now_ms) = (reader.view(), stamp.at_ms);
     let used = exception_uses::put(view, record, passage, stamp);
     let key = Key::History { at_ms: now_ms, change: stamp.change.clone() };
-    let row = Row { state: record.encode(), stamps: vec![stamp.clone()], blame: vec![] };
+    let row = Row::new(record.encode(), vec![stamp.clone()]);
     let mut ops = vec![Space::CONFIG.put(key.encode(), row.encode())];
     ops.extend(used);
     // Removing records can rewrite large states, for which a kill switch has neither time nor space.

@@ -124,7 +124,7 @@ impl FeatureWrite for AddRemark {
             verdict: if self.declined.is_some() { Verdict::Declined } else { Verdict::Comment },
         });
         // The stamps say when others have proposed and approved it (`standing`).
-        let row = Row { state: waiting.encode(), stamps: dated_stamps(&held), blame: vec![] };
+        let row = Row::new(waiting.encode(), dated_stamps(&held));
         let put = Op::put(Space::CONFIG, Key::Waiting(self.change.clone()).encode(), row.encode());
         Ok(Txn::guarded(reader.guards()?, vec![put]))
     }

@@ -74,9 +74,7 @@ impl Edits {
         let Some(key) = may_lose.then(|| Key::decode(&item.key)).flatten() else { return Ok(()) };
 
         let state = layer_states::load(view, &item.key, Some(before))?.unwrap_or_default();
-        for link in
-            links::of_row(&key, &DecodedRow::new(0, Row { state, stamps: vec![], blame: vec![] }))?
-        {
+        for link in links::of_row(&key, &DecodedRow::new(0, Row::new(state, vec![])))? {
             self.lost_by_row.entry(item.key.clone()).or_default().insert(link.0.clone());
             if let Key::Content(layer) = &key {
                 self.lost.add(layer, link);

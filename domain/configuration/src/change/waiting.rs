@@ -271,11 +271,7 @@ impl<'m, 's, 'v> Repetition<'m, 's, 'v> {
         let mut proposed = Draft::over(reader);
         for (bytes, row) in &moved.rows {
             if let Some(was) = &row.was {
-                let row = was.clone().map(|state| Row {
-                    state,
-                    stamps: vec![now.clone()],
-                    blame: vec![],
-                });
+                let row = was.clone().map(|state| Row::new(state, vec![now.clone()]));
                 proposed.set(&decode(bytes)?, row);
             }
         }

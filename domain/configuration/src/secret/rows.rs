@@ -102,7 +102,7 @@ pub fn assumed(range: &Range) -> Result<Option<KeyValue>, Rejection> {
         .map_or_else(|_| Versions::default(), |edit| edit.versions);
     let (author, change) = ("".into(), ChangeId::new("assumed")?);
     let stamps = vec![WriteStamp { revision: 1, author, at_ms: 0, change }];
-    let value = Row { state: versions.encode(), stamps, blame: vec![] }.encode();
+    let value = Row::new(versions.encode(), stamps).encode();
     let (create_revision, mod_revision) = (1, 1);
     Ok(Some(KeyValue { key, value, create_revision, mod_revision, version: 1, lease: 0 }))
 }
@@ -189,7 +189,7 @@ pub fn delete_value(name: &SecretName, number: u32) -> Op {
 pub fn write_row(key: &Key, state: Option<Bytes>, now: WriteStamp) -> Op {
     match state {
         Some(state) => {
-            let row = Row { state, stamps: vec![now], blame: vec![] };
+            let row = Row::new(state, vec![now]);
             Op::put(Space::CONFIG, key.encode(), row.encode())
         }
         None => Op::delete(Space::CONFIG, KeyRange::single(key.encode())),

@@ -2,6 +2,7 @@
 //!
 //! Only new problems count: a document that an earlier version has stored can still be changed and repaired.
 
+use meridian_alert_rules::origin::Origins;
 use meridian_alert_rules::{Parsed, Scope, channels, escalation, thresholds};
 
 use super::purpose::Purpose;
@@ -30,7 +31,9 @@ pub type Exists<'e> = &'e dyn Fn(&str) -> bool;
 fn read(purpose: Purpose, effective: &Effective, exists: Exists<'_>) -> Option<Reading> {
     let json = || plain_json::from_value(&effective.template).ok();
     match purpose {
-        Purpose::AlertRules => Some(thresholds::parse(&Scope::default(), &json()?).into()),
+        Purpose::AlertRules => {
+            Some(thresholds::parse(&Scope::default(), &json()?, &Origins::default()).into())
+        }
         Purpose::NotificationChannels => {
             let mut parsed = channels::parse(&json()?);
             let subscriptions = parsed.content.iter().flat_map(channels::Channels::subscriptions);

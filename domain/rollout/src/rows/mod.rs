@@ -157,7 +157,7 @@ impl StoredRollout {
         if *self.responsible.author != *by {
             stamps.push(self.responsible.clone());
         }
-        let row = Row { state: self.encode(), stamps, blame: vec![] };
+        let row = Row::new(self.encode(), stamps);
         let put = Op::put(Space::CONFIG, self.key().encode(), row.encode());
         if self.ended_ms == 0 {
             return vec![put];

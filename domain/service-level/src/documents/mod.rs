@@ -17,7 +17,7 @@ use meridian_schema::format::duration;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
-pub use self::query::{Queries, Query, WINDOW_LABEL};
+pub use self::query::{Queries, Query, Scrapes, WINDOW_LABEL};
 use crate::budget::{Action, PolicyStep};
 use crate::burn::{BurnAlert, Ratio, Severity, usual_alerts};
 use crate::calendar::{self, Period};

@@ -24,6 +24,35 @@ pub struct Queries {
     pub needs_errors: bool,
     /// Whether the document has rates, which earlier versions took for events.
     pub(crate) has_rates: bool,
+    pub scrapes: Scrapes,
+}
+
+/// How the counters of the two queries reach Prometheus. This decides what a gap can mean.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scrapes {
+    /// Failures have their own series, so a gap cannot look like a failure.
+    Together,
+    /// A bucket and the count of a histogram. They lose the same events in a common gap.
+    Histogram,
+    /// Different metrics or jobs. Each good event that was not scraped would look like a failure.
+    Apart,
+}
+
+impl Scrapes {
+    fn of(good: &Query, total: &Query) -> Self {
+        let (good, total) = (events::metrics(&good.0), events::metrics(&total.0));
+        let is_bucket = |(name, job): &(&str, Option<String>)| {
+            let count = name.strip_suffix("_bucket").map(|family| format!("{family}_count"));
+            count.is_some_and(|count| total.iter().any(|it| it.0 == count && it.1 == *job))
+        };
+        if good.iter().all(|metric| total.contains(metric)) {
+            Self::Together
+        } else if good.iter().all(is_bucket) {
+            Self::Histogram
+        } else {
+            Self::Apart
+        }
+    }
 }
 
 impl Queries {
@@ -39,7 +68,16 @@ impl Queries {
         let (total, has_rates) = Query::parse("totalQuery", events::without_default(total))?;
         let needs_errors = counts_bad || events::subtracts(&part.0);
         let has_rates = has_rates || part_has_rates;
-        Ok(Self { endpoint: endpoint.into(), part, counts_bad, total, needs_errors, has_rates })
+        let scrapes = if needs_errors { Scrapes::Together } else { Scrapes::of(&part, &total) };
+        Ok(Self {
+            endpoint: endpoint.into(),
+            part,
+            counts_bad,
+            total,
+            needs_errors,
+            has_rates,
+            scrapes,
+        })
     }
 
     /// The name of `part` for people.

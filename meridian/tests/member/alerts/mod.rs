@@ -3,6 +3,7 @@
 mod changes;
 mod owners;
 mod permissions;
+mod rule_files;
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::sync::Arc;
@@ -211,7 +212,7 @@ fn series(value: &str) -> Value {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_alert_is_delivered_until_it_ends() {
     let test = Test::start().await;
-    test.outside.lock().result = series("NaN");
+    test.outside.lock().result = series("unreadable");
     test.until(|outside| outside.queries > 1).await;
     // Only that the query has no answer is noticed.
     let alerts = test.get("/v1/alerts").await;

@@ -114,6 +114,7 @@ fn the_data_directory_of_the_second_release_opens() {
     let rules = does("config layer checkout/alert-thresholds");
     assert!(rules.contains("four:"), "{rules}");
     does("config set checkout/alert-thresholds /groups/0/interval 30s --break-glass -m repair");
+    assert!(does("alert list -o json").contains("it waits five minutes"));
     member.kill();
     member.spawn();
     assert_eq!(member.run_ok("ann", "-o simple kv get after"), "after\nbackup\n");

@@ -119,7 +119,7 @@ pub(in crate::change) fn put(
     // People have approved the range of a forecast, so its steps do not wait for a review.
     let is_reviewed = used.review.is_some() || exception == Exception::ForecastScaling;
     let key = Key::Exception { is_reviewed, change: stamp.change.clone(), at_ms: stamp.at_ms };
-    let row = Row { state: used.encode(), stamps: vec![stamp.clone()], blame: vec![] };
+    let row = Row::new(used.encode(), vec![stamp.clone()]);
     Some(Space::CONFIG.put(key.encode(), row.encode()))
 }
 
@@ -200,7 +200,7 @@ impl FeatureWrite for ReviewException {
             let text = self.text.trim().into();
             used.review = Some(Review { reviewer: author(call)?, at_ms: call.now_ms, text });
             let stamps = held.kept_stamp().into_iter().collect();
-            let row = Row { state: used.encode(), stamps, blame: vec![] };
+            let row = Row::new(used.encode(), stamps);
             let reviewed = Key::Exception { is_reviewed: true, change, at_ms };
             ops.push(Space::CONFIG.delete(key.encode()));
             ops.push(Space::CONFIG.put(reviewed.encode(), row.encode()));

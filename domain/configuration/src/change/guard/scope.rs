@@ -88,7 +88,7 @@ pub(in crate::change) fn rollout(record: &Record, stamp: &WriteStamp) -> Option<
     let reason = if record.reason.trim().is_empty() { "" } else { "given" };
     let items = record.items.iter().map(name).collect();
     let record = Record { items, reason: reason.into(), ..record.clone() };
-    let row = Row { state: record.encode(), stamps: vec![stamp.clone()], blame: vec![] };
+    let row = Row::new(record.encode(), vec![stamp.clone()]);
     Some(Space::COMPLIANCE.put(rollout_key(stamp.at_ms, stamp.change.as_str()), row.encode()))
 }
 
