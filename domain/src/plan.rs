@@ -183,7 +183,7 @@ fn plan_feature(call: Call<'_>, write: &dyn FeatureWrite) -> Result<Txn, Rejecti
     if is_automatic {
         halt::check(view)?;
     }
-    let mut txn = change::guard::enforce(call, write.reach(view), write.plan(call)?)?;
+    let mut txn = change::guard::joined_writes::plan(call, write)?;
     if is_automatic {
         halt::guard(&mut txn);
     }

@@ -113,6 +113,21 @@ fn describe_set(verb: &str, set: &ChangeSet) -> Description {
     Description::listing(&format!("{verb} the {kind} {}", set.id), parts).because(&set.reason)
 }
 
+impl ChangeSet {
+    /// The number of edits of an earlier proposal whose target this one does not edit.
+    pub fn dropped_edits(&self, earlier: &Self) -> usize {
+        let target = |edit: &Edit| match edit {
+            Edit::SetPath { layer, pointer, .. } | Edit::UnsetPath { layer, pointer } => {
+                format!("{layer}#{pointer}")
+            }
+            Edit::SetEnvironment { name, .. } => name.to_string(),
+            _ => describe_edit(edit),
+        };
+        let targets: std::collections::BTreeSet<String> = self.edits.iter().map(target).collect();
+        earlier.edits.iter().filter(|edit| !targets.contains(&target(edit))).count()
+    }
+}
+
 /// Paths inside documents are left out: their names can be data, which auditors may not read.
 fn describe_edit(edit: &Edit) -> String {
     match edit {

@@ -15,8 +15,10 @@
 use std::str::FromStr;
 use std::sync::Arc;
 
+use meridian_core::hex::hex;
 use meridian_core::text::excerpt;
 use meridian_core::{level, limits, text_encoding};
+use sha2::{Digest as _, Sha256};
 
 use crate::rejection::ConfigRejection;
 
@@ -171,6 +173,21 @@ impl SecretName {
             key: SecretKey::new(key)?,
             environment: None,
         })
+    }
+
+    /// The last part of the name of the secret that stores a key of another system below `path`.
+    /// It is the key itself if that is valid, and otherwise a similar text with a hash of the key.
+    /// Stored secrets depend on this result, so it must never change.
+    pub fn part_for_key(path: &str, key: &str) -> Box<str> {
+        let used = path.split_once('/').map_or(0, |(_, rest)| rest.len() + 1);
+        let room = SECRET_KEY_BYTES_MAX.saturating_sub(used).min(limits::CONFIG_NAME_BYTES_MAX);
+        if is_part_of_secret(key) && key.len() <= room {
+            return key.into();
+        }
+
+        let hash = format!("_{:.8}", hex(Sha256::digest(key)));
+        let similar = key.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '_' });
+        similar.take(room.saturating_sub(hash.len())).chain(hash.chars()).collect()
     }
 
     /// The same secret for another environment.

@@ -238,6 +238,11 @@ impl<'v> RowReader<'v> {
         self.view
     }
 
+    /// Rows of another space at the same revision. They are not remembered.
+    pub fn rows_of(&self, space: Space, range: KeyRange) -> Result<Vec<KeyValue>, Rejection> {
+        space.rows_at(self.view, range, self.at)
+    }
+
     fn range(&self, range: KeyRange) -> Result<Vec<(Bytes, Arc<DecodedRow>)>, Rejection> {
         let range = Range { revision: self.at, ..Range::of(Space::CONFIG, range) };
         let found: Result<Vec<_>, Rejection> = self.view.range(&range).and_then(|found| {
@@ -517,6 +522,12 @@ impl<'s, 'v> Draft<'s, 'v> {
     /// Remembers that a [setting of another feature](Key::Setting) changes.
     pub fn add_setting(&mut self, setting: ChangedRow) {
         self.settings.push(setting);
+    }
+
+    /// Removes the item of a setting, so that a further write can extend it.
+    pub(crate) fn take_setting(&mut self, key: &Bytes) -> Option<ChangedRow> {
+        let index = self.settings.iter().position(|setting| setting.key == *key)?;
+        Some(self.settings.remove(index))
     }
 
     pub fn settings(&self) -> &[ChangedRow] {

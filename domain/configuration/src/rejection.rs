@@ -190,7 +190,7 @@ rejections! {
         NotProposable => Invalid "CHANGE_NOT_PROPOSABLE", "send it without the header; propose edits of configuration with Propose";
         /// A row of a waiting direct write has changed.
         #[error("meridian: {what} or its keys have changed since the proposal")]
-        PreparedMoved { what: String } => Conflict "CHANGE_MOVED", "repeat the command that proposed it, with the same name of the change";
+        PreparedMoved { what: String } => Conflict "CHANGE_MOVED", "repeat the command that proposed it, with the same name of the change; if the change has several writes, withdraw it and repeat them all";
         #[error("meridian: tenant {tenant:?} has protected or frozen environments, and has not agreed to an exchange with {other:?}")]
         ExchangeNotAgreed { tenant: String, other: String } => Precondition "TENANT_SWAP_NOT_AGREED",
             "`meridian tenant allow-swap NAME OTHER --propose` asks its approvers; the agreement is valid for an hour";

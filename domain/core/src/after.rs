@@ -71,7 +71,8 @@ impl Overlay for After<'_> {
 
     fn read(&self, range: &Range) -> Result<RangeReply, Rejection> {
         let space = range.space;
-        if self.written(space).next().is_none() && !self.deletes(space) {
+        let is_past = (1..=self.view.revision()).contains(&range.revision);
+        if is_past || (self.written(space).next().is_none() && !self.deletes(space)) {
             return self.view.range(range);
         }
         let own = self.rows.range((space.0, range.range.start.clone())..);

@@ -59,7 +59,7 @@ pub struct StoredValue {
 }
 
 impl StoredValue {
-    fn of(view: &dyn View, secret: AppliedSecret) -> Result<Self, Rejection> {
+    pub(crate) fn of(view: &dyn View, secret: AppliedSecret) -> Result<Self, Rejection> {
         let sealed = rows::sealed_value(view, &secret.name, secret.version.number)?;
         let unreadable = |why: &str| SecretRejection::Unreadable {
             name: secret.name.to_string(),
@@ -104,29 +104,6 @@ impl Read for ReadValue {
 
     fn is_heavy(&self, _: &dyn View) -> bool {
         false
-    }
-}
-
-/// Reads a version that may be deleted, without inheritance. It is only for [dropped keys](crate::object::ObjectKey::is_dropped).
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ReadDropped(pub ReadValue);
-
-impl Read for ReadDropped {
-    type Answer = StoredValue;
-
-    fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
-        self.0.required_permissions(view, caller)
-    }
-
-    fn answer(&self, call: Call<'_>) -> Result<StoredValue, Rejection> {
-        let ReadValue { name, selector } = &self.0;
-        let (versions, _) = rows::versions(call.view, name)?;
-        let version = versions.find(*selector).map_err(|why| rows::rejected(name, why))?.clone();
-        StoredValue::of(call.view, AppliedSecret { name: name.clone(), version })
-    }
-
-    fn revealed_keys(&self, view: &dyn View) -> Result<KeyRanges, Rejection> {
-        self.0.revealed_keys(view)
     }
 }
 

@@ -522,7 +522,8 @@ fn an_object_has_all_keys_at_one_revision() {
     }
     let read = |path: &str, version| {
         let environment = Some(Environment::new("prod").unwrap());
-        let object = fixture.read(&ReadObject { path: path.into(), environment, version }).unwrap();
+        let read = ReadObject { path: path.into(), environment, version, lists_versions: false };
+        let object = fixture.read(&read).unwrap();
         let keys = object.keys.iter();
         keys.map(|key| format!("{}={}", key.key, key.secret.name)).collect::<Vec<_>>()
     };

@@ -18,11 +18,12 @@ Command = Sequence[str | Path]
 
 @dataclass
 class Setting:
-    """Where clients are installed, where they may write, and their variables."""
+    """Where clients are installed, where they may write, their variables, and the command line of Meridian."""
 
     folder: Path
     scratch: Path
     variables: dict[str, str]
+    meridian: Callable[[str], str]
 
     def run(self, command: Command, code: int = 0, folder: Path | None = None, **more: str) -> str:
         """Runs a program of a client, and returns its output. An empty variable is removed."""
@@ -91,6 +92,12 @@ def command_line(setting: Setting) -> None:
     vault("kv put secret/cli/db user=only")
     vault("kv rollback -version=3 secret/cli/db")
     assert vault("kv get -field=.dockerconfigjson secret/cli/db") == "first"
+    # The first write to a namespace can be rolled back.
+    inherited = json.loads(vault("kv get -format=json secret/shop/db"))["data"]
+    vault("kv put secret/shop/db password=typo")
+    vault(f"kv rollback -version={inherited['metadata']['version']} secret/shop/db")
+    assert json.loads(vault("kv get -format=json secret/shop/db"))["data"]["data"] == inherited["data"]
+    assert "waiting_change" in vault("kv put -header=meridian-propose=cli secret/cli/proposed key=new")
     # A deletion that uncovers inherited keys has a body, with a warning.
     vault("kv patch secret/shop/db password=own")
     assert "inherits these keys" in vault("delete -format=json secret/data/shop/db")
@@ -98,6 +105,8 @@ def command_line(setting: Setting) -> None:
     assert vault("kv get -field=password secret/shop/db") == "second"
     vault("kv delete secret/cli/db")
     assert "No data found" in vault("kv get -field=user secret/cli/db", 2)
+    vault("kv undelete -versions=5 secret/cli/db")
+    assert vault("kv get -field=user secret/cli/db") == "app"
     vault("kv metadata delete secret/cli/db")
     assert "No value found" in vault("kv get secret/cli/db", 2)
     assert "--vault-mounts" in vault("kv get unknown/cli/db", 2)
@@ -112,7 +121,7 @@ def opentofu(setting: Setting) -> None:
 
     def tofu(line: str, password: str = "first") -> str:
         variables = {"TF_CLI_CONFIG_FILE": str(folder / "settings"), "TF_VAR_password": password, "TERRAFORM_VAULT_AUTH_JWT": jwt}
-        return setting.run([conda / "bin/tofu", *line.split()], 0, folder, VAULT_TOKEN="", CHECKPOINT_DISABLE="1", **variables)
+        return setting.run([conda / "bin/tofu", *line.split()], 0, folder, VAULT_TOKEN="", VAULT_NAMESPACE="", CHECKPOINT_DISABLE="1", **variables)
 
     tofu("init")
     for password in ("first", "second"):
@@ -120,7 +129,8 @@ def opentofu(setting: Setting) -> None:
         # The exit code is 2 if the plan is not empty.
         tofu("plan -detailed-exitcode", password)
     assert json.loads(tofu("output -raw read")) == {"password": "second", "port": 5432}
-    assert "3 destroyed" in tofu("destroy -auto-approve")
+    assert [setting.meridian(f"secret get terraform/shared/key{place}").strip() for place in ("", "@prod")] == ["second", "first"]
+    assert "5 destroyed" in tofu("destroy -auto-approve")
 
 
 def ansible(setting: Setting) -> None:
@@ -149,7 +159,7 @@ def spring(setting: Setting) -> None:
 
 
 def compared(setting: Setting) -> None:
-    comparison.run(setting.conda() / "bin/vault", setting.variables)
+    comparison.run(setting.conda() / "bin/vault", setting.variables, lambda change: setting.meridian(f"change apply {change}"))
 
 
 CLIENTS: dict[str, Callable[[Setting], None]] = {

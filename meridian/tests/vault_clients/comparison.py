@@ -1,6 +1,7 @@
 """Sends the same random requests to a member and to `vault server -dev`, and compares the answers.
 
-The differences in docs/vault.md are left out: bodies of errors, times, and earlier versions with a key that was deleted since.
+The differences in docs/vault.md are left out: bodies of errors, and times. Every second sequence uses a namespace of
+Meridian, and every fourth one a proposal, which is applied at its end.
 """
 
 import http.client
@@ -11,6 +12,7 @@ import ssl
 import subprocess
 import time
 import urllib.parse
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +20,7 @@ from member import START_SECONDS, free_ports, stop
 
 SEQUENCES, REQUESTS = int(os.environ.get("VAULT_SEQUENCES", "20")), 100
 PATHS = ["", "/a", "/a/b", "/a/b/c", "/ab", "/d/e"]
-KEYS = ["user", "value", "DB_PASSWORD", ".env", "x.y-z"]
+KEYS = ["user", "value", "DB_PASSWORD", ".env", "x.y-z", "ConnectionStrings:Default", "servers[0].password", "a/b", "ä @*", "", "-", "k" * 200]
 VALUES = ["", "text", "5432", "ä\n\"", 5432, -1.5, True, None, [1, "a"], {"n": 1}, {"m": {"k": None}, "n": "x"}]
 Request = tuple[str, str, Any]
 
@@ -26,11 +28,12 @@ Request = tuple[str, str, Any]
 class Server:
     def __init__(self, connection: http.client.HTTPConnection, base: str, token: str) -> None:
         self.connection, self.base, self.token = connection, base, token
+        self.headers: dict[str, str] = {}
 
     def send(self, method: str, path: str, body: Any) -> tuple[int, Any]:
         kind = "application/merge-patch+json" if method == "PATCH" else "application/json"
         text = None if body is None else json.dumps(body)
-        self.connection.request(method, self.base + path, text, {"X-Vault-Token": self.token, "Content-Type": kind})
+        self.connection.request(method, self.base + path, text, {"X-Vault-Token": self.token, "Content-Type": kind} | self.headers)
         response = self.connection.getresponse()
         return response.status, json.loads(response.read() or "{}")
 
@@ -53,6 +56,8 @@ def request(chance: random.Random, folder: str) -> Request:
         (10, ("PATCH", f"data/{path}", {"data": data or {"user": None}, "options": options})),
         (25, ("GET", f"data/{path}", None)),
         (8, ("GET", f"data/{path}?version={chance.randrange(5)}", None)),
+        (5, ("GET", f"subkeys/{path}?version={chance.randrange(3)}&depth={chance.randrange(3)}", None)),
+        (6, ("POST", f"undelete/{path}", {"versions": chance.sample(range(1, 6), 3)})),
         (8, ("GET", f"metadata/{path}", None)),
         (10, ("LIST", f"metadata/{chance.choice([folder, path])}", None)),
         (6, ("DELETE", f"data/{path}", None)),
@@ -68,25 +73,63 @@ def has_only_metadata(vault: Server, path: str) -> bool:
     return bool(status == 200 and found["data"]["current_version"] == 0)
 
 
-def compare(member: Server, vault: Server) -> None:
-    gone = 0
+def compare_last(member: Server, vault: Server, sent: list[Request]) -> None:
+    method, path, _ = sent[-1]
+    (status, found), (expected_status, expected) = member.send(*sent[-1]), vault.send(*sent[-1])
+    if status == 202 and expected_status in (200, 204):
+        return
+    if status == 404 and method == "PATCH" and (expected_status == 404 or has_only_metadata(vault, path)):
+        return
+
+    same_path = [one for one in sent if one[0] != "GET" and one[1].partition("/")[2] == path.partition("/")[2].partition("?")[0]]
+    assert (status, comparable(found.get("data"))) == (expected_status, comparable(expected.get("data"))), (
+        f"{sent[-1]} after {same_path}:\nMeridian {status} {found}\nVault {expected_status} {expected}")
+
+
+def compare(member: Server, vault: Server, apply: Callable[[str], object]) -> None:
     for seed in range(SEQUENCES):
-        chance, sent = random.Random(seed), []
+        chance, folder, sent = random.Random(seed), f"s{seed}", []
+        member.headers = {"X-Vault-Namespace": "prod"} if seed % 2 else {}
+        if seed % 4 == 3:
+            member.headers["meridian-propose"] = folder
         for _ in range(REQUESTS):
-            sent.append(request(chance, f"s{seed}"))
-            (status, found), (expected_status, expected) = member.send(*sent[-1]), vault.send(*sent[-1])
-            if (status, expected_status) == (400, 200) and "cannot be read any more" in str(found):
-                gone += 1
-                continue
-            if status == 404 and sent[-1][0] == "PATCH" and (expected_status == 404 or has_only_metadata(vault, sent[-1][1])):
-                continue
-            same_path = [one for one in sent if one[0] != "GET" and one[1].partition("/")[2] == sent[-1][1].partition("/")[2].partition("?")[0]]
-            assert (status, comparable(found.get("data"))) == (expected_status, comparable(expected.get("data"))), (
-                f"seed {seed}, {sent[-1]} after {same_path}:\nMeridian {status} {found}\nVault {expected_status} {expected}")
-    print(f"comparison: {SEQUENCES * REQUESTS} requests, of which {gone} read an earlier version that only Vault has")
+            sent.append(request(chance, folder))
+            compare_last(member, vault, sent)
+
+        if member.headers.pop("meridian-propose", None):
+            assert member.send("LIST", f"metadata/{folder}", None)[0] == 404
+            apply(folder)
+        for path in PATHS:
+            for version in range(12):
+                compare_last(member, vault, [*sent, ("GET", f"data/{folder}{path}?version={version}", None)])
 
 
-def run(program: Path, variables: dict[str, str]) -> None:
+def check_inheritance(member: Server) -> None:
+    """Vault inherits nothing, so a model says what `prod` reads. Each of its last versions must keep the values that were read."""
+    for seed in range(SEQUENCES):
+        chance, path, sent = random.Random(seed), f"data/inherited/s{seed}", []
+        own: dict[str, dict[str, str]] = {"": {}, "prod": {}}
+        seen: dict[int, dict[str, str]] = {}
+        for step in range(1, 31):
+            namespace = chance.choice(["", "", "prod"])
+            data = {key: chance.choice("xyz") for key in chance.sample(["a", "value", "c:d"], chance.randint(1, 3))}
+            member.headers = {"X-Vault-Namespace": namespace}
+            is_deletion = namespace == "" and chance.random() < 0.15
+            sent.append((namespace, None if is_deletion else data))
+            assert member.send("DELETE" if is_deletion else "PUT", path, {"data": data})[0] in (200, 204), sent
+            own[namespace] = {} if is_deletion else data
+
+            member.headers = {"X-Vault-Namespace": "prod"}
+            if expected := own[""] | own["prod"]:
+                found = member.send("GET", path, None)[1]["data"]
+                version = found["metadata"]["version"]
+                assert found["data"] == expected == seen.setdefault(version, expected) and version == max(seen), (sent, seen, found)
+            for version in sorted(seen)[-10:] if step % 6 == 0 else []:
+                status, answer = member.send("GET", f"{path}?version={version}", None)
+                assert status == 200 and answer["data"]["data"] == seen[version], (sent, seen, version, answer)
+
+
+def run(program: Path, variables: dict[str, str], apply: Callable[[str], object]) -> None:
     port = free_ports(1)[0]
     command = [str(program), "server", "-dev", "-dev-no-store-token", "-dev-root-token-id=root", f"-dev-listen-address=127.0.0.1:{port}"]
     own = {name: value for name, value in variables.items() if not name.startswith("VAULT_")}
@@ -99,7 +142,9 @@ def run(program: Path, variables: dict[str, str]) -> None:
             time.sleep(0.5)
         tls = ssl.create_default_context(cafile=variables["VAULT_CACERT"])
         connection = http.client.HTTPSConnection(urllib.parse.urlsplit(variables["VAULT_ADDR"]).netloc, context=tls)
-        compare(Server(connection, "/v1/secret/", Path(variables["JWT_FILE"]).read_text()), vault)
+        member = Server(connection, "/v1/secret/", Path(variables["JWT_FILE"]).read_text())
+        compare(member, vault, apply)
+        check_inheritance(member)
     finally:
         stop(process)
 

@@ -26,7 +26,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory(prefix="meridian-vault-") as scratch:
         member = Member(given.program.resolve(), Path(scratch))
         try:
-            setting = Setting((given.folder or Path(scratch)).resolve(), Path(scratch), member.prepare())
+            setting = Setting((given.folder or Path(scratch)).resolve(), Path(scratch), member.prepare(), member.run)
             for name in given.only or CLIENTS:
                 try:
                     CLIENTS[name](setting)

@@ -30,7 +30,7 @@ use meridian_domain::query::Read;
 use meridian_domain::revision::Revision;
 use meridian_domain::rollout::Status as RolloutStatus;
 use meridian_domain::rollout::request::{ActiveRollouts, OvertakenRollouts};
-use meridian_domain::view::ClusterView as _;
+use meridian_domain::view::{ClusterView as _, View};
 use meridian_member::changes::{Changes, Purpose, ReceivedChange, stored_hash};
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::request::RequestContext;
@@ -325,6 +325,7 @@ impl ChangeService for ChangeApi {
         let (applied, mut warnings) = written.await?;
         warnings.extend(notes);
         let tenant = self.pipeline.known_tenant(&ctx)?;
+        warnings.extend(replacement_warning(&tenant.view(), &change.set, applied.revision));
         let hash = self.hashes(&ctx, Some(change.set.id.clone())).await.into_values().next();
         let hash = hash.unwrap_or_else(|| stored_hash(&tenant, &change.set));
         let (id, revision) = (change.set.id.to_string(), applied.revision);
@@ -525,4 +526,17 @@ impl ChangeService for ChangeApi {
         let revision = self.pipeline.write(&ctx, Intent::feature(review)).await?.revision;
         Ok(Response::new(v1::ReviewExceptionResponse { revision }))
     }
+}
+
+/// A proposal replaces the waiting change with its name. Its author may have meant to add to it.
+fn replacement_warning(view: &dyn View, set: &ChangeSet, written: Revision) -> Option<String> {
+    let earlier = read_waiting(&RowReader::at(view, written - 1), &set.id).ok()?;
+    let dropped = set.dropped_edits(&earlier.set);
+    (dropped > 0).then(|| {
+        format!(
+            "this proposal replaces the waiting change {}, and drops {dropped} of its edits; \
+             to keep them, propose all edits together with `meridian change create`",
+            set.id
+        )
+    })
 }

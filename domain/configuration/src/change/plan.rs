@@ -18,6 +18,7 @@ use meridian_core::view::View;
 
 use crate::binding::rows::KeyBindingState;
 use crate::change::guard::approvals::{self, Tally};
+use crate::change::guard::prepared_write::PreparedWrite;
 use crate::change::guard::{self, Claim, exception_uses, scope};
 use crate::change::history::{self, ChangedRow, Record};
 use crate::change::impact::{Effect, Impact, MaySee, ViolationSource, impact, impact_with_notes};
@@ -385,7 +386,7 @@ fn commit(
     let mut ops =
         [row_ops(reader, &draft)?, layer_states::store(&draft, &mut items, &now)?].concat();
     let (more_guards, more_ops) = match set.prepared() {
-        Some(write) => write.rest(),
+        Some(writes) => PreparedWrite::rest(&writes),
         None => (key_guards, secret::value_ops(reader, &draft, set)?),
     };
     ops.extend(more_ops);

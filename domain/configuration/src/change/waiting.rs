@@ -168,8 +168,9 @@ pub(crate) fn conflicts(
     reader: &RowReader<'_>,
     waiting: &WaitingChange,
 ) -> Result<Vec<String>, Rejection> {
-    if let Some(write) = waiting.set.prepared() {
-        return Ok(write.check(reader.view()).err().iter().map(ToString::to_string).collect());
+    if let Some(writes) = waiting.set.prepared() {
+        let moved = writes.iter().filter_map(|write| write.check(reader.view()).err());
+        return Ok(moved.map(|why| why.to_string()).collect());
     }
     let moved = MovedRows::of(reader, waiting)?;
     let (now, mut found) = (waiting.stamp(), vec![]);

@@ -13,7 +13,6 @@ use meridian_core::rejection::Rejection;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
-use super::ObjectKey;
 use super::state::ObjectState;
 use super::write::ObjectWrite;
 
@@ -26,9 +25,6 @@ pub struct ReadInheritance(pub ObjectWrite);
 pub struct Inheritance {
     /// The keys that the environment inherits.
     pub inherited: Vec<Box<str>>,
-    /// Those of them that a write can leave out if it repeats their values. The caller may reveal them: otherwise a write would confirm a
-    /// guess.
-    pub comparable: Vec<ObjectKey>,
     /// The environments below this one that have values of their own, with these keys.
     pub overridden: BTreeMap<Environment, Vec<Box<str>>>,
 }
@@ -49,10 +45,7 @@ impl Read for ReadInheritance {
         let mut found = Inheritance::default();
         for key in state.keys.iter().filter(|key| key.secret.name.environment != *environment) {
             let here = key.secret.name.at(environment.clone());
-            found.inherited.extend(is_visible(&here).then(|| key.key.clone()));
-            if may(Verb::Reveal, &here) && !state.is_whole_name(key) {
-                found.comparable.push(key.clone());
-            }
+            found.inherited.extend(is_visible(&here).then(|| key.spelling.clone()));
         }
         let resolver = Resolver::new(&reader);
         for (name, key) in state.secrets()? {
@@ -63,7 +56,7 @@ impl Read for ReadInheritance {
             let is_below =
                 environment.as_ref().is_none_or(|own| own != other && lineage.contains(own));
             if is_below && state.current(&lineage, &name)?.is_some_and(|it| it.name == name) {
-                found.overridden.entry(other.clone()).or_default().push(key);
+                found.overridden.entry(other.clone()).or_default().push(state.spelling(&key));
             }
         }
         Ok(found)

@@ -9,11 +9,16 @@
 //! has no values. They are read afterwards by the ids of these versions, which never change.
 //!
 //! An object that a client of Vault has [written](mod@write) also has an [`ObjectRecord`], with versions of the whole object.
+//!
+//! A read with the name of a proposal includes the writes that its caller has proposed under that
+//! name, because Terraform reads each object after writing it.
 
+mod history;
 pub mod inheritance;
 mod record;
 mod rejection;
 mod state;
+pub mod value;
 pub mod write;
 
 use std::collections::BTreeSet;
@@ -21,12 +26,13 @@ use std::collections::BTreeSet;
 use meridian_access::filter::{VisibleRange, allowed_part, filter};
 use meridian_access::principal::{Caller, Principal};
 use meridian_access::request::{Call, Read, Required};
+use meridian_configuration::change::guard::joined_writes::proposed_state;
 use meridian_configuration::layer::Place;
 use meridian_configuration::name::{Environment, SecretName};
 use meridian_configuration::paths::{any_key, path, secret_path};
 use meridian_configuration::reader::RowReader;
-use meridian_configuration::secret::SecretRejection;
 use meridian_configuration::secret::resolve::AppliedSecret;
+use meridian_configuration::secret::{SecretRejection, rows};
 use meridian_configuration::visibility::Visibility;
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::kv::Range;
@@ -36,6 +42,7 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 use meridian_secret_value::{Label, Selector, VersionRejection, Versions};
 
+use self::record::RecordedKey;
 pub use self::record::{ObjectRecord, ObjectVersion};
 pub use self::rejection::ObjectRejection;
 use self::state::ObjectState;
@@ -52,19 +59,28 @@ pub struct ReadObject {
     pub environment: Option<Environment>,
     /// The number of a version; `None` is the present one.
     pub version: Option<u32>,
+    /// Whether the answer has all earlier versions, also those that the stored record lacks.
+    pub lists_versions: bool,
 }
 
 /// A key of an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ObjectKey {
+    /// The last part of the name of its secret.
     pub key: Box<str>,
+    /// The key for clients. It differs if it is no valid part of a name.
+    pub spelling: Box<str>,
     pub secret: AppliedSecret,
     /// All versions of the secret.
     pub versions: Versions,
     /// Whether the value is no text, so that the secret contains its JSON.
     pub is_json: bool,
-    /// Whether a later version of the object has left the key out. Its secret is deleted, but a rollback needs the value.
-    pub is_dropped: bool,
+}
+
+impl ObjectKey {
+    fn recorded(&self) -> RecordedKey {
+        RecordedKey { number: self.secret.version.number, is_json: self.is_json }
+    }
 }
 
 /// The keys that the caller may reveal.
@@ -73,8 +89,12 @@ pub struct SecretObject {
     pub keys: Vec<ObjectKey>,
     /// The number of keys that the caller may not reveal.
     pub hidden: usize,
-    /// Whether this is an earlier version in an environment that inherits keys. It has only those of the environment itself.
+    /// Whether this is an earlier version that was recorded without its inherited keys.
     pub lacks_inherited: bool,
+    /// Whether the object is a single secret, whose versions are those of the object.
+    pub is_whole: bool,
+    /// Whether the answer includes writes that wait for approval.
+    pub is_proposed: bool,
     /// The number of this version of the object.
     pub version: u64,
     /// The record of the object in this environment, if a client of Vault has written it.
@@ -82,15 +102,9 @@ pub struct SecretObject {
 }
 
 impl SecretObject {
-    /// Whether the path of the object is the whole name of a secret, whose versions are then those of the object.
-    pub fn is_whole(&self) -> bool {
-        self.record.as_ref().is_none_or(|record| record.versions.is_empty())
-            && matches!(self.keys.as_slice(), [only] if &*only.key == WHOLE)
-    }
-
     /// What the record says about this version.
     pub fn recorded(&self) -> Option<&ObjectVersion> {
-        self.record.as_ref()?.versions.iter().find(|one| one.number == self.version)
+        self.record.as_ref()?.find(self.version)
     }
 }
 
@@ -142,6 +156,63 @@ impl ReadObject {
         Err(Rejection::Forbidden { needs: Box::new(path(Verb::Reveal, at)) })
     }
 
+    /// The requested version, as far as the caller may see it.
+    fn object(
+        &self,
+        call: Call<'_>,
+        state: &ObjectState<'_, '_>,
+        applied: &[ObjectKey],
+        is_proposed: bool,
+    ) -> Result<SecretObject, Rejection> {
+        let (keys, hidden) = self.revealable(call, state.keys.clone(), applied, is_proposed);
+        let (version, record) =
+            (state.version(&keys), state.record().map(|(record, _)| record.clone()));
+        let is_whole = record.as_ref().is_none_or(|record| record.versions.is_empty())
+            && matches!(keys.as_slice(), [only] if &*only.key == WHOLE && u64::from(only.secret.version.number) == version);
+        let mut object = SecretObject {
+            keys,
+            hidden,
+            lacks_inherited: false,
+            is_whole,
+            is_proposed,
+            version,
+            record,
+        };
+
+        // Without a record, a caller who sees only some keys has other version numbers.
+        let earlier = self.version.filter(|number| u64::from(*number) != version);
+        if (self.lists_versions || earlier.is_some())
+            && !is_whole
+            && version == state.version(&state.keys)
+        {
+            let record = state.completed_record(0)?;
+            if !record.versions.is_empty() {
+                object.record = Some(record);
+            }
+        }
+
+        let is_forbidden = object.keys.is_empty() && hidden > 0;
+        if let Some(number) = earlier
+            && !is_forbidden
+        {
+            object.version = number.into();
+            object.lacks_inherited = !is_whole
+                && object.keys.iter().any(|key| key.secret.name.environment != self.environment)
+                && object
+                    .record
+                    .as_ref()
+                    .is_some_and(|it| !it.extension.inherited.contains_key(&object.version));
+            let keys = self.earlier_keys(state, &object, number)?;
+            (object.keys, object.hidden) = self.revealable(call, keys, applied, is_proposed);
+        }
+
+        if object.keys.is_empty() && object.hidden > 0 {
+            let needs = path(Verb::Reveal, self.permission_path());
+            return Err(Rejection::Forbidden { needs: Box::new(needs) });
+        }
+        Ok(object)
+    }
+
     /// The keys of another version than the present one. None if the version never existed, or was deleted.
     fn earlier_keys(
         &self,
@@ -149,7 +220,7 @@ impl ReadObject {
         object: &SecretObject,
         number: u32,
     ) -> Result<Vec<ObjectKey>, Rejection> {
-        if let (true, [only]) = (object.is_whole(), object.keys.as_slice()) {
+        if let (true, [only]) = (object.is_whole, object.keys.as_slice()) {
             let found = state.key(only.key.clone(), &only.secret.name, Selector::Number(number))?;
             return Ok(found.into_iter().collect());
         }
@@ -157,20 +228,39 @@ impl ReadObject {
             ObjectRejection::VersionGone { path: self.path.to_string(), version: number.into() }
                 .into()
         };
-        let version = match object.recorded() {
-            Some(version) if version.deleted_ms.is_none() => version,
-            None if object.record.is_none() && !object.keys.is_empty() => return Err(gone()),
-            _ => return Ok(vec![]),
-        };
-        let mut keys = vec![];
-        for (key, recorded) in &version.keys {
-            let found = state.own_key(key, recorded.number)?;
-            // A new secret with the name of a destroyed one can have a version with the same number.
-            let is_same =
-                |found: &ObjectKey| found.secret.version.created_unix_ms <= version.created_ms;
-            keys.push(found.filter(is_same).ok_or_else(gone)?);
+        match object.record.as_ref().zip(object.recorded()) {
+            Some((record, version)) if version.deleted_ms.is_none() => {
+                state.keys_of(record, version)?.ok_or_else(gone)
+            }
+            None if state.record().is_none() && !object.keys.is_empty() => Err(gone()),
+            _ => Ok(vec![]),
         }
-        Ok(keys)
+    }
+
+    /// Removes the keys that the caller may not reveal, and counts them. `applied` are the keys that
+    /// the environment has now.
+    fn revealable(
+        &self,
+        call: Call<'_>,
+        mut keys: Vec<ObjectKey>,
+        applied: &[ObjectKey],
+        is_proposed: bool,
+    ) -> (Vec<ObjectKey>, usize) {
+        let visibility = Visibility::of(call.principal);
+        let may_reveal =
+            |name: &SecretName| visibility.allows_path(Verb::Reveal, secret_path(name));
+        let count = keys.len();
+
+        keys.retain(|key| {
+            let name = &key.secret.name;
+            // As for documents of the past, a value that is no longer inherited can be in use in its
+            // own environment.
+            let is_foreign = (is_proposed || name.environment.is_some())
+                && applied.iter().all(|other| other.secret.name != *name);
+            may_reveal(&name.at(self.environment.clone())) && (!is_foreign || may_reveal(name))
+        });
+        let hidden = count - keys.len();
+        (keys, hidden)
     }
 }
 
@@ -184,36 +274,24 @@ impl Read for ReadObject {
     fn answer(&self, call: Call<'_>) -> Result<SecretObject, Rejection> {
         self.check_permission(call.principal)?;
         let reader = RowReader::of(call.view);
+        let stored = ObjectState::read(&reader, &self.path, self.environment.as_ref())?;
+        let Some(proposed) = proposed_state(call)? else {
+            return self.object(call, &stored, &stored.keys, false);
+        };
+
+        let reader = RowReader::of(&proposed);
         let state = ObjectState::read(&reader, &self.path, self.environment.as_ref())?;
-        let visibility = Visibility::of(call.principal);
-        let split = |keys: Vec<ObjectKey>| {
-            let (keys, hidden): (Vec<_>, Vec<_>) = keys.into_iter().partition(|key| {
-                let here = key.secret.name.at(self.environment.clone());
-                visibility.allows_path(Verb::Reveal, secret_path(&here))
-            });
-            (keys, hidden.len())
-        };
-        let (keys, hidden) = split(state.keys.clone());
-        let record = state.record().map(|(record, _)| record.clone());
-        let mut object = SecretObject {
-            version: state.version(&keys),
-            keys,
-            hidden,
-            lacks_inherited: false,
-            record,
-        };
-        let is_forbidden = object.keys.is_empty() && hidden > 0;
-        if let Some(number) = self.version.filter(|one| u64::from(*one) != object.version)
-            && !is_forbidden
-        {
-            object.version = number.into();
-            object.lacks_inherited = !object.is_whole()
-                && object.keys.iter().any(|key| key.secret.name.environment != self.environment);
-            (object.keys, object.hidden) = split(self.earlier_keys(&state, &object, number)?);
+        if state.keys == stored.keys && state.record() == stored.record() {
+            return self.object(call, &stored, &stored.keys, false);
         }
-        if object.keys.is_empty() && object.hidden > 0 {
-            let needs = path(Verb::Reveal, self.permission_path());
-            return Err(Rejection::Forbidden { needs: Box::new(needs) });
+
+        // A proposal to restore a secret must not reveal it before the approval.
+        let object = self.object(call, &state, &stored.keys, true)?;
+        for ObjectKey { secret, .. } in &object.keys {
+            if rows::versions(call.view, &secret.name)?.0.deleted().contains(&secret.version) {
+                let what = "deleted values cannot be read with the name of a proposal: leave out meridian-propose";
+                return Err(ObjectRejection::Invalid { what }.into());
+            }
         }
         Ok(object)
     }
@@ -227,6 +305,9 @@ impl Read for ListObjects {
     }
 
     fn answer(&self, call: Call<'_>) -> Result<BTreeSet<String>, Rejection> {
+        let proposed = proposed_state(call)?;
+        let call = proposed.as_ref().map_or(call, |view| Call { view, ..call });
+
         let prefix = match &*self.path {
             "" => String::new(),
             path => format!("{path}/"),

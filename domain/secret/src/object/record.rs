@@ -13,12 +13,14 @@ use bytes::Bytes;
 use meridian_configuration::key::SecretRowKind;
 use meridian_configuration::name::Environment;
 use meridian_configuration::rejection::ConfigRejection;
-use meridian_core::codec::StoredRow;
+use meridian_core::codec::{Encoding, Reader, StoredRow, Writer};
 use meridian_core::encoding;
 use meridian_core::rejection::Rejection;
 
 /// How many versions a record keeps at most; the default of Vault.
-const VERSIONS_MAX: u32 = 10;
+pub(super) const VERSIONS_MAX: u32 = 10;
+/// How many times of removals a record keeps: each version can remove keys, and be deleted.
+const REMOVALS_MAX: usize = 2 * VERSIONS_MAX as usize;
 
 /// What is known of an object in one environment, besides its secrets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -35,6 +37,23 @@ pub struct ObjectRecord {
     pub versions: Vec<ObjectVersion>,
     /// What the environment inherited when the newest version was written.
     pub inherited: InheritedKeys,
+    pub(super) extension: Extension,
+}
+
+/// The fields that need [`meridian_core::level::OBJECT_EXTENSIONS`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Extension {
+    /// The keys that are no valid parts of names, by the parts under which they are stored.
+    pub spellings: BTreeMap<Box<str>, Box<str>>,
+    /// The inherited keys of each version, by the names of their secrets with environment.
+    pub inherited: BTreeMap<u64, RecordedKeys>,
+    /// The latest times at which clients of Vault have removed keys.
+    pub removals_ms: Vec<u64>,
+    /// An addend for the versions of descendants. These are computed from their keys, and would
+    /// otherwise fall back to earlier numbers when a write here removes or overrides a key.
+    pub offset: u64,
+    /// The sum of the offsets of the ancestors when the newest version was written.
+    pub inherited_offset: u64,
 }
 
 /// The numbers of the versions of inherited secrets, by their names with environment.
@@ -64,28 +83,47 @@ pub struct RecordedKey {
 }
 
 encoding! {
-    struct ObjectRecord { created_ms, is_cas_required, versions_max, custom, versions, inherited as inherited }
+    struct Extension { spellings, inherited, removals_ms, offset, inherited_offset }
     struct ObjectVersion { number, created_ms, deleted_ms, keys }
     struct RecordedKey { number, is_json }
 }
 
-/// Earlier versions cannot read the last field, so it is omitted if it is empty.
-mod inherited {
-    use meridian_core::codec::{Encoding as _, Reader, Writer};
+/// Earlier versions cannot read the last two fields, so empty ones at the end are omitted.
+impl Encoding for ObjectRecord {
+    fn write(&self, row: &mut Writer) {
+        self.created_ms.write(row);
+        self.is_cas_required.write(row);
+        self.versions_max.write(row);
+        self.custom.write(row);
+        self.versions.write(row);
 
-    use super::InheritedKeys;
-
-    pub fn write(keys: &InheritedKeys, row: &mut Writer) {
-        if !keys.is_empty() {
-            keys.write(row);
+        let is_extended = self.extension != Extension::default();
+        if is_extended || !self.inherited.is_empty() {
+            self.inherited.write(row);
+        }
+        if is_extended {
+            self.extension.write(row);
         }
     }
 
-    pub fn read(row: &mut Reader<'_>) -> Option<InheritedKeys> {
-        if row.is_at_end() {
-            return Some(InheritedKeys::new());
+    fn read(row: &mut Reader<'_>) -> Option<Self> {
+        let mut record = Self {
+            created_ms: Encoding::read(row)?,
+            is_cas_required: Encoding::read(row)?,
+            versions_max: Encoding::read(row)?,
+            custom: Encoding::read(row)?,
+            versions: Encoding::read(row)?,
+            ..Self::default()
+        };
+
+        if !row.is_at_end() {
+            record.inherited =
+                InheritedKeys::read(row).filter(|keys| !keys.is_empty() || !row.is_at_end())?;
         }
-        InheritedKeys::read(row).filter(|keys| !keys.is_empty())
+        if !row.is_at_end() {
+            record.extension = Extension::read(row).filter(|it| *it != Extension::default())?;
+        }
+        Some(record)
     }
 }
 
@@ -140,9 +178,24 @@ impl ObjectRecord {
         last.is_some_and(|key| key.is_json)
     }
 
-    /// Whether the deletion of a key's secret at this time was part of a new version, and not a deletion that somebody asked for.
+    /// Whether a client of Vault has deleted a key's secret at this time. Unlike `secret delete`,
+    /// that leaves earlier versions of the object readable.
     pub(super) fn has_dropped(&self, key: &str, deleted_ms: u64) -> bool {
-        self.versions.iter().any(|it| it.created_ms == deleted_ms && !it.keys.contains_key(key))
+        self.extension.removals_ms.contains(&deleted_ms)
+            || self.versions.iter().any(|it| {
+                it.deleted_ms == Some(deleted_ms)
+                    || (it.created_ms == deleted_ms && !it.keys.contains_key(key))
+            })
+    }
+
+    pub(super) fn add_removal(&mut self, now_ms: u64) {
+        let times = &mut self.extension.removals_ms;
+        times.insert(0, now_ms);
+        times.truncate(REMOVALS_MAX);
+    }
+
+    pub(super) fn find(&self, number: u64) -> Option<&ObjectVersion> {
+        self.versions.iter().find(|version| version.number == number)
     }
 
     /// Adds a version, and forgets the oldest ones beyond the limit.
@@ -151,7 +204,9 @@ impl ObjectRecord {
         let kept =
             if self.versions_max == 0 { VERSIONS_MAX } else { self.versions_max.min(VERSIONS_MAX) };
         let surplus = self.versions.len().saturating_sub(kept as usize);
-        self.versions.drain(..surplus);
+        for forgotten in self.versions.drain(..surplus) {
+            self.extension.inherited.remove(&forgotten.number);
+        }
     }
 }
 
@@ -203,6 +258,18 @@ mod tests {
         assert_eq!(ObjectRecord::decode(frozen), Some(record.clone()));
         record.inherited.insert("s/b".into(), 3);
         let frozen = [&frozen[..], b"\x01\x03s/b\x03"].concat();
+        assert_eq!(record.encode(), &frozen[..]);
+        assert_eq!(ObjectRecord::decode(&frozen), Some(record.clone()));
+
+        record.extension = Extension {
+            spellings: [("p".into(), ":".into())].into(),
+            inherited: [(7, keys(&[("s/b", 3)]))].into(),
+            removals_ms: vec![6],
+            offset: 8,
+            inherited_offset: 9,
+        };
+        let frozen =
+            [&frozen[..], b"\x01\x01p\x01:\x01\x07\x01\x03s/b\x03\0\x01\x06\x08\x09"].concat();
         assert_eq!(record.encode(), &frozen[..]);
         assert_eq!(ObjectRecord::decode(&frozen), Some(record));
     }

@@ -11,7 +11,7 @@ rejections! {
         CasRequired => Invalid State "SECRET_OBJECT_MOVED", "send the version that the write replaces as options.cas";
         #[error("meridian: version {version} of {path:?} cannot be read any more")]
         VersionGone { path: String, version: u64 } => Invalid State "SECRET_OBJECT_VERSION",
-            "earlier versions are those that clients of Vault wrote in this namespace; if one of their keys was deleted in the \
+            "the metadata lists the versions that are kept; if one of their keys was deleted in the \
              last seven days, `meridian secret list --deleted` names it, and `meridian secret restore` brings it back";
         #[error("meridian: this environment inherits all keys of {path:?}, so it has none to delete")]
         Inherited { path: String } => Invalid State "SECRET_OBJECT_INHERITED",

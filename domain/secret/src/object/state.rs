@@ -1,4 +1,4 @@
-//! The present keys and records of an object, regardless of permissions. Reads and writes get its version from here.
+//! The keys and records of an object, regardless of permissions. Reads and writes get its version from here.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,6 @@ use meridian_core::key::{KeyRange, Space};
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
-use meridian_core::view::View;
 use meridian_secret_value::{Label, Selector};
 
 use super::record::{InheritedKeys, ObjectRecord, RecordedKey, RecordedKeys};
@@ -27,15 +26,14 @@ type Records = BTreeMap<Option<Environment>, (ObjectRecord, Revision)>;
 
 /// An object as an environment gets it.
 pub(super) struct ObjectState<'r, 'v> {
-    reader: &'r RowReader<'v>,
-    path: &'r str,
-    environment: Option<&'r Environment>,
+    pub reader: &'r RowReader<'v>,
+    pub path: &'r str,
+    pub environment: Option<&'r Environment>,
     /// The environment and its ancestors.
     lineage: Vec<Environment>,
     records: Records,
     /// The CURRENT versions, also inherited ones.
     pub keys: Vec<ObjectKey>,
-    inherited: InheritedKeys,
 }
 
 impl<'r, 'v> ObjectState<'r, 'v> {
@@ -45,22 +43,11 @@ impl<'r, 'v> ObjectState<'r, 'v> {
         environment: Option<&'r Environment>,
     ) -> Result<Self, Rejection> {
         let lineage = Resolver::new(reader).lineage(environment)?;
-        let records = records(reader.view(), path)?;
-        let mut state = Self {
-            reader,
-            path,
-            environment,
-            lineage,
-            records,
-            keys: vec![],
-            inherited: InheritedKeys::new(),
-        };
+        let records = records(reader, path)?;
+        let mut state = Self { reader, path, environment, lineage, records, keys: vec![] };
         for (name, key) in state.names()? {
             let found = state.key(key, &name, Selector::Label(Label::Current))?;
             state.keys.extend(found);
-        }
-        if state.record().is_some() {
-            state.inherited = state.inherited_beside(&state.recorded_keys())?;
         }
         Ok(state)
     }
@@ -117,28 +104,46 @@ impl<'r, 'v> ObjectState<'r, 'v> {
             Err(rejection) if is_missing(&rejection) => return Ok(None),
             Err(rejection) => return Err(rejection),
         };
-        let (versions, _) = rows::versions(self.reader.view(), &secret.name)?;
+        let versions = self.reader.state(&Key::Secret(secret.name.clone()))?.unwrap_or_default();
         let record = self.records.get(&secret.name.environment);
         let is_json = record.is_some_and(|(record, _)| record.is_json(&key, secret.version.number));
-        Ok(Some(ObjectKey { key, secret, versions, is_json, is_dropped: false }))
+        Ok(Some(ObjectKey { spelling: self.spelling(&key), key, secret, versions, is_json }))
     }
 
-    /// A recorded key of the environment itself; `None` if that version of its secret is gone.
-    pub fn own_key(&self, key: &str, number: u32) -> Result<Option<ObjectKey>, Rejection> {
-        let name =
-            SecretName::parse(&format!("{}/{key}", self.path))?.at(self.environment.cloned());
+    /// A key as clients have written it.
+    pub fn spelling(&self, key: &str) -> Box<str> {
+        let mut records = self.records.values();
+        let found = records.find_map(|(record, _)| record.extension.spellings.get(key));
+        found.cloned().unwrap_or_else(|| key.into())
+    }
+
+    /// A key of an earlier version; `None` if that version of its secret is gone.
+    pub fn earlier_key(
+        &self,
+        name: SecretName,
+        recorded: RecordedKey,
+    ) -> Result<Option<ObjectKey>, Rejection> {
+        let text = name.at(None).to_string();
+        let key = text.get(self.path.len() + 1..).unwrap_or(WHOLE);
         let (versions, _) = rows::versions(self.reader.view(), &name)?;
-        let selector = Selector::Number(number);
-        let (Some((record, _)), Ok(version)) = (self.record(), versions.find(selector)) else {
-            return Ok(None);
-        };
-        let is_dropped = versions.readable(selector).is_err();
-        if is_dropped && !versions.deleted_unix_ms().is_some_and(|at| record.has_dropped(key, at)) {
+        let selector = Selector::Number(recorded.number);
+        let Ok(version) = versions.find(selector) else { return Ok(None) };
+
+        let deletion = self.records.get(&name.environment).zip(versions.deleted_unix_ms());
+        let is_dropped =
+            deletion.is_some_and(|((record, _), at_ms)| record.has_dropped(key, at_ms));
+        if versions.readable(selector).is_err() && !is_dropped {
             return Ok(None);
         }
+
         let secret = AppliedSecret { name, version: version.clone() };
-        let is_json = record.is_json(key, number);
-        Ok(Some(ObjectKey { key: key.into(), secret, versions, is_json, is_dropped }))
+        let (spelling, is_json) = (self.spelling(key), recorded.is_json);
+        Ok(Some(ObjectKey { key: key.into(), spelling, secret, versions, is_json }))
+    }
+
+    /// The secret of a key in the environment itself.
+    pub fn own_name(&self, key: &str) -> Result<SecretName, Rejection> {
+        Ok(SecretName::parse(&format!("{}/{key}", self.path))?.at(self.environment.cloned()))
     }
 
     /// The CURRENT version of a secret for an environment with these ancestors.
@@ -153,20 +158,38 @@ impl<'r, 'v> ObjectState<'r, 'v> {
         }
     }
 
-    /// What the environment inherits if it has these keys of its own.
-    pub fn inherited_beside(&self, own: &RecordedKeys) -> Result<InheritedKeys, Rejection> {
-        let mut found = InheritedKeys::new();
-        let Some((_, ancestors)) = self.lineage.split_first() else { return Ok(found) };
-        if self.reader.view().cluster().level() < level::INHERITED_KEYS {
-            return Ok(found);
+    /// The versions of the secrets that the environment inherits.
+    pub fn inherited(&self) -> InheritedKeys {
+        if self.reader.level() < level::INHERITED_KEYS {
+            return InheritedKeys::new();
         }
-        for key in
-            self.keys.iter().filter(|it| !own.contains_key(&it.key) && !self.is_whole_name(it))
-        {
-            let secret = self.current(ancestors, &key.secret.name.at(None))?;
-            found.extend(secret.map(|it| (it.name.to_string().into(), it.version.number)));
+        let inherited =
+            self.keys.iter().filter(|key| !self.is_own(key) && !self.is_whole_name(key));
+        inherited
+            .map(|key| (key.secret.name.to_string().into(), key.secret.version.number))
+            .collect()
+    }
+
+    /// The sum of the offsets in the records of the ancestors.
+    pub fn inherited_offset(&self) -> u64 {
+        let above = self.records.iter().filter(|(place, _)| {
+            place.as_ref() != self.environment && self.reaches(place.as_ref())
+        });
+        above.map(|(_, (record, _))| record.extension.offset).sum()
+    }
+
+    /// Whether the values of a place can apply to this environment.
+    fn reaches(&self, place: Option<&Environment>) -> bool {
+        place.is_none_or(|place| self.lineage.contains(place))
+    }
+
+    /// The revision of the last write of a secret that can apply to this environment; zero if none.
+    pub fn written_at(&self) -> Result<Revision, Rejection> {
+        let mut last = 0;
+        for name in self.secrets()?.into_keys().filter(|it| self.reaches(it.environment.as_ref())) {
+            last = last.max(self.reader.get(&Key::Secret(name))?.map_or(0, |held| held.revision));
         }
-        Ok(found)
+        Ok(last)
     }
 
     /// The record of this environment, with the revision of its row.
@@ -184,43 +207,41 @@ impl<'r, 'v> ObjectState<'r, 'v> {
     pub fn is_one_secret(&self) -> Result<bool, Rejection> {
         let is_only = matches!(self.keys.as_slice(), [only] if self.is_whole_name(only));
         match self.path.rsplit_once('/') {
-            Some((parent, _)) if is_only => {
-                Ok(!has_versions(&records(self.reader.view(), parent)?))
-            }
+            Some((parent, _)) if is_only => Ok(!has_versions(&records(self.reader, parent)?)),
             _ => Ok(false),
         }
     }
 
     /// The keys below the path that the environment does not inherit.
     pub fn own_keys(&self) -> impl Iterator<Item = &ObjectKey> {
-        let is_own = move |key: &&ObjectKey| {
-            key.secret.name.environment.as_ref() == self.environment && !self.is_whole_name(key)
-        };
-        self.keys.iter().filter(is_own)
+        self.keys.iter().filter(|key| self.is_own(key))
+    }
+
+    pub fn is_own(&self, key: &ObjectKey) -> bool {
+        key.secret.name.environment.as_ref() == self.environment && !self.is_whole_name(key)
     }
 
     /// The same keys as a record has them.
     pub fn recorded_keys(&self) -> RecordedKeys {
-        let recorded = |key: &ObjectKey| {
-            let number = key.secret.version.number;
-            (key.key.clone(), RecordedKey { number, is_json: key.is_json })
-        };
-        self.own_keys().map(recorded).collect()
+        self.own_keys().map(|key| (key.key.clone(), key.recorded())).collect()
     }
 
     /// The present version. Without a recorded one, it is the sum of the versions of `keys`, which increases with each of them.
     pub fn version(&self, keys: &[ObjectKey]) -> u64 {
-        let recorded = self
-            .record()
-            .and_then(|(record, _)| record.version(&self.recorded_keys(), &self.inherited));
-        recorded
-            .unwrap_or_else(|| keys.iter().map(|key| u64::from(key.secret.version.number)).sum())
+        let offset = self.inherited_offset();
+        let recorded = self.record().and_then(|(record, _)| {
+            let number = record.version(&self.recorded_keys(), &self.inherited())?;
+            Some(number + offset.saturating_sub(record.extension.inherited_offset))
+        });
+        let sum: u64 = keys.iter().map(|key| u64::from(key.secret.version.number)).sum();
+        recorded.unwrap_or(if keys.is_empty() { 0 } else { sum + offset })
     }
 }
 
-fn records(view: &dyn View, path: &str) -> Result<Records, Rejection> {
+fn records(reader: &RowReader<'_>, path: &str) -> Result<Records, Rejection> {
     let mut found = Records::new();
-    for row in Space::SECRET.rows(view, KeyRange::prefix(ObjectRecord::key(path, None)))? {
+    let range = KeyRange::prefix(ObjectRecord::key(path, None));
+    for row in reader.rows_of(Space::SECRET, range)? {
         if let Some((_, environment)) = ObjectRecord::place(&row.key) {
             found.insert(environment, (ObjectRecord::of_row(&row.value)?, row.mod_revision));
         }

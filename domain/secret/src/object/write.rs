@@ -2,7 +2,7 @@
 //!
 //! Unlike the replacement of a single secret, such a write is no exception from approvals: programs such as Terraform make it routinely.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use meridian_access::description::Description;
 use meridian_access::principal::Caller;
@@ -12,6 +12,7 @@ use meridian_configuration::name::{Application, Environment, SecretName};
 use meridian_configuration::paths::path;
 use meridian_configuration::reader::RowReader;
 use meridian_configuration::secret::{SecretRejection, rows};
+use meridian_core::after::After;
 use meridian_core::codec::StoredRow as _;
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::level;
@@ -19,17 +20,19 @@ use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
 use meridian_core::reserve;
 use meridian_core::revision::Revision;
-use meridian_core::txn::Txn;
+use meridian_core::txn::{Op, Txn};
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
-use super::record::{ObjectRecord, RecordedKey};
-use super::state::{KEYS_MAX, ObjectState};
-use super::{ObjectRejection, WHOLE, permission_path};
+use super::record::{Extension, ObjectRecord, ObjectVersion};
+use super::state::ObjectState;
+use super::{ObjectKey, ObjectRejection, WHOLE, permission_path};
 use crate::write::{SealedWith, SecretOperation, SecretWrite, has_versions};
 
 /// The maximum number of keys in one write.
 const WRITTEN_KEYS_MAX: usize = 256;
+/// The maximum length of a key, in bytes.
+const KEY_BYTES_MAX: usize = 1_024;
 /// The limits of Vault for custom metadata: entries, bytes of a name, bytes of a text.
 const CUSTOM_MAX: (usize, usize, usize) = (64, 128, 512);
 
@@ -53,6 +56,8 @@ pub enum ObjectOperation {
     Patch { cas: Option<u64>, removed: Vec<Box<str>> },
     /// Delete all keys. Version numbers and metadata stay.
     Delete,
+    /// Take back the deletion of these versions.
+    Undelete { versions: Vec<u64> },
     /// Delete all keys and the record.
     Forget,
     /// Change the metadata.
@@ -73,6 +78,7 @@ pub struct MetadataEdit {
 /// A new value of a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewKey {
+    /// As the client has written it.
     pub key: Box<str>,
     /// The secret for which the value is sealed; see [`ObjectWrite::secret_names`].
     pub name: SecretName,
@@ -108,9 +114,20 @@ impl ObjectWrite {
         if keys.len() > WRITTEN_KEYS_MAX {
             return Err(SecretRejection::TooManyValues { limit: WRITTEN_KEYS_MAX }.into());
         }
-        if keys.iter().any(|key| key.contains('/')) {
-            return Err(ObjectRejection::Invalid { what: "a key must not contain a slash" }.into());
+        if keys.iter().any(|key| key.len() > KEY_BYTES_MAX) {
+            return Err(ObjectRejection::Invalid { what: "a key has at most 1024 bytes" }.into());
         }
+        let parts: BTreeSet<_> = keys.iter().map(|key| self.part(key)).collect();
+        let is_taken = |key: &&str| {
+            let part = self.part(key);
+            let known = state.spelling(&part);
+            known != part && *known != **key
+        };
+        if parts.len() < keys.len() || keys.iter().any(is_taken) {
+            let what = "two keys of the object would be stored as the same secret: rename one";
+            return Err(ObjectRejection::Invalid { what }.into());
+        }
+
         // Also an object without keys needs a path below which there can be secrets.
         if self.path.contains('/') {
             SecretName::parse(&self.path)?;
@@ -119,11 +136,26 @@ impl ObjectWrite {
         }
         let is_whole = keys == [WHOLE] && state.is_one_secret()?;
         let name = |key: &&str| {
-            let text =
-                if is_whole { self.path.to_string() } else { format!("{}/{key}", self.path) };
+            let text = if is_whole {
+                self.path.to_string()
+            } else {
+                format!("{}/{}", self.path, self.part(key))
+            };
             Ok(SecretName::parse(&text)?.at(self.environment.clone()))
         };
         keys.iter().map(name).collect()
+    }
+
+    fn part(&self, key: &str) -> Box<str> {
+        SecretName::part_for_key(&self.path, key)
+    }
+
+    /// The deleted version whose keys the write brings back.
+    fn undeleted<'s>(&self, state: &'s ObjectState<'_, '_>) -> Option<&'s ObjectVersion> {
+        let ObjectOperation::Undelete { versions } = &self.operation else { return None };
+        let newest = state.record()?.0.versions.last()?;
+        let is_deleted = newest.deleted_ms.is_some() && state.own_keys().next().is_none();
+        (is_deleted && versions.contains(&newest.number)).then_some(newest)
     }
 
     fn state<'r, 'v>(
@@ -145,13 +177,22 @@ impl ObjectWrite {
 
     /// The writes of the secrets.
     fn parts(&self, state: &ObjectState<'_, '_>) -> Result<Vec<SecretWrite>, Rejection> {
-        let is_removed = |key: &str| match &self.operation {
-            ObjectOperation::Put { .. } => self.values.iter().all(|new| *new.key != *key),
-            ObjectOperation::Patch { removed, .. } => removed.iter().any(|one| **one == *key),
+        if let Some(version) = self.undeleted(state) {
+            let names = version.keys.keys().map(|key| state.own_name(key));
+            return names
+                .map(|name| Ok(SecretWrite { name: name?, operation: SecretOperation::Restore }))
+                .collect();
+        }
+
+        let is_removed = |old: &ObjectKey| match &self.operation {
+            ObjectOperation::Put { .. } => {
+                self.values.iter().all(|new| new.name != old.secret.name)
+            }
+            ObjectOperation::Patch { removed, .. } => removed.contains(&old.spelling),
             ObjectOperation::Delete | ObjectOperation::Forget => true,
-            ObjectOperation::Configure(_) => false,
+            ObjectOperation::Undelete { .. } | ObjectOperation::Configure(_) => false,
         };
-        let mut removed: Vec<_> = state.own_keys().filter(|old| is_removed(&old.key)).collect();
+        let mut removed: Vec<_> = state.own_keys().filter(|old| is_removed(old)).collect();
         if self.deletes() && state.is_one_secret()? {
             removed.extend(
                 state.keys.iter().filter(|old| old.secret.name.environment == self.environment),
@@ -188,6 +229,17 @@ impl ObjectWrite {
                 }
                 return Ok(());
             }
+            ObjectOperation::Undelete { .. } => {
+                if let Some(version) = self.undeleted(state) {
+                    for (key, recorded) in &version.keys {
+                        if state.earlier_key(state.own_name(key)?, *recorded)?.is_none() {
+                            let (path, version) = (self.path.to_string(), version.number);
+                            return Err(ObjectRejection::VersionGone { path, version }.into());
+                        }
+                    }
+                }
+                return Ok(());
+            }
             ObjectOperation::Configure(_) => return Ok(()),
         };
         let version = state.version(&state.keys);
@@ -217,6 +269,7 @@ impl ObjectWrite {
             ObjectOperation::Forget => vec![],
             ObjectOperation::Put { .. }
             | ObjectOperation::Patch { .. }
+            | ObjectOperation::Undelete { .. }
             | ObjectOperation::Delete => before.clone(),
         };
         // An object without keys still has versions.
@@ -229,55 +282,115 @@ impl ObjectWrite {
         Ok(Some(Setting { what, path, before, after }))
     }
 
-    /// The record after the write; `None` if there is none.
+    /// The record after the write, whose secrets change by `ops`; `None` if there is none.
     fn next_record(
         &self,
         call: Call<'_>,
         state: &ObjectState<'_, '_>,
+        ops: &[Op],
     ) -> Result<Option<ObjectRecord>, Rejection> {
         let stored = state.record().map(|(record, _)| record.clone());
-        let (version, mut keys) = (state.version(&state.keys), state.recorded_keys());
-        let is_without_keys = keys.is_empty() && stored.is_none();
-        if self.whole_secret().is_some() || (self.deletes() && is_without_keys) {
-            return Ok(stored);
-        }
-        let mut record = stored
-            .unwrap_or_else(|| ObjectRecord { created_ms: call.now_ms, ..ObjectRecord::default() });
-        let is_recorded = record.versions.last().is_some_and(|newest| newest.number == version);
-        if !is_recorded
-            && !keys.is_empty()
-            && !matches!(self.operation, ObjectOperation::Configure(_))
-        {
-            // The secrets were written in another way.
-            record.add(version, keys.clone(), call.now_ms);
-        }
-        match &self.operation {
-            ObjectOperation::Forget => return Ok(None),
-            ObjectOperation::Configure(edit) => return edit.applied_to(record).map(Some),
-            ObjectOperation::Delete => {
-                if let Some(newest) = record.versions.last_mut() {
-                    newest.deleted_ms = newest.deleted_ms.or(Some(call.now_ms));
-                }
-                // The keys that are inherited from now on make another version.
-                record.inherited.clear();
-                return Ok(Some(record));
+        let newest = stored.as_ref().and_then(|record| record.versions.last());
+        let is_deleted = state.own_keys().next().is_none()
+            && newest.is_none_or(|it| it.deleted_ms.is_some() || !it.keys.is_empty());
+        let undelete = |mut record: ObjectRecord, numbers: &[u64]| {
+            for version in record.versions.iter_mut().filter(|it| numbers.contains(&it.number)) {
+                version.deleted_ms = None;
             }
-            ObjectOperation::Put { .. } => keys.clear(),
-            ObjectOperation::Patch { removed, .. } => keys.retain(|key, _| !removed.contains(key)),
+            record
+        };
+
+        let mut record = match &self.operation {
+            _ if self.whole_secret().is_some() => return Ok(stored),
+            ObjectOperation::Forget => return Ok(None),
+            ObjectOperation::Delete if is_deleted => return Ok(stored),
+            ObjectOperation::Configure(edit) => {
+                let new = || ObjectRecord { created_ms: call.now_ms, ..ObjectRecord::default() };
+                return edit.applied_to(stored.unwrap_or_else(new)).map(Some);
+            }
+            ObjectOperation::Undelete { versions } if self.undeleted(state).is_none() => {
+                return Ok(stored.map(|record| undelete(record, versions)));
+            }
+            ObjectOperation::Undelete { versions } => {
+                undelete(state.completed_record(call.now_ms)?, versions)
+            }
+            ObjectOperation::Put { .. }
+            | ObjectOperation::Patch { .. }
+            | ObjectOperation::Delete => state.completed_record(call.now_ms)?,
+        };
+
+        let view = After::new(call.view, ops);
+        let reader = RowReader::of(&view);
+        let after = self.state(&reader)?;
+        self.record_version(&mut record, state, &after, call.now_ms);
+        self.record_keys(&mut record, state, &after, call.now_ms)?;
+
+        if !record.extension.spellings.is_empty() || self.undeleted(state).is_some() {
+            call.view.cluster().require_level(level::OBJECT_EXTENSIONS)?;
+        } else if call.view.cluster().level() < level::OBJECT_EXTENSIONS {
+            record.extension = Extension::default();
         }
-        for new in &self.values {
-            let (versions, _) = rows::versions(call.view, &new.name)?;
-            let edit = versions.put(&new.value.version, call.now_ms);
-            let number =
-                edit.map_err(|why| rows::rejected(&new.name, why))?.written.unwrap_or_default();
-            keys.insert(new.key.clone(), RecordedKey { number, is_json: new.is_json });
-        }
-        if keys.len() > KEYS_MAX {
-            return Err(SecretRejection::TooManyValues { limit: KEYS_MAX }.into());
-        }
-        record.inherited = state.inherited_beside(&keys)?;
-        record.add(version + 1, keys, call.now_ms);
         Ok(Some(record))
+    }
+
+    /// Adds the new version to the record, or marks the present one as deleted.
+    fn record_version(
+        &self,
+        record: &mut ObjectRecord,
+        before: &ObjectState<'_, '_>,
+        after: &ObjectState<'_, '_>,
+        now_ms: u64,
+    ) {
+        record.extension.inherited_offset = after.inherited_offset();
+        if self.deletes() {
+            if let Some(newest) = record.versions.last_mut() {
+                newest.deleted_ms = Some(now_ms);
+            }
+            // The keys that are inherited from now on make another version.
+            record.inherited.clear();
+            return;
+        }
+
+        record.inherited = after.inherited();
+        let highest =
+            record.versions.iter().map(|it| it.number).fold(before.version(&before.keys), u64::max);
+        if self.undeleted(before).is_some_and(|version| version.number == highest) {
+            return;
+        }
+
+        let mut keys = after.keys.clone();
+        keys.retain(|key| !after.is_whole_name(key));
+        for key in &mut keys {
+            let new = self.values.iter().find(|new| new.name == key.secret.name);
+            key.is_json = new.map_or(key.is_json, |new| new.is_json);
+        }
+        after.add_version(record, highest + 1, &keys, now_ms);
+    }
+
+    /// Records the keys that cease to apply, and the spellings of new ones.
+    fn record_keys(
+        &self,
+        record: &mut ObjectRecord,
+        before: &ObjectState<'_, '_>,
+        after: &ObjectState<'_, '_>,
+        now_ms: u64,
+    ) -> Result<(), Rejection> {
+        let remaining: BTreeSet<_> = after.keys.iter().map(|key| &key.secret.name).collect();
+        let lost: Vec<_> =
+            before.keys.iter().filter(|key| !remaining.contains(&key.secret.name)).collect();
+        if lost.iter().any(|key| before.is_own(key)) {
+            record.add_removal(now_ms);
+        }
+        // A key adds at most twice its own version to that of an object.
+        record.extension.offset +=
+            lost.iter().map(|key| 2 * u64::from(key.secret.version.number) + 1).sum::<u64>();
+
+        // Deleted secrets keep their spellings until they are purged.
+        let stored: BTreeSet<_> = after.secrets()?.into_values().collect();
+        let spellings = &mut record.extension.spellings;
+        spellings.extend(self.values.iter().map(|new| (self.part(&new.key), new.key.clone())));
+        spellings.retain(|part, key| part != key && stored.contains(part));
+        Ok(())
     }
 }
 
@@ -308,6 +421,7 @@ impl FeatureWrite for ObjectWrite {
             ObjectOperation::Put { .. } => "replace",
             ObjectOperation::Patch { .. } => "change",
             ObjectOperation::Delete | ObjectOperation::Forget => "delete",
+            ObjectOperation::Undelete { .. } => "restore",
             ObjectOperation::Configure(_) => "set the metadata of",
         };
         Description::new(format!("{what} the secrets at {}", self.path))
@@ -357,7 +471,7 @@ impl FeatureWrite for ObjectWrite {
             }
             ops.extend(txn.success);
         }
-        let next = self.next_record(call, &state)?;
+        let next = self.next_record(call, &state, &ops)?;
         if next.as_ref() != stored.map(|(record, _)| record) {
             ops.push(match next {
                 Some(record) => Space::SECRET.put(key, record.encode()),

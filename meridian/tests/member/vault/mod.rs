@@ -166,7 +166,7 @@ async fn clients_of_vault_read_the_secrets_that_they_may_reveal() {
         (program, "GET /vault/v1/secret/data/shop/unknown", 403),
         (program, "LIST /vault/v1/secret/metadata/shop", 403),
         (&*secured.root, "GET /vault/v1/secret/data/shop/unknown", 404),
-        (&secured.root, "GET /vault/v1/secret/data/shop/db?version=1", 400),
+        (&secured.root, "GET /vault/v1/secret/data/shop/db?version=9", 400),
         (&secured.root, "POST /vault/v1/secret/data/shop/db", 400),
         (&secured.root, "GET /vault/v1/kv/data/shop/db", 400),
         (&secured.root, "GET /v1/kv/data/shop/db", 400),

@@ -78,8 +78,7 @@ async fn an_object_is_written_as_a_whole_and_has_versions() {
             200,
             r#"{"port":5432,"tls":{"on":true},"user":"app"}"#,
         ),
-        (put, r#"{"data":{"user":"x","a b":"y"}}"#, 400, "a b"),
-        (put, r#"{"data":{"a/b":"y"}}"#, 400, "slash"),
+        ("GET /v1/secret/subkeys/shop/db?version=1", "", 200, r#""tls":{"on":null}"#),
         (put, r#"{"user":"x"}"#, 400, "no data"),
         (
             "POST /v1/secret/metadata/shop/db",
@@ -106,7 +105,9 @@ async fn an_object_is_written_as_a_whole_and_has_versions() {
         ("DELETE /v1/secret/data/shop/db", "", 204, ""),
         ("DELETE /v1/secret/data/shop/db", "", 204, ""),
         (get, "", 404, r#""version":5"#),
-        ("GET /v1/secret/data/shop/db?version=1", "", 400, "cannot be read any more"),
+        ("GET /v1/secret/data/shop/db?version=1", "", 200, r#""user":"app""#),
+        ("POST /v1/secret/undelete/shop/db", r#"{"versions":[5]}"#, 204, ""),
+        (get, "", 200, r#""version":5"#),
         (put, r#"{"options":{"cas":5},"data":{}}"#, 200, r#""version":6"#),
         (get, "", 200, r#""data":{}"#),
         ("DELETE /v1/secret/metadata/shop/db", "", 204, ""),
@@ -119,7 +120,7 @@ async fn an_object_is_written_as_a_whole_and_has_versions() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn inheritance_survives_writes_and_is_named_in_warnings() {
+async fn explicit_values_are_stored_and_inherited_ones_are_named_in_warnings() {
     let secured = start().await;
     run_all(
         &secured,
@@ -130,12 +131,13 @@ async fn inheritance_survives_writes_and_is_named_in_warnings() {
     let prod = Client { headers: &["X-Vault-Namespace: prod"], ..root };
     let (put, get) = ("PUT /v1/secret/data/shop/db", "GET /v1/secret/data/shop/db");
     root.expect(&[(put, r#"{"data":{"pw":"old","debug":1}}"#, 200, r#""warnings":null"#)]).await;
-    prod.expect(&[(put, r#"{"data":{"pw":"old","debug":0}}"#, 200, "their changes: pw")]).await;
+    prod.expect(&[(put, r#"{"data":{"debug":1},"options":{"cas":2}}"#, 200, "their changes: pw")])
+        .await;
     let version = async || prod.send(get, "").await.1["data"]["metadata"]["version"].as_u64();
     let first = version().await;
-    let new = r#"{"data":{"pw":"new","debug":1}}"#;
+    let new = r#"{"data":{"pw":"new","debug":0}}"#;
     root.expect(&[(put, new, 200, "prod keeps its own values of: debug")]).await;
-    prod.expect(&[(get, "", 200, r#"{"debug":0,"pw":"new"}"#)]).await;
+    prod.expect(&[(get, "", 200, r#"{"debug":1,"pw":"new"}"#)]).await;
     assert!(version().await > first);
 
     // A writer who may not reveal the password does not learn that a guess was right.
@@ -146,6 +148,14 @@ async fn inheritance_survives_writes_and_is_named_in_warnings() {
     let both = "their changes: debug, pw";
     prod.expect(&[("DELETE /v1/secret/data/shop/db", "", 200, both), (get, "", 200, both)]).await;
     assert!(version().await > own);
+
+    // The version before the first write, and the one with the new shared password.
+    let steps = [
+        ("GET /v1/secret/data/shop/db?version=2", "", 200, r#"{"debug":1,"pw":"old"}"#),
+        ("GET /v1/secret/data/shop/db?version=5", "", 200, r#"{"debug":1,"pw":"new"}"#),
+        (put, new, 200, "no longer inherits: debug, pw"),
+    ];
+    prod.expect(&steps).await;
 
     let other = join(&secured, "bob", &["meridian:secret-reader/pay"]).await;
     let steps = [
@@ -173,6 +183,127 @@ async fn a_key_keeps_its_type_and_its_deletion_when_the_command_line_changes_it(
     let first = "GET /v1/secret/data/shop/db?version=1";
     root.expect(&[(put, r#"{"data":{"a":"1"}}"#, 200, ""), (first, "", 400, "secret restore")])
         .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_key_that_is_no_name_reaches_other_readers_under_the_announced_name() {
+    let secured = start().await;
+    let root = Client::root(&secured);
+    let (put, get) = ("PUT /v1/secret/data/shop/db", "GET /v1/secret/data/shop/db");
+    let steps = [
+        (put, r#"{"data":{"a:b":"1","a/b":2,"a_b":"3"}}"#, 200, "shop/db/a_b_6783a31e"),
+        (put, r#"{"data":{"a_b_6783a31e":"1"}}"#, 400, "the same secret"),
+        ("PATCH /v1/secret/data/shop/db", r#"{"data":{"a/b":null}}"#, 200, ""),
+        (get, "", 200, r#"{"a:b":"1","a_b":"3"}"#),
+        ("GET /v1/secret/data/shop/db?version=1", "", 200, r#""a/b":2"#),
+    ];
+    root.expect(&steps).await;
+    assert_eq!(
+        run(&secured, &secured.root, "secret get shop/db/a_b_6783a31e").await,
+        (true, "1".to_owned())
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn writes_of_one_author_join_a_proposal_and_remove_its_approvals() {
+    let secured = start().await;
+    run_all(
+        &secured,
+        &[
+            "env create prod",
+            "access grant add r reveal,write,delete --config --path secret/environment/prod",
+        ],
+    )
+    .await;
+    let (alice, bob) =
+        (secured.log_in("alice").await, join(&secured, "bob", &["meridian:approver"]).await);
+    let prod = Client { headers: &["X-Vault-Namespace: prod"], ..Client::root(&secured) };
+    let author = Client { headers: &["X-Vault-Namespace: prod", "meridian-propose: t"], ..prod };
+    let (put, get, new) =
+        ("PUT /v1/secret/data/shop/a", "GET /v1/secret/data/shop/a", r#"{"data":{"k":"new"}}"#);
+    prod.expect(&[("PUT /v1/secret/data/shop/old", new, 200, "")]).await;
+    run_all(&secured, &["env change prod --approvals 1"]).await;
+
+    let (metadata, owner) =
+        ("POST /v1/secret/metadata/shop/a", r#"{"custom_metadata":{"by":"me"}}"#);
+    let first = [
+        (put, new, 202, ""),
+        (metadata, owner, 202, ""),
+        (metadata, owner, 204, ""),
+        (get, "", 200, "proposed writes"),
+    ];
+    let second = [
+        ("PUT /v1/secret/data/shop/b", new, 202, ""),
+        ("DELETE /v1/secret/data/shop/old", "", 202, ""),
+    ];
+    tokio::join!(author.expect(&first), author.expect(&second));
+    prod.expect(&[(get, "", 404, "")]).await;
+    Client { token: &alice, ..author }
+        .expect(&[(get, "", 404, ""), (put, new, 400, "another author")])
+        .await;
+
+    // The command line joins, too. Its second attempt replaces the first.
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "value").unwrap();
+    let command =
+        format!("secret put shop/c/k --env prod --propose=t --file {}", file.path().display());
+    expect(&secured, &[(&bob, "change approve t", "ok")]).await;
+    run_all(&secured, &[&command, &command]).await;
+    let (is_applied, why) = run(&secured, &secured.root, "change apply t").await;
+    assert!(!is_applied && why.contains("approval"), "{why}");
+    expect(&secured, &[(&bob, "change approve t", "ok"), (&secured.root, "change apply t", "ok")])
+        .await;
+
+    let steps = [
+        (get, "", 200, r#"{"k":"new"}"#),
+        (get, "", 200, r#"{"by":"me"}"#),
+        ("GET /v1/secret/data/shop/b", "", 200, r#"{"k":"new"}"#),
+        ("GET /v1/secret/data/shop/c", "", 200, r#""version":1"#),
+        ("GET /v1/secret/data/shop/old", "", 404, ""),
+    ];
+    prod.expect(&steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_proposal_reveals_no_other_values_and_loses_no_write_silently() {
+    let secured = start().await;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "value").unwrap();
+    let put = |name: &str| format!("secret put {name} --file {}", file.path().display());
+    let furnish = [
+        "env create prod",
+        "app create shop",
+        "access grant add r reveal,write,delete --config --path secret/environment/prod",
+        &put("shop/a/k"),
+        &put("shop/a/k@prod"),
+        &put("shop/b/k@prod"),
+        "secret delete shop/b/k --env prod",
+        "env change prod --approvals 1",
+        "config set shop/limits /a 1 --propose=c",
+    ];
+    run_all(&secured, &furnish).await;
+    let alice = secured.log_in("alice").await;
+    let headers = &["X-Vault-Namespace: prod", "meridian-propose: t"];
+    let author = Client { secured: &secured, token: &alice, headers };
+    expect(&secured, &[(&alice, "secret restore shop/b/k --env prod --propose=t", "ok")]).await;
+    let steps = [
+        ("DELETE /v1/secret/data/shop/a", "", 202, ""),
+        ("GET /v1/secret/data/shop/a", "", 403, ""),
+        ("GET /v1/secret/data/shop/b", "", 400, "deleted values"),
+    ];
+    author.expect(&steps).await;
+
+    run_all(&secured, &["secret rotate shop/a/k --env prod"]).await;
+    author
+        .expect(&[("PUT /v1/secret/data/shop/c", r#"{"data":{"k":"1"}}"#, 400, "withdraw it")])
+        .await;
+    for (command, is_accepted, part) in [
+        ("secret rotate shop/a/k --propose=c", false, "cannot join"),
+        ("config set shop/limits /b 1 --propose=c -o json", true, "drops 1 of its edits"),
+    ] {
+        let found = run(&secured, &secured.root, command).await;
+        assert!(found.0 == is_accepted && found.1.contains(part), "{command}: {found:?}");
+    }
 }
 
 /// Writers add one to a pair of keys with `cas`, while they read it.
@@ -226,9 +357,8 @@ async fn writes_need_the_permissions_and_approvals_of_every_change() {
     // Without a namespace, the write would reach the environment, too.
     root.expect(&[("PUT /v1/secret/data/shop/all", both, 400, "meridian-propose")]).await;
     let proposer = Client { headers: &["X-Vault-Namespace: prod", "meridian-propose: db"], ..root };
-    proposer
-        .expect(&[(put, both, 202, "waits for approvals"), (get, "", 200, r#"{"a":"1","b":"1"}"#)])
-        .await;
+    proposer.expect(&[(put, both, 202, "waits for approvals")]).await;
+    writer.expect(&[(get, "", 200, r#"{"a":"1","b":"1"}"#)]).await;
     expect(
         &secured,
         &[(&approver, "change approve db", "ok"), (&secured.root, "change apply db", "ok")],

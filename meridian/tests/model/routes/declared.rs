@@ -68,7 +68,7 @@ const DECLARED: &[(&str, Use)] = &[
         ]),
     ),
     ("vault/write.rs delete", Exempt("it is always rejected")),
-    ("vault/write.rs undelete", Exempt("it is always rejected")),
+    ("vault/write.rs undelete", At(&["POST /vault/v1/secret/undelete/"])),
     ("vault/write.rs destroy", Exempt("it is always rejected")),
 ];
 

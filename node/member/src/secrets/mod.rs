@@ -36,7 +36,8 @@ use meridian_domain::access::Action;
 use meridian_domain::answer::Answer;
 use meridian_domain::encryption::root_key;
 use meridian_domain::name::TenantId;
-use meridian_domain::secret::read::{ReadDropped, ReadMasked, ReadValue, StoredValue};
+use meridian_domain::secret::object::value::ReadKey;
+use meridian_domain::secret::read::{ReadMasked, ReadValue, StoredValue};
 use meridian_domain::secret::resolve::AppliedSecret;
 use meridian_domain::secret::write::{SealedWith, SecretOperation, SecretWrite, required_to_set};
 use meridian_domain::secret::{
@@ -245,16 +246,13 @@ impl<'a> Secrets<'a> {
         self.reveal_stored(ctx, answer.content).await
     }
 
-    /// The same for a key that a client of Vault has dropped from its object.
-    pub async fn read_dropped_secret(
+    /// The same for a key of an object.
+    pub async fn read_key(
         self,
         ctx: &RequestContext,
-        read: ReadValue,
+        read: &ReadKey,
     ) -> Result<(AppliedSecret, SecretBytes), RequestError> {
-        let answer = self
-            .pipeline
-            .read(ctx, &ReadDropped(read), Consistency::newest(ctx.allows_stale))
-            .await?;
+        let answer = self.pipeline.read(ctx, read, Consistency::newest(ctx.allows_stale)).await?;
         self.reveal_stored(ctx, answer.content).await
     }
 

@@ -76,7 +76,9 @@ impl Answer {
             StatusCode::UNAUTHORIZED => StatusCode::FORBIDDEN,
             // Not 404: the secrets exist, but somebody has renamed the environment or misspelt it.
             _ if problem.code == "CONFIG_NOT_FOUND" => StatusCode::BAD_REQUEST,
+            _ if problem.code == "CHANGE_MOVED" => StatusCode::BAD_REQUEST,
             // Clients repeat a request after status 503.
+            _ if problem.code == "CONTENDED" => StatusCode::SERVICE_UNAVAILABLE,
             StatusCode::CONFLICT if is_write && !lacks_keys => StatusCode::BAD_REQUEST,
             // For clients, Vault is sealed.
             StatusCode::CONFLICT => StatusCode::SERVICE_UNAVAILABLE,

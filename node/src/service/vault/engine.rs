@@ -13,11 +13,10 @@ use std::collections::BTreeSet;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use http::StatusCode;
-use meridian_domain::secret::Selector;
+use meridian_domain::secret::object::value::ReadKey;
 use meridian_domain::secret::object::{
     ListObjects, ObjectKey, ObjectRecord, ObjectVersion, ReadObject, SecretObject, is_missing,
 };
-use meridian_domain::secret::read::ReadValue;
 use meridian_domain::time::rfc3339_millis;
 use meridian_member::pipeline::Consistency;
 use meridian_member::request::RequestContext;
@@ -49,7 +48,7 @@ fn read_version(object: &SecretObject) -> ObjectVersion {
 
 /// All known versions of an object, oldest first.
 fn versions(object: &SecretObject) -> Vec<ObjectVersion> {
-    if object.is_whole() {
+    if object.is_whole {
         let all = object.keys.iter().flat_map(|key| key.versions.present());
         let all = all.map(|version| ObjectVersion {
             number: version.number.into(),
@@ -88,7 +87,10 @@ fn answer(data: &Json, object: &SecretObject, target: &Target) -> Answer {
     };
     let inherited =
         object.keys.iter().filter(|it| it.secret.name.environment != target.environment);
-    warnings.extend(about_inherited(&inherited.map(|it| it.key.clone()).collect::<Vec<_>>()));
+    warnings.extend(about_inherited(&inherited.map(|it| it.spelling.clone()).collect::<Vec<_>>()));
+    if object.is_proposed {
+        warnings.push("this answer includes proposed writes, which wait for approvals".into());
+    }
     if object.lacks_inherited {
         warnings.push("an earlier version lacks the keys that this namespace inherits".into());
     }
@@ -104,6 +106,27 @@ fn typed(value: &[u8]) -> Option<Json> {
     })
 }
 
+/// The form in which a read returns the keys.
+#[derive(Clone, Copy)]
+pub(super) enum Content {
+    Values,
+    /// The nested keys without values, down to a depth; zero: all.
+    Subkeys {
+        depth: u64,
+    },
+}
+
+/// Replaces values by null. The parser has limited their depth.
+fn subkeys(fields: Fields, depth: u64) -> Fields {
+    let structure = |value| match value {
+        Json::Object(inner) if depth != 1 && !inner.is_empty() => {
+            subkeys(inner, depth.saturating_sub(1)).into()
+        }
+        _ => Json::Null,
+    };
+    fields.into_iter().map(|(key, value)| (key, structure(value))).collect()
+}
+
 impl Vault {
     /// The values below a path that the caller may see. Version zero is the current one.
     pub(super) async fn read(
@@ -111,18 +134,24 @@ impl Vault {
         ctx: &RequestContext,
         target: &Target,
         version: u64,
+        content: Content,
     ) -> Result<Answer, Problem> {
         let (object, values) = self.object_with_values(ctx, target, version).await?;
+        let (name, values) = match content {
+            Content::Values => ("data", values),
+            Content::Subkeys { depth } => ("subkeys", subkeys(values, depth)),
+        };
+
         let version = read_version(&object);
         let metadata = version_json(&version, object.record.as_ref());
         if version.deleted_ms.is_some() {
-            let data = json!({"data": null, "metadata": metadata});
+            let data = json!({name: null, "metadata": metadata});
             return Ok(Answer::data(&data).with_status(StatusCode::NOT_FOUND));
         }
         if values.is_empty() && object.recorded().is_none_or(|one| !one.keys.is_empty()) {
             return Err(HttpError::NoSuchPath.into());
         }
-        Ok(answer(&json!({"data": values, "metadata": metadata}), &object, target))
+        Ok(answer(&json!({name: values, "metadata": metadata}), &object, target))
     }
 
     pub(super) async fn object_with_values(
@@ -132,7 +161,7 @@ impl Vault {
         version: u64,
     ) -> Result<(SecretObject, Fields), Problem> {
         for _ in 0..READS_MAX {
-            let object = self.object(ctx, target, version).await?;
+            let object = self.object(ctx, target, Some(version)).await?;
             if let Some(values) = self.values(ctx, target, &object.keys).await? {
                 return Ok((object, values));
             }
@@ -141,42 +170,34 @@ impl Vault {
         Err(EtcdError::Contended { tenant }.into())
     }
 
-    /// The versions of an object at one revision.
+    /// A version of an object; `None`: the present one, with the list of all.
     async fn object(
         &self,
         ctx: &RequestContext,
         target: &Target,
-        version: u64,
+        version: Option<u64>,
     ) -> Result<SecretObject, Problem> {
         let read = ReadObject {
             path: target.path.as_str().into(),
             environment: target.environment.clone(),
-            version: (version > 0).then(|| u32::try_from(version).unwrap_or(u32::MAX)),
+            version: version.filter(|it| *it > 0).map(|it| u32::try_from(it).unwrap_or(u32::MAX)),
+            lists_versions: version.is_none(),
         };
         Ok(self.pipeline.read(ctx, &read, Consistency::newest(ctx.allows_stale)).await?.content)
     }
 
-    /// The values of exactly these versions; `None` if one of them has been replaced.
-    pub(super) async fn values(
+    /// The values of exactly these versions; `None` if one of them has been removed.
+    async fn values(
         &self,
         ctx: &RequestContext,
         target: &Target,
         keys: &[ObjectKey],
     ) -> Result<Option<Fields>, Problem> {
         let mut values = Fields::new();
-        for ObjectKey { key, secret, is_json, is_dropped, .. } in keys {
-            let read = ReadValue {
-                // The environment of the reader, on which the permission depends.
-                name: secret.name.at(target.environment.clone()),
-                selector: Selector::Number(secret.version.number),
-            };
-            let found = if *is_dropped {
-                Secrets::new(&self.pipeline).read_dropped_secret(ctx, read).await
-            } else {
-                Secrets::new(&self.pipeline).read_secret(ctx, &read).await
-            };
-            let (found, value) = match found {
-                Ok(found) => found,
+        for ObjectKey { spelling, secret, is_json, .. } in keys {
+            let read = ReadKey { secret: secret.clone(), environment: target.environment.clone() };
+            let value = match Secrets::new(&self.pipeline).read_key(ctx, &read).await {
+                Ok((_, value)) => value,
                 Err(RequestError::Rejection(why)) if is_missing(&why) => {
                     if why.code() == "SECRET_ERASED" {
                         continue;
@@ -185,16 +206,13 @@ impl Vault {
                 }
                 Err(error) => return Err(error.into()),
             };
-            if found.version.id != secret.version.id {
-                return Ok(None);
-            }
             let typed = is_json.then(|| typed(value.expose()));
             let value = match (typed.flatten(), std::str::from_utf8(value.expose())) {
                 (Some(typed), _) => typed,
                 (None, Ok(text)) => text.into(),
                 (None, Err(_)) => STANDARD.encode(value.expose()).into(),
             };
-            values.insert(key.to_string(), value);
+            values.insert(spelling.to_string(), value);
         }
         Ok(Some(values))
     }
@@ -205,13 +223,15 @@ impl Vault {
         ctx: &RequestContext,
         target: &Target,
     ) -> Result<Answer, Problem> {
-        let object = self.object(ctx, target, 0).await?;
-        if object.keys.is_empty() && object.record.is_none() {
+        let object = self.object(ctx, target, None).await?;
+        if object.version == 0 && object.record.as_ref().is_none_or(|it| it.created_ms == 0) {
             return Err(HttpError::NoSuchPath.into());
         }
         let (versions, record) = (versions(&object), object.record.as_ref());
         let first = versions.first().cloned().unwrap_or_default();
-        let created_ms = record.map_or(first.created_ms, |record| record.created_ms);
+        // A record that is not stored has no time.
+        let created_ms =
+            record.map(|it| it.created_ms).filter(|ms| *ms > 0).unwrap_or(first.created_ms);
         let listed = versions.iter().map(|version| {
             let state = json!({
                 "created_time": rfc3339_millis(version.created_ms),

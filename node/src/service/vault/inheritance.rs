@@ -1,32 +1,33 @@
-//! Inheritance between environments, which clients of Vault do not know: writes keep it, and warnings name it.
+//! Inheritance between environments, which clients of Vault do not know: warnings name it.
 
 use meridian_domain::secret::object::inheritance::{Inheritance, ReadInheritance};
 use meridian_member::pipeline::Consistency;
 use meridian_member::request::RequestContext;
 use meridian_member::status::problem::Problem;
 
-use super::{Fields, Target, Vault};
+use super::Vault;
 
 /// The maximum number of keys in a warning, and of warnings about environments.
 const NAMED_MAX: usize = 20;
 
 impl Vault {
-    /// Removes the keys that only repeat an inherited value. Clients change one key by reading and writing all; a copy of the others
-    /// would miss their next rotation.
-    pub(super) async fn keep_inherited(
+    /// The warning about the inherited keys that a write is about to override. Some clients change
+    /// one key by reading and writing all, and the copies miss the next rotation of the originals.
+    pub(super) async fn warning_before(
         &self,
         ctx: &RequestContext,
-        target: &Target,
         read: &ReadInheritance,
-        data: &mut Fields,
-    ) -> Result<(), Problem> {
-        let found =
-            self.pipeline.read(ctx, read, Consistency::newest(ctx.allows_stale)).await?.content;
-        let mut keys = found.comparable;
-        keys.retain(|one| data.contains_key(&*one.key));
-        let inherited = self.values(ctx, target, &keys).await?.unwrap_or_default();
-        data.retain(|key, value| inherited.get(key) != Some(&*value));
-        Ok(())
+        written: &[&str],
+    ) -> Result<Option<String>, Problem> {
+        if read.0.environment.is_none() || written.is_empty() {
+            return Ok(None);
+        }
+        let found = self.pipeline.read(ctx, read, Consistency::newest(ctx.allows_stale)).await?;
+        let mut keys = found.content.inherited;
+        keys.retain(|key| written.contains(&&**key));
+        Ok(listed(&keys).map(|keys| {
+            format!("this namespace gets its own values, and no longer inherits: {keys}")
+        }))
     }
 
     /// The warnings after a write of some keys; without keys, of the whole object.
@@ -59,7 +60,7 @@ pub(super) fn about_inherited(keys: &[Box<str>]) -> Option<String> {
     ))
 }
 
-fn listed(keys: &[Box<str>]) -> Option<String> {
+pub(super) fn listed(keys: &[Box<str>]) -> Option<String> {
     match keys.split_at_checked(NAMED_MAX) {
         Some((first, rest)) if !rest.is_empty() => {
             Some(format!("{} and {} more", first.join(", "), rest.len()))

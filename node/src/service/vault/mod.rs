@@ -3,6 +3,7 @@
 //!
 //! ```text
 //!   GET  secret/data/shop/db          the secrets shop/db/.. as the keys of one object          [`engine`]
+//!   GET  secret/subkeys/shop/db       the same without values
 //!   GET  secret/metadata/shop/db      its versions
 //!   LIST secret/metadata/shop         the next parts of the names
 //!   POST, PUT, PATCH, DELETE          the same paths: all keys in one write                     [`write`]
@@ -47,6 +48,7 @@ use meridian_member::status::problem::{HttpError, Problem};
 use serde_json::{Map, Value as Json};
 
 use self::answer::{Answer, malformed};
+use self::engine::Content;
 use self::mounts::{Mount, Mounts};
 
 /// What can stand before the paths of Vault, the longest first.
@@ -107,6 +109,16 @@ impl Parameters {
     fn get(&self, name: &str) -> Option<&str> {
         let mut given = self.0.iter().filter(|(given, _)| given == name);
         given.next().map(|(_, value)| value.as_str())
+    }
+
+    /// Zero if it is missing.
+    fn number(&self, name: &str) -> Result<u64, Problem> {
+        match self.get(name) {
+            None | Some("") => Ok(0),
+            Some(text) => {
+                text.parse().map_err(|_| malformed(&format!("the {name} is not a number")))
+            }
+        }
     }
 
     /// Like Vault, this rejects values that it does not understand.
@@ -184,13 +196,11 @@ impl Vault {
             ("metadata", true) => self.list(ctx, &target).await,
             ("metadata", false) => self.metadata(ctx, &target).await,
             ("data", false) => {
-                let version = match parameters.get("version") {
-                    None | Some("") => 0,
-                    Some(number) => {
-                        number.parse().map_err(|_| malformed("the version is not a number"))?
-                    }
-                };
-                self.read(ctx, &target, version).await
+                self.read(ctx, &target, parameters.number("version")?, Content::Values).await
+            }
+            ("subkeys", false) => {
+                let content = Content::Subkeys { depth: parameters.number("depth")? };
+                self.read(ctx, &target, parameters.number("version")?, content).await
             }
             _ => {
                 self.authenticate(ctx).await?;

@@ -1,6 +1,8 @@
 //! Writes of the KV engine: converts requests to writes of objects, which pass the guard like every change.
 
 use http::{Method, StatusCode};
+use meridian_domain::change::guard::is_not_needed;
+use meridian_domain::secret::SecretName;
 use meridian_domain::secret::object::ObjectVersion;
 use meridian_domain::secret::object::inheritance::ReadInheritance;
 use meridian_domain::secret::object::write::{MetadataEdit, ObjectOperation, ObjectWrite};
@@ -8,12 +10,14 @@ use meridian_member::authn::unix_ms;
 use meridian_member::request::RequestContext;
 use meridian_member::secrets::Secrets;
 use meridian_member::secrets::object::PlainKey;
+use meridian_member::status::RequestError;
 use meridian_member::status::problem::Problem;
 use serde_json::Value as Json;
 use zeroize::Zeroizing;
 
 use super::answer::{Answer, malformed};
 use super::engine::version_json;
+use super::inheritance::listed;
 use super::{Fields, Target, Vault, number, seconds};
 
 impl Vault {
@@ -26,7 +30,7 @@ impl Vault {
         kind: &str,
         fields: Fields,
     ) -> Result<Answer, Problem> {
-        let (operation, mut data) = match (kind, method.as_str()) {
+        let (operation, data) = match (kind, method.as_str()) {
             ("data", "DELETE") => (ObjectOperation::Delete, Fields::new()),
             ("data", "PATCH") => self.patch(ctx, &target, fields).await?,
             ("data", _) => (ObjectOperation::Put { cas: cas(&fields)? }, data(fields)?),
@@ -35,35 +39,50 @@ impl Vault {
                 let edit = metadata_edit(&fields, method == "PATCH")?;
                 (ObjectOperation::Configure(edit), Fields::new())
             }
-            ("delete" | "undelete" | "destroy", _) => {
+            ("undelete", "POST" | "PUT") => {
+                (ObjectOperation::Undelete { versions: versions(&fields)? }, Fields::new())
+            }
+            ("delete" | "destroy", _) => {
                 return Err(malformed(
-                    "single versions cannot be deleted, restored or destroyed here: delete MOUNT/data/PATH, or use `meridian secret`",
+                    "single versions cannot be deleted or destroyed here: delete MOUNT/data/PATH, or use `meridian secret`",
                 ));
             }
             _ => return Err(malformed("the engine has version 2: write MOUNT/data/PATH")),
         };
+
         let has_version =
             matches!(operation, ObjectOperation::Put { .. } | ObjectOperation::Patch { .. });
         let (path, environment) = (target.path.as_str().into(), target.environment.clone());
         let write = ObjectWrite { path, environment, operation, values: vec![] };
         let inheritance = ReadInheritance(write.clone());
-        if target.environment.is_some() && matches!(write.operation, ObjectOperation::Put { .. }) {
-            self.keep_inherited(ctx, &target, &inheritance, &mut data).await?;
-        }
         let is_of_metadata = matches!(write.operation, ObjectOperation::Configure(_));
         let plain: Vec<PlainKey> = data.into_iter().map(plain_key).collect();
-        let (number, record) =
-            Secrets::new(&self.pipeline).write_object(ctx, write, &plain).await?;
+        let written: Vec<&str> = plain.iter().map(|one| one.key.as_str()).collect();
+        let mut warnings = Vec::from_iter(self.warning_before(ctx, &inheritance, &written).await?);
+        warnings.extend(about_renamed(&target.path, &written));
+
+        let (number, record) = match Secrets::new(&self.pipeline)
+            .write_object(ctx, write, &plain)
+            .await
+        {
+            // Terraform repeats the metadata with every update.
+            Err(RequestError::Rejection(why)) if is_not_needed(&why) => return Ok(Answer::empty()),
+            result => result?,
+        };
         if let Some(name) = &ctx.propose {
-            let warning = format!("nothing has changed yet: the change {name} waits for approvals");
-            let waiting = Answer::data(&Json::Object(Fields::new())).with_warning(&warning);
-            return Ok(waiting.with_status(StatusCode::ACCEPTED));
+            warnings.insert(
+                0,
+                format!("nothing has changed yet: the change {name} waits for approvals"),
+            );
+            // `vault kv put` prints the data, but no warnings.
+            let waiting = Answer::data(&serde_json::json!({"waiting_change": name}));
+            return Ok(waiting.with_warnings(&warnings).with_status(StatusCode::ACCEPTED));
         }
+
         if is_of_metadata {
             return Ok(Answer::empty());
         }
-        let written: Vec<&str> = plain.iter().map(|one| one.key.as_str()).collect();
-        let warnings = self.warnings_after(ctx, &inheritance, &written).await;
+        warnings.extend(self.warnings_after(ctx, &inheritance, &written).await);
         if !has_version {
             // As in Vault, only a deletion with warnings has a body.
             let answer =
@@ -104,6 +123,23 @@ impl Vault {
         }
         Ok((ObjectOperation::Patch { cas, removed }, set))
     }
+}
+
+/// The warning about keys whose secrets have other names.
+fn about_renamed(path: &str, keys: &[&str]) -> Option<String> {
+    let renamed = keys.iter().filter_map(|key| {
+        let part = SecretName::part_for_key(path, key);
+        (*part != **key).then(|| format!("{key:?} is {path}/{part}").into())
+    });
+    Some(format!("outside this API, {}", listed(&renamed.collect::<Vec<_>>())?))
+}
+
+/// The numbers of versions in a body, which `vault` sends as texts.
+fn versions(fields: &Fields) -> Result<Vec<u64>, Problem> {
+    let number = |value: &Json| value.as_u64().or_else(|| value.as_str()?.parse().ok());
+    let list = fields.get("versions").and_then(Json::as_array).filter(|list| !list.is_empty());
+    let numbers = list.and_then(|list| list.iter().map(number).collect());
+    numbers.ok_or_else(|| malformed("the body needs a list of numbers `versions`"))
 }
 
 /// Applies a merge patch. The parser has limited its depth.

@@ -54,23 +54,21 @@ fn is_record(op: &Op) -> bool {
 /// Passes a direct write to the guard.
 fn pass(call: Call<'_>, write: &DirectWrite, txn: Txn) -> Result<Txn, Rejection> {
     let Call { view, principal, now_ms, guard: options, .. } = call;
-    if txn.success.is_empty() && options.propose.is_none() {
+    if let Some(id) = options.propose {
+        let set = proposal(call, view, ChangeId::new(id)?, write, &txn)?;
+        return plan::plan(call, &ConfigIntent { operation: ChangeOperation::Propose(set) });
+    }
+    if txn.success.is_empty() {
         return Ok(txn);
     }
     let reader = RowReader::of(view);
     let draft = draft_of(&reader, write, &txn)?;
-    if options.propose.is_none()
-        && !protection::has_restrictions(&reader, now_ms)?
-        && scope::tagged(view)?.is_none()
-    {
+    if !protection::has_restrictions(&reader, now_ms)? && scope::tagged(view)?.is_none() {
         return with_more(txn, &reader, vec![]);
     }
     let items = record::changed_rows(&draft)?;
     if options.break_glass {
         check_emergency(call, &items)?;
-    }
-    if let Some(id) = options.propose {
-        return propose(call, ChangeId::new(id)?, write, &txn, &items);
     }
     let exception = options.break_glass.then_some(Exception::EmergencyChange).or(write.exception);
     let claim = Claim { mandate: None, principal, waiting: None, exception, now_ms };
@@ -156,26 +154,39 @@ fn check_emergency(call: Call<'_>, items: &[ChangedRow]) -> Result<(), Rejection
     Ok(())
 }
 
-fn propose(
+/// The state of a proposal whose write has no effect.
+const NOT_NEEDED: &str = "not needed: the request changes nothing that needs approvals";
+
+/// Whether a proposal was rejected because its write has no effect.
+pub fn is_not_needed(rejection: &Rejection) -> bool {
+    matches!(rejection.feature(), Some(ConfigRejection::ChangeState { state: NOT_NEEDED, .. }))
+}
+
+/// A planned write as a change. Unlike `stored`, the view of the call can include proposed writes.
+pub(super) fn proposal(
     call: Call<'_>,
+    stored: &dyn View,
     id: ChangeId,
     write: &DirectWrite,
     txn: &Txn,
-    items: &[ChangedRow],
-) -> Result<Txn, Rejection> {
-    if txn.success.is_empty() || items.is_empty() {
-        let state = "not needed: the request changes nothing that needs approvals";
-        return Err(ConfigRejection::ChangeState { id: id.to_string(), state }.into());
+) -> Result<ChangeSet, Rejection> {
+    let reader = RowReader::of(call.view);
+    let items = record::changed_rows(&draft_of(&reader, write, txn)?)?;
+    if call.guard.break_glass {
+        check_emergency(call, &items)?;
     }
+    if txn.success.is_empty() || items.is_empty() {
+        return Err(ConfigRejection::ChangeState { id: id.to_string(), state: NOT_NEEDED }.into());
+    }
+
     let setting = write.setting.as_ref().map(setting_row);
-    let prepared = PreparedWrite::of(call.view, txn, setting)?;
-    let set = ChangeSet {
+    let prepared = PreparedWrite::of(call.view, stored, txn, setting)?;
+    Ok(ChangeSet {
         reason: reason(call, write),
         ticket: call.guard.ticket.into(),
         break_glass: call.guard.break_glass,
         ..ChangeSet::new(id, vec![Edit::Prepared(prepared)])
-    };
-    plan::plan(call, &ConfigIntent { operation: ChangeOperation::Propose(set) })
+    })
 }
 
 fn reason(call: Call<'_>, write: &DirectWrite) -> Box<str> {

@@ -17,6 +17,7 @@
 //! | [`external_review`] | reviews that a declared program reports |
 //! | `flag_digest` | the part of an approval that covers what the users of flags get |
 //! | [`prepared_write`] | a direct write that waits for approvals |
+//! | [`joined_writes`] | further direct writes under the name of a waiting change |
 //! | [`refusals`] | exceptions that an environment refuses |
 //! | [`scope`] | which environments with scope tags a write has reached |
 //! | [`exception_uses`] | the records of used exceptions, and their review |
@@ -33,13 +34,14 @@ pub mod exception_uses;
 pub mod exchange;
 pub mod external_review;
 mod flag_digest;
+pub mod joined_writes;
 pub mod prepared_write;
 pub mod refusals;
 mod rights;
 mod row_class;
 pub mod scope;
 
-pub use declared_reach::enforce;
+pub use declared_reach::{enforce, is_not_needed};
 pub use row_class::only_adds_protection;
 
 pub use crate::change::kill_switch::is_kill_switch;

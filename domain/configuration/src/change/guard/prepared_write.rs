@@ -1,7 +1,9 @@
-//! A direct write that waits for approvals: its transaction, as the only edit of a waiting change.
+//! A direct write that waits for approvals: its transaction, as an edit of a waiting change.
 //!
 //! So every direct write can be proposed, approved, declined and shown like a change, without an edit of its own. It cannot be planned
 //! again, because only its feature could. If one of its rows has changed meanwhile, it is a conflict, and the author repeats the request.
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use meridian_core::encoding;
@@ -12,10 +14,11 @@ use meridian_core::txn::{Compare, Op, Operand, Relation, Txn};
 use meridian_core::view::View;
 
 use crate::change::draft::set;
-use crate::key::Key;
+use crate::key::{Key, SecretRowKind};
 use crate::reader::Draft;
 use crate::rejection::ConfigRejection;
-use crate::row::{ChangedRow, Row, WriteStamp};
+use crate::row::{ChangedRow, Row, RowState as _, WriteStamp};
+use crate::value::Value;
 
 /// The transaction of a direct write.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,7 +30,7 @@ pub struct PreparedWrite {
     setting: Option<ChangedRow>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct RowAddress {
     space: u8,
     key: Bytes,
@@ -49,8 +52,10 @@ impl RowAddress {
 }
 
 impl PreparedWrite {
+    /// `view` is the state on which the write was planned: `stored` with the change's earlier writes.
     pub(super) fn of(
         view: &dyn View,
+        stored: &dyn View,
         txn: &Txn,
         setting: Option<ChangedRow>,
     ) -> Result<Self, Rejection> {
@@ -68,7 +73,7 @@ impl PreparedWrite {
         }
         let mut bases = vec![];
         for (row, _) in &writes {
-            bases.push((row.clone(), row.revision(view)?));
+            bases.push((row.clone(), row.revision(stored)?));
         }
         // Rows of configuration that were only read are checked again by the plan of the change.
         for compare in txn.compares.iter().filter(|compare| compare.space != Space::CONFIG) {
@@ -77,7 +82,10 @@ impl PreparedWrite {
             else {
                 return Err(ConfigRejection::NotProposable.into());
             };
-            bases.push((address(compare.space, &compare.range.start), *revision));
+            let row = address(compare.space, &compare.range.start);
+            let holds = row.revision(view)? == *revision;
+            let base = if holds { row.revision(stored)? } else { *revision };
+            bases.push((row, base));
         }
         Ok(Self { writes, bases, setting })
     }
@@ -87,6 +95,34 @@ impl PreparedWrite {
         let rows = self.writes.iter().filter(|(row, _)| row.is_configuration());
         let keys = rows.map(|(row, _)| &row.key).chain(self.setting.iter().map(|row| &row.key));
         keys.filter_map(|key| Key::decode(key))
+    }
+
+    /// Whether both write a common row.
+    pub(super) fn overlaps(&self, other: &Self) -> bool {
+        let own: BTreeSet<_> = self.writes.iter().map(|(row, _)| row).collect();
+        other.writes.iter().any(|(row, _)| own.contains(row))
+    }
+
+    /// Whether this is the same request as an earlier one, perhaps with other values of secrets.
+    pub(super) fn repeats(&self, earlier: &Self, view: &dyn View) -> bool {
+        if earlier.check(view).is_err() {
+            // The versions of its secrets have other numbers now, and therefore other rows.
+            let own: BTreeSet<Key> = self.keys().collect();
+            return earlier.keys().all(|key| own.contains(&key));
+        }
+
+        // Clients of Vault read what they propose, and expect a version for each write of an object.
+        let objects = SecretRowKind::Object.prefix();
+        if self
+            .writes
+            .iter()
+            .any(|(row, _)| Space(row.space) == Space::SECRET && row.key.starts_with(&objects))
+        {
+            return false;
+        }
+        let [own, other] =
+            [self, earlier].map(|it| it.writes.iter().map(|(row, value)| (row, value.is_some())));
+        self.setting == earlier.setting && own.eq(other)
     }
 
     /// Fails if a row has changed since the proposal.
@@ -113,23 +149,59 @@ impl PreparedWrite {
             set(draft, &key, state, now)?;
         }
         if let Some(setting) = &self.setting {
-            draft.add_setting(setting.clone());
+            let whole = match draft.take_setting(&setting.key) {
+                Some(earlier) => joined_setting(earlier, setting)?,
+                None => setting.clone(),
+            };
+            draft.add_setting(whole);
         }
         Ok(())
     }
 
-    /// The comparisons and the operations outside the configuration.
-    pub(in crate::change) fn rest(&self) -> (Vec<Compare>, Vec<Op>) {
-        let compares = self.bases.iter();
-        let compares =
-            compares.map(|(row, revision)| Space(row.space).unchanged(row.key.clone(), *revision));
-        let others = self.writes.iter().filter(|(row, _)| !row.is_configuration());
-        let ops = others.map(|(RowAddress { space, key }, value)| match value {
-            Some(value) => Space(*space).put(key.clone(), value.clone()),
-            None => Space(*space).delete(key.clone()),
-        });
-        (compares.collect(), ops.collect())
+    /// The operations of several writes, with the last value of each row.
+    pub(super) fn ops<'w>(
+        all: impl IntoIterator<Item = &'w Self>,
+    ) -> impl Iterator<Item = (Space, Op)> {
+        let writes = all.into_iter().flat_map(|one| one.writes.iter().cloned());
+        let mut last = BTreeMap::new();
+        last.extend(writes);
+        last.into_iter().map(|(RowAddress { space, key }, value)| {
+            let space = Space(space);
+            match value {
+                Some(value) => (space, space.put(key, value)),
+                None => (space, space.delete(key)),
+            }
+        })
     }
+
+    /// The comparisons of several writes, and their operations outside the configuration.
+    pub(in crate::change) fn rest(all: &[&Self]) -> (Vec<Compare>, Vec<Op>) {
+        let bases: BTreeSet<_> = all.iter().flat_map(|one| &one.bases).collect();
+        let compares = bases
+            .into_iter()
+            .map(|(row, revision)| Space(row.space).unchanged(row.key.clone(), *revision));
+        let others = Self::ops(all.iter().copied()).filter(|(space, _)| *space != Space::CONFIG);
+        (compares.collect(), others.map(|(_, op)| op).collect())
+    }
+}
+
+/// Two writes of one setting as one item of the plan.
+fn joined_setting(earlier: ChangedRow, later: &ChangedRow) -> Result<ChangedRow, Rejection> {
+    let mut after = later.after.clone();
+
+    // They can describe different properties, like the schedule of a rotation and a run.
+    // Approvers must see both.
+    if earlier.after != later.before
+        && let (Some(first), Some(second)) = (&earlier.after, &later.after)
+        && let (Value::Object(mut all), Value::Object(more)) =
+            (Value::decode(first)?, Value::decode(second)?)
+    {
+        for (name, value) in more.iter() {
+            all.set(name, value.clone());
+        }
+        after = Some(Value::Object(all).encode());
+    }
+    Ok(ChangedRow { after, ..earlier })
 }
 
 #[cfg(test)]

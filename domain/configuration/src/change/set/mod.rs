@@ -249,12 +249,13 @@ impl ChangeSet {
         })
     }
 
-    /// The direct write that waits as this change, if it is one.
-    pub fn prepared(&self) -> Option<&PreparedWrite> {
-        match self.edits.as_slice() {
-            [Edit::Prepared(write)] => Some(write),
+    /// The direct writes that wait as this change, in order, if it consists of such writes.
+    pub fn prepared(&self) -> Option<Vec<&PreparedWrite>> {
+        let writes = self.edits.iter().map(|edit| match edit {
+            Edit::Prepared(write) => Some(write),
             _ => None,
-        }
+        });
+        writes.collect::<Option<Vec<_>>>().filter(|all| !all.is_empty())
     }
 
     /// Whether the change gets another hash when it begins to wait: secrets are sealed, points in time become revisions,
