@@ -64,8 +64,8 @@ enum Verb {
         /// End the grace period of the last rotation: the previous credential becomes invalid
         #[arg(long)]
         end_grace: bool,
-        /// After a leak: give programs 10s, or this time, to switch; then revoke all earlier credentials and end their
-        /// connections (PostgreSQL)
+        /// After a leak: give programs 10s or this time to switch, at most the grace period; then revoke all earlier
+        /// credentials and end their connections (PostgreSQL)
         #[arg(long, value_name = "AFTER", value_parser = humantime::parse_duration)]
         #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "10s")]
         end_connections: Option<Duration>,

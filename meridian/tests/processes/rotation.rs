@@ -158,3 +158,17 @@ fn a_killed_member_leaves_a_valid_credential_at_every_step() {
     let second = current(&member);
     assert!(second != first && service.accepts(&second));
 }
+
+#[test]
+fn an_environment_that_inherits_a_secret_gets_its_own_first_value() {
+    let member = Member::start_with(&["--encryption"]);
+    member.run_ok("env create prod");
+    let values = ["shop/key", "shop/key@prod"].map(|secret| {
+        wait_until("the rotation is accepted", || member.run(&format!("rotation set {secret}")).0);
+        wait_until("the first value is current", || {
+            member.run(&format!("rotation show {secret}")).1.contains("Rotated")
+        });
+        member.run_ok(&format!("secret get {secret}"))
+    });
+    assert_ne!(values[0], values[1]);
+}

@@ -20,7 +20,7 @@ from reader import RECIPES, REPOSITORY, Reader
 
 sys.path.append(str(REPOSITORY / "node/deploy/helm"))
 
-from scenarios import agent, first_week, kubernetes, resilience, services, systemd, web_page
+from scenarios import agent, first_week, kubernetes, resilience, rotation, services, systemd, terraform, web_page
 
 Scenario = Callable[[Reader], None]
 
@@ -42,6 +42,8 @@ SLOW: dict[str, Scenario] = {
     "resilience-node": partial(resilience.follow, "node"),
     "resilience-go": partial(resilience.follow, "go"),
     "resilience-java": partial(resilience.follow, "java"),
+    "rotation": rotation.follow,
+    "terraform": terraform.follow,
     "compose": first_week.compose,
     "single-sign-on": first_week.single_sign_on,
 }

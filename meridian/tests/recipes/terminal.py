@@ -28,6 +28,10 @@ class Terminal:
             self.variables["TMPDIR"] = str(self.folder)
             os.chown(self.folder, NOBODY, NOBODY)
 
+    def restore_user(self) -> None:
+        """Undoes `leave_root`."""
+        self._user = None
+
     def _bash(self, script: str, output: int) -> subprocess.CompletedProcess[str]:
         return subprocess.run(
             ["bash", "-ec", script],

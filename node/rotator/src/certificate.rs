@@ -33,7 +33,25 @@ pub struct Certificate {
 }
 
 fn unusable(what: impl Into<String>) -> Failure {
-    Failure::new(Cause::NoTarget, what)
+    Failure::new(Cause::NoTarget, what).because(
+        "the certificate or key of the authority cannot be used; the log of the leader says why",
+    )
+}
+
+/// Checks that a value has the parts of a new one, and no others.
+pub fn check_form(value: &[u8]) -> Result<(), Failure> {
+    let lines = std::str::from_utf8(value).unwrap_or_default().lines();
+    let labels =
+        lines.filter_map(|line| line.trim_end().strip_prefix("-----BEGIN ")?.strip_suffix("-----"));
+    let labels = labels.filter(|label| *label != "EC PARAMETERS");
+    let (certificates, others): (Vec<_>, Vec<_>) = labels.partition(|it| *it == "CERTIFICATE");
+    let has_only_key = matches!(others[..], ["PRIVATE KEY" | "RSA PRIVATE KEY" | "EC PRIVATE KEY"]);
+    if has_only_key && !certificates.is_empty() {
+        return Ok(());
+    }
+
+    let reason = "the value of the secret is not a PEM file of certificates and one unencrypted key, which this rotation would write; rotate a new secret instead";
+    Err(Failure::explained(Cause::Unreadable, reason))
 }
 
 impl Certificate {
@@ -46,7 +64,7 @@ impl Certificate {
         for name in &self.names {
             if !self.authority.names.iter().any(|allowed| covers(allowed, name)) {
                 let what = format!("the authority may not issue certificates for {name}");
-                return Err(Failure::new(Cause::NotPermitted, what));
+                return Err(Failure::explained(Cause::NotPermitted, what));
             }
         }
         let key_file = secret_file::read(&self.authority.key_file)?;
@@ -142,7 +160,10 @@ fn check_issuer(issued: &CertificateDer<'_>, chain: &str) -> Result<(), Failure>
         return Err(unusable("the certificate of the authority may not issue others"));
     }
     if issued.validity().not_after.timestamp() > authority.validity().not_after.timestamp() {
-        return Err(unusable("the authority expires before the new certificate would"));
+        return Err(Failure::explained(
+            Cause::NoTarget,
+            "the authority expires before the new certificate would; renew it, or use fewer `--days`",
+        ));
     }
     issued
         .verify_signature(Some(authority.public_key()))

@@ -16,6 +16,7 @@
 pub mod settings;
 
 mod failure;
+mod form;
 mod random;
 
 mod certificate;
@@ -53,6 +54,8 @@ pub struct Call {
     pub secret: String,
     /// A target refuses calls with a lower number than it has seen.
     pub fence: u64,
+    /// Whether `set` and `retire` also end the connections of the password that they replace.
+    pub ends_connections: bool,
 }
 
 /// A rotator with its target.
@@ -104,9 +107,11 @@ impl Rotator {
     pub fn new(policy: &Policy, tenant: &str, targets: &[Target]) -> Result<Self, Failure> {
         let kind = policy.target().map(|name| {
             let found = find_target(targets, tenant, name);
-            let missing = || Failure {
-                cause: Cause::NoTarget,
-                detail: format!("this member has no setting for the target {name} of {tenant}"),
+            let missing = || {
+                Failure::new(
+                    Cause::NoTarget,
+                    format!("this member has no setting for the target {name} of {tenant}"),
+                )
             };
             found.map(|target| &target.kind).ok_or_else(missing)
         });
@@ -125,17 +130,39 @@ impl Rotator {
                 Variant::Webhook(Webhook::new(settings.clone()))
             }
             _ => {
-                return Err(Failure {
-                    cause: Cause::NoTarget,
-                    detail: "on this member, the target is of another kind".into(),
-                });
+                let detail = "on this member, the target is of another kind";
+                return Err(Failure::new(Cause::NoTarget, detail));
             }
         };
         Ok(Self(variant))
     }
 
+    /// Checks that a rotation would keep the form of a value. Connects to nothing.
+    pub fn check(&self, value: &[u8]) -> Result<(), Failure> {
+        match &self.0 {
+            Variant::Random(random) if random.could_create(value) => Ok(()),
+            Variant::Random(_) | Variant::Webhook(_) => form::check_plain(value),
+            Variant::PostgreSql(target) => target.check(value),
+            Variant::Certificate(_) => certificate::check_form(value),
+        }
+    }
+
+    /// Whether a new value keeps parts of the current one.
+    pub fn edits_value(&self) -> bool {
+        matches!(self.0, Variant::PostgreSql(_))
+    }
+
+    /// Checks that programs can do with a new value, which the target accepts, what they can do with the current one.
+    pub async fn compare(&self, current: &[u8], new: &[u8]) -> Result<(), Failure> {
+        match &self.0 {
+            Variant::PostgreSql(target) => within_limit(target.compare(current, new)).await,
+            Variant::Random(_) | Variant::Certificate(_) | Variant::Webhook(_) => Ok(()),
+        }
+    }
+
     /// Checks that the target can be changed, and creates a credential. Changes nothing.
     pub async fn prepare(&self, call: &Call, current: Option<&[u8]>) -> Result<Prepared, Failure> {
+        current.map_or(Ok(()), |value| self.check(value))?;
         within_limit(async {
             match &self.0 {
                 Variant::Random(random) => {
@@ -167,7 +194,7 @@ impl Rotator {
         within_limit(async {
             match &self.0 {
                 Variant::Random(_) | Variant::Certificate(_) => Ok(()),
-                Variant::PostgreSql(target) => target.set(call.fence, value).await,
+                Variant::PostgreSql(target) => target.set(call, value).await,
                 Variant::Webhook(target) => target.set(call, value).await,
             }
         })
@@ -184,7 +211,7 @@ impl Rotator {
         within_limit(async {
             match &self.0 {
                 Variant::Random(_) | Variant::Certificate(_) => Ok(()),
-                Variant::PostgreSql(target) => target.retire(call.fence, previous, current).await,
+                Variant::PostgreSql(target) => target.retire(call, previous, current).await,
                 Variant::Webhook(target) => target.retire(call, previous).await,
             }
         })

@@ -21,6 +21,12 @@ pub fn password() -> Result<Value, Failure> {
 }
 
 impl Random {
+    /// Whether a value can be one of these. Printable characters may look like a URL by chance.
+    pub fn could_create(&self, value: &[u8]) -> bool {
+        let characters = self.alphabet.characters();
+        value.len() == self.length as usize && value.iter().all(|byte| characters.contains(byte))
+    }
+
     /// A new value, with every character equally probable.
     pub fn value(&self) -> Result<Value, Failure> {
         let characters = self.alphabet.characters();

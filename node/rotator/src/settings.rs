@@ -5,6 +5,7 @@
 //! the current leader makes the calls.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 use meridian_domain::name::TenantName;
 use meridian_domain::rotation::policy::is_target_name;
@@ -34,6 +35,7 @@ pub struct Target {
 /// The type of a target with its settings.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[expect(clippy::large_enum_variant, reason = "settings are read once")]
 pub enum Kind {
     Postgresql(PostgreSql),
     CertificateAuthority(CertificateAuthority),
@@ -58,18 +60,59 @@ pub struct PostgreSql {
     /// The role whose rights short-lived accounts get; empty: there are no such accounts.
     #[serde(default)]
     pub account_role: String,
-    /// What applications receive.
+    /// The form of a first value, and of accounts. An existing value keeps its form.
     #[serde(default)]
     pub value: ValueFormat,
     /// Host and port in the value, if applications use others than the members; empty: `address`.
     #[serde(default)]
     pub application_address: String,
+    /// The query of the URL in a first value and in accounts, such as `sslmode=verify-full`.
+    #[serde(default)]
+    pub url_options: String,
+    /// Poolers and standbys at which members also try a new value, if it names them.
+    #[serde(default)]
+    pub test_addresses: Vec<String>,
+    /// The text that a pooler expects after the name of a role, such as `.project` or `@server`.
+    #[serde(default)]
+    pub user_suffix: String,
+    #[serde(default)]
+    pub send_password: SendPassword,
     /// Whether connections are encrypted and the certificate of the server is checked.
     #[serde(default = "defaults::tls")]
     pub tls: bool,
     /// Certificate authorities of the server, PEM; empty: those of the system.
     #[serde(default)]
     pub ca_file: String,
+    #[serde(default)]
+    pub sslmode: SslMode,
+    /// A client certificate for all logins of the members, PEM.
+    #[serde(default)]
+    pub cert_file: String,
+    /// The key of that certificate. Other users must not have access to it.
+    #[serde(default)]
+    pub key_file: String,
+}
+
+/// How the certificate of a server is checked.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum SslMode {
+    /// Its authority and its name.
+    #[default]
+    VerifyFull,
+    /// Only its authority.
+    VerifyCa,
+}
+
+/// How a server gets a new password.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum SendPassword {
+    /// As a SCRAM-SHA-256 verifier.
+    #[default]
+    Verifier,
+    /// As text, for services that refuse verifiers. It can appear in their logs.
+    Plain,
 }
 
 /// The value of a secret with a PostgreSQL credential.
@@ -195,8 +238,45 @@ impl Kind {
     }
 }
 
+pub(crate) fn is_loopback(address: &Address) -> bool {
+    address.host == "localhost" || address.host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+}
+
 impl PostgreSql {
+    /// The one of the `roles` for which a user name stands.
+    pub(crate) fn role_of(&self, user: &str) -> Option<&str> {
+        let names = [Some(user), user.strip_suffix(&self.user_suffix)];
+        self.roles.iter().map(String::as_str).find(|role| names.contains(&Some(role)))
+    }
+
+    fn check_tls(&self) -> Result<(), &'static str> {
+        let ignores_name = self.sslmode == SslMode::VerifyCa;
+        if ignores_name && self.ca_file.is_empty() {
+            return Err("`verify-ca` needs a ca-file, because public authorities sign for anybody");
+        }
+        if self.cert_file.is_empty() != self.key_file.is_empty() {
+            return Err("a client certificate needs a cert-file and a key-file");
+        }
+        if !self.tls && (ignores_name || !self.cert_file.is_empty()) {
+            return Err("sslmode and cert-file have no effect with `tls = false`");
+        }
+
+        let is_local = Address::parse(&self.address).is_some_and(|it| is_loopback(&it));
+        if self.send_password == SendPassword::Plain && !self.tls && !is_local {
+            return Err("plain passwords need TLS, or a proxy on this host");
+        }
+        Ok(())
+    }
+
     fn check(&self) -> Result<(), String> {
+        self.check_tls()?;
+        if let Some(address) = self.test_addresses.iter().find(|it| Address::parse(it).is_none()) {
+            return Err(format!("{address:?} is not a host with a port"));
+        }
+        if !self.url_options.is_empty() && self.value != ValueFormat::Url {
+            return Err("url-options need the value `url`".into());
+        }
+
         if Address::parse(&self.address).is_none() {
             return Err("it needs the address of the server, as host:port".into());
         }
@@ -213,7 +293,7 @@ impl PostgreSql {
         if !(roles_min..=2).contains(&self.roles.len()) || !is_named {
             return Err("it needs one or two roles with names of up to 63 bytes".into());
         }
-        if self.roles.contains(&self.user) {
+        if self.role_of(&self.user).is_some() {
             return Err("the user cannot change its own password this way; use another role".into());
         }
         let has_one_role = self.roles.len() == 1 && self.account_role.is_empty();
@@ -272,6 +352,10 @@ mod tests {
             (ORDERS.replace("\"a\", \"b\"", "\"meridian\""), "own password"),
             (ORDERS.replace("\"b\"]", "\"b\"], value = \"password\""), "role"),
             (ORDERS.replace("\"b\"]", "\"b\"], port = 1"), "port"),
+            (ORDERS.replace("roles", "sslmode = 'verify-ca', roles"), "ca-file"),
+            (ORDERS.replace("roles", "tls = false, send-password = 'plain', roles"), "need TLS"),
+            (ORDERS.replace("roles", "cert-file = 'c', roles"), "key-file"),
+            (ORDERS.replace("roles", "test-addresses = ['pool'], roles"), "pool"),
             ([ORDERS, ORDERS].concat(), "two targets"),
             ([ORDERS, &ORDERS.replace("shop", "store")].concat(), "belongs to two targets"),
             (hook.replace("URL", "ftp://h"), "ftp"),

@@ -128,7 +128,8 @@ fn accepted(status: StatusCode) -> Result<(), Failure> {
         StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => Cause::NotPermitted,
         _ => Cause::Refused,
     };
-    Err(Failure::new(cause, format!("HTTP status {status}")))
+    let advice = if is_temporary { "the leader tries again" } else { cause.explanation() };
+    Err(Failure::explained(cause, format!("the service answered {status}; {advice}")))
 }
 
 fn body(step: &str, call: &Call, value: Option<&[u8]>) -> Vec<u8> {
@@ -166,7 +167,12 @@ mod tests {
 
     #[test]
     fn only_repeated_changes_have_the_same_key() {
-        let call = Call { tenant: "shop".into(), secret: "shop/token".into(), fence: 7 };
+        let call = Call {
+            tenant: "shop".into(),
+            secret: "shop/token".into(),
+            fence: 7,
+            ends_connections: false,
+        };
         for (step, is_same) in
             [("prepare", false), ("set", true), ("test", false), ("retire", true)]
         {

@@ -2,7 +2,10 @@
 
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test fails by panicking")]
 
+mod forms;
+mod managed;
 mod pooler;
+mod switch;
 
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
@@ -17,22 +20,24 @@ use self::pooler::Pooler;
 use test_support::postgres::{self, Server};
 
 fn call(fence: u64) -> Call {
-    Call { tenant: "shop".into(), secret: "orders/db".into(), fence }
+    Call { tenant: "shop".into(), secret: "orders/db".into(), fence, ends_connections: false }
 }
 
 fn postgresql(server: &Server, roles: &[&str]) -> PostgreSql {
     PostgreSql {
         address: format!("localhost:{}", server.port),
-        database: "postgres".into(),
-        user: "meridian".into(),
         password_file: server.file("password"),
-        roles: roles.iter().map(|role| (*role).to_owned()).collect(),
-        value: ValueFormat::Url,
         account_role: "app".into(),
-        application_address: String::new(),
-        tls: true,
         ca_file: server.file("cert.pem"),
+        ..settings(roles)
     }
+}
+
+/// The defaults, with an address that tests replace before they connect.
+fn settings(roles: &[&str]) -> PostgreSql {
+    let required =
+        "address = 'localhost:1'\ndatabase = 'postgres'\nuser = 'meridian'\npassword-file = 'p'";
+    toml::from_str(&format!("{required}\nroles = {roles:?}")).unwrap()
 }
 
 fn rotator(kind: Kind) -> Rotator {
@@ -58,9 +63,15 @@ async fn passwords_of_postgresql_roles_are_rotated() {
     one_role_gets_another_password(&server).await;
     Box::pin(problems_are_classified(&server)).await;
     accounts_end_with_their_sessions(&server).await;
+    Box::pin(forms::only_user_and_password_change(&server)).await;
+    Box::pin(switch::a_role_with_less_access_is_refused(&server)).await;
+    Box::pin(switch::a_pooler_that_the_value_names_is_tried(&server)).await;
+    Box::pin(managed::ending_connections_needs_a_privilege(&server)).await;
+    Box::pin(managed::plain_passwords_meet_the_rules_of_a_server(&server)).await;
     for mode in ["session", "transaction"] {
         passwords_are_rotated_through_a_pooler(&server, mode).await;
     }
+    Box::pin(managed::certificates_have_settings(&server)).await;
 }
 
 async fn passwords_are_rotated_through_a_pooler(server: &Server, mode: &str) {
@@ -149,6 +160,8 @@ async fn accounts_end_with_their_sessions(server: &Server) {
     let value = accounts.create("meridian_x", in_an_hour).await.unwrap();
     let url = text(&value).to_owned();
     server.run(&url, "CREATE TABLE kept AS SELECT 7 AS number");
+    assert_eq!(server.sql("SET ROLE app; TABLE kept"), "SET\n7");
+    server.run(&url, "SET ROLE NONE; CREATE TABLE own ()");
     let until = "SELECT rolvaliduntil > now() FROM pg_roles WHERE rolname = 'meridian_x'";
     assert_eq!(server.sql(until), "t");
     // A session that is open when the account ends.
@@ -165,7 +178,7 @@ async fn accounts_end_with_their_sessions(server: &Server) {
         session.join().unwrap()
     });
     assert!(!session && !server.accepts(&url));
-    let owner = "SELECT tableowner FROM pg_tables WHERE tablename = 'kept'";
+    let owner = "SELECT tableowner FROM pg_tables WHERE tablename = 'own'";
     assert_eq!(server.sql(owner), "app");
     accounts.remove("meridian_x").await.unwrap();
 }
@@ -189,7 +202,7 @@ async fn problems_are_classified(server: &Server) {
         (postgresql(server, &["a", "expired"]), Cause::NotPermitted),
         (wrong_password, Cause::NotPermitted),
         (unreachable, Cause::Unreachable),
-        (untrusted, Cause::Unreachable),
+        (untrusted, Cause::Tls),
     ];
     for (settings, cause) in cases {
         let roles = settings.roles.clone();

@@ -10,6 +10,8 @@
 //! from its calls is lost with the leadership ([`crate::leader`]). While automation is halted, no rotation begins; one whose target
 //! may accept the new credential already is finished.
 
+pub mod current;
+
 mod account;
 mod deleted;
 mod metrics;

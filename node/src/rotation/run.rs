@@ -5,12 +5,11 @@ use std::sync::Arc;
 use meridian_domain::intent::Intent;
 use meridian_domain::name::TenantName;
 use meridian_domain::rotation::{
-    AdvanceRotation, Answer, Cause, Progress, ReadRotation, Step, StoredRotation, Transition,
-    next_step,
+    AdvanceRotation, Answer, Cause, Phase, Progress, ReadRotation, Step, StoredRotation,
+    Transition, next_step,
 };
-use meridian_domain::secret::read::ReadValue;
+use meridian_domain::secret::SecretName;
 use meridian_domain::secret::write::SealedWith;
-use meridian_domain::secret::{SecretName, Selector};
 use meridian_keyring::tenant::SecretBytes;
 use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::{Consistency, Pipeline};
@@ -19,7 +18,7 @@ use meridian_member::secrets::{Secrets, is_other_keys};
 use meridian_member::status::RequestError;
 use meridian_rotator::{Call, Failure, Rotator};
 
-use super::metrics;
+use super::{current, metrics};
 
 /// The maximum number of steps without a pause. A rotation without problems has seven.
 const STEPS_MAX: usize = 64;
@@ -92,16 +91,13 @@ impl Run {
             Step::Commit(transition) => (transition, None),
             Step::Prepare => match self.prepare(&stored).await {
                 Ok((transition, value)) => (transition, Some(value)),
-                Err(failure) => (self.failed(&failure), None),
+                Err(failure) => return self.fail(&stored, failure).await,
             },
             Step::Test(_) | Step::Set(_) | Step::Retire { .. } => {
                 let answer = match self.call(&stored, step).await {
                     Ok(true) => Answer::Yes,
                     Ok(false) => Answer::No,
-                    Err(failure) => {
-                        self.failed(&failure);
-                        Answer::Failed(failure.cause)
-                    }
+                    Err(failure) => return self.fail(&stored, failure).await,
                 };
                 match known.progress.after(step, answer) {
                     Ok(progress) => {
@@ -112,25 +108,23 @@ impl Run {
                 }
             }
         };
-        let written = self.commit(&stored, transition, value).await;
+        let written = self.commit(&stored, transition, value, None).await;
         if let Err(RequestError::Rejection(rejection)) = &written
             && matches!(transition, Transition::Stage { .. })
         {
             // For example, another version is PENDING. The reason stays visible until a later attempt succeeds.
-            let failed =
-                self.failed(&Failure { cause: Cause::Rejected, detail: rejection.to_string() });
-            self.commit(&stored, failed, None).await?;
-            return Ok(true);
+            return self.fail(&stored, Failure::new(Cause::Rejected, rejection.to_string())).await;
         }
         written.map(|()| true)
     }
 
-    /// Writes the details of a failure to the log, where operators find them.
-    fn failed(&self, failure: &Failure) -> Transition {
+    /// Records a failure, and writes its details to the log, where operators find them.
+    async fn fail(&self, stored: &StoredRotation, failure: Failure) -> Result<bool, RequestError> {
         let (tenant, secret, cause) = (&self.tenant, &self.secret, failure.cause.name());
         tracing::warn!(%tenant, %secret, cause, detail = %failure, "a step of a rotation failed");
         metrics::FAILED.with_label_values(&[cause]).inc();
-        Transition::Failed(failure.cause)
+        self.commit(stored, Transition::Failed(failure.cause), None, failure.reason).await?;
+        Ok(true)
     }
 
     fn rotator(&self, stored: &StoredRotation) -> Result<Rotator, Failure> {
@@ -144,33 +138,41 @@ impl Run {
             tenant: self.tenant.to_string(),
             secret: self.secret.to_string(),
             fence: stored.rotation.fence,
+            // A restored value is the one that programs use.
+            ends_connections: stored.rotation.revocation.is_some()
+                && !matches!(stored.rotation.phase, Phase::Restoring { .. }),
         }
     }
 
     /// Opens a version of the secret.
     async fn value(&self, number: u32) -> Result<SecretBytes, Failure> {
-        let read = ReadValue { name: self.secret.clone(), selector: Selector::Number(number) };
-        let opened = Secrets::new(&self.pipeline).read_secret(&self.context(), &read).await;
-        let (found, value) = opened.map_err(|error| locked(&error))?;
-        if found.name != self.secret {
-            // The version was deleted, and a parent environment has one with the same number.
-            return Err(Failure {
-                cause: Cause::Unreadable,
-                detail: format!("version {number} does not exist any more"),
-            });
+        let opened = current::version(&self.pipeline, &self.tenant, &self.secret, number).await;
+        opened.map_err(|error| locked(&error))
+    }
+
+    /// The value from which the new one is derived. The first value of an environment keeps the options that it has inherited.
+    async fn current(
+        &self,
+        stored: &StoredRotation,
+        rotator: &Rotator,
+    ) -> Result<Option<SecretBytes>, Failure> {
+        match stored.labels.current {
+            Some(number) => self.value(number).await.map(Some),
+            None if rotator.edits_value() => {
+                let inherited = current::value(&self.pipeline, &self.tenant, &self.secret).await;
+                inherited.map_err(|error| locked(&error))
+            }
+            None => Ok(None),
         }
-        Ok(value)
     }
 
     /// Creates a credential and seals it.
     async fn prepare(&self, stored: &StoredRotation) -> Result<(Transition, SealedWith), Failure> {
-        let current = match stored.labels.current {
-            Some(number) => Some(self.value(number).await?),
-            None => None,
-        };
+        let rotator = self.rotator(stored)?;
+        let current = self.current(stored, &rotator).await?;
         let current = current.as_ref().map(SecretBytes::expose);
         let call = self.describe(stored);
-        let prepared = self.rotator(stored)?.prepare(&call, current).await?;
+        let prepared = rotator.prepare(&call, current).await?;
         let ctx = self.context();
         let sealed = Secrets::new(&self.pipeline).seal(&ctx, &self.secret, &prepared.value);
         let sealed = sealed.await.map_err(|error| locked(&error))?;
@@ -187,7 +189,15 @@ impl Run {
         match step {
             Step::Test(number) => {
                 let value = self.value(number).await?;
-                rotator.test(&call, value.expose()).await
+                let is_accepted = rotator.test(&call, value.expose()).await?;
+                let is_switch = is_accepted && matches!(stored.rotation.phase, Phase::Changing(_));
+                if is_switch
+                    && rotator.edits_value()
+                    && let Some(current) = self.current(stored, &rotator).await?
+                {
+                    rotator.compare(current.expose(), value.expose()).await?;
+                }
+                Ok(is_accepted)
             }
             Step::Set(number) => {
                 let value = self.value(number).await?;
@@ -208,12 +218,13 @@ impl Run {
         stored: &StoredRotation,
         transition: Transition,
         value: Option<SealedWith>,
+        reason: Option<Box<str>>,
     ) -> Result<(), RequestError> {
         let advance = AdvanceRotation {
             secret: self.secret.clone(),
             transition,
             value,
-            reason: None,
+            reason,
             revision: stored.revision,
             secret_revision: stored.secret_revision,
         };
@@ -235,5 +246,5 @@ impl Run {
 }
 
 fn locked(error: &RequestError) -> Failure {
-    Failure { cause: Cause::Locked, detail: error.to_string() }
+    Failure::new(Cause::Locked, error.to_string())
 }

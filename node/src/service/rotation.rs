@@ -34,6 +34,8 @@ use meridian_rotator::settings::Kind;
 use meridian_rotator::{Accounts, Failure, Value, find_target};
 use tonic::{Request, Response};
 
+use crate::rotation::current;
+
 /// The lifetime of an account if the request contains none.
 const ACCOUNT_TTL_SECONDS: u32 = 60 * 60;
 
@@ -166,6 +168,7 @@ impl RotationService for Rotations {
         let kind = self.target_kind(ctx.tenant.as_str(), &policy.target)?;
         let policy = wire::policy(policy, kind)
             .map_err(|field| invalid(format!("the field {field} of the policy is not valid")))?;
+        current::check(&self.pipeline, &ctx.tenant, &name(&message.secret)?, &policy).await?;
         let changed = self.change(&request, &message.secret, Operation::Set(policy));
         let revision = changed.await?;
         Ok(Response::new(SetRotationResponse { revision }))

@@ -7,6 +7,8 @@ use super::team::{expect, join};
 /// `staging` has the protected child `prod`, which has the child `prod-eu`.
 async fn start() -> SecuredMember {
     let secured = SecuredMember::with(&[("encryption", "true")]).await;
+    let password = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&password, "first").unwrap();
     let furnish = [
         "env create staging",
         "env create prod --parent staging",
@@ -15,7 +17,7 @@ async fn start() -> SecuredMember {
         "config set shop/limits /max 1",
         "config set shop/limits /own 1 --env prod",
         "secret put shop/own --env prod --file Cargo.toml",
-        "secret put shop/rotated --env staging --file Cargo.toml",
+        &format!("secret put shop/rotated --env staging --file {}", password.path().display()),
         "rotation set shop/rotated --env staging --every 30d",
         "flag create shop/pay --rollout 100",
         "flag create shop/new --rollout 100",

@@ -5,24 +5,37 @@
 //!   two roles    the new credential is for the role that CURRENT does not use; the old one stays valid
 //! ```
 //!
-//! Only a verifier (SCRAM-SHA-256) is sent to the server, so the password does not appear in its logs. The fence of a role
+//! By default, the server gets only a verifier (SCRAM-SHA-256), which keeps the password out of its logs. The fence of a role
 //! is the end of its comment: the highest number that was set. It changes in the same transaction as the password, so a
 //! late call of a former leader cannot replace a newer password.
 
-mod account;
 mod credential;
+mod syntax;
+
+mod error;
 mod session;
+mod tls;
+
+mod access;
+mod account;
+
+use std::time::Duration;
 
 use meridian_domain::rotation::Cause;
 use meridian_notifier::secret_file;
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 use postgres_protocol::password::scram_sha_256;
 use tokio_postgres::types::{ToSql, Type};
+use zeroize::Zeroizing;
 
-use self::credential::Credential;
-use self::session::{Login, Session, failure, login};
-use crate::settings::PostgreSql as Settings;
-use crate::{Failure, Prepared, random};
+use self::credential::{Credential, first_value};
+use self::session::{Login, Route, Session, login};
+use crate::settings::{PostgreSql as Settings, SendPassword};
+use crate::{Call, Failure, Prepared, random};
+
+/// How often, and at which interval, a call looks for sessions that have not ended yet.
+const END_ATTEMPTS_MAX: usize = 20;
+const END_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The fence in the comment of a role.
 const FENCE_START: &str = "[meridian rotation ";
@@ -47,21 +60,26 @@ impl PostgreSql {
         Self { settings }
     }
 
+    /// See [`crate::Rotator::check`].
+    pub fn check(&self, value: &[u8]) -> Result<(), Failure> {
+        self.credential(value)?.check()
+    }
+
     /// See [`crate::Rotator::prepare`].
     pub async fn prepare(&self, current: Option<&[u8]>) -> Result<Prepared, Failure> {
         self.check_roles().await?;
-        let current = current.and_then(|value| self.credential(value).ok());
-        let is_current_valid = match &current {
-            Some(current) => self.accepts(current).await?,
-            None => false,
-        };
+        let current = current.map(|value| self.credential(value)).transpose()?;
         let roles = &self.settings.roles;
-        let used = current.map(|current| current.role);
-        let free = roles.iter().find(|role| Some(*role) != used.as_ref());
-        let role = free.or(roles.first()).cloned().unwrap_or_default();
-        let password = random::password()?;
-        let new = Credential { role, password };
-        Ok(Prepared { value: new.encode(&self.settings), is_current_valid })
+        let used = current.as_ref().map(|current| current.role);
+        let free = roles.iter().find(|role| Some(role.as_str()) != used);
+        let role = free.or(roles.first()).map_or("", String::as_str);
+
+        let password = self.new_password()?;
+        let (value, is_current_valid) = match &current {
+            Some(current) => (current.replaced(role, &password), self.accepts(current).await?),
+            None => (first_value(&self.settings, role, &password), false),
+        };
+        Ok(Prepared { value, is_current_valid })
     }
 
     /// See [`crate::Rotator::test`].
@@ -70,38 +88,68 @@ impl PostgreSql {
     }
 
     /// See [`crate::Rotator::set`].
-    pub async fn set(&self, fence: u64, value: &[u8]) -> Result<(), Failure> {
-        let Credential { role, password } = self.credential(value)?;
-        let verifier = scram_sha_256(&password);
-        self.change(fence, &role, &escape_literal(&verifier)).await
+    pub async fn set(&self, call: &Call, value: &[u8]) -> Result<(), Failure> {
+        let Credential { role, password, .. } = self.credential(value)?;
+        let replaced = self.replace(call, role, &self.password_literal(&password)).await;
+        // A server that refuses a plain password may quote it.
+        replaced.map_err(|failure| Failure {
+            detail: failure.detail.replace(password.as_str(), "***"),
+            ..failure
+        })
     }
 
-    /// See [`crate::Rotator::retire`]. Open connections of the role continue.
-    pub async fn retire(&self, fence: u64, previous: &[u8], current: &[u8]) -> Result<(), Failure> {
-        let Ok(previous) = self.credential(previous) else {
+    /// See [`crate::Rotator::retire`].
+    pub async fn retire(
+        &self,
+        call: &Call,
+        previous: &[u8],
+        current: &[u8],
+    ) -> Result<(), Failure> {
+        let current = self.credential(current)?.role;
+        let Some(other) = self.settings.roles.iter().find(|role| *role != current) else {
             return Ok(());
         };
-        if previous.role == self.credential(current)?.role {
+        if !call.ends_connections && !self.credential(previous).is_ok_and(|it| it.role == other) {
             return Ok(());
         }
-        self.change(fence, &previous.role, "NULL").await
-    }
 
-    /// Reads a value. Other roles than those of the settings are refused: the secret may contain anything.
-    fn credential(&self, value: &[u8]) -> Result<Credential, Failure> {
-        let unreadable = |what: &str| Failure::new(Cause::Unreadable, what);
-        let credential = Credential::decode(value, &self.settings)
-            .ok_or_else(|| unreadable("the value contains no role and password"))?;
-        if self.settings.roles.contains(&credential.role) {
-            Ok(credential)
-        } else {
-            Err(unreadable("the value is for a role that is not in `roles`"))
+        let unusable = match self.settings.send_password {
+            SendPassword::Verifier => Zeroizing::new("NULL".into()),
+            // A service that inspects passwords may require one.
+            SendPassword::Plain => self.password_literal(&self.new_password()?),
+        };
+        let replaced = self.replace(call, other, &unusable).await;
+        if replaced.is_err() && call.ends_connections {
+            // A leaked password must end even if its sessions cannot be ended.
+            self.replace(&Call { ends_connections: false, ..call.clone() }, other, &unusable)
+                .await?;
         }
+        replaced
     }
 
-    async fn accepts(&self, credential: &Credential) -> Result<bool, Failure> {
-        let found = login(&self.settings, &credential.role, &credential.password).await?;
-        match found {
+    fn credential<'a>(&'a self, value: &'a [u8]) -> Result<Credential<'a>, Failure> {
+        Credential::read(value, &self.settings)
+    }
+
+    fn new_password(&self) -> Result<Zeroizing<String>, Failure> {
+        // A server that sees the password may demand every class of characters.
+        let classes = if self.settings.send_password == SendPassword::Plain { "-Aa1" } else { "" };
+        Ok(Zeroizing::new([&String::from_utf8_lossy(&random::password()?), classes].concat()))
+    }
+
+    fn password_literal(&self, password: &str) -> Zeroizing<String> {
+        Zeroizing::new(match self.settings.send_password {
+            SendPassword::Verifier => escape_literal(&scram_sha_256(password.as_bytes())),
+            SendPassword::Plain => escape_literal(password),
+        })
+    }
+
+    /// Logs in with the database and options of the value.
+    async fn accepts(&self, credential: &Credential<'_>) -> Result<bool, Failure> {
+        let Some(route) = credential.routes().into_iter().next() else {
+            return Ok(false);
+        };
+        match login(&self.settings, &route, credential.password.as_bytes()).await? {
             Login::Accepted(session) => {
                 session.close().await;
                 Ok(true)
@@ -112,13 +160,16 @@ impl PostgreSql {
 
     /// A session of the user who changes the roles.
     async fn session(&self) -> Result<Session, Failure> {
-        let user = &self.settings.user;
+        let Settings { address, user, database, .. } = &self.settings;
+        let route =
+            Route { address, user: user.clone(), database, options: None, search_path: None };
         let password = secret_file::read(&self.settings.password_file)?;
-        match login(&self.settings, user, &password).await? {
+        match login(&self.settings, &route, &password).await? {
             Login::Accepted(session) => Ok(session),
             Login::WrongPassword => {
                 let what = format!("the server refuses the password of {user}");
-                Err(Failure::new(Cause::NotPermitted, what))
+                let reason = "the server refuses the password of the target's `user`; an operator must correct its `password-file`";
+                Err(Failure::new(Cause::NotPermitted, what).because(reason))
             }
         }
     }
@@ -128,10 +179,8 @@ impl PostgreSql {
         let mut session = self.session().await?;
         let transaction = session.begin().await?;
         let roles = [(&self.settings.roles as &(dyn ToSql + Sync), Type::TEXT_ARRAY)];
-        let found = transaction.query_typed(ROLES, &roles).await;
-        let found = found.map_err(|error| failure(&error))?;
-        let ended = transaction.commit().await;
-        ended.map_err(|error| failure(&error))?;
+        let found = transaction.query_typed(ROLES, &roles).await?;
+        transaction.commit().await?;
         session.close().await;
         for role in &self.settings.roles {
             let row = found.iter().find(|row| {
@@ -154,43 +203,74 @@ impl PostgreSql {
                 Some(_) => continue,
             };
             let what = format!("the role {role} {problem}");
-            return Err(Failure::new(Cause::NotPermitted, what));
+            return Err(Failure::explained(Cause::NotPermitted, what));
         }
         Ok(())
     }
 
-    /// Replaces the password of a role, unless a newer value was set. `password` is a literal.
-    async fn change(&self, fence: u64, role: &str, password: &str) -> Result<(), Failure> {
+    /// Replaces the password of a role, and ends its sessions if the call asks for that. `password` is a literal.
+    async fn replace(&self, call: &Call, role: &str, password: &str) -> Result<(), Failure> {
         let mut session = self.session().await?;
+        if !call.ends_connections {
+            Self::change(&mut session, call.fence, role, Some(password)).await?;
+            session.close().await;
+            return Ok(());
+        }
+
+        // A former leader must not end the sessions of a newer credential.
+        Self::change(&mut session, call.fence, role, None).await?;
+
+        // A session can lock its own role, or give it another password. So a change counts only if there was no session before and after it.
+        for _ in 0..END_ATTEMPTS_MAX {
+            let had_sessions = session.end_sessions_of(role).await?;
+            Self::change(&mut session, call.fence, role, Some(password)).await?;
+            if !had_sessions && !session.end_sessions_of(role).await? {
+                session.close().await;
+                return Ok(());
+            }
+            tokio::time::sleep(END_INTERVAL).await;
+        }
+        let reason = format!(
+            "the role {role} still has connections; check whether pg_hba.conf admits it without a password"
+        );
+        Err(Failure::explained(Cause::NotPermitted, reason))
+    }
+
+    /// Fails if a newer value was set. Otherwise sets the password, if there is one.
+    async fn change(
+        session: &mut Session,
+        fence: u64,
+        role: &str,
+        password: Option<&str>,
+    ) -> Result<(), Failure> {
         let transaction = session.begin().await?;
         // Two leaders must not read the same fence. The lock ends with the transaction.
         let lock = "SELECT pg_advisory_xact_lock(hashtext('meridian rotation ' || $1::text))";
         let name = [(&role as &(dyn ToSql + Sync), Type::TEXT)];
-        let locked = transaction.query_typed(lock, &name).await;
-        locked.map_err(|error| failure(&error))?;
+        transaction.query_typed(lock, &name).await?;
         let comment =
             "SELECT shobj_description(oid, 'pg_authid') FROM pg_roles WHERE rolname::text = $1";
         let comment = transaction.query_typed_opt(comment, &name).await;
-        let comment = comment.map_err(|error| failure(&error))?.ok_or_else(|| {
+        let comment = comment?.ok_or_else(|| {
             Failure::new(Cause::NotPermitted, format!("the role {role} does not exist"))
         })?;
-        let comment: Option<String> = comment.try_get(0).map_err(|error| failure(&error))?;
+        let comment: Option<String> = comment.try_get(0)?;
         let (text, seen) = split_comment(comment.as_deref().unwrap_or_default());
         if seen > fence {
             let what = format!("the role {role} has a newer password than this call would set");
-            return Err(Failure::new(Cause::Refused, what));
+            return Err(Failure::explained(Cause::Refused, what));
         }
+        let Some(password) = password else {
+            return Ok(transaction.commit().await?);
+        };
+
         let quoted = escape_identifier(role);
         let comment = escape_literal(&format!("{text}{FENCE_START}{fence}{FENCE_END}"));
         let change = format!(
             "ALTER ROLE {quoted} PASSWORD {password}; COMMENT ON ROLE {quoted} IS {comment}"
         );
-        let changed = transaction.batch_execute(&change).await;
-        changed.map_err(|error| failure(&error))?;
-        let committed = transaction.commit().await;
-        committed.map_err(|error| failure(&error))?;
-        session.close().await;
-        Ok(())
+        transaction.batch_execute(&Zeroizing::new(change)).await?;
+        Ok(transaction.commit().await?)
     }
 }
 
