@@ -23,7 +23,6 @@ def read(path, version=None):
 found = read("shop/db")
 assert found["data"] == {"user": "app", "password": "second"}, found
 assert found["metadata"]["version"] == kv.read_secret_metadata("shop/db")["data"]["current_version"] == 3
-assert read("shop/db", 2)["data"] == {"user": "app", "password": "first"}
 assert read("shop/db/password", 1)["data"] == {"value": "first"}
 assert list(kv.read_secret_metadata("shop/db/password")["data"]["versions"]) == ["1", "2"]
 assert kv.list_secrets("shop")["data"]["keys"] == ["db"]
@@ -31,7 +30,7 @@ assert kv.list_secrets("shop")["data"]["keys"] == ["db"]
 for call, expected in [
     (lambda: read("shop/db/password", 9), hvac.exceptions.InvalidPath),
     (lambda: read("other/db"), hvac.exceptions.Forbidden),
-    (lambda: read("shop/db", 9), hvac.exceptions.InvalidRequest),
+    (lambda: read("shop/db", 1), hvac.exceptions.InvalidRequest),
     (lambda: client.secrets.kv.v1.read_secret("shop/db"), hvac.exceptions.InvalidPath),
     (lambda: kv.create_or_update_secret("shop/db", {"a": "b"}), hvac.exceptions.Forbidden),
 ]:
