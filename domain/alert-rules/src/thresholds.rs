@@ -214,13 +214,12 @@ impl RuleReader<'_> {
         // Stored alerts name their rule, so an edit of the query should not change the id. Only a
         // repeated name needs more to tell it apart.
         let Scope { application, environment } = self.scope;
-        let mut id = Id::of([&**application, environment, &group.name, &name, severity]);
-        if !self.ids.insert(id) {
-            id = Id::of_labels(&format!("{id} {expression}"), &labels);
-            if !self.ids.insert(id) {
-                return Err("it exists twice, with the same query and labels".into());
-            }
+        let by_name = Id::of([&**application, environment, &group.name, &name, severity]);
+        let by_content = Id::of_labels(&format!("{by_name} {expression}"), &labels);
+        if !self.ids.insert(by_content) {
+            return Err("it exists twice, with the same query and labels".into());
         }
+        let id = if self.ids.insert(by_name) { by_name } else { by_content };
 
         let origin = self.origins.of(&group.name, &name);
         let (interval_ms, for_ms) = rule.timing(group, origin, &mut notices);

@@ -54,7 +54,9 @@ fn other_queries_count_the_period_and_the_open_month_again() {
     cluster.edit(&without_policy().replace(r#""good""#, r#""better""#));
     cluster.count(0);
     let after = cluster.result(start());
-    assert_eq!((cluster.level().sum.bad, after.bad, after.good), (0, 0, before.good + before.bad));
+    // With failures, the last five minutes had still waited for the next samples.
+    let events = before.good + before.bad + 300;
+    assert_eq!((cluster.level().sum.bad, after.bad, after.good), (0, 0, events));
     assert!(after.notes()[0].contains("50 % were reached, with a credit of 10 %"), "{after:?}");
 }
 
@@ -111,7 +113,8 @@ fn figures_of_an_earlier_version_stay_unless_they_are_of_rates() {
         cluster.count(0);
         cluster.count(0);
         let result = cluster.result(start());
-        assert_eq!(result.bad * 100 / (result.good + result.bad), bad_percent, "{query}");
+        // The last five minutes had waited, and were counted without failures.
+        assert_eq!(result.bad * 100 / (result.good + result.bad - 300), bad_percent, "{query}");
         assert_eq!(result.unmeasured_ms(Month::of(start()), start()), Some(0));
     }
 }
