@@ -1,16 +1,18 @@
 //! The part of `meridian backup verify` that says which points the present keys can restore.
 
+use chrono::{DateTime, SecondsFormat};
 use meridian_client::BackupKeyPeriod;
 use serde_json::{Value, json};
 
 use super::failure::Failure;
-use super::time::rfc3339_ms;
 
-/// The log index and the time of the first and of the last point.
+/// The log index and the time of the first and of the last point. The time has milliseconds,
+/// because `--at` with a rounded one could select the period before.
 fn ends(period: &BackupKeyPeriod) -> [(u64, String); 2] {
     [period.first, period.last].map(|point| {
         let point = point.unwrap_or_default();
-        (point.index, rfc3339_ms(point.unix_ms))
+        let time = DateTime::from_timestamp_millis(point.unix_ms as i64).unwrap_or_default();
+        (point.index, time.to_rfc3339_opts(SecondsFormat::Millis, true))
     })
 }
 

@@ -21,6 +21,7 @@ use meridian_domain::intent::Intent;
 use meridian_domain::name::TenantName;
 use meridian_domain::rejection::Rejection;
 use meridian_member::authn::unix_ms;
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::status::RequestError;
 use meridian_notifier::settings::{Kind, find};
@@ -30,6 +31,14 @@ use tokio::time::Instant;
 use tokio_util::task::JoinMap;
 
 use crate::leader::{self, IdleTenants, LeaderWork};
+
+const JOB: Job = Job::new(
+    "runs",
+    "a runbook or chaos experiment does not continue",
+    "check the quota of the tenant, and `meridian status --cluster` for alarms",
+)
+.of_leader()
+.about_tenants();
 
 /// Interval of the checks of all tenants.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -138,7 +147,9 @@ impl Leader {
     /// Executes steps until the run has to wait. Returns when the last one may be repeated.
     async fn execute(&self) -> Instant {
         for _ in 0..STEPS_MAX {
-            match self.step().await {
+            let step = self.step().await;
+            self.pipeline.record_job(&JOB, self.tenant.as_str(), &step);
+            match step {
                 Ok(Progress::Continue) => {}
                 Ok(Progress::Wait) => return self.repeat_at,
                 Ok(Progress::Repeat) => return Instant::now() + REPEAT_PAUSE,

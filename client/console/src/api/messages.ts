@@ -289,6 +289,19 @@ export interface components {
             /** @description The keys. A glob is not allowed. */
             scope?: components["schemas"]["Scope"];
         };
+        /** @description Consecutive points in the backups whose secrets need the same keys. */
+        BackupKeyPeriod: {
+            /** @description The first point. */
+            first?: components["schemas"]["BackupPoint"];
+            /** @description The keys of which one is sufficient, in words. */
+            keys: string;
+            /** @description The last point. */
+            last?: components["schemas"]["BackupPoint"];
+            /** @description Why the keys of the writer do not open the secrets, or why the backup cannot be read. */
+            problem: string;
+            /** @description One of: opens (the writer has tried its key file or key service), untried (needs a present slot whose secret the writer lacks, such as a passphrase), closed (no present key opens it), no-keys (the cluster had none), unknown (cannot be read). */
+            state: string;
+        };
         /** @description A point in the log. */
         BackupPoint: {
             /**
@@ -366,6 +379,8 @@ export interface components {
              * @description The last log index for which a full backup was requested and has ended, also if it failed.
              */
             full_tried: number;
+            /** @description Which keys open the secrets in the backups, oldest period first. The result of the last requested verification. */
+            key_periods: components["schemas"]["BackupKeyPeriod"][];
             /**
              * Format: int64
              * @description How long the oldest entry that is not archived has been waiting, in milliseconds. Zero if there is none.
@@ -1810,7 +1825,7 @@ export interface components {
              * @description The slot with which the member opened its keys; zero if that slot was removed.
              */
             own_slot: number;
-            /** @description Why the encryption of existing data does not continue; empty if it does. */
+            /** @description Why its keys would fail at its next start, or why the encryption of existing data does not continue; empty if all is well. */
             problem: string;
             /** @description Whether the cluster survives the loss of its key files and key service: at least two slots, one of them a passphrase or shares. */
             recoverable: boolean;
@@ -2137,6 +2152,27 @@ export interface components {
             commit: string;
             /** @description The address of the review, such as that of a pull request. */
             url: string;
+        };
+        /** @description A background job of a member that keeps failing. */
+        FailingJob: {
+            /** @description The last error. Only callers who may list tenants learn about tenants. */
+            cause: string;
+            /** @description The name of the job, as in the metric meridian_node_job_failing. */
+            name: string;
+            /** @description What to do. */
+            next_step: string;
+            /** @description The consequence, in words. */
+            problem: string;
+            /**
+             * Format: date-time
+             * @description The time in `since_unix_ms`; absent if there is none.
+             */
+            since?: string;
+            /**
+             * Format: int64
+             * @description The time of the first failure, in milliseconds since 1970-01-01T00:00:00Z.
+             */
+            since_unix_ms: number;
         };
         /** @description A page of documents, ordered by application and name. It can be empty although others follow. */
         FindDocumentsResponse: {
@@ -3562,6 +3598,8 @@ export interface components {
             disk_full: boolean;
             /** @description Its current problems, as text. */
             errors: string[];
+            /** @description Its background jobs that keep failing. The last entries of `errors` describe them, too. */
+            failing_jobs: components["schemas"]["FailingJob"][];
             /** @description The ID in hexadecimal digits, as in the command line. */
             id: string;
             /**
@@ -4926,6 +4964,8 @@ export interface components {
         };
         /** @description The rotation of a secret. */
         Rotation: {
+            /** @description Whether the connections of earlier credentials have yet to be ended, as a run has requested. */
+            ending_connections: boolean;
             /**
              * Format: int64
              * @description The number of failures in a row.
@@ -5101,6 +5141,8 @@ export interface components {
         };
         /** @description The response of Run. */
         RunRotationResponse: {
+            /** @description Confirms end_connections_after_seconds, which earlier versions ignore. */
+            ending_connections: boolean;
             /**
              * Format: int64
              * @description The revision of the tenant after the change.
@@ -5691,6 +5733,8 @@ export interface components {
             revision: number;
             /** @description The new setting. */
             setting?: components["schemas"]["BackupSetting"];
+            /** @description Why the member could not try a new location; empty if it has written to it. */
+            untried: string;
         };
         /** @description The setting was stored. */
         SetChildEnvironmentsResponse: {
