@@ -118,6 +118,14 @@ impl Client {
 
     /// Changes the setting of backups. `None` keeps the current value. Returns the new setting.
     pub async fn backup_set(&self, change: BackupChange) -> Result<BackupSetting> {
+        Ok(self.backup_set_with_warning(change).await?.0)
+    }
+
+    /// Like [`Self::backup_set`]. Also returns the reason if the member could not try a new location.
+    pub async fn backup_set_with_warning(
+        &self,
+        change: BackupChange,
+    ) -> Result<(BackupSetting, Option<String>)> {
         let Change { location, recipients, has_cluster_key, full_at_minute, retention, is_paused } =
             change;
         let recipients = recipients.unwrap_or_default().into_iter();
@@ -137,7 +145,10 @@ impl Client {
         };
         let answer =
             self.change(Call::patient_write("backup set"), request, backup_methods::SET).await?;
-        setting("backup set", answer.setting)
+        Ok((
+            setting("backup set", answer.setting)?,
+            Some(answer.untried).filter(|reason| !reason.is_empty()),
+        ))
     }
 
     /// Lists the full backups. The member that receives the request needs access to the storage.

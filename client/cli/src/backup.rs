@@ -85,8 +85,8 @@ struct Waiting {
 
 #[derive(Debug, Args)]
 struct Set {
-    /// s3://BUCKET/PREFIX?region=REGION, s3://BUCKET/PREFIX?endpoint=URL, or the absolute path of a folder that all
-    /// members share; `none` turns backups off
+    /// s3://BUCKET/PREFIX?region=REGION, s3://BUCKET/PREFIX?endpoint=URL, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX, or the absolute
+    /// path of a folder that all members share; `none` turns backups off
     #[arg(long, value_name = "LOCATION")]
     location: Option<String>,
     /// Public key (age1..) that backups are encrypted for; can be repeated, and replaces all earlier keys
@@ -175,8 +175,15 @@ impl Backup {
             }
             Verb::Set(set) => {
                 let current = client.backup_status().await?.setting;
-                let setting = client.backup_set(set.change(&current)).await?;
+                let (setting, untried) =
+                    client.backup_set_with_warning(set.change(&current)).await?;
                 show_setting(out, &setting)?;
+                if let Some(reason) = untried {
+                    eprintln!("warning: the location could not be tried: {reason}");
+                    eprintln!(
+                        "  Nothing is archived until it works; see `meridian backup status`."
+                    );
+                }
                 if !setting.location.is_empty() && setting.location != current.location {
                     eprintln!("{SECRETS_NOTICE}");
                 }

@@ -17,6 +17,7 @@
 //!   departed    deletes the published records of removed members
 //!   hosts       keeps the records of the hosts
 //!   growth      measures how fast data and audit trails grow (on every member; proposes nothing)
+//!   issuers     fetches the keys of identity providers (on every member; proposes nothing)
 //!   journal     replicates the audit journal of this member (on every member)
 //!   encryption  shares the keyring, and encrypts existing data (on every member)
 //!   key_slots   tries and repairs the keys for the next start (on every member)
@@ -34,6 +35,7 @@ pub mod failures;
 pub mod growth;
 pub mod halt;
 pub mod hosts;
+pub mod issuers;
 pub mod journal;
 pub mod key_slots;
 pub mod last_contact;
@@ -92,6 +94,7 @@ pub fn start(
     spawn(Box::pin(hosts::keep(Arc::clone(pipeline))));
     spawn(Box::pin(people::add_newcomers(Arc::clone(pipeline))));
     spawn(Box::pin(growth::measure(Arc::clone(pipeline))));
+    spawn(Box::pin(issuers::fetch_keys(Arc::clone(pipeline))));
     spawn(Box::pin(journal::send(Arc::clone(pipeline))));
     spawn(Box::pin(Arc::clone(controller).run()));
     spawn(Box::pin(failures::publish(Arc::clone(pipeline))));

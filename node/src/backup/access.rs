@@ -18,8 +18,6 @@ use crate::audit::signing::published_key;
 
 /// How often a member checks whether it can use the location.
 const LOCATION_CHECK_INTERVAL: Duration = Duration::from_secs(30);
-/// How long a change of the location waits for the storage.
-const LOCATION_TIMEOUT: Duration = Duration::from_secs(3);
 /// How often it looks for another location.
 const CHANGE_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -53,30 +51,8 @@ pub fn check_setting(
     Ok((location, recipients))
 }
 
-/// Checks that this member can write to a new location. A bucket that does not answer, or for which this member has no
-/// credentials yet, is accepted: other members may have them, and the status shows the problem.
-pub async fn check_location(pipeline: &Pipeline, location: &str) -> Result<(), BackupRejection> {
-    if location.is_empty() {
-        return Ok(());
-    }
-    let invalid = |error: ArchiveError| BackupRejection::Invalid {
-        what: format!("{}: {error}", pipeline.settings.name),
-    };
-    let parsed: Location = location.parse().map_err(invalid)?;
-    let is_folder = matches!(parsed, Location::Folder(_));
-    let access = files(&pipeline.settings);
-    let check = async { parsed.open_in_time(access).await?.probe().await };
-    match tokio::time::timeout(LOCATION_TIMEOUT, check).await {
-        Ok(Err(error)) if is_folder || !error.lacks_credentials() => Err(invalid(error)),
-        Err(_) if is_folder => Err(BackupRejection::Invalid {
-            what: format!("{}: {location} does not answer", pipeline.settings.name),
-        }),
-        _ => Ok(()),
-    }
-}
-
 /// The files of this member for the storage.
-fn files(settings: &Settings) -> Access {
+pub(super) fn files(settings: &Settings) -> Access {
     let path = |text: &String| (!text.is_empty()).then(|| PathBuf::from(text));
     Access {
         credentials: path(&settings.backup.credentials_file),
@@ -151,7 +127,7 @@ impl Backups {
         self.usable.lock().as_ref().is_some_and(|(checked, ..)| checked == setting)
     }
 
-    /// Why this member cannot write backups; empty if it can. Whether the storage answers is known only to the writer.
+    /// Why this member cannot write backups; empty if it can. [`super::storage_check`] tries whether the storage answers.
     pub(super) fn location_problem(&self, setting: &Setting) -> String {
         let status = self.pipeline.replica.status();
         if status.fenced || status.recovering || !self.pipeline.joining.is_complete() {

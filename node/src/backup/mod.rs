@@ -36,6 +36,7 @@ mod key_periods;
 mod metrics;
 mod owner;
 mod request;
+mod storage_check;
 mod verification;
 mod writer;
 
@@ -53,9 +54,10 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-pub use self::access::{check_location, check_setting, open_archive};
+pub use self::access::{check_setting, open_archive};
 pub use self::full::policy;
 pub use self::report::ReportedState;
+pub use self::storage_check::check_location;
 
 /// What a member knows about the backups of its cluster.
 pub struct Backups {
@@ -92,6 +94,7 @@ impl Backups {
         verification::delete_remains(&self.scratch());
         tokio::join!(
             access::watch(&self),
+            storage_check::run(&self),
             report::run(&self),
             appointment::run(&self),
             writer::run(&self)

@@ -162,9 +162,10 @@ impl BackupService for Backup {
         let checked = check_setting(request.location.as_deref(), &request.recipients);
         let (location, recipients) = checked.map_err(rejection)?;
         let present = self.state(&ctx).await?.setting.location;
-        if let Some(location) = location.as_deref().filter(|location| **location != *present) {
-            check_location(&self.pipeline, location).await.map_err(rejection)?;
-        }
+        let untried = match location.as_deref().filter(|location| **location != *present) {
+            Some(location) => check_location(&self.pipeline, location).await.map_err(rejection)?,
+            None => String::new(),
+        };
         let change = Change {
             location,
             recipients: (!recipients.is_empty()).then_some(recipients),
@@ -176,7 +177,7 @@ impl BackupService for Backup {
         let revision = self.pipeline.write(&ctx, Intent::feature(change)).await?.revision;
         // This member has applied the change.
         let setting = Some(wire::setting(&self.backups.state().setting));
-        Ok(Response::new(SetBackupResponse { setting, revision }))
+        Ok(Response::new(SetBackupResponse { setting, revision, untried }))
     }
 
     async fn list(&self, request: Request<ListBackupsRequest>) -> Answer<ListBackupsResponse> {
