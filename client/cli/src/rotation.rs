@@ -65,7 +65,7 @@ enum Verb {
         #[arg(long)]
         end_grace: bool,
         /// After a leak: give programs 10s or this time to switch, at most the grace period; then revoke all earlier
-        /// credentials and end their connections (PostgreSQL)
+        /// credentials and end their connections, even if the new role has less access (PostgreSQL)
         #[arg(long, value_name = "AFTER", value_parser = humantime::parse_duration)]
         #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "10s")]
         end_connections: Option<Duration>,
@@ -345,7 +345,8 @@ async fn run(
             }
             Some(_) => {
                 return Ok(format!(
-                    "{name} has a new value; earlier ones are revoked, and their connections have ended"
+                    "{name} has a new value; earlier ones are revoked, and their connections have ended. \
+                     Check your programs: this switch does not wait for equal rights"
                 ));
             }
         };

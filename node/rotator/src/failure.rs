@@ -24,10 +24,14 @@ impl From<meridian_notifier::Failure> for Failure {
 
         let detail = failure.to_string();
         match failure {
-Setting(_) => Self::new(Cause::NoTarget, detail).because("a setting or file of the target is not valid; the log of the leader names it"),
-Secret { .. } => Self::new(Cause::NotPermitted, detail).because("the leader cannot use the file with its password or key for the target; its log says why"),
-Unreachable { .. } | Timeout(_) => Self::of_connection(detail),
-}
+            Setting(_) => Self::new(Cause::NoTarget, detail).because(
+                "a setting or file of the target is not valid; the log of the leader names it",
+            ),
+            Secret { .. } => Self::new(Cause::NotPermitted, detail).because(
+                "the leader cannot use its password or key file for the target; its log says why",
+            ),
+            Unreachable { .. } | Timeout(_) => Self::of_connection(detail),
+        }
     }
 }
 

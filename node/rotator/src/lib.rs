@@ -162,7 +162,14 @@ impl Rotator {
 
     /// Checks that the target can be changed, and creates a credential. Changes nothing.
     pub async fn prepare(&self, call: &Call, current: Option<&[u8]>) -> Result<Prepared, Failure> {
-        current.map_or(Ok(()), |value| self.check(value))?;
+        // After a leak, it is enough that the target accepts the value. Its host may be an earlier name of that target.
+        if let Some(value) = current
+            && let Err(failure) = self.check(value)
+            && !(call.ends_connections && self.test(call, value).await?)
+        {
+            return Err(failure);
+        }
+
         within_limit(async {
             match &self.0 {
                 Variant::Random(random) => {

@@ -66,6 +66,7 @@ async fn passwords_of_postgresql_roles_are_rotated() {
     Box::pin(forms::only_user_and_password_change(&server)).await;
     Box::pin(switch::a_role_with_less_access_is_refused(&server)).await;
     Box::pin(switch::a_pooler_that_the_value_names_is_tried(&server)).await;
+    Box::pin(managed::a_leaked_value_may_name_an_earlier_address(&server)).await;
     Box::pin(managed::ending_connections_needs_a_privilege(&server)).await;
     Box::pin(managed::plain_passwords_meet_the_rules_of_a_server(&server)).await;
     for mode in ["session", "transaction"] {

@@ -166,6 +166,27 @@ impl Run {
         }
     }
 
+    /// Delays the switch to a value with less access, except after a leak: a role can change its own settings and create
+    /// tables, so the holder of its password could prevent the revocation for ever.
+    async fn compare(
+        &self,
+        stored: &StoredRotation,
+        rotator: &Rotator,
+        new: &SecretBytes,
+    ) -> Result<(), Failure> {
+        let Some(current) = self.current(stored, rotator).await? else {
+            return Ok(());
+        };
+        match rotator.compare(current.expose(), new.expose()).await {
+            Err(failure) if stored.rotation.revocation.is_some() => {
+                let (tenant, secret) = (&self.tenant, &self.secret);
+                tracing::warn!(%tenant, %secret, detail = %failure, "a leaked credential is replaced by one that may have less access");
+                Ok(())
+            }
+            result => result,
+        }
+    }
+
     /// Creates a credential and seals it.
     async fn prepare(&self, stored: &StoredRotation) -> Result<(Transition, SealedWith), Failure> {
         let rotator = self.rotator(stored)?;
@@ -191,11 +212,8 @@ impl Run {
                 let value = self.value(number).await?;
                 let is_accepted = rotator.test(&call, value.expose()).await?;
                 let is_switch = is_accepted && matches!(stored.rotation.phase, Phase::Changing(_));
-                if is_switch
-                    && rotator.edits_value()
-                    && let Some(current) = self.current(stored, &rotator).await?
-                {
-                    rotator.compare(current.expose(), value.expose()).await?;
+                if is_switch && rotator.edits_value() {
+                    self.compare(stored, &rotator, &value).await?;
                 }
                 Ok(is_accepted)
             }

@@ -45,6 +45,8 @@ def a_table_of_one_role_delays_the_switch(reader: Reader) -> None:
 
 
 def connections_end_after_a_leak(reader: Reader, leaked: list[str]) -> None:
+    # This needs no privilege, and would delay an ordinary rotation.
+    reader.run(psql(current_url(reader), "SET ROLE NONE; ALTER ROLE CURRENT_USER SET work_mem = '5MB'"))
     for url in leaked:
         reader.run(f"{psql(url, 'SELECT pg_sleep(600)')} &")
     sessions = as_owner(reader, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'")
@@ -58,6 +60,7 @@ def connections_end_after_a_leak(reader: Reader, leaked: list[str]) -> None:
     reader.run(f"{command} --break-glass -m leak")
     assert reader.output(sessions) == "0"
     assert all("authentication failed" in reader.output(psql(url, "SELECT 1")) for url in leaked)
+    assert "lacks the same setting work_mem" in reader.read("meridian.log")
     migrate_as(reader, "orders_b", 4)
 
 

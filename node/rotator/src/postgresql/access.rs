@@ -44,7 +44,8 @@ impl PostgreSql {
                      and a common owner for their objects (ALTER ROLE .. SET role, REASSIGN OWNED). \
                      `meridian rotation resolve SECRET use-new` switches anyway"
                 );
-                return Err(Failure::explained(Cause::LessAccess, reason));
+                let detail = format!("compared with {old}, the role {new} lacks {losses}");
+                return Err(Failure::new(Cause::LessAccess, detail).because(reason));
             }
         }
         Ok(())

@@ -35,6 +35,18 @@ pub async fn plain_passwords_meet_the_rules_of_a_server(server: &Server) {
     server.sql("ALTER ROLE meridian RESET ALL");
 }
 
+pub async fn a_leaked_value_may_name_an_earlier_address(server: &Server) {
+    server.sql("CREATE ROLE moved LOGIN PASSWORD 'first'");
+    let target = rotator(Kind::Postgresql(postgresql(server, &["moved"])));
+    for (password, ends_connections, is_rotated) in
+        [("first", false, false), ("first", true, true), ("of-another-server", true, false)]
+    {
+        let old = format!("postgresql://moved:{password}@earlier.invalid/postgres");
+        let call = Call { ends_connections, ..call(1) };
+        assert_eq!(target.prepare(&call, Some(old.as_bytes())).await.is_ok(), is_rotated, "{old}");
+    }
+}
+
 pub async fn ending_connections_needs_a_privilege(server: &Server) {
     server.sql("CREATE ROLE leaked LOGIN PASSWORD 'first'; CREATE ROLE fresh LOGIN");
     let target = rotator(Kind::Postgresql(postgresql(server, &["leaked", "fresh"])));
