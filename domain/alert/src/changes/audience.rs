@@ -120,6 +120,14 @@ pub(super) fn messages(
     each.map(|followed| followed.notification(&reader, occurrence, now_ms)).collect()
 }
 
+/// Whether an effect concerns no other application or environment than an earlier one.
+pub(super) fn is_within(effect: &NewsEffect, earlier: &NewsEffect) -> bool {
+    let places = |effect| -> BTreeSet<_> {
+        concerns(effect).into_iter().map(|it| (it.application, it.environment)).collect()
+    };
+    places(effect).is_subset(&places(earlier))
+}
+
 fn concerns(NewsEffect { rows, impact, .. }: &NewsEffect) -> Vec<Concern> {
     let unknown = Impact::default();
     let impact = impact.as_ref().unwrap_or(&unknown);

@@ -106,7 +106,7 @@ impl Read for ReadMessages {
             let earlier = earlier.as_ref().map(|known| &known.documents);
             let news = all.iter().filter(|it| it.revision == revision && is_recent(it.at_ms));
             let ended = ended.iter().filter(|it| it.revision == revision && is_recent(it.at_ms));
-            let news = news.map(|news| Occurrence::of_news(view, news, now_ms));
+            let news = news.filter_map(|news| unannounced(view, news, now_ms));
             for occurrence in news.chain(ended.map(|it| Occurrence::of_rollout(view, it, now_ms))) {
                 found.notifications.extend(audience::messages(
                     view,
@@ -125,6 +125,16 @@ impl Read for ReadMessages {
     fn is_heavy(&self, _: &dyn View) -> bool {
         true
     }
+}
+
+/// An event, unless its receivers already know that the change waits. One run of Terraform adds
+/// dozens of writes to its proposal.
+fn unannounced(view: &dyn View, news: &News, now_ms: u64) -> Option<Occurrence> {
+    let occurrence = Occurrence::of_news(view, news, now_ms);
+    let is_known = news
+        .extended_proposal(view)
+        .is_some_and(|it| audience::is_within(&occurrence.effect, &it.effect(view, now_ms)));
+    (!is_known).then_some(occurrence)
 }
 
 /// Whether an event can change who follows.

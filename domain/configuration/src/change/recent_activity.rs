@@ -268,6 +268,16 @@ impl News {
         Self { revision, at_ms, change, by: past.record.author.clone(), subject: subject(past) }
     }
 
+    /// The proposal to which this one only adds a direct write, unless somebody has reviewed it.
+    pub fn extended_proposal(&self, view: &dyn View) -> Option<Self> {
+        let Subject::Proposed(waiting) = &self.subject else { return None };
+        let writes = waiting.set.prepared()?;
+        let held = row_at(view, &Key::Waiting(self.change.clone()), self.revision - 1)?;
+        let earlier = of_waiting(&held)?;
+        let Subject::Proposed(first) = &earlier.subject else { return None };
+        writes.starts_with(&first.set.prepared()?).then_some(earlier)
+    }
+
     /// The exception that the change has used.
     pub fn exception(&self) -> Option<Exception> {
         let Subject::Applied(past) = &self.subject else { return None };

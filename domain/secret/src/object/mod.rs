@@ -203,7 +203,10 @@ impl ReadObject {
                     .as_ref()
                     .is_some_and(|it| !it.extension.inherited.contains_key(&object.version));
             let keys = self.earlier_keys(state, &object, number)?;
-            (object.keys, object.hidden) = self.revealable(call, keys, applied, is_proposed);
+            let was_proposed =
+                object.record.iter().any(|it| it.extension.proposed.contains(&object.version));
+            (object.keys, object.hidden) =
+                self.revealable(call, keys, applied, is_proposed || was_proposed);
         }
 
         if object.keys.is_empty() && object.hidden > 0 {
@@ -253,11 +256,15 @@ impl ReadObject {
 
         keys.retain(|key| {
             let name = &key.secret.name;
-            // As for documents of the past, a value that is no longer inherited can be in use in its
-            // own environment.
-            let is_foreign = (is_proposed || name.environment.is_some())
-                && applied.iter().all(|other| other.secret.name != *name);
-            may_reveal(&name.at(self.environment.clone())) && (!is_foreign || may_reveal(name))
+            let here = name.at(self.environment.clone());
+            let applies = applied.iter().any(|other| other.secret.name == *name);
+
+            // A value that is no longer inherited can be in use elsewhere. Only writers get a shared
+            // one that their environment has had, because they need it for a rollback.
+            let is_for_rollback = !is_proposed
+                && name.environment.is_none()
+                && visibility.allows_path(Verb::Write, secret_path(&here));
+            may_reveal(&here) && (applies || is_for_rollback || may_reveal(name))
         });
         let hidden = count - keys.len();
         (keys, hidden)

@@ -54,6 +54,9 @@ pub(super) struct Extension {
     pub offset: u64,
     /// The sum of the offsets of the ancestors when the newest version was written.
     pub inherited_offset: u64,
+    /// The versions that proposed writes have recorded. If another write of the same change followed,
+    /// the environment has never had their inherited values.
+    pub proposed: Vec<u64>,
 }
 
 /// The numbers of the versions of inherited secrets, by their names with environment.
@@ -83,7 +86,7 @@ pub struct RecordedKey {
 }
 
 encoding! {
-    struct Extension { spellings, inherited, removals_ms, offset, inherited_offset }
+    struct Extension { spellings, inherited, removals_ms, offset, inherited_offset, proposed }
     struct ObjectVersion { number, created_ms, deleted_ms, keys }
     struct RecordedKey { number, is_json }
 }
@@ -206,6 +209,7 @@ impl ObjectRecord {
         let surplus = self.versions.len().saturating_sub(kept as usize);
         for forgotten in self.versions.drain(..surplus) {
             self.extension.inherited.remove(&forgotten.number);
+            self.extension.proposed.retain(|number| *number != forgotten.number);
         }
     }
 }
@@ -267,9 +271,11 @@ mod tests {
             removals_ms: vec![6],
             offset: 8,
             inherited_offset: 9,
+            proposed: vec![7],
         };
         let frozen =
-            [&frozen[..], b"\x01\x01p\x01:\x01\x07\x01\x03s/b\x03\0\x01\x06\x08\x09"].concat();
+            [&frozen[..], b"\x01\x01p\x01:\x01\x07\x01\x03s/b\x03\0\x01\x06\x08\x09\x01\x07"]
+                .concat();
         assert_eq!(record.encode(), &frozen[..]);
         assert_eq!(ObjectRecord::decode(&frozen), Some(record));
     }

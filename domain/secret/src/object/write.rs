@@ -324,6 +324,11 @@ impl ObjectWrite {
         let after = self.state(&reader)?;
         self.record_version(&mut record, state, &after, call.now_ms);
         self.record_keys(&mut record, state, &after, call.now_ms)?;
+        if call.guard.propose.is_some() {
+            let is_new = |number: &u64| stored.as_ref().is_none_or(|it| it.find(*number).is_none());
+            let numbers = record.versions.iter().map(|version| version.number);
+            record.extension.proposed.extend(numbers.filter(is_new));
+        }
 
         if !record.extension.spellings.is_empty() || self.undeleted(state).is_some() {
             call.view.cluster().require_level(level::OBJECT_EXTENSIONS)?;

@@ -80,6 +80,23 @@ async fn each_step_of_a_change_is_one_message() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_added_write_is_announced_only_in_a_further_environment_or_after_a_review() {
+    let test = Test::following_prod().await;
+    test.run("env change prod --approvals 1").await;
+    let approver = join(&test.secured, "ap", &["meridian:approver"]).await;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "value").unwrap();
+    let put = |name| format!("secret put shop/{name} --propose=t --file {}", file.path().display());
+
+    for name in ["a@dev", "a@prod", "b@prod", "c@prod"] {
+        test.run(&put(name)).await;
+    }
+    expect(&test.secured, &[(&approver, "change approve t", "ok")]).await;
+    test.run(&put("d@prod")).await;
+    test.messages(["applied", "proposed", "approved", "proposed"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_message_says_that_an_approval_does_not_count() {
     let test = Test::following_prod().await;
     test.run("env change prod --approvals 1").await;

@@ -306,6 +306,46 @@ async fn a_proposal_reveals_no_other_values_and_loses_no_write_silently() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn only_writers_read_an_overridden_shared_value_and_only_if_it_has_applied() {
+    let secured = start().await;
+    let grant =
+        |verbs| format!("access grant add r {verbs} --config --path secret/environment/prod");
+    run_all(&secured, &["env create prod", &grant("reveal")]).await;
+    let (root, alice) = (Client::root(&secured), secured.log_in("alice").await);
+    let prod = Client { headers: &["X-Vault-Namespace: prod"], ..root };
+    let program = Client { token: &alice, ..prod };
+    let (put, own) = ("PUT /v1/secret/data/shop/a", r#"{"data":{"k":"own"}}"#);
+    let version = |number| format!("GET /v1/secret/data/shop/a?version={number}");
+
+    root.expect(&[(put, r#"{"data":{"k":"first"}}"#, 200, "")]).await;
+    prod.expect(&[(put, own, 200, "")]).await;
+    program.expect(&[(&version(1), "", 403, "")]).await;
+    run_all(&secured, &[&grant("reveal,write,delete")]).await;
+    program.expect(&[(&version(1), "", 200, "first")]).await;
+
+    // The shared value applies only between the two writes of one change.
+    root.expect(&[(put, r#"{"data":{"k":"second"}}"#, 200, "")]).await;
+    let author = Client { headers: &["X-Vault-Namespace: prod", "meridian-propose: t"], ..program };
+    author.expect(&[(put, r#"{"data":{}}"#, 202, ""), (put, own, 202, "")]).await;
+    run_all(&secured, &["change apply t"]).await;
+    prod.expect(&[(&version(3), "", 200, "second")]).await;
+    program.expect(&[(&version(3), "", 403, ""), (&version(1), "", 200, "first")]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn new_values_do_not_replace_proposed_metadata_with_a_conflict() {
+    let secured = start().await;
+    let root = Client::root(&secured);
+    let author = Client { headers: &["meridian-propose: t"], ..root };
+    let (put, data) = ("PUT /v1/secret/data/shop/a", r#"{"data":{"k":"1"}}"#);
+    let metadata = ("POST /v1/secret/metadata/shop/a", r#"{"max_versions":3}"#, 202, "");
+
+    author.expect(&[metadata]).await;
+    root.expect(&[(put, data, 200, "")]).await;
+    author.expect(&[(put, data, 400, "repeat the command"), metadata, (put, data, 202, "")]).await;
+}
+
 /// Writers add one to a pair of keys with `cas`, while they read it.
 async fn writers_and_readers_see_whole_objects(client: &Client<'_>) {
     let (put, get) = ("PUT /v1/secret/data/shop/pair", "GET /v1/secret/data/shop/pair");

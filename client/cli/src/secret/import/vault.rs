@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use meridian_domain::secret::SecretName;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value as Json;
 
@@ -151,6 +152,14 @@ fn convert(path: &str, answer: &Json, found: &mut ExternalSecrets) {
         return;
     };
     for (key, value) in members {
+        // Under another name, the clients of Vault would not find it.
+        if key.split('/').any(|part| *SecretName::part_for_key("", part) != *part) {
+            let reason =
+                "only Vault's API can store this key: copy it with `vault kv put` or `patch`";
+            found.skip(format!("{path} {key}"), reason);
+            continue;
+        }
+
         let note = note(value);
         let value = match value {
             Json::String(text) => text.clone(),
@@ -253,7 +262,7 @@ mod tests {
 
     #[test]
     fn values_that_are_no_texts_are_reported() {
-        let data = r#"{"data":{"data":{"a":"x","b":false,"c":5432,"d":[1],"e":{"f":1},"g":null}}}"#;
+        let data = r#"{"data":{"data":{"a":"x","b":false,"c":5432,"d":[1],"e":{"f":1},"g":null,"h@prod":"x"}}}"#;
         let mut found = ExternalSecrets::default();
         convert("shop", &serde_json::from_str(data).unwrap(), &mut found);
         let values: Vec<(&[u8], bool)> =
@@ -267,7 +276,7 @@ mod tests {
         ];
         assert_eq!(values, expected);
         let skipped: Vec<&str> = found.skipped.iter().map(|left| &*left.source).collect();
-        assert_eq!(skipped, ["shop g"]);
+        assert_eq!(skipped, ["shop g", "shop h@prod"]);
     }
 
     #[test]

@@ -108,7 +108,8 @@ impl PreparedWrite {
         if earlier.check(view).is_err() {
             // The versions of its secrets have other numbers now, and therefore other rows.
             let own: BTreeSet<Key> = self.keys().collect();
-            return earlier.keys().all(|key| own.contains(&key));
+            let keeps_setting = earlier.setting.is_none() || self.setting.is_some();
+            return keeps_setting && earlier.keys().all(|key| own.contains(&key));
         }
 
         // Clients of Vault read what they propose, and expect a version for each write of an object.
@@ -211,7 +212,7 @@ mod tests {
     use super::*;
     use crate::change::set::{ChangeSet, Edit};
     use crate::name::{ChangeId, Environment};
-    use crate::row::{RefusalState, RowState as _};
+    use crate::row::RefusalState;
 
     /// Never change these bytes: stored changes that wait for approval could no longer be read.
     #[test]
