@@ -60,6 +60,16 @@ pub fn metrics(query: &str) -> Vec<(&str, Option<String>)> {
     each.collect()
 }
 
+/// The selectors whose events a query counts, such as `a{b="c"}`. Subqueries have none.
+pub fn selectors(query: &str) -> Vec<&str> {
+    let code = code(query);
+    let each = code.match_indices("[$window]").filter_map(|(at, _)| {
+        let start = code.get(..at)?.trim_end().trim_end_matches(is_of_name).len();
+        query.get(start..at).filter(|selector| !selector.trim().is_empty())
+    });
+    each.collect()
+}
+
 /// Whether an operator has the events of a window on its right side.
 fn applies_to_window(code: &str, operator: char) -> bool {
     // The depths of the right operands that have begun.

@@ -8,6 +8,8 @@
 //!   `interval: 0s`              one minute                   one second
 //!   `$labels` in annotations    those of the series          also those of the rule
 //!   series with equal labels    the evaluation fails         one alert
+//!   no `limit`                  no limit                     100
+//!   more series than `limit`    the alerts end               the alerts stay
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -20,6 +20,8 @@ const RULES_MAX: usize = 2_000;
 const INTERVAL_MS_MIN: u64 = 1_000;
 /// The maximum number of alerts of a rule, if the document allows more or any number.
 pub const ALERTS_MAX: usize = 1_000;
+/// The default of `limit` in earlier releases.
+const EARLIER_LIMIT: usize = 100;
 /// The label of Prometheus with the name of a metric. An alert is not about one metric.
 const METRIC_NAME: &str = "__name__";
 
@@ -42,7 +44,7 @@ pub struct Rule {
     pub keep_firing_ms: u64,
     /// How far in the past the query is evaluated.
     pub offset_ms: u64,
-    /// The `limit` of its group: with more series, the rule has no alerts.
+    /// The `limit` of its group: with more series, the evaluation fails.
     pub limit: Option<usize>,
     /// The labels of all alerts of the rule.
     pub labels: LabelSet,
@@ -189,7 +191,7 @@ struct RuleReader<'d> {
 impl RuleReader<'_> {
     fn read(&mut self, group: &GroupDocument, rule: &RuleDocument) -> Result<Rule, String> {
         if rule.record.is_some() {
-            return Err("Meridian stores no series; leave recording rules in Prometheus, where alert rules can query their results".into());
+            return Err("Meridian stores no series; remove this rule from the file, and leave recording rules in Prometheus, where alert rules can query their results".into());
         }
         let name =
             rule.alert.clone().filter(|name| !name.is_empty()).ok_or("missing field `alert`")?;
@@ -227,6 +229,14 @@ impl RuleReader<'_> {
             notices
                 .push(format!("a rule can have {ALERTS_MAX} alerts, also with a higher `limit`"));
         }
+        if origin == Origin::Earlier
+            && rule.severity.is_none()
+            && !rule.labels.contains_key(SEVERITY)
+        {
+            notices.push("it has no `severity` of its own, so earlier releases skip it, but this one evaluates it; add one, or remove the rule".into());
+        }
+        let limit = group.limit.or((origin == Origin::Earlier).then_some(EARLIER_LIMIT));
+
         Ok(Rule {
             id,
             scope: self.scope.clone(),
@@ -237,7 +247,7 @@ impl RuleReader<'_> {
             for_ms,
             keep_firing_ms: rule.keep_firing_for.map_or(0, |duration| duration.0),
             offset_ms: group.query_offset.map_or(0, |duration| duration.0),
-            limit: group.limit.filter(|limit| *limit > 0),
+            limit: limit.filter(|limit| *limit > 0),
             data: rule.data().map(|data| DataRule::new(id, data, &labels, &rule.annotations)),
             labels,
             annotations: rule.annotations.clone(),

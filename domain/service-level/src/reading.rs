@@ -19,6 +19,7 @@
 //!   the next interval has         because                     result
 //!   no samples                    a gap has begun             not measured, up to the gap's end
 //!   the opposite difference       a counter was late          the differences cancel out
+//!   a target without samples      a part of a sum is late     all wait for it, about six hours
 //!   anything else                 requests have failed        counted
 //! ```
 
@@ -141,6 +142,8 @@ pub struct Observation {
     pub last: Sums,
     /// The time in which `total` has samples.
     pub measured_ms: u64,
+    /// Whether a target was not scraped at its end, so that events can still arrive.
+    pub lacks_target: bool,
 }
 
 impl Observation {
@@ -305,7 +308,7 @@ impl Reading {
         let measured_ms = found.measured_ms;
         let interval = Interval { start_ms, measured_ms, estimate, ..Interval::default() };
         if queries.scrapes != Scrapes::Together {
-            self.add_difference(interval);
+            self.add_difference(interval, found.lacks_target);
             return;
         }
 
@@ -319,7 +322,17 @@ impl Reading {
     }
 
     /// Counts the interval that has waited for this one. This one waits if its counters differ.
-    fn add_difference(&mut self, mut next: Interval) {
+    fn add_difference(&mut self, mut next: Interval, lacks_target: bool) {
+        // The target may also have crashed. Then the failures are real, so they are only delayed.
+        if lacks_target || self.open.len() > 1 {
+            self.open.push(next);
+            let length_ms = self.end_ms - self.closed_ms();
+            if !lacks_target || length_ms > LOOKBACK_MS + HOUR_MS {
+                self.close(length_ms);
+            }
+            return;
+        }
+
         if let Some(waiting) = self.open.last_mut() {
             let (first, second) = (waiting.estimate.bad, next.estimate.bad);
             if first * second < 0.0 {

@@ -150,6 +150,11 @@ fn rules_of_earlier_releases_keep_their_timing_through_edits() {
     assert_eq!(seconds_after(upgraded, &all), (vec![300, 10, 0, 60], 1));
     assert_eq!(seconds_after(upgraded, &[("Old", Some("0s"))]), (vec![0], 0));
     assert_eq!(seconds_after(upgraded, &all), (vec![300, 10, 0, 60], 1));
+
+    let known = fixture.read(&ReadForLeader::default()).unwrap().documents;
+    let limits: Vec<_> = known.documents.rules().map(|rule| rule.limit).collect();
+    assert_eq!(limits, [Some(100), Some(100), None, None]);
+    assert_eq!(fixture.problems().iter().filter(|it| it.contains("no `severity`")).count(), 2);
 }
 
 /// Earlier versions have accepted every field.

@@ -329,14 +329,24 @@ async fn serve_metrics(results: &'static [&'static str]) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_analysis_without_an_answer_is_no_success_and_a_failed_one_aborts() {
-    let address = serve_metrics(&[
+    let results = &[
         "",
         r#"{"metric":{},"value":[1,"NaN"]}"#,
         "",
         r#"{"metric":{},"value":[1,"-Inf"]}"#,
-        r#"{"metric":{},"value":[1,"+Inf"]}"#,
-    ])
-    .await;
+        r#"{"metric":{},"value":[1,"0.5"]}"#,
+    ];
+    waits_and_aborts(results, "errors (0.5 at 20").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_infinite_share_of_errors_aborts() {
+    let results = &["", "", "", "", r#"{"metric":{},"value":[1,"+Inf"]}"#];
+    waits_and_aborts(results, "errors (inf at 20").await;
+}
+
+async fn waits_and_aborts(results: &'static [&'static str], expected: &str) {
+    let address = serve_metrics(results).await;
     let (member, _dir) = with_metrics(&address).await;
     let client = client_of(&member).await;
     let first = follow(&client, "web-1").await;
@@ -366,7 +376,7 @@ async fn an_analysis_without_an_answer_is_no_success_and_a_failed_one_aborts() {
     })
     .await;
     let why = status(&client, "sale", "aborted", "analysis").await.explanation;
-    assert!(why.contains("errors (inf at 20") && why.contains("`result[0] < 0.01`"), "{why}");
+    assert!(why.contains(expected) && why.contains("`result[0] < 0.01`"), "{why}");
     uses(&first, 5).await;
     member.stop().await;
 }

@@ -34,8 +34,8 @@ fn restarted(minute: u64) -> Option<u64> {
     if minute < 500 { Some(100 * minute) } else { Some(100 * minute.checked_sub(680)?) }
 }
 
-/// Minute zero is a full hour for series whose names begin with `gap`.
-const SERIES: [(&str, Counter); 24] = [
+/// Minute zero is a full hour for series whose names begin with `gap` or `up`.
+const SERIES: [(&str, Counter); 32] = [
     ("gap{code='200'}", |m| Some(gap(m, 330, 810)?.0)),
     ("gap{code='500'}", |m| Some(gap(m, 330, 810)?.1)),
     // The last hour of the gap has a single sample, which is too little for an increase.
@@ -73,6 +73,16 @@ const SERIES: [(&str, Counter); 24] = [
     // One metric in two jobs.
     ("jobs{job='proxy'}", |m| Some(100 * m)),
     ("jobs{job='web'}", restarted),
+    // A restart within three minutes of failed scrapes.
+    ("gapquick{instance='quick'}", |m| Some(100 * if m < 537 { m } else { m.checked_sub(540)? })),
+    ("up{instance='quick'}", |m| Some((!(537..540).contains(&m)).into())),
+    // One of two targets is not scraped for three hours, and another has crashed for that time.
+    ("gappart{instance='steady'}", |m| Some(50 * m)),
+    ("gappart{instance='away'}", |m| (!(500..680).contains(&m)).then_some(50 * m)),
+    ("gapcrash{instance='steady'}", |m| Some(50 * m)),
+    ("gapcrash{instance='away'}", |m| Some(restarted(m)? / 2)),
+    ("up{instance='steady'}", |_| Some(1)),
+    ("up{instance='away'}", |m| Some((!(500..680).contains(&m)).into())),
     // A histogram, and a bucket that has got another label.
     ("time_bucket{le='1.0'}", |m| Some(98 * m)),
     ("time_bucket{le='1'}", |m| (m < 700).then_some(98 * m)),
@@ -85,7 +95,8 @@ async fn start_prometheus(dir: &std::path::Path) -> (Child, String) {
     let first = (SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs() - MINUTES * 60 - 1) | 1;
     let mut text = String::new();
     for (series, counter) in SERIES {
-        let offset = if series.starts_with("gap") { first / 60 % 60 } else { 0 };
+        let offset =
+            if series.starts_with("gap") || series.starts_with("up") { first / 60 % 60 } else { 0 };
         for (minute, value) in (0..=MINUTES).filter_map(|m| Some((m, counter(m + offset)?))) {
             let series = series.replace("{le=''}", "").replace('\'', "\"");
             writeln!(text, "{series} {value} {}", first + minute * 60).unwrap();
@@ -202,6 +213,7 @@ async fn objectives_count_the_events_of_real_counters() {
         (("rare", &rate("rare{code='200'}"), &rate("rare")), 14, 0),
         (("late", &without_errors, &rate("late")), 600, 0),
         (("failed", "gapfailed", "seen"), 2_000, 65),
+        (("crash", "gapcrash", "seen"), 9_000, 0),
         (("time", "time_bucket{le='1.0'}", "time_count"), 2_940, 0),
     ];
     test.set(&[("sla-targets", document(&cases.map(|(objective, ..)| objective)))]).await;
@@ -236,6 +248,9 @@ async fn a_gap_in_scraping_is_unknown_time_and_freezes_nothing() {
         (("both", "restarted", "served"), 185),
         (("jobs", "jobs{job='web'}", "jobs{job='proxy'}"), 185),
         (("stopped", "stopped", "seen"), 40),
+        (("quick", "gapquick", "seen"), 15),
+        (("part", "gappart", "seen"), 0),
+        (("parttotal", "seen", "gappart"), 0),
     ];
     test.set(&[("sla-targets", document(&cases.map(|(objective, _)| objective)))]).await;
     test.until("slo list -o json", |output| !output.contains(r#""reached":null"#)).await;

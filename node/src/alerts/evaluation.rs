@@ -11,7 +11,7 @@ use meridian_domain::alert::documents::data::DataState;
 use meridian_domain::alert::documents::origin::Origin;
 use meridian_domain::alert::documents::template::plain_number;
 use meridian_domain::alert::documents::thresholds::{ALERTS_MAX, Rule};
-use meridian_domain::alert::step::{Observation, observations};
+use meridian_domain::alert::step::{Observation, annotate, observations};
 use meridian_domain::alert::{Documents, Id, Scope, Tables};
 use meridian_domain::name::TenantName;
 use meridian_member::authn::unix_ms;
@@ -25,6 +25,9 @@ use super::Shared;
 const QUERIES_MAX: usize = 8;
 /// How long queries may have no answer before that is an alert, in milliseconds.
 const UNANSWERED_MS: u64 = 300_000;
+/// The time between two updates of a rule's annotations, for each of its alerts. Every update is a
+/// replicated write, and `$value` changes all the time.
+const ANNOTATION_PAUSE_MS: u64 = 5_000;
 
 /// The result of a rule.
 struct RuleResult {
@@ -39,6 +42,8 @@ pub struct Evaluations {
     tenant: TenantName,
     /// When each rule was evaluated last.
     started_ms: HashMap<Id, u64>,
+    /// When the annotations of each rule were updated last.
+    annotated_ms: HashMap<Id, u64>,
     running: JoinSet<(Rule, Answer)>,
     /// The rules whose query has finished since this member evaluates them.
     evaluated: BTreeSet<Id>,
@@ -54,6 +59,7 @@ impl Evaluations {
             shared,
             tenant,
             started_ms: HashMap::new(),
+            annotated_ms: HashMap::new(),
             running: JoinSet::new(),
             evaluated: BTreeSet::new(),
             problems: BTreeMap::new(),
@@ -75,6 +81,7 @@ impl Evaluations {
         self.evaluated.retain(|id| rules.contains_key(id));
         // A rule can be removed while its query is running.
         let ids: BTreeSet<Id> = documents.rules().flat_map(Rule::ids).collect();
+        self.annotated_ms.retain(|id, _| ids.contains(id));
         self.finished.retain(|finished| match finished.source {
             Source::Rule(id) => ids.contains(&id),
             Source::Cluster(_) | Source::Received { .. } => true,
@@ -190,6 +197,23 @@ impl Evaluations {
         self.finished.iter()
     }
 
+    /// Updates the annotations of the rules that are due. Returns whether none is left.
+    pub fn update_annotations(&mut self, tables: &mut Tables, now_ms: u64) -> bool {
+        for observation in &self.finished {
+            let Source::Rule(id) = observation.source else { continue };
+            let last_ms = self.annotated_ms.entry(id).or_insert(now_ms);
+            if now_ms.abs_diff(*last_ms)
+                >= observation.conditions.len() as u64 * ANNOTATION_PAUSE_MS
+            {
+                if !annotate(tables, observation) {
+                    return false;
+                }
+                *last_ms = now_ms;
+            }
+        }
+        true
+    }
+
     pub fn forget_stored(&mut self) {
         self.finished.clear();
     }
@@ -220,10 +244,13 @@ async fn ask(shared: &Shared, tenant: &TenantName, rule: &Rule) -> Answer {
 fn judge(rule: &Rule, result: RuleResult, tables: &Tables) -> (Vec<Observation>, Option<String>) {
     let count = result.samples.len();
     if let Some(limit) = rule.limit.filter(|limit| count > *limit) {
+        let problem = format!("the query has {count} series; the limit of the group is {limit}");
+        if rule.origin == Origin::Earlier {
+            return (vec![], Some(problem));
+        }
         // As in Prometheus, this is the only failure that ends the alerts of the rule.
         let delays = Delays { for_ms: 0, keep_firing_ms: 0 };
         let ended = Observation { source: Source::Rule(rule.id), delays, conditions: vec![] };
-        let problem = format!("the query has {count} series; the limit of the group is {limit}");
         return (vec![ended], Some(problem));
     }
     if count > ALERTS_MAX {

@@ -153,6 +153,7 @@ impl TenantAlerts {
             for observation in self.evaluations.observations().chain(&*signals.observations) {
                 is_stored &= observe(tables, observation, now_ms);
             }
+            is_stored &= self.evaluations.update_annotations(tables, now_ms);
             tidy(tables, documents, &signals.known, self.began_ms, now_ms);
             escalate(tables, documents, now_ms);
             notify(tables, documents, now_ms);

@@ -97,7 +97,11 @@ impl<'a> Counters<'a> {
             Intervals { step_ms: STEP_MS, count: intervals.count * steps as u64, ..intervals };
         // With the step before and the step after them.
         let wider = Intervals { from_ms: short.from_ms - STEP_MS, count: short.count + 2, ..short };
-        let samples = self.at_ends(wider, STEP_MS).await?;
+        let mut samples = self.at_ends(wider, STEP_MS).await?;
+        let restarts = self.has_result(self.queries.restarts_in_gap(), wider).await?;
+        for (sums, _) in samples.iter_mut().zip(restarts).filter(|(_, is_lost)| *is_lost) {
+            sums.part = None;
+        }
 
         // An hour in which a gap begins or ends is read in short steps, so that the rest of it counts.
         let has_edge = |around: &[Sums]| {
@@ -113,12 +117,17 @@ impl<'a> Counters<'a> {
         let Intervals { from_ms, step_ms, .. } = intervals;
         let samples = samples.get(1..).unwrap_or_default();
         let ranges = self.ranges(intervals, LOOKBACK_MS).await?;
+        let mut failed =
+            self.has_result(self.queries.failed_scrapes(), intervals).await?.into_iter();
+
         let mut found = vec![];
         for ((samples, (before, after)), index) in samples.chunks(steps).zip(ranges).zip(0..) {
             let measured = samples.iter().filter(|sums| sums.total.is_some()).count();
             let (measured_ms, last) = (measured as u64 * STEP_MS, samples.last().copied());
             let last = last.unwrap_or_default();
-            let mut one = Observation { length_ms: step_ms, before, after, last, measured_ms };
+            let lacks_target = failed.next().unwrap_or_default();
+            let mut one =
+                Observation { length_ms: step_ms, before, after, last, measured_ms, lacks_target };
             if one.ends_gap(self.queries) {
                 let own = Intervals { from_ms: from_ms + index * step_ms, step_ms, count: 1 };
                 match self.ranges_across_gap(own, before, previous).await {
@@ -170,22 +179,34 @@ impl<'a> Counters<'a> {
         Ok(before.into_iter().zip(after).collect())
     }
 
+    /// Whether a query has a result at the end of each interval; empty without a query.
+    async fn has_result(
+        &self,
+        text: Option<String>,
+        intervals: Intervals,
+    ) -> Result<Vec<bool>, NoAnswer> {
+        let Some(text) = text else { return Ok(vec![]) };
+        let found = self.values(&text, intervals).await?;
+        let Intervals { from_ms, step_ms, count } = intervals;
+        Ok((1..=count).map(|index| found.contains_key(&(from_ms + index * step_ms))).collect())
+    }
+
+    /// The values of a query, by the ends of the intervals.
+    async fn values(
+        &self,
+        text: &str,
+        intervals: Intervals,
+    ) -> Result<BTreeMap<u64, f64>, NoAnswer> {
+        let (first_ms, last_ms) = (intervals.from_ms + intervals.step_ms, intervals.end_ms());
+        let found = piece(self.client, self.endpoint, text, first_ms, last_ms, intervals.step_ms);
+        Ok(found.await?.into_iter().collect())
+    }
+
     /// The results for a window at the end of each interval.
     async fn at_ends(&self, intervals: Intervals, window_ms: u64) -> Result<Vec<Sums>, NoAnswer> {
         let Intervals { from_ms, step_ms, count } = intervals;
-        let ask = async |counter: &Query| {
-            let found = piece(
-                self.client,
-                self.endpoint,
-                &counter.within(window_ms),
-                from_ms + step_ms,
-                intervals.end_ms(),
-                step_ms,
-            )
-            .await;
-            found.map(|values| values.into_iter().collect::<BTreeMap<u64, f64>>())
-        };
-        let (total, part) = (ask(&self.queries.total).await?, ask(&self.queries.part).await?);
+        let total = self.values(&self.queries.total.within(window_ms), intervals).await?;
+        let part = self.values(&self.queries.part.within(window_ms), intervals).await?;
         let sums = |ms| Sums { total: total.get(&ms).copied(), part: part.get(&ms).copied() };
         Ok((1..=count).map(|index| sums(from_ms + index * step_ms)).collect())
     }

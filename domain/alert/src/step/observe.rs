@@ -112,6 +112,22 @@ pub fn observe(tables: &mut Tables, observation: &Observation, now_ms: u64) -> b
     true
 }
 
+/// Gives active alerts the annotations of this result. Returns whether all of them were updated.
+pub fn annotate(tables: &mut Tables, observation: &Observation) -> bool {
+    for condition in &observation.conditions {
+        if tables.alerts.is_full() {
+            return false;
+        }
+        let id = Id::of_labels(&condition.scope.application, &condition.labels);
+        let Some(known) = tables.alerts.get(id) else { continue };
+        let alert = Alert { annotations: condition.annotations.clone(), ..known.clone() };
+        if alert.text_bytes() <= TEXT_BYTES_MAX {
+            tables.alerts.set(id, Some(alert));
+        }
+    }
+    true
+}
+
 /// The alerts of the rule whose condition is false, with their new states.
 fn ended(
     tables: &Tables,

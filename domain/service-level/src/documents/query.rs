@@ -80,6 +80,30 @@ impl Queries {
         })
     }
 
+    /// A query that has a result while a target of [two counters](Scrapes::Apart) cannot be scraped.
+    /// A target that was removed has no series `up`, so nothing waits for it.
+    pub fn failed_scrapes(&self) -> Option<String> {
+        self.for_selectors(&[&self.part, &self.total], |series| {
+format!("count(count_over_time({series}[6h]) and on (job, instance) min_over_time(up[5m]) == 0)")
+})
+    }
+
+    /// A query that has a result if all targets with good events have returned from a short gap in
+    /// the last five minutes, with counters that begin again. The events of that gap are lost.
+    pub fn restarts_in_gap(&self) -> Option<String> {
+        self.for_selectors(&[&self.part], |series| {
+            let resets = format!("max by (job, instance) (resets({series}[10m]))");
+            let was_down = "(min by (job, instance) (min_over_time(up[10m])) == bool 0)";
+            format!("min({resets} * {was_down}) > 0 unless max(resets({series}[5m] offset 5m)) > 0")
+        })
+    }
+
+    fn for_selectors(&self, queries: &[&Query], query: fn(&str) -> String) -> Option<String> {
+        let each: Vec<_> =
+            queries.iter().flat_map(|it| events::selectors(&it.0)).map(query).collect();
+        (self.scrapes == Scrapes::Apart && !each.is_empty()).then(|| each.join(" or "))
+    }
+
     /// The name of `part` for people.
     pub fn part_name(&self) -> &'static str {
         part_name(self.counts_bad)

@@ -232,8 +232,14 @@ fn answer(cluster: &Cluster, bad_percent: u64) -> QueryAnswer {
     };
     while let Some(next) = reading.next(&[], 168, now_ms) {
         let (length_ms, after) = (next.step_ms, sums(next.step_ms));
-        let found =
-            Observation { length_ms, before: sums(0), after, last: after, measured_ms: length_ms };
+        let found = Observation {
+            length_ms,
+            before: sums(0),
+            after,
+            last: after,
+            measured_ms: length_ms,
+            lacks_target: false,
+        };
         (0..next.count).for_each(|_| reading.add(queries, &found));
     }
     let found = windows(objective).into_iter().map(|ms| (ms, sums(ms))).collect();

@@ -114,16 +114,16 @@ async fn a_rule_file_raises_the_alerts_that_it_raises_in_prometheus() {
     let store =
         format!("config set shop/alert-thresholds --file {}/ours.yaml", dir.path().display());
     run_all(&secured, &["app create shop", &store]).await;
-    agree(&url, &secured, [151, 1]).await;
+    agree(&url, &secured, [152, 1]).await;
 
     // `Soon`, `Late`, `Limited` and one of `NearLimit` end. The other failed rules keep their alerts.
     *page.lock() = metrics("used{pod='a'} 10\ngrowing{pod='b'} 1");
-    agree(&url, &secured, [148, 0]).await;
+    agree(&url, &secured, [149, 0]).await;
     let (_, listed) = run(&secured, &secured.root, "alert list").await;
     assert!(listed.contains("AlertRulesUnanswered"), "{listed}");
 
     *page.lock() = metrics("used{pod='a'} 99");
-    agree(&url, &secured, [151, 1]).await;
+    agree(&url, &secured, [152, 1]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

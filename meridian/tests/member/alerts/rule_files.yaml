@@ -6,6 +6,7 @@ groups:
       - {alert: NearLimit, expr: used / limit > 0.9, labels: {severity: warning}}
       - {alert: Scalar, expr: 1, for: 0}
       - {alert: Many, expr: many}
+      - {alert: Changing, expr: 'used{pod="a"}', annotations: {summary: "{{ $value }}"}}
       - {alert: Renamed, expr: 'label_replace(limit, "host", "${1}-$1", "pod", "(.*)")'}
       - alert: Formats
         expr: number
