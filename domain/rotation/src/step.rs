@@ -141,8 +141,9 @@ fn check(rotation: &Rotation, run: Run, is_over: bool, labels: Labels, progress:
         Progress::Valid => match labels.previous {
             Some(previous) if current == run.new => Step::Retire { previous, current },
             // An edit of the new value does not cancel a revocation. Only a return to the former version does.
-            Some(previous) if rotation.revocation.is_some() && Some(current) != run.former => {
-                Step::Retire { previous, current }
+            // It concerns the other role, also if the leaked value was inherited, and so is no version of this secret.
+            previous if rotation.revocation.is_some() && Some(current) != run.former => {
+                Step::Retire { previous: previous.unwrap_or(current), current }
             }
             _ => Step::Commit(Transition::Finish),
         },

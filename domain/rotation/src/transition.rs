@@ -422,6 +422,10 @@ mod tests {
         }
         assert_eq!(rotation.phase, Phase::Grace { run: Run { new, former }, until_ms: 15_000 });
 
+        let only_new = Labels { current: Some(new), ..labels };
+        let last = crate::next_step(&rotation, only_new, crate::Progress::Valid, 15_000);
+        assert_eq!(last, crate::Step::Retire { previous: new, current: new });
+
         // An ordinary run that follows at once has the usual grace period.
         rotation.request("shop/db", true, 6_000).unwrap();
         assert_eq!(rotation.after(Transition::Finish, labels, 6_000).0.revocation, None);

@@ -13,10 +13,13 @@ use meridian_member::pipeline::Pipeline;
 const INTERVAL: Duration = Duration::from_secs(5);
 
 const JOB: Job = Job::new(
-"issuer-keys",
-"the keys of an identity provider cannot be fetched, so its JWTs fail after a restart or in about an hour",
-"check the provider and the network of this member, or remove the issuer with `meridian access trust set`",
-).reported_after(Duration::from_secs(30)).forgotten_after(Duration::from_secs(30)).about_tenants();
+    "issuer-keys",
+    "keys of an identity provider cannot be fetched: its JWTs fail after a restart or an hour",
+    "check the provider and the network, or remove the issuer with `meridian access trust set`",
+)
+.reported_after(Duration::from_secs(30))
+.forgotten_after(Duration::from_secs(30))
+.about_tenants();
 
 /// Runs until the task is aborted.
 pub async fn fetch_keys(pipeline: Arc<Pipeline>) {

@@ -16,7 +16,7 @@ use super::access::files;
 
 /// How long a change of the location waits for the storage.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(3);
-/// The pause after a success. A check is three requests, for which clouds charge.
+/// The pause after a success. A check is four requests, for which clouds charge.
 const INTERVAL: Duration = Duration::from_mins(1);
 /// The pause after a failure, and while there are no backups.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);

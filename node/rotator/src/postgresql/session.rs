@@ -8,6 +8,7 @@ use meridian_domain::rotation::Cause;
 use meridian_notifier::address::Address;
 use tokio::task::JoinHandle;
 use tokio_postgres::config::SslMode;
+use tokio_postgres::error::SqlState;
 use tokio_postgres::types::Type;
 use tokio_postgres::{Client, Config, NoTls, Transaction};
 
@@ -78,6 +79,15 @@ pub struct Route<'a> {
     pub search_path: Option<&'a str>,
 }
 
+impl Route<'_> {
+    /// Whether programs may use a pooler that has its own name for the target's database.
+    fn may_have_alias(&self, settings: &Settings) -> bool {
+        let has_pooler =
+            !settings.application_address.is_empty() || !settings.test_addresses.is_empty();
+        has_pooler && self.address == settings.address && self.database != settings.database
+    }
+}
+
 /// The result of a login.
 pub enum Login {
     Accepted(Session),
@@ -123,6 +133,13 @@ pub async fn login(
         Err(error) => match error.as_db_error() {
             Some(database) if is_wrong_password(database.code(), database.message()) => {
                 Ok(Login::WrongPassword)
+            }
+            Some(database)
+                if *database.code() == SqlState::INVALID_CATALOG_NAME
+                    && route.may_have_alias(settings) =>
+            {
+                let route = Route { database: &settings.database, ..route.clone() };
+                Box::pin(login(settings, &route, password)).await
             }
             _ => Err(error.into()),
         },

@@ -22,7 +22,8 @@ impl Pooler {
         let (users, settings) = (server.file(mode), server.file(&format!("{mode}.ini")));
         fs::write(&users, format!("\"owner\" \"{PASSWORD}\"\n")).unwrap();
         let text = format!(
-            "[databases]\npostgres = host=127.0.0.1 port={}\n[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\n\
+            "[databases]\npostgres = host=127.0.0.1 port={0}\nalias = host=127.0.0.1 port={0} dbname=postgres\n\
+             [pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\n\
              unix_socket_dir =\nauth_type = scram-sha-256\nauth_file = {users}\nauth_user = owner\npool_mode = {mode}\n",
             server.port
         );

@@ -71,7 +71,7 @@ pub async fn a_pooler_that_the_value_names_is_tried(server: &Server) {
     unlisted.set_nonblocking(true).unwrap();
     let address = format!("127.0.0.1:{}", pooler.port);
     let old = format!(
-        "postgresql://east:first@{},{address}/postgres?schema=public",
+        "postgresql://east:first@{},{address}/alias?schema=public",
         unlisted.local_addr().unwrap()
     );
     let target = rotator(Kind::Postgresql(PostgreSql {
