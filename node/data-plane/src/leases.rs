@@ -60,6 +60,15 @@ const JOB: Job = Job::new(
 .about_tenants()
 .forgotten_after(Duration::from_mins(1));
 
+const CHECKPOINTS: Job = Job::new(
+    "lease-checkpoints",
+    "a new leader would extend long leases",
+    "check `meridian status --cluster` for alarms and members that do not answer",
+)
+.of_leader()
+.about_tenants()
+.forgotten_after(Duration::from_mins(12));
+
 /// The minimum interval of sweeps, which find new and revoked leases.
 const SWEEP_INTERVAL_MIN: Duration = Duration::from_millis(500);
 /// Sweeps take at most one part in so many of the time, for any number of leases.
@@ -460,10 +469,11 @@ impl Lessor {
             }
             // All writes must end before renewals continue, also after an error.
             if let Some(error) = join_all(written).await.into_iter().find_map(Result::err) {
-                tracing::debug!(code = error.code(), "could not replicate a lease checkpoint");
+                self.pipeline.jobs.fail(&CHECKPOINTS, "", &error);
                 return;
             }
         }
+        self.pipeline.jobs.clear(&CHECKPOINTS, "");
     }
 
     /// Replicates the remaining time of some leases of a tenant. The log identifies leases by id only, so the value is

@@ -23,12 +23,22 @@ use meridian_domain::alert::{Attempt, Event, Id, LabelSet, Notification, Scope};
 use meridian_domain::name::TenantName;
 use meridian_domain::view::ClusterView as _;
 use meridian_member::authn::unix_ms;
+use meridian_member::jobs::Job;
 use meridian_notifier::Endpoint;
 use meridian_notifier::receiver::Sending;
 use meridian_notifier::settings::Kind;
 use tokio::time::Instant;
 
 use super::{Shared, advertised_host, console_page};
+
+/// A refusal is not repeated, and must still be visible when there is a leader again.
+const JOB: Job = Job::new(
+    "emergency-notifications",
+    "a notification about a missing leader did not reach an endpoint",
+    "check the endpoint in the settings of this member",
+)
+.reported_after(Duration::ZERO)
+.forgotten_after(Duration::from_hours(1));
 
 /// How long a member waits for a leader.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(60);
@@ -129,6 +139,13 @@ impl Listener<'_> {
         };
         let attempt = sending.attempt().await;
         let name = &self.endpoint.name;
+        match &attempt {
+            Attempt::Accepted => shared.pipeline.jobs.clear(&JOB, name),
+            Attempt::Failed { problem, .. } | Attempt::Refused { problem } => {
+                shared.pipeline.jobs.fail(&JOB, name, problem);
+            }
+        }
+
         if let Attempt::Failed { problem, .. } = attempt {
             tracing::warn!(endpoint = %name, problem, "an emergency notification will be sent again");
             self.next = Instant::now() + RETRY_INTERVAL;

@@ -23,7 +23,7 @@ use meridian_domain::level;
 use meridian_domain::name::{TenantId, TenantName};
 use meridian_domain::view::ClusterView;
 use meridian_member::authn::unix_ms;
-use meridian_member::jobs::Job;
+use meridian_member::jobs::{Job, Jobs};
 use meridian_member::pipeline::Pipeline;
 use meridian_member::settings::audit as settings;
 use meridian_proto::record::audit::decode;
@@ -41,6 +41,15 @@ const JOB: Job = Job::new(
     "check `meridian status --cluster` for alarms and members that do not answer",
 )
 .of_leader();
+
+/// The export continues after such a record, so there is no second attempt.
+const SKIPPED: Job = Job::new(
+    "audit-export",
+    "an audit record cannot be decoded, and is missing in a sink",
+    "run `meridian audit verify`, and check that all members have the same version",
+)
+.reported_after(Duration::ZERO)
+.forgotten_after(Duration::from_hours(24));
 
 /// Interval between checks for new records.
 const CHECK_EVERY: Duration = Duration::from_millis(200);
@@ -181,7 +190,8 @@ impl Exporter {
     /// Delivers a batch. Returns the new cursor.
     async fn deliver(&mut self, tree: Tree, from: u64) -> Result<u64, DeliveryError> {
         let cluster = self.pipeline.ids.cluster;
-        let reading = task::spawn_blocking(move || read(cluster, tree, from));
+        let jobs = Arc::clone(&self.pipeline.jobs);
+        let reading = task::spawn_blocking(move || read(cluster, tree, from, &jobs));
         let batch = reading.await.map_err(|error| DeliveryError::Unusable(error.to_string()))??;
         if !batch.records.is_empty() {
             self.sink.deliver(&batch).await?;
@@ -252,7 +262,7 @@ fn selected_trees(pipeline: &Pipeline, settings: &settings::Sink) -> Vec<Tree> {
 }
 
 /// Reads the next batch of a tree. Blocks.
-fn read(cluster: u64, tree: Tree, from: u64) -> Result<Batch, DeliveryError> {
+fn read(cluster: u64, tree: Tree, from: u64, jobs: &Jobs) -> Result<Batch, DeliveryError> {
     let trail = &tree.trail;
     let unusable = |error: &dyn std::fmt::Display| DeliveryError::Unusable(format!("{error}"));
     let found =
@@ -265,6 +275,7 @@ fn read(cluster: u64, tree: Tree, from: u64) -> Result<Batch, DeliveryError> {
             Ok(record) => records.push((index, bytes, record)),
             Err(error) => {
                 tracing::error!(tenant = tree.tenant.0, index, %error, "cannot decode an audit record");
+                jobs.fail(&SKIPPED, "", &format!("record {index} of trail {}", tree.tenant.0));
             }
         }
     }

@@ -71,6 +71,9 @@ const SLOW_INTERVAL: Duration = Duration::from_secs(60);
 /// Why a step failed.
 #[derive(Debug, thiserror::Error)]
 pub enum StepError {
+    /// These members can open a slot, but could not open its replacement.
+    #[error("the key service of {} cannot decrypt with the new key", .0.join(", "))]
+    UnknownServiceKey(Vec<String>),
     #[error(transparent)]
     Open(#[from] OpenError),
     #[error(transparent)]

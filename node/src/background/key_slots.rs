@@ -28,8 +28,12 @@ use meridian_storage::wal::Wal;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::encryption::{StepError, blocking, replace, shared_keyring};
+use super::slot_trial;
 
 const INTERVAL: Duration = Duration::from_secs(10);
+/// The interval for working slots while the key service reports the same key. A cloud bills and
+/// logs each decryption.
+const DECRYPT_INTERVAL: Duration = Duration::from_mins(1);
 /// The shortest pause between two checks. Each change of the keyring starts one.
 const PAUSE: Duration = Duration::from_millis(500);
 /// Longer than [`INTERVAL`], so that a slot is not reported before another member could repair it.
@@ -168,6 +172,8 @@ struct ServiceSlots {
     /// The version of the slots at the last check, if one of them opened. The slots of other
     /// services are then not tried again, because a cloud logs each refusal.
     settled_version: Option<u64>,
+    /// The key of the service and the time, if the last decryptions left nothing to repair.
+    confirmed: Option<(String, Instant)>,
     renewed_at: Option<Instant>,
 }
 
@@ -188,7 +194,16 @@ impl ServiceSlots {
         self.keys.retain(|id, _| slots.iter().any(|slot| slot.key.to_bytes() == *id));
 
         let present_key = service.key_id().await;
-        let (mut opens, mut refusals) = (false, vec![]);
+        if self.settled_version == Some(version)
+            && let (Ok(present), Some((confirmed, at))) = (&present_key, &self.confirmed)
+            && present == confirmed
+            && at.elapsed() < DECRYPT_INTERVAL
+        {
+            found.opens = true;
+            return;
+        }
+
+        let (mut opens, mut needs_repair, mut refusals) = (false, false, vec![]);
         for slot in slots {
             let Method::Service(encrypted) = &slot.method else { continue };
             if self.settled_version == Some(version)
@@ -208,7 +223,9 @@ impl ServiceSlots {
                 Err(error) => refusals.push(format!("slot {} does not open: {error}", slot.id.0)),
             }
 
-            if present_key.as_ref().is_ok_and(|present| Some(present) != working_key)
+            let is_outdated = present_key.as_ref().is_ok_and(|id| Some(id) != working_key);
+            needs_repair |= is_outdated;
+            if is_outdated
                 && let Err(error) = self.renew(pipeline, service, slot, working_key).await
             {
                 found
@@ -218,6 +235,8 @@ impl ServiceSlots {
         }
 
         self.settled_version = opens.then_some(version);
+        let confirmed = present_key.as_ref().ok().filter(|_| !needs_repair);
+        self.confirmed = confirmed.map(|id| (id.clone(), Instant::now()));
         if opens {
             found.opens = true;
             found.problems.extend(present_key.err().map(|error| error.to_string()));
@@ -251,10 +270,21 @@ impl ServiceSlots {
             return Ok(());
         }
 
-        let plan =
-            |keyring: &Keyring| (keyring.renew_slot(slot.id, renewed), keyring.table().version());
-        let (table, version) = pipeline.keyring().with(plan).map_err(RequestError::from)?;
-        replace(pipeline, &table?, Some(version), vec![]).await?;
+        // The slots may have changed meanwhile. After a reset, the same number is another key's slot.
+        let plan = |keyring: &Keyring| {
+            let is_unchanged = keyring.table().slots().contains(slot);
+            is_unchanged.then(|| (keyring.renew_slot(slot.id, renewed), keyring.table().version()))
+        };
+        let planned = pipeline.keyring().with(plan).map_err(RequestError::from)?;
+        let Some((table, version)) = planned else { return Ok(()) };
+        let table = table?;
+
+        let objectors = slot_trial::objectors(pipeline, &table).await;
+        if !objectors.is_empty() {
+            return Err(StepError::UnknownServiceKey(objectors));
+        }
+
+        replace(pipeline, &table, Some(version), vec![]).await?;
         self.renewed_at = Some(Instant::now());
         tracing::info!(slot = %slot.id, "the key service has encrypted the slot with its new key");
         Ok(())

@@ -11,11 +11,20 @@ use meridian_domain::intent::Intent;
 use meridian_domain::level;
 use meridian_domain::name::TenantName;
 use meridian_domain::view::ClusterView;
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::status::RequestError;
 use meridian_raft::status::Peer;
 use meridian_storage::random;
 use meridian_storage::store::new_secret;
+
+const JOB: Job = Job::new(
+    "first-level",
+    "the new cluster cannot enable its features",
+    "check `meridian status --cluster` for alarms and members that do not answer",
+)
+.of_leader()
+.forgotten_after(Duration::from_mins(1));
 
 /// Interval of the checks whether the level can be raised.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
@@ -34,10 +43,8 @@ pub async fn raise_once(pipeline: &Pipeline) {
         return;
     }
     let reached = supported(pipeline);
-    if reached > level::FIRST
-        && let Err(refusal) = raise_to(pipeline, reached).await
-    {
-        tracing::debug!(code = refusal.code(), "could not raise the level yet");
+    if reached > level::FIRST {
+        pipeline.record_job(&JOB, "", &raise_to(pipeline, reached).await);
     }
 }
 

@@ -45,6 +45,7 @@ pub mod placement;
 pub mod retention;
 pub mod runs;
 pub mod schedule;
+pub mod slot_trial;
 pub mod space;
 pub mod upgrade;
 pub mod writers;

@@ -148,7 +148,7 @@ impl Leader {
     async fn execute(&self) -> Instant {
         for _ in 0..STEPS_MAX {
             let step = self.step().await;
-            self.pipeline.record_job(&JOB, self.tenant.as_str(), &step);
+            self.pipeline.record_job(&JOB, &format!("{}/{}", self.tenant, self.run), &step);
             match step {
                 Ok(Progress::Continue) => {}
                 Ok(Progress::Wait) => return self.repeat_at,

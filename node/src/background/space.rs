@@ -8,7 +8,16 @@ use std::time::Duration;
 
 use meridian_domain::command::AlarmKind;
 use meridian_domain::view::ClusterView;
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
+
+const JOB: Job = Job::new(
+    "space-alarm",
+    "the data exceeds its quota, but the alarm NOSPACE is not raised",
+    "check `meridian status --cluster` for alarms and members that do not answer",
+)
+.of_leader()
+.forgotten_after(Duration::from_mins(1));
 
 /// Interval of the checks.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
@@ -31,14 +40,16 @@ pub async fn watch(pipeline: Arc<Pipeline>) {
         {
             continue;
         }
-        match pipeline.raise_no_space().await {
-            Ok(()) => tracing::warn!(
+
+        let raised = pipeline.raise_no_space().await;
+        pipeline.record_job(&JOB, "", &raised);
+        if raised.is_ok() {
+            tracing::warn!(
                 stored,
                 limit,
                 "the stored data exceeds --quota-backend-bytes: puts are rejected until history is compacted, or keys are \
                  deleted and compacted, and the alarm is disarmed"
-            ),
-            Err(refusal) => tracing::debug!(code = refusal.code(), "could not raise the alarm"),
+            );
         }
     }
 }

@@ -33,7 +33,7 @@ use crate::leader;
 
 const JOB: Job = Job::new(
     "costs",
-    "the usage of tenants is not stored, or not compared with budgets",
+    "usage or bills of tenants are not stored, or budgets are not checked",
     "check the price list, and the quota of the tenant `default`",
 )
 .of_leader()
@@ -156,11 +156,8 @@ impl Collector {
         };
         for month in due(&tenant.view(), began_ms, is_complete).unwrap_or_default() {
             let writes = at_low_priority(|| close(&tenant.view(), month, began_ms));
-            let writes = writes.unwrap_or_else(|rejection| {
-                tracing::warn!(%month, code = rejection.code(), "a bill is not stored: {rejection}");
-                vec![]
-            });
-            for write in writes {
+            self.pipeline.jobs.record_for(&JOB, &format!("bill of {month}"), &writes);
+            for write in writes.unwrap_or_default() {
                 self.write(Intent::feature(write)).await?;
             }
         }

@@ -27,6 +27,7 @@ use meridian_domain::audit::record::{TEXT_BYTES_MAX, truncate};
 use meridian_domain::intent::Intent;
 use meridian_domain::name::{TenantId, TenantName};
 use meridian_member::authn::{token, unix_ms};
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::settings::mode::Administrator;
 use meridian_member::status::{EtcdError, RequestError};
@@ -39,6 +40,13 @@ use tokio::io::AsyncReadExt as _;
 use tokio::time::Instant;
 
 use crate::service::break_glass::open_session;
+
+const JOB: Job = Job::new(
+    "first-administrator",
+    "the cluster has no administrator",
+    "check the disk and the permissions of the data directory",
+)
+.of_leader();
 
 /// Interval of the checks of the files in the data directory.
 const FILE_INTERVAL: Duration = Duration::from_secs(1);
@@ -94,10 +102,13 @@ async fn create_when_needed(pipeline: &Pipeline, administrator: &Administrator, 
         let leads = pipeline.leadership.borrow().is_leader;
         if leads && let Err(error) = create(pipeline, administrator, &path, &mut written).await {
             tracing::warn!(%error, "could not create the first administrator; retrying");
+            pipeline.jobs.fail(&JOB, "", &error);
             tokio::time::sleep(RETRY_PAUSE).await;
         }
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
+    pipeline.jobs.clear(&JOB, "");
+
     // If another leader has created the administrator first, this token is not valid.
     if written.is_some_and(|id| is_valid(pipeline, &id)) {
         tracing::warn!(

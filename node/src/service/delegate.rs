@@ -22,6 +22,7 @@ use prost::Message as _;
 use tokio::time::Instant;
 
 use crate::background::placement::Controller;
+use crate::background::slot_trial::{self, ASK_SLOT_TRIAL};
 use crate::backup::{Backups, report};
 use crate::compliance;
 use crate::compliance::evaluation::ASK_CONTROLS;
@@ -36,6 +37,7 @@ use crate::service::subject::traces::{ASK_TRACES, Traces};
 
 /// Dispatches requests of other members by method number.
 pub struct MemberDelegate {
+    pipeline: Arc<Pipeline>,
     lease: Lease,
     audience: Arc<Audience>,
     instances: Arc<Registry>,
@@ -68,6 +70,7 @@ impl MemberDelegate {
         let controls =
             compliance::Collector { pipeline: Arc::clone(pipeline), backups: Arc::clone(&backups) };
         Self {
+            pipeline: Arc::clone(pipeline),
             lease,
             controls,
             admissions: Admissions::new(Arc::clone(pipeline)),
@@ -117,6 +120,7 @@ impl Delegate for MemberDelegate {
                 ASK_MEMBER_STATE => Ok(self.controls.member_state()),
                 ASK_CONTROLS => self.controls.answer(&body).await,
                 ASK_ADMISSION => self.admissions.answer(body, deadline).await,
+                ASK_SLOT_TRIAL => slot_trial::answer(&self.pipeline, body).await,
                 _ => Err(Unavailable::NotCapable),
             }
         })

@@ -166,13 +166,7 @@ async fn each_member_reports_the_keys_that_its_restart_would_lack() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow; .ci/release runs it"]
 async fn a_follower_whose_plugin_loses_the_new_key_raises_an_alert() {
-    let mut cluster = Processes::prepare(3, "http");
-    let services = [1; 3].map(KeyService::start);
-    for (at, service) in services.iter().enumerate() {
-        cluster.flags(at, &[("encryption-kms-socket", &service.socket)]);
-    }
-    cluster.start_all();
-    store_secret(&cluster);
+    let (mut cluster, services) = cluster_with_key_services();
 
     for service in &services {
         service.enable_only(&[2]);
@@ -197,6 +191,32 @@ async fn a_follower_whose_plugin_loses_the_new_key_raises_an_alert() {
     eventually("no job fails", || failing_jobs(&cluster).is_empty());
     eventually("the alert ends", || !run(&cluster, 0, "alert list").1.contains("firing"));
     restart_and_read(&mut cluster);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow; .ci/release runs it"]
+async fn the_plugin_of_the_leader_does_not_take_a_working_slot_from_the_others() {
+    let (mut cluster, services) = cluster_with_key_services();
+    let leader = cluster.leader().await;
+    services[leader].enable_only(&[2]);
+    eventually("the job fails", || {
+        run(&cluster, leader, "status").1.contains("cannot decrypt with the new key")
+    });
+    assert_eq!(failing_jobs(&cluster), ["restart-keys"]);
+
+    services[leader].enable_only(&[1]);
+    restart_and_read(&mut cluster);
+}
+
+fn cluster_with_key_services() -> (Processes, [KeyService; 3]) {
+    let mut cluster = Processes::prepare(3, "http");
+    let services = [1; 3].map(KeyService::start);
+    for (at, service) in services.iter().enumerate() {
+        cluster.flags(at, &[("encryption-kms-socket", &service.socket)]);
+    }
+    cluster.start_all();
+    store_secret(&cluster);
+    (cluster, services)
 }
 
 fn store_secret(cluster: &Processes) {
