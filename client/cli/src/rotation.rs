@@ -346,7 +346,7 @@ async fn run(
             Some(_) => {
                 return Ok(format!(
                     "{name} has a new value; earlier ones are revoked, and their connections have ended. \
-                     Check your programs: this switch does not wait for equal rights"
+                     This switch does not wait for equal rights: `meridian status --cluster` names any difference"
                 ));
             }
         };

@@ -1,4 +1,4 @@
-//! Rotation of a credential while the member is killed at every step.
+//! Rotation of a credential while the member is killed at every step, or restored.
 
 use std::collections::BTreeSet;
 use std::fs::Permissions;
@@ -113,9 +113,7 @@ fn current(member: &Member) -> String {
     value
 }
 
-#[test]
-fn a_killed_member_leaves_a_valid_credential_at_every_step() {
-    let service = Service::start();
+fn member_with_target(service: &Service) -> Member {
     let mut member = Member::start_with(&["--encryption"]);
     member.kill();
     let path = |name: &str| member.dir.path().join(name);
@@ -123,13 +121,51 @@ fn a_killed_member_leaves_a_valid_credential_at_every_step() {
     std::fs::write(&key, "shared with the service").unwrap();
     std::fs::set_permissions(&key, Permissions::from_mode(0o600)).unwrap();
     let target = format!(
-        "[[rotation.targets]]\nname = \"billing\"\nwebhook = {{ url = \"{}\", secret-file = {key:?} }}\n",
-        service.url
+        "[[rotation.targets]]\nname = \"billing\"\nwebhook = {{ url = \"{}\", secret-file = '{}' }}\n",
+        service.url,
+        key.display()
     );
     std::fs::write(&config, target).unwrap();
     member.flags.push("--config".into());
     member.flags.push(config.display().to_string());
     member.spawn();
+    member
+}
+
+#[test]
+fn a_restored_value_that_was_revoked_is_reported_and_not_set_again() {
+    let service = Service::start();
+    let mut member = member_with_target(&service);
+    wait_until("the rotation is accepted", || {
+        member.run("rotation set shop/token --target billing").0
+    });
+    let leaked = current(&member);
+    let backup = member.dir.path().join("backup").display().to_string();
+    member.run_ok(&format!("snapshot save {backup}"));
+    for _ in 0..2 {
+        member.run_ok("rotation run shop/token --end-grace --wait 1m");
+    }
+    assert!(!service.accepts(&leaked));
+
+    // The backup is from the grace period, in which a value that the target has lost is usually set again.
+    member.restore_backup(&backup);
+    wait_until("the report", || {
+        member.run("status --cluster").1.contains("refuses the restored value")
+    });
+    member.run_ok("rotation run shop/token --end-grace --wait 1m");
+    assert!(!service.accepts(&leaked) && service.accepts(&current(&member)));
+
+    // The settings of a new host lack the target.
+    member.kill();
+    member.flags.truncate(1);
+    member.spawn();
+    wait_until("the report", || member.run("status --cluster").1.contains("billing"));
+}
+
+#[test]
+fn a_killed_member_leaves_a_valid_credential_at_every_step() {
+    let service = Service::start();
+    let mut member = member_with_target(&service);
     let rotations = |member: &Member| {
         let shown = member.run("rotation show shop/token -o json").1;
         let shown: Value = serde_json::from_str(&shown).unwrap_or_default();

@@ -15,6 +15,7 @@ pub mod current;
 mod account;
 mod deleted;
 mod metrics;
+mod restored;
 mod run;
 
 use std::collections::BTreeSet;
@@ -26,9 +27,11 @@ use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::name::TenantName;
 use meridian_domain::rotation::{Due, DueRotations};
 use meridian_domain::secret::SecretName;
+use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::Pipeline;
 use tokio_util::task::JoinMap;
 
+use self::restored::TargetCheck;
 use self::run::Run;
 use crate::leader::{self, LeaderWork};
 
@@ -58,19 +61,23 @@ struct Rotations {
     /// failing rotations do not keep the others waiting.
     next: Option<TenantName>,
     rounds: u32,
+    started_ms: u64,
 }
 
 /// Runs until the task is aborted.
 pub async fn rotate(pipeline: Arc<Pipeline>) {
     metrics::report(&Due::default());
+    let started_ms = unix_ms();
     let begin = |pipeline: &Arc<Pipeline>| Rotations {
         pipeline: Arc::clone(pipeline),
         running: JoinMap::new(),
         next: None,
         // Tenants have their turns at different numbers. None is left out if each leader has a short time.
         rounds: rand::random(),
+        started_ms,
     };
-    leader::work(pipeline, begin).await;
+    let check = |pipeline: &Arc<Pipeline>| TargetCheck::new(pipeline, started_ms);
+    tokio::join!(leader::work(Arc::clone(&pipeline), begin), leader::work(pipeline, check));
 }
 
 impl Drop for Rotations {
@@ -140,15 +147,17 @@ impl Rotations {
                 continue;
             }
             of_tenant += 1;
-            self.running
-                .spawn(key, execute(Arc::clone(&self.pipeline), tenant.clone(), work).boxed());
+            self.running.spawn(
+                key,
+                execute(Arc::clone(&self.pipeline), tenant.clone(), work, self.started_ms).boxed(),
+            );
         }
     }
 }
 
-async fn execute(pipeline: Arc<Pipeline>, tenant: TenantName, work: Work) {
+async fn execute(pipeline: Arc<Pipeline>, tenant: TenantName, work: Work, started_ms: u64) {
     match work {
-        Work::Rotate(secret) => Run::new(pipeline, tenant, secret).execute().await,
+        Work::Rotate(secret) => Run::new(pipeline, tenant, secret, started_ms).execute().await,
         Work::Remove { account, target } => {
             account::remove(&pipeline, &tenant, &account, &target).await;
         }

@@ -1,6 +1,7 @@
 //! The steps of one rotation.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use meridian_domain::intent::Intent;
 use meridian_domain::name::TenantName;
@@ -10,8 +11,10 @@ use meridian_domain::rotation::{
 };
 use meridian_domain::secret::SecretName;
 use meridian_domain::secret::write::SealedWith;
+use meridian_domain::view::ClusterView as _;
 use meridian_keyring::tenant::SecretBytes;
 use meridian_member::authn::unix_ms;
+use meridian_member::jobs::Job;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::request::RequestContext;
 use meridian_member::secrets::{Secrets, is_other_keys};
@@ -23,11 +26,25 @@ use super::{current, metrics};
 /// The maximum number of steps without a pause. A rotation without problems has seven.
 const STEPS_MAX: usize = 64;
 
+const RESTORED: &str = "the cluster was restored, and the target may have a newer value; run `meridian rotation resolve SECRET \
+    keep-current`, and then `meridian rotation run SECRET`";
+
+const ACCESS_JOB: Job = Job::new(
+    "rotation-access",
+    "a leaked credential was replaced by one with other rights or settings",
+    "check your programs, and make both roles equal; this report ends after 15 minutes",
+)
+.reported_after(Duration::ZERO)
+.forgotten_after(Duration::from_mins(15))
+.about_tenants();
+
 /// One rotation.
 pub struct Run {
     pipeline: Arc<Pipeline>,
     tenant: TenantName,
     secret: SecretName,
+    /// When this member started.
+    started_ms: u64,
 }
 
 /// What this member has learned from the target.
@@ -39,8 +56,20 @@ struct Known {
 }
 
 impl Run {
-    pub fn new(pipeline: Arc<Pipeline>, tenant: TenantName, secret: SecretName) -> Self {
-        Self { pipeline, tenant, secret }
+    pub fn new(
+        pipeline: Arc<Pipeline>,
+        tenant: TenantName,
+        secret: SecretName,
+        started_ms: u64,
+    ) -> Self {
+        Self { pipeline, tenant, secret, started_ms }
+    }
+
+    /// Whether the last value may have been set before a [restore](super::restored). Its time is not stored, but members start after it.
+    pub fn may_be_outdated(&self, stored: &StoredRotation) -> bool {
+        self.pipeline.store.cluster().epoch().number > 0
+            && stored.rotation.fence < self.started_ms
+            && stored.rotation.policy.rotator.has_exclusive_target()
     }
 
     fn context(&self) -> RequestContext {
@@ -85,9 +114,20 @@ impl Run {
         if !is_leader || !stored.rotation.is_changing() && self.is_halted() {
             return Ok(false);
         }
+
+        let is_outdated = self.may_be_outdated(&stored);
         let step = next_step(&stored.rotation, stored.labels, known.progress, unix_ms());
         let (transition, value) = match step {
             Step::Wait => return Ok(false),
+            // These would set an earlier value with a new fence, although it may have been revoked.
+            Step::Commit(Transition::Restore { .. }) if is_outdated => (Transition::Finish, None),
+            Step::Commit(Transition::GiveUp | Transition::TryNew) if is_outdated => {
+                let failure = Failure {
+                    reason: Some(RESTORED.into()),
+                    ..Failure::new(Cause::CurrentInvalid, RESTORED)
+                };
+                return self.fail(&stored, failure).await;
+            }
             Step::Commit(transition) => (transition, None),
             Step::Prepare => match self.prepare(&stored).await {
                 Ok((transition, value)) => (transition, Some(value)),
@@ -108,6 +148,7 @@ impl Run {
                 }
             }
         };
+
         let written = self.commit(&stored, transition, value, None).await;
         if let Err(RequestError::Rejection(rejection)) = &written
             && matches!(transition, Transition::Stage { .. })
@@ -127,7 +168,7 @@ impl Run {
         Ok(true)
     }
 
-    fn rotator(&self, stored: &StoredRotation) -> Result<Rotator, Failure> {
+    pub fn rotator(&self, stored: &StoredRotation) -> Result<Rotator, Failure> {
         let targets = &self.pipeline.settings.rotation.targets;
         let policy = &stored.rotation.policy.rotator;
         Rotator::new(policy, self.tenant.as_str(), targets)
@@ -177,14 +218,13 @@ impl Run {
         let Some(current) = self.current(stored, rotator).await? else {
             return Ok(());
         };
-        match rotator.compare(current.expose(), new.expose()).await {
-            Err(failure) if stored.rotation.revocation.is_some() => {
-                let (tenant, secret) = (&self.tenant, &self.secret);
-                tracing::warn!(%tenant, %secret, detail = %failure, "a leaked credential is replaced by one that may have less access");
-                Ok(())
-            }
-            result => result,
+        let compared = rotator.compare(current.expose(), new.expose()).await;
+        if compared.is_err() && stored.rotation.revocation.is_none() {
+            return compared;
         }
+        let subject = format!("{} of tenant {}", self.secret, self.tenant);
+        self.pipeline.jobs.record_for(&ACCESS_JOB, &subject, &compared);
+        Ok(())
     }
 
     /// Creates a credential and seals it.
@@ -205,7 +245,7 @@ impl Run {
     }
 
     /// Calls the target.
-    async fn call(&self, stored: &StoredRotation, step: Step) -> Result<bool, Failure> {
+    pub async fn call(&self, stored: &StoredRotation, step: Step) -> Result<bool, Failure> {
         let (rotator, call) = (self.rotator(stored)?, self.describe(stored));
         match step {
             Step::Test(number) => {

@@ -124,7 +124,10 @@ impl Outbound {
                 "the proxy demands a valid user and password in its URL".into()
             }
             text if text.contains("tunnel error: unsuccessful") => {
-                "the proxy refuses the connection, or cannot reach the host".into()
+                "the proxy refuses the password or the host, or cannot reach it".into()
+            }
+            text if text.contains("lookup address") && self.proxies.of(target).is_none() => {
+                format!("{text}; behind a proxy, set MERIDIAN_OUTBOUND_PROXY")
             }
             text => text,
         };

@@ -59,7 +59,8 @@ pub(super) async fn run(
     let state = if unfinished.is_some() { "is set up" } else { "was set up already" };
     let text = format!(
         "The cluster {state}. Its administrator is {user}, and a backup was verified at {time}.\n\
-         Move the recovery file to a safe place. The file `env` beside it has the variables for the command line."
+         Move the recovery file to a safe place, with any settings that you have added: it does not contain them. \
+         The file `env` beside it has the variables for the command line."
     );
     out.done(&json, text)
 }

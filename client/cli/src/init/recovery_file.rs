@@ -25,7 +25,7 @@ const MAX_RULES_AGE: &str = "24h";
 /// The chart shortens longer names, so that they would not be those of the certificate.
 const RELEASE_BYTES_MAX: usize = 40;
 const HEADER: &str = "\
-# The recovery file of a Meridian cluster. With the backups, it restores everything: see `meridian recover --help`.
+# The recovery file of a Meridian cluster. With the backups, it restores all data: see `meridian recover --help`.
 # Its holder controls the cluster and can read its backups. Keep two copies offline.
 
 ";
