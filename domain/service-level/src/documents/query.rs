@@ -84,8 +84,9 @@ impl Queries {
     /// A target that was removed has no series `up`, so nothing waits for it.
     pub fn failed_scrapes(&self) -> Option<String> {
         self.for_selectors(&[&self.part, &self.total], |series| {
-format!("count(count_over_time({series}[6h]) and on (job, instance) min_over_time(up[5m]) == 0)")
-})
+            let is_down = "min_over_time(up[5m]) == 0";
+            format!("count(count_over_time({series}[6h]) and on (job, instance) {is_down})")
+        })
     }
 
     /// A query that has a result if all targets with good events have returned from a short gap in
