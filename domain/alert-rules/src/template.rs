@@ -87,12 +87,39 @@ fn format_number(function: &str, number: f64) -> Option<String> {
         "humanizePercentage" => format!("{}%", four_digits(number * 100.0)),
         "humanizeDuration" if is_small => format!("{}s", scaled(number, 1e-3, &SMALL)),
         "humanizeDuration" => duration(number),
-        _ => {
-            let digits = function.strip_prefix("printf \"%.")?.strip_suffix("f\"")?;
-            let digits = digits.parse().ok().filter(|digits: &usize| *digits <= 17)?;
-            if number.is_finite() { format!("{number:.digits$}") } else { plain_number(number) }
-        }
+        "humanizeTimestamp" => timestamp(number).unwrap_or_else(|| four_digits(number)),
+        _ => printf(function.strip_prefix("printf \"")?.strip_suffix('"')?, number)?,
     })
+}
+
+/// Go's `printf` with one of the verbs `%f`, `%.2f` or `%.4g`, and text around it.
+fn printf(format: &str, number: f64) -> Option<String> {
+    let (before, rest) = format.split_once('%')?;
+    let (precision, rest) = rest.split_at_checked(rest.find(['f', 'g'])?)?;
+    let (verb, after) = rest.split_at_checked(1)?;
+    let digits = match (precision.trim_start_matches('0'), verb) {
+        ("", "f") => 6,
+        (".", _) => 0,
+        (precision, _) => {
+            precision.strip_prefix('.')?.parse().ok().filter(|digits: &u8| *digits <= 17)?
+        }
+    };
+    if format.contains(['"', '\\']) || after.replace("%%", "").contains('%') {
+        return None;
+    }
+
+    let text = match verb {
+        "f" if number.is_finite() => format!("{number:.*}", usize::from(digits)),
+        _ => significant(number, digits.max(1)),
+    };
+    Some(format!("{before}{text}{}", after.replace("%%", "%")))
+}
+
+fn timestamp(seconds: f64) -> Option<String> {
+    let ms = seconds.is_finite().then_some((seconds * 1e9) as i64 / 1_000_000)?;
+    let time = chrono::DateTime::from_timestamp_millis(ms - ms.rem_euclid(1_000))?.naive_utc();
+    let fraction = format!(".{:03}", ms.rem_euclid(1_000));
+    Some(format!("{time}{} +0000 UTC", fraction.trim_end_matches(['0', '.'])))
 }
 
 /// A number as the API of Prometheus writes it: without an exponent.
@@ -115,7 +142,12 @@ fn go_number(number: f64, digits: i32) -> String {
 }
 
 fn four_digits(number: f64) -> String {
-    go_number(format!("{number:.3e}").parse().unwrap_or(number), 4)
+    significant(number, 4)
+}
+
+fn significant(number: f64, digits: u8) -> String {
+    let rounded = format!("{number:.*e}", usize::from(digits.saturating_sub(1)));
+    go_number(rounded.parse().unwrap_or(number), digits.into())
 }
 
 /// The number with a prefix, each of which is `base` times the one before.
@@ -166,6 +198,7 @@ mod tests {
             ("{{ $value | humanizeDuration }}", "0.25", "250ms"),
             ("{{ printf \"%.1f\" $value }}", "2.26", "2.3"),
             ("{{ $labels.instance | humanize }}", "7", "web-1"),
+            ("{{ $value | humanizeTimestamp }}", "86400.5", "1970-01-02 00:00:00.5 +0000 UTC"),
             ("{{ open", "7", "{{ open"),
             ("", "7", ""),
         ] {

@@ -24,6 +24,7 @@ mod healing;
 mod hosts;
 mod live;
 mod long_computations;
+mod pending_alerts;
 mod preloaded;
 mod production;
 mod quickstart;

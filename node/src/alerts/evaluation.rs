@@ -29,6 +29,9 @@ const UNANSWERED_MS: u64 = 300_000;
 /// replicated write, and `$value` changes all the time.
 const ANNOTATION_PAUSE_MS: u64 = 5_000;
 
+/// The longest time that a pending alert waits after a start, as `rules.alert.for-grace-period` in Prometheus.
+const START_GRACE_MS: u64 = 10 * 60_000;
+
 /// The result of a rule.
 struct RuleResult {
     samples: Vec<Sample>,
@@ -94,7 +97,8 @@ impl Evaluations {
             if let (Source::Rule(id), State::Pending) = (alert.source, alert.state)
                 && let Some(rule) = rules.get(&id)
             {
-                let due_ms = alert.active_ms.saturating_add(rule.for_ms);
+                let due_ms =
+                    alert.active_ms.saturating_add(rule.for_ms).max(self.earliest_firing_ms(rule));
                 let first = fires_ms.entry(id).or_insert(due_ms);
                 *first = due_ms.min(*first);
             }
@@ -125,13 +129,26 @@ impl Evaluations {
         }
     }
 
+    /// The cluster may have been down before this member started, and nobody knows whether the condition was true then.
+    fn earliest_firing_ms(&self, rule: &Rule) -> u64 {
+        if rule.origin == Origin::Earlier {
+            return 0;
+        }
+        self.shared.started_ms.saturating_add(rule.for_ms.min(START_GRACE_MS))
+    }
+
     fn take(&mut self, rule: Rule, answer: Answer, tables: &Tables) {
         self.evaluated.insert(rule.id);
         let (found, problem) = match answer {
             Ok(result) => judge(&rule, result, tables),
             Err(why) => (vec![], Some(why.to_string())),
         };
-        for new in found {
+        let is_early =
+            (self.shared.started_ms..self.earliest_firing_ms(&rule)).contains(&unix_ms());
+        for mut new in found {
+            if is_early {
+                new.delays.for_ms = u64::MAX;
+            }
             // An older result that could not be stored is obsolete.
             self.finished.retain(|other| other.source != new.source);
             self.finished.push(new);

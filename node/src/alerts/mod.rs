@@ -68,6 +68,8 @@ struct Shared {
     calls: Semaphore,
     pace: Pace,
     signals: Mutex<Signals>,
+    /// When this member started.
+    started_ms: u64,
 }
 
 impl Shared {
@@ -98,6 +100,7 @@ pub async fn run(pipeline: Arc<Pipeline>, status: Arc<LocalStatus>) {
         calls: Semaphore::new(CALLS_MAX),
         pace: Pace::default(),
         signals: Mutex::default(),
+        started_ms: meridian_member::authn::unix_ms(),
         pipeline: Arc::clone(&pipeline),
     });
     metrics::register();

@@ -123,7 +123,8 @@ pub async fn run(pipeline: Arc<Pipeline>, wal: Wal) {
             }
         }
         match pipeline.keyring().locked() {
-            Some(locked @ Locked::NoSlot) => pipeline.jobs.fail(&JOB, "", &locked),
+            // `adopt` has recorded why.
+            Some(Locked::NoSlot) if outcome.is_ok() => {}
             _ => pipeline.jobs.record(&JOB, &outcome),
         }
 
@@ -268,8 +269,10 @@ pub async fn adopt(pipeline: &Pipeline, slots: &Bytes) -> Result<(), StepError> 
         })
     });
     let mut outcome = adopted.await?;
+    let mut causes = vec![Locked::NoSlot.to_string()];
     if matches!(outcome, Err(ChangeError::Keyring(KeyringError::NoSlotOfKey { .. }))) {
-        let (keys, _) = KeySources::of(&pipeline.settings).keys(&table).await;
+        let (keys, problems) = KeySources::of(&pipeline.settings).keys(&table).await;
+        causes.extend(problems);
         for key in keys {
             let (own, new) = (Arc::clone(&keyring), table.clone());
             let joined = move || own.change(|k| k.join_cluster(new, Some(key)).map(|()| true));
@@ -285,6 +288,7 @@ pub async fn adopt(pipeline: &Pipeline, slots: &Bytes) -> Result<(), StepError> 
             Ok(())
         }
         Err(ChangeError::Keyring(KeyringError::NoSlotOfKey { .. })) => {
+            pipeline.jobs.fail(&JOB.reported_after(RETRY_PAUSE), "", &causes.join(": "));
             // A reset may have replaced the slots and opened the keys meanwhile. It does so in this
             // order, so they are read in the opposite one.
             if keyring.locked() != Some(Locked::NoSlot)

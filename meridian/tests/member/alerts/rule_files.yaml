@@ -4,7 +4,7 @@ groups:
     interval: 1s
     rules:
       - {alert: NearLimit, expr: used / limit > 0.9, labels: {severity: warning}}
-      - {alert: Scalar, expr: 1, for: 0}
+      - {alert: Scalar, expr: 1, for: 0, annotations: {at: "{{ $value | humanizeTimestamp }}"}}
       - {alert: Many, expr: many}
       - {alert: Changing, expr: 'used{pod="a"}', annotations: {summary: "{{ $value }}"}}
       - {alert: Renamed, expr: 'label_replace(limit, "host", "${1}-$1", "pod", "(.*)")'}
@@ -15,6 +15,7 @@ groups:
           human: "{{ $value | humanize }} {{ humanize1024 $value }} {{ $value | humanizePercentage }}"
           duration: "{{ $value | humanizeDuration | toUpper }}"
           fixed: '{{ printf "%.2f" $value }} {{ $value | printf "%.0f" }}'
+          general: '{{ printf "%.4g" $value }} {{ $value | printf "at %0.1f%%" }} {{ printf "%f" $value }}'
   - name: labels
     interval: 1s
     rules:

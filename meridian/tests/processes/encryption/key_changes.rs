@@ -91,6 +91,7 @@ async fn a_key_service_that_refuses_its_old_key_allows_a_restart_and_newer_resto
     expect_secret(&member, "canary");
     member.restore_backup(&closed);
     expect_secret(&member, "key service of this member opens none");
+    eventually("the cause", || member.run("status").1.contains("the key is disabled"));
     service.enable_only(&[1, 2]);
     expect_secret(&member, "canary");
 }

@@ -24,7 +24,8 @@ rejections! {
         #[error("meridian: the key file or key service of this member opens none of the slots of the cluster")]
         NoSlot => Precondition "KEYS_LOCKED",
             "open them with `meridian keys unseal` on this member, or start it with the --encryption-key-file or \
-             --encryption-kms-socket of the others. If all keys of the cluster are lost, begin with new ones: `meridian keys reset`";
+             --encryption-kms-socket of the others. A key service must still have the key of the slot: `meridian status` shows its \
+             answer. If all keys of the cluster are lost, begin with new ones: `meridian keys reset`";
     }
 }
 
