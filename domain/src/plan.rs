@@ -183,7 +183,8 @@ fn plan_feature(call: Call<'_>, write: &dyn FeatureWrite) -> Result<Txn, Rejecti
     if is_automatic {
         halt::check(view)?;
     }
-    let mut txn = change::guard::joined_writes::plan(call, write)?;
+    let mut txn =
+        change::guard::joined_writes::plan(call, write, crate::secret::object::squash::squash)?;
     if is_automatic {
         halt::guard(&mut txn);
     }

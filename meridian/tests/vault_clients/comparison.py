@@ -1,13 +1,15 @@
 """Sends the same random requests to a member and to `vault server -dev`, and compares the answers.
 
 The differences in docs/vault.md are left out: bodies of errors, and times. Every second sequence uses a namespace of
-Meridian, and every fourth one a proposal, which is applied at its end.
+Meridian, and every fourth one a proposal, which is applied at its end. A proposal keeps only its last version of an
+object, so these sequences leave out earlier versions, which `check_proposals` compares with a model.
 """
 
 import http.client
 import json
 import os
 import random
+import re
 import ssl
 import subprocess
 import time
@@ -86,6 +88,11 @@ def compare_last(member: Server, vault: Server, sent: list[Request]) -> None:
         f"{sent[-1]} after {same_path}:\nMeridian {status} {found}\nVault {expected_status} {expected}")
 
 
+def needs_history(sent: Request) -> bool:
+    method, path, _ = sent
+    return bool(re.search(r"^POST undelete/|^GET metadata/|version=[1-9]", f"{method} {path}"))
+
+
 def compare(member: Server, vault: Server, apply: Callable[[str], object]) -> None:
     for seed in range(SEQUENCES):
         chance, folder, sent = random.Random(seed), f"s{seed}", []
@@ -93,14 +100,16 @@ def compare(member: Server, vault: Server, apply: Callable[[str], object]) -> No
         if seed % 4 == 3:
             member.headers["meridian-propose"] = folder
         for _ in range(REQUESTS):
-            sent.append(request(chance, folder))
-            compare_last(member, vault, sent)
+            chosen = request(chance, folder)
+            if seed % 4 != 3 or not needs_history(chosen):
+                sent.append(chosen)
+                compare_last(member, vault, sent)
 
         if member.headers.pop("meridian-propose", None):
             assert member.send("LIST", f"metadata/{folder}", None)[0] == 404
             apply(folder)
         for path in PATHS:
-            for version in range(12):
+            for version in range(1 if seed % 4 == 3 else 12):
                 compare_last(member, vault, [*sent, ("GET", f"data/{folder}{path}?version={version}", None)])
 
 
@@ -129,6 +138,33 @@ def check_inheritance(member: Server) -> None:
                 assert status == 200 and answer["data"]["data"] == seen[version], (sent, seen, version, answer)
 
 
+def check_proposals(member: Server, apply: Callable[[str], object]) -> None:
+    """After changes with several writes, the readable versions in `prod` are exactly the states between the changes."""
+    for seed in range(SEQUENCES):
+        chance, path, sent = random.Random(seed), f"data/joined/s{seed}", []
+        own: dict[str, dict[str, str]] = {"": {}, "prod": {}}
+        live: dict[int, dict[str, str]] = {}
+        for change in (f"joined-{seed}-{number}" for number in range(4)):
+            for namespace in chance.choices(["", "prod"], k=chance.randint(1, 5)):
+                member.headers = {"X-Vault-Namespace": namespace, "meridian-propose": change}
+                methods = chance.choice([["PUT"], ["PATCH"], ["DELETE", "PUT"]]) if own[namespace] else ["PUT"]
+                data = {key: str(chance.random()) for key in chance.sample("abc", chance.randint(1, 2))}
+                sent.append((change, namespace, methods, data))
+                for method in methods:
+                    assert member.send(method, path, {"data": data})[0] == 202, sent
+                own[namespace] = own[namespace] | data if methods == ["PATCH"] else data
+            apply(change)
+
+            member.headers = {"X-Vault-Namespace": "prod"}
+            found = member.send("GET", path, None)[1]["data"]
+            assert found["data"] == own[""] | own["prod"] == live.setdefault(found["metadata"]["version"], found["data"]), (sent, found)
+
+        listed = member.send("GET", f"meta{path}", None)[1]["data"]["versions"]
+        answers = {int(version): member.send("GET", f"{path}?version={version}", None) for version in listed}
+        readable = {version: answer["data"]["data"] for version, (status, answer) in answers.items() if status == 200}
+        assert readable == live, (sent, readable, live)
+
+
 def run(program: Path, variables: dict[str, str], apply: Callable[[str], object]) -> None:
     port = free_ports(1)[0]
     command = [str(program), "server", "-dev", "-dev-no-store-token", "-dev-root-token-id=root", f"-dev-listen-address=127.0.0.1:{port}"]
@@ -145,6 +181,7 @@ def run(program: Path, variables: dict[str, str], apply: Callable[[str], object]
         member = Server(connection, "/v1/secret/", Path(variables["JWT_FILE"]).read_text())
         compare(member, vault, apply)
         check_inheritance(member)
+        check_proposals(member, apply)
     finally:
         stop(process)
 

@@ -534,7 +534,7 @@ fn propose(
     let mut remarks = vec![];
     if let Ok((held, previous)) = read_waiting_row(reader, &set.id) {
         check_author(reader.view(), &held, &previous, caller)?;
-        remarks = review::of_earlier_proposal(previous.remarks);
+        remarks = review::of_earlier_proposal(previous, set);
     }
     if history::find_unloaded(reader, &set.id).is_ok() {
         return Err(already_exists(&set.id).into());

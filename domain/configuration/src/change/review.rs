@@ -28,6 +28,7 @@ use crate::change::approval_permissions::ApprovalPermissions;
 use crate::change::guard::approvals;
 use crate::change::persons::{author, check_approver, person};
 use crate::change::plan::read_waiting_row;
+use crate::change::set::ChangeSet;
 use crate::change::{WaitingChange, permissions};
 use crate::key::Key;
 use crate::name::ChangeId;
@@ -179,8 +180,14 @@ pub(super) fn settle(
     Ok(())
 }
 
-/// The remarks on a change that is proposed again. It needs new approvals, and nobody has declined it yet.
-pub(super) fn of_earlier_proposal(mut remarks: Vec<Remark>) -> Vec<Remark> {
+/// The remarks on a change that is proposed again. Objections end, unless a write only joins the
+/// declined ones.
+pub(super) fn of_earlier_proposal(earlier: WaitingChange, set: &ChangeSet) -> Vec<Remark> {
+    let mut remarks = earlier.remarks;
+    if set.prepared().is_some_and(|writes| writes.len() > 1) {
+        return remarks;
+    }
+
     for remark in &mut remarks {
         if remark.verdict == Verdict::Declined {
             remark.verdict = Verdict::Settled;

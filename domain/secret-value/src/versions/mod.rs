@@ -310,6 +310,41 @@ impl Versions {
         self.edit(next, None)
     }
 
+    /// The result of several edits of `live` that take effect at once, without the versions, labels
+    /// and deletions that existed only between them.
+    #[must_use]
+    pub fn squashed(&self, live: &Self) -> Edit {
+        let was_stored = |version: &Version| live.all.iter().any(|it| it.id == version.id);
+        let kept = |label: Option<u32>| {
+            label.filter(|number| self.find(Selector::Number(*number)).is_ok_and(was_stored))
+        };
+        let mut next = self.clone();
+        next.all
+            .retain(|it| was_stored(it) || [self.current, self.pending].contains(&Some(it.number)));
+
+        let replaced = kept(live.current);
+        if self.deletion.is_some() && self.deletion != live.deletion {
+            if self.current.is_some() && replaced.is_some() {
+                (next.deletion, next.previous) = (live.deletion, replaced);
+            } else if let (Some(own), Some(direct)) =
+                (&mut next.deletion, live.delete(0).versions.deletion)
+            {
+                (own.current, own.previous) = (kept(direct.current), kept(direct.previous));
+            }
+        }
+
+        let previous = if replaced == self.current {
+            kept(live.previous)
+        } else {
+            replaced.or(kept(self.previous))
+        };
+        next.previous = next
+            .previous
+            .and(previous)
+            .filter(|number| next.readable(Selector::Number(*number)).is_ok());
+        self.edit(next, None)
+    }
+
     fn check_pending(&self, number: u32) -> Result<(), VersionRejection> {
         let is_pending = self.pending == Some(number);
         is_pending.then_some(()).ok_or(VersionRejection::NotPending(number))

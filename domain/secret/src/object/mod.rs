@@ -17,6 +17,7 @@ mod history;
 pub mod inheritance;
 mod record;
 mod rejection;
+pub mod squash;
 mod state;
 pub mod value;
 pub mod write;

@@ -54,8 +54,8 @@ pub(super) struct Extension {
     pub offset: u64,
     /// The sum of the offsets of the ancestors when the newest version was written.
     pub inherited_offset: u64,
-    /// The versions that proposed writes have recorded. If another write of the same change followed,
-    /// the environment has never had their inherited values.
+    /// The versions that proposed writes have recorded. If the same change has deleted one,
+    /// the environment has never had its inherited values.
     pub proposed: Vec<u64>,
 }
 
@@ -204,13 +204,19 @@ impl ObjectRecord {
     /// Adds a version, and forgets the oldest ones beyond the limit.
     pub(super) fn add(&mut self, number: u64, keys: RecordedKeys, now_ms: u64) {
         self.versions.push(ObjectVersion { number, created_ms: now_ms, deleted_ms: None, keys });
+        self.trim();
+    }
+
+    /// Forgets the oldest versions beyond the limit, and the details of versions that are gone.
+    pub(super) fn trim(&mut self) {
         let kept =
             if self.versions_max == 0 { VERSIONS_MAX } else { self.versions_max.min(VERSIONS_MAX) };
         let surplus = self.versions.len().saturating_sub(kept as usize);
-        for forgotten in self.versions.drain(..surplus) {
-            self.extension.inherited.remove(&forgotten.number);
-            self.extension.proposed.retain(|number| *number != forgotten.number);
-        }
+        self.versions.drain(..surplus);
+
+        let is_kept = |number: &u64| self.versions.iter().any(|it| it.number == *number);
+        self.extension.inherited.retain(|number, _| is_kept(number));
+        self.extension.proposed.retain(is_kept);
     }
 }
 

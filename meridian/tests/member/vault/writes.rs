@@ -329,8 +329,8 @@ async fn only_writers_read_an_overridden_shared_value_and_only_if_it_has_applied
     let author = Client { headers: &["X-Vault-Namespace: prod", "meridian-propose: t"], ..program };
     author.expect(&[(put, r#"{"data":{}}"#, 202, ""), (put, own, 202, "")]).await;
     run_all(&secured, &["change apply t"]).await;
-    prod.expect(&[(&version(3), "", 200, "second")]).await;
-    program.expect(&[(&version(3), "", 403, ""), (&version(1), "", 200, "first")]).await;
+    prod.expect(&[(&version(3), "", 404, "")]).await;
+    program.expect(&[(&version(3), "", 404, ""), (&version(1), "", 200, "first")]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -344,6 +344,37 @@ async fn new_values_do_not_replace_proposed_metadata_with_a_conflict() {
     author.expect(&[metadata]).await;
     root.expect(&[(put, data, 200, "")]).await;
     author.expect(&[(put, data, 400, "repeat the command"), metadata, (put, data, 202, "")]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_value_between_the_writes_of_a_change_cannot_be_brought_back() {
+    let secured = start().await;
+    let root = Client::root(&secured);
+    for (name, values, command) in [
+        ("corrected", &[Some("typo"), Some("new")][..], "rollback"),
+        ("replaced", &[Some("typo"), None, Some("new")], "rollback"),
+        ("deleted", &[Some("typo"), None], "restore"),
+    ] {
+        let [put, delete, get] =
+            ["PUT", "DELETE", "GET"].map(|method| format!("{method} /v1/secret/data/shop/{name}"));
+        root.expect(&[(&put, r#"{"data":{"k":"live"}}"#, 200, "")]).await;
+
+        let header = format!("meridian-propose: {name}");
+        let author = Client { headers: &[&header], ..root };
+        for value in values {
+            let request = if value.is_some() { &put } else { &delete };
+            author.expect(&[(request, &json!({"data": {"k": value}}).to_string(), 202, "")]).await;
+        }
+
+        run_all(&secured, &[&format!("change apply {name}")]).await;
+        root.expect(&[
+            (&format!("{get}?version=1"), "", 200, "live"),
+            (&format!("{get}?version=2"), "", 404, ""),
+        ])
+        .await;
+        run_all(&secured, &[&format!("secret {command} shop/{name}/k")]).await;
+        root.expect(&[(&get, "", 200, "live")]).await;
+    }
 }
 
 /// Writers add one to a pair of keys with `cas`, while they read it.

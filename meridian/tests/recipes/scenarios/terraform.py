@@ -35,14 +35,13 @@ def stored(reader: Reader, names: set[str]) -> Secrets:
         answer = json.loads(reader.output(f"curl -s {headers} $VAULT_ADDR/v1/secret/data/shop/{name}"))
         assert not answer.get("errors"), answer
         if answer.get("data", {}).get("data") is not None:
-            assert answer["data"]["metadata"]["custom_metadata"] == {"owner": "terraform"}, answer
             found[name] = answer["data"]["data"]
     return found
 
 
-def propose(reader: Reader, change: str, secrets: Secrets, options: str = "") -> None:
+def propose(reader: Reader, change: str, secrets: Secrets) -> None:
     (reader.folder / "terraform.tfvars.json").write_text(json.dumps({"secrets": secrets}))
-    reader.run(f"tofu apply -auto-approve -var change={change} {options}")
+    reader.run(f"tofu apply -auto-approve -var change={change}")
 
 
 def approve(reader: Reader, change: str) -> None:
@@ -52,7 +51,7 @@ def approve(reader: Reader, change: str) -> None:
 
 def follow(reader: Reader) -> None:
     many = {f"queue-{number}": {"ConnectionStrings:Default": f"q{number}"} for number in range(30)}
-    names = {"db", "mail", "search", *many}
+    names = {"db", "mail", "search", "shared", *many}
     install(reader)
     reader.start_member()
     reader.follow("terraform", "Set it up", "Propose the secrets")
@@ -61,17 +60,40 @@ def follow(reader: Reader) -> None:
         reader.follow("terraform", heading)
         assert stored(reader, names) == declared(reader)
 
-    # The way out after a withdrawal, and a second run that adds to the same change, ten resources at a time.
-    before = declared(reader)
-    updated = before | {"db": {"password": "third"}}
+    # A withdrawn update and a withdrawn override of a shared value are proposed again.
+    reader.run("printf dev | meridian secret put shop/shared/password --propose=shared")
+    approve(reader, "shared")
+    before = stored(reader, names)
+    updated = before | {"db": {"password": "third"}, "shared": {"password": "real"}}
     propose(reader, "run-3", updated)
-    reader.run("meridian change withdraw run-3")
-    propose(reader, "run-4", updated, """-replace='vault_kv_secret_v2.shop["db"]'""")
+    job = "env -u MERIDIAN_USER -u MERIDIAN_PASSWORD_FILE MERIDIAN_TOKEN=$VAULT_TOKEN meridian"
+    reader.run(f"{job} change withdraw run-3")
+    assert "approval" in reader.output(f"printf alone | {job} secret put shop/db/password --env prod 2>&1 || true")
+
+    # A second run corrects the same change and adds to it, ten resources at a time. The objection stays.
+    propose(reader, "run-4", updated | {"db": {"password": "typo"}})
+    assert "Terraform" in reader.output("meridian --user bob --password-file bob.txt change decline run-4 -m typo 2>&1")
     propose(reader, "run-4", updated | many)
     assert stored(reader, names) == before
+    assert "declined" in reader.output("meridian change apply run-4 2>&1 || true")
     approve(reader, "run-4")
     assert stored(reader, names) == updated | many
 
-    propose(reader, "run-5", {})
+    # A rollback skips the corrected value, and the next run notices it, as it does a revert.
+    reader.run("meridian secret rollback shop/db/password --env prod --propose=back")
+    approve(reader, "back")
+    assert stored(reader, {"db"}) == {"db": {"password": "second"}}
+    propose(reader, "run-5", updated | many)
     approve(reader, "run-5")
-    assert stored(reader, names) == {}
+    assert "Terraform" in reader.output("meridian change revert run-5 --propose=undo 2>&1")
+    approve(reader, "undo")
+    assert "new name" in " ".join(
+        reader.output("tofu apply -no-color -auto-approve -var change=run-5 2>&1 || true").split()
+    )
+    propose(reader, "run-6", updated | many)
+    approve(reader, "run-6")
+    assert stored(reader, names) == updated | many
+
+    propose(reader, "run-7", {})
+    approve(reader, "run-7")
+    assert stored(reader, names) == {"shared": {"password": "dev"}}

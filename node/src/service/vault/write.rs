@@ -2,6 +2,7 @@
 
 use http::{Method, StatusCode};
 use meridian_domain::change::guard::is_not_needed;
+use meridian_domain::config::rejection::ConfigRejection;
 use meridian_domain::secret::SecretName;
 use meridian_domain::secret::object::ObjectVersion;
 use meridian_domain::secret::object::inheritance::ReadInheritance;
@@ -67,6 +68,16 @@ impl Vault {
         {
             // Terraform repeats the metadata with every update.
             Err(RequestError::Rejection(why)) if is_not_needed(&why) => return Ok(Answer::empty()),
+            Err(RequestError::Rejection(why))
+                if matches!(
+                    why.feature(),
+                    Some(ConfigRejection::Exists { what: "change", .. })
+                ) =>
+            {
+                return Err(malformed(
+                    "a change with this name was already applied: send a new name in meridian-propose",
+                ));
+            }
             result => result?,
         };
         if let Some(name) = &ctx.propose {

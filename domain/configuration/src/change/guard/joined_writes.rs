@@ -27,13 +27,17 @@ use crate::name::ChangeId;
 use crate::reader::{RowReader, Rows as _};
 use crate::rejection::ConfigRejection;
 
+/// Removes intermediate states from the operations of a further write. The views are the stored
+/// state and the proposed one. It is a parameter because this crate cannot read the rows of objects.
+pub type Squash = fn(&dyn View, &dyn View, &mut Vec<Op>) -> Result<(), Rejection>;
+
 /// Plans a write of a feature, and passes it to the guard.
-pub fn plan(call: Call<'_>, write: &dyn FeatureWrite) -> Result<Txn, Rejection> {
+pub fn plan(call: Call<'_>, write: &dyn FeatureWrite, squash: Squash) -> Result<Txn, Rejection> {
     let reach = write.reach(call.view);
     if matches!(reach, Reach::Direct(_))
         && let Some(id) = waiting_id(call)?
     {
-        let operation = ChangeOperation::Propose(joined(call, &id, write)?);
+        let operation = ChangeOperation::Propose(joined(call, &id, write, squash)?);
         return plan::plan(call, &ConfigIntent { operation });
     }
     enforce(call, reach, write.plan(call)?)
@@ -63,7 +67,12 @@ fn after<'v>(view: &'v dyn View, writes: &[&PreparedWrite]) -> Result<After<'v>,
 }
 
 /// The waiting change with a further write.
-fn joined(call: Call<'_>, id: &ChangeId, write: &dyn FeatureWrite) -> Result<ChangeSet, Rejection> {
+fn joined(
+    call: Call<'_>,
+    id: &ChangeId,
+    write: &dyn FeatureWrite,
+    squash: Squash,
+) -> Result<ChangeSet, Rejection> {
     let (view, caller) = (call.view, author(call)?);
     let refusal = |state| ConfigRejection::ChangeState { id: id.to_string(), state };
     let (held, waiting) = read_waiting_row(&RowReader::of(view), id)?;
@@ -73,9 +82,9 @@ fn joined(call: Call<'_>, id: &ChangeId, write: &dyn FeatureWrite) -> Result<Cha
         return Err(refusal(state).into());
     };
 
-    // A repeated request replaces its first attempt. Otherwise a mistyped password would become
-    // the previous version. A write that fails alone may still succeed after the others.
-    if let Ok(alone) = planned(call, view, id, write)
+    // A repeated request replaces its first attempt. This also resolves its conflict.
+    // A write that fails alone may still succeed after the others.
+    if let Ok(alone) = planned(call, view, id, write, |_, _, _| Ok(()))
         && let [Edit::Prepared(new)] = alone.edits.as_slice()
     {
         let (related, others): (Vec<&PreparedWrite>, Vec<_>) =
@@ -92,7 +101,7 @@ fn joined(call: Call<'_>, id: &ChangeId, write: &dyn FeatureWrite) -> Result<Cha
     if waiting.set.break_glass != call.guard.break_glass {
         return Err(refusal("proposed with another choice of break-glass: use another name").into());
     }
-    let added = planned(call, &after(view, &kept)?, id, write)?;
+    let added = planned(call, &after(view, &kept)?, id, write, squash)?;
     view.cluster().require_level(level::JOINED_WRITES)?;
 
     let reason = if call.guard.reason.is_empty() { "further writes" } else { call.guard.reason };
@@ -110,6 +119,7 @@ fn planned(
     state: &dyn View,
     id: &ChangeId,
     write: &dyn FeatureWrite,
+    squash: Squash,
 ) -> Result<ChangeSet, Rejection> {
     // The permissions can depend on the state: an object loses the keys that a write leaves out.
     for required in &write.required_permissions(state, call.principal.caller())? {
@@ -119,7 +129,9 @@ fn planned(
         return Err(ConfigRejection::NotProposable.into());
     };
     let on_state = Call { view: state, ..call };
-    proposal(on_state, call.view, id.clone(), &direct, &write.plan(on_state)?)
+    let mut txn = write.plan(on_state)?;
+    squash(call.view, state, &mut txn.success)?;
+    proposal(on_state, call.view, id.clone(), &direct, &txn)
 }
 
 /// A list of reasons or tickets with a further one, unless it is listed.
