@@ -40,4 +40,4 @@ pub mod workload;
 #[cfg(feature = "simulation")]
 extern crate self as meridian_member;
 #[cfg(feature = "simulation")]
-use simulation::node::{authn, host_records, metrics, pipeline, status};
+use simulation::node::{authn, host_records, jobs, metrics, pipeline, status};

@@ -235,6 +235,7 @@ impl Member {
                 clock: clock.clone(),
                 joining: Joining::default(),
                 ids: Ids { member: id },
+                jobs: Arc::default(),
             });
             pipeline.joining.begin(phase);
             let lessor = Lessor::new(Arc::clone(&pipeline), CHECKPOINT_EVERY);

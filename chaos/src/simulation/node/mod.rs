@@ -8,6 +8,8 @@
 pub mod authn;
 pub mod background;
 pub mod host_records;
+#[path = "../../../../node/member/src/jobs.rs"]
+pub mod jobs;
 #[path = "../../../../node/member/src/pipeline/joining.rs"]
 pub mod joining;
 #[path = "../../../../node/member/src/metrics.rs"]

@@ -1,6 +1,7 @@
 //! A replacement for the request pipeline of `node`, with the same interface for background tasks.
 
 use std::future::Ready;
+use std::sync::Arc;
 use std::time::Duration;
 
 use meridian_domain::access::Principal;
@@ -18,6 +19,7 @@ use meridian_raft::status::MemberState;
 use meridian_storage::store::Store;
 use tokio::time::Instant;
 
+use super::jobs::{Job, Jobs};
 use super::joining::Joining;
 use super::status::{EtcdError, RequestError};
 use crate::simulation::requests;
@@ -36,6 +38,8 @@ pub struct Pipeline {
     /// Whether the member has caught up with the cluster.
     pub joining: Joining,
     pub ids: Ids,
+    /// The background jobs that keep failing.
+    pub jobs: Arc<Jobs>,
 }
 
 /// The ids of a member.
@@ -78,6 +82,11 @@ pub struct RequestContext {
 }
 
 impl Pipeline {
+    /// Records the result of a background job's request.
+    pub fn record_job<T>(&self, job: &Job, subject: &str, result: &Result<T, RequestError>) {
+        self.jobs.record_for(job, subject, result);
+    }
+
     /// Executes a write.
     pub async fn write(
         &self,
