@@ -39,12 +39,13 @@ func failedFlag(code, message string) Flag {
 // Flags are the feature flags of an application. Their definitions are followed like a document of the same [Config]. They are safe for
 // concurrent use.
 type Flags struct {
-	live     *Live[definitions]
-	remote   *remoteFlags
-	mistakes *mistakes
-	usage    *usage
-	tracking *tracking
-	cancel   context.CancelFunc
+	defaulted defaulted
+	live      *Live[definitions]
+	remote    *remoteFlags
+	mistakes  *mistakes
+	usage     *usage
+	tracking  *tracking
+	cancel    context.CancelFunc
 }
 
 // Flags opens the flags of the application. It waits up to two seconds for a member, and then uses the cache; it fails only if ctx is
@@ -80,6 +81,7 @@ func (f *Flags) Evaluate(ctx context.Context, name string, attributes map[string
 	// Read first, so that it cannot belong to later definitions than the result.
 	isStale := f.IsStale()
 	result := f.evaluate(ctx, name, attributes)
+	f.defaulted.note(name, attributes, result.ErrorCode != "")
 	// Outages have their own warning.
 	if result.ErrorCode != "" && result.ErrorCode != "GENERAL" {
 		f.mistakes.ofFlag(name, result.ErrorMessage)

@@ -23,11 +23,6 @@ const (
 	eventsLost = "meridian: events for experiments are lost"
 )
 
-// Expose tells experiments that a user has seen the variant of a flag. Events are sent in the background.
-func (f *Flags) Expose(flag string, attributes map[string]any) {
-	f.tracking.add(map[string]any{"flag": flag}, attributes)
-}
-
 // Track tells experiments what a user has done, such as "purchase" with its amount. Without a meaningful value, pass 1.
 func (f *Flags) Track(name string, attributes map[string]any, value float64) {
 	f.tracking.add(map[string]any{"name": name, "details": map[string]float64{"value": value}}, attributes)

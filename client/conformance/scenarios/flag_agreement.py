@@ -131,6 +131,8 @@ def mistakes(run: Run) -> None:
 @scenario(117, title="events count with the rules of their region", seconds=6)
 def events_of_region(run: Run) -> None:
     store = run.open_store()
+    early = run.adapter(region="us")
+    evaluate(run, early)
     start_experiment(run, store)
     basket = {"rules": [{"name": "law", "serve": "off"}]}
     store.put(f"{run.application}/flags", {"flags": {"basket": basket}}, "region/eu")
@@ -140,6 +142,11 @@ def events_of_region(run: Run) -> None:
     place = {"application": run.application, "environment": "prod"}
     excluded.do("track", **place, flag="basket", name="purchase", amount=1_000, users=["ann", "bob"])
     excluded.do("close")
+
+    # This user got the program's default, because the flag did not exist yet. Rust does not remember evaluations.
+    if run.language.name != "rust":
+        early.do("track", **place, flag="basket", name="purchase", amount=1_000, users=["ann"])
+    early.do("close")
 
     included = run.adapter(region="us")
     evaluate(run, included)

@@ -5,19 +5,17 @@ import (
 	"time"
 
 	"github.com/open-feature/go-sdk/openfeature"
-
-	meridianflags "git.example.com/meridian.git/client/go/openfeature"
 )
 
 func (a *adapter) track(c *command) (fields, error) {
-	provider := meridianflags.New(a.client.Config(c.Application, c.target()))
-	if err := openfeature.SetNamedProviderAndWait("events", provider); err != nil {
+	flags, err := a.provider(c)
+	if err != nil {
 		return nil, err
 	}
 	for _, key := range c.Users {
 		user := openfeature.NewEvaluationContext(key, nil)
-		provider.Expose(c.Flag, user)
-		openfeature.NewClient("events").Track(context.Background(), c.Name, user, openfeature.NewTrackingEventDetails(c.Amount))
+		exposers[c.domain()].Expose(c.Flag, user)
+		flags.Track(context.Background(), c.Name, user, openfeature.NewTrackingEventDetails(c.Amount))
 	}
 	return nil, nil
 }

@@ -13,11 +13,15 @@ import (
 
 func (c *command) domain() string { return c.Application + "/" + c.Environment + "/" + c.Cache }
 
+// exposers has the provider of each domain, because OpenFeature's client has no call for exposures.
+var exposers = map[string]*meridianflags.Provider{}
+
 func (a *adapter) provider(c *command) (*openfeature.Client, error) {
 	if known := a.providers[c.domain()]; known != nil {
 		return known, nil
 	}
-	err := openfeature.SetNamedProviderAndWait(c.domain(), meridianflags.New(a.client.Config(c.Application, c.target())))
+	exposers[c.domain()] = meridianflags.New(a.client.Config(c.Application, c.target()))
+	err := openfeature.SetNamedProviderAndWait(c.domain(), exposers[c.domain()])
 	a.providers[c.domain()] = openfeature.NewClient(c.domain())
 	return a.providers[c.domain()], err
 }

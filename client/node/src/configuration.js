@@ -130,7 +130,7 @@ class Configuration {
    * @param {FlagContext} context
    */
   trackExposure(flag, context) {
-    this.#flags.tracking.add({ flag, context });
+    this.#flags.expose(flag, context);
   }
 
   /** A provider for OpenFeature with the flags of this application. */

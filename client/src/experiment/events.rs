@@ -17,8 +17,8 @@ use std::time::Duration;
 
 use futures::future::{join_all, try_join_all};
 use meridian_api::v1::{TrackEventsRequest, TrackedEvent};
-use meridian_flags::Context;
 use meridian_flags::context::TARGETING_KEY;
+use meridian_flags::{Context, FlagSet};
 use meridian_runtime::clock::unix_ms;
 use meridian_runtime::task;
 use serde_json::Value;
@@ -27,6 +27,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
+use crate::config::Live;
 use crate::connect::Client;
 
 /// The maximum number of events that wait to be sent.
@@ -35,7 +36,7 @@ const QUEUE_MAX: usize = 50_000;
 const BATCH_MAX: usize = 5_000;
 /// The approximate size at which a batch is sent, in bytes. Members accept 1.5 MiB.
 const BATCH_BYTES: usize = 512 * 1024;
-/// The maximum number of batches on their way. Each takes a few seconds, until it is committed.
+/// The maximum number of batches on their way.
 const SENDERS_MAX: usize = 8;
 /// How often the number of waiting events is looked at while batches are on their way.
 const BACKLOG_INTERVAL: Duration = Duration::from_millis(100);
@@ -63,6 +64,7 @@ pub struct EventSender {
     queue: mpsc::Sender<Message>,
     dropped: Arc<AtomicU64>,
     recent: Arc<Mutex<Recent>>,
+    flags: Option<Live<FlagSet>>,
 }
 
 /// The queues of all senders of a client.
@@ -115,6 +117,8 @@ async fn flush(queue: &mpsc::Sender<Message>) {
 struct Recent {
     hashes: HashSet<u64>,
     since: Instant,
+    /// That of the definitions. Other definitions can serve other variants.
+    revision: i64,
 }
 
 impl Recent {
@@ -154,20 +158,39 @@ impl EventSender {
             _running: running,
         };
         task::spawn(task.run());
-        let recent = Recent { hashes: HashSet::new(), since: Instant::now() };
-        Self { queue, dropped, recent: Arc::new(Mutex::new(recent)) }
+        let recent = Recent { hashes: HashSet::new(), since: Instant::now(), revision: 0 };
+        Self { queue, dropped, recent: Arc::new(Mutex::new(recent)), flags: None }
+    }
+
+    /// Reports exposures with the variant that these flags serve. Users then do not count while the
+    /// program has no definitions, or outdated ones.
+    #[must_use]
+    pub fn with_flags(mut self, flags: &Live<FlagSet>) -> Self {
+        self.flags = Some(flags.clone());
+        self
     }
 
     /// Reports that a user has seen the variant of a flag. Call it for each evaluation: each user counts once, and repetitions
     /// within a few minutes are not sent.
     pub fn exposure(&self, flag: &str, context: &Context) {
         let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
+        let revision = self.flags.as_ref().map_or(0, |flags| flags.get().revision());
+        if std::mem::replace(&mut recent.revision, revision) != revision {
+            recent.hashes.clear();
+        }
         let is_new = recent.insert(flag, context);
         drop(recent);
         if !is_new {
             return;
         }
-        self.send(TrackedEvent { flag: flag.into(), ..event(context) });
+
+        // Unlike an evaluation, an explanation does not count as usage of the flag.
+        let variant = self.flags.as_ref().map(|flags| {
+            let found = flags.explain(flag, context).ok();
+            let by_rule = found.filter(|found| matches!(found.reason, "SPLIT" | "TARGETING_MATCH"));
+            by_rule.and_then(|found| found.variant).unwrap_or_default()
+        });
+        self.send(TrackedEvent { flag: flag.into(), variant, ..event(context) });
     }
 
     /// Reports an event with a value, for example the amount of a purchase. Without a meaningful value, use 1.
@@ -198,7 +221,9 @@ impl EventSender {
 }
 
 fn event(context: &Context) -> TrackedEvent {
-    let attributes = context.iter().filter(|(name, _)| *name != TARGETING_KEY);
+    // A numeric key does not fit into its own field.
+    let attributes =
+        context.iter().filter(|(name, value)| *name != TARGETING_KEY || !value.is_string());
     let attributes = attributes.map(|(name, value)| (name.to_owned(), value.to_string()));
     let key = context.get(TARGETING_KEY);
     TrackedEvent {
@@ -403,7 +428,7 @@ mod tests {
 
     #[test]
     fn exposures_are_new_once_for_each_context() {
-        let mut recent = Recent { hashes: HashSet::new(), since: Instant::now() };
+        let mut recent = Recent { hashes: HashSet::new(), since: Instant::now(), revision: 0 };
         let ann = Context::new("ann");
         assert!(recent.insert("basket", &ann) && !recent.insert("basket", &ann));
         assert!(recent.insert("colour", &ann));

@@ -20,13 +20,16 @@ use meridian_core::rejection::Rejection;
 use meridian_core::text::excerpt;
 use meridian_core::txn::Txn;
 use meridian_core::view::View;
+use meridian_flags::DOCUMENT;
 use meridian_flags::context::TARGETING_KEY;
-use meridian_flags::{DOCUMENT, Definitions};
+use meridian_flags::definition::{FlagDefinition, Percent, RuleDefinition};
 use serde_json::json;
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::definition::Definition;
 use crate::rejection::ExperimentRejection;
 use crate::state::{Arm, Experiment};
+use crate::warning::Warning;
 
 /// The maximum number of variants of an experiment.
 const ARMS_MAX: usize = 8;
@@ -52,8 +55,8 @@ pub struct ChangeContext<'a> {
 pub struct FlagRule<'a> {
     application: &'a Application,
     definition: &'a Definition,
-    /// The rule, with the values of its references.
-    rule: Value,
+    /// The flag, with the values of its references. It has no rules if it is not valid.
+    flag: FlagDefinition,
     /// All rules of the flag that are in effect in the environment, with their references, so that these stay in the layer.
     rules: Vec<Value>,
     /// The position of the rule.
@@ -101,7 +104,26 @@ impl<'a> FlagRule<'a> {
             // The rule is one.
             *own = rule.clone();
         }
-        Ok(Self { application, definition, rule: rule.clone(), rules: written, at })
+
+        let flag = flags.at(&Pointer::root().child("flags").child(&definition.flag));
+        let flag = flag.and_then(|flag| serde_json::from_str(&json::write(flag)).ok());
+        Ok(Self { application, definition, flag: flag.unwrap_or_default(), rules: written, at })
+    }
+
+    /// Reads the rule, if it still exists.
+    pub fn find(
+        view: &dyn View,
+        application: &'a Application,
+        definition: &'a Definition,
+    ) -> Result<Option<Self>, Rejection> {
+        match Self::read(view, application, definition) {
+            Err(rejection) if is_missing(&rejection) => Ok(None),
+            found => found.map(Some),
+        }
+    }
+
+    fn rule(&self) -> Option<&RuleDefinition> {
+        self.flag.rules.get(self.at)
     }
 
     /// Disables the rule. Nothing changes if it does not exist any more.
@@ -111,41 +133,66 @@ impl<'a> FlagRule<'a> {
         definition: &'a Definition,
         by: ChangeContext<'_>,
     ) -> Result<Txn, Rejection> {
-        match Self::read(call.view, application, definition) {
-            Ok(rule) => rule.change(call, RuleChange::Disable, by),
-            Err(rejection) if is_missing(&rejection) => Ok(Txn::guarded(vec![], vec![])),
-            Err(rejection) => Err(rejection),
+        match Self::find(call.view, application, definition)? {
+            Some(rule) => rule.change(call, RuleChange::Disable, by),
+            None => Ok(Txn::guarded(vec![], vec![])),
         }
     }
 
-    /// Whether the rule of an experiment still divides the units as at its start.
-    pub fn has_split(
-        view: &dyn View,
-        application: &Application,
-        experiment: &Experiment,
-    ) -> Result<bool, Rejection> {
-        let found = FlagRule::read(view, application, &experiment.definition);
-        match found.and_then(|rule| rule.arms()) {
-            Ok((arms, unit)) => {
-                let weights = arms.iter().map(|arm| (&*arm.variant, u64::from(arm.weight)));
-                Ok(experiment.has_split(&unit, weights))
-            }
-            Err(rejection) if is_missing(&rejection) => Ok(false),
-            Err(rejection) => Err(rejection),
+    /// Whether the variants have the same shares as at the start.
+    pub fn has_split(&self, experiment: &Experiment) -> bool {
+        self.arms().is_ok_and(|(arms, unit)| {
+            let weights = arms.iter().map(|arm| (&*arm.variant, u64::from(arm.weight)));
+            experiment.has_split(&unit, weights)
+        })
+    }
+
+    /// Equal for splits that give every unit the same variant. It is stored, so it must not change.
+    pub fn fingerprint(&self) -> u64 {
+        let parts = self.rule().and_then(|rule| rule.split.as_deref()).unwrap_or_default();
+        let total: u128 = parts.iter().map(|part| u128::from(part.weight)).sum();
+        let (mut bounds, mut end) = (Vec::<(&str, u64)>::new(), 0_u128);
+        for part in parts.iter().filter(|part| part.weight > 0) {
+            end += u128::from(part.weight);
+            bounds.pop_if(|(name, _)| *name == part.name);
+            bounds.push((&part.name, ((end << 32) / total) as u64));
         }
+
+        let seed = self.rule().and_then(|rule| rule.seed.as_deref());
+        let seed = seed.unwrap_or(&self.definition.flag);
+        xxh3_64(json!([seed, self.flag.hashing.unwrap_or_default(), bounds]).to_string().as_bytes())
+    }
+
+    /// The reasons why users who meet the rule's condition get no variant from it.
+    pub fn obstacles(&self) -> Vec<Warning> {
+        let Some(rule) = self.rule() else { return vec![] };
+        let mut found = vec![];
+        if self.flag.killed || self.flag.enabled == Some(false) {
+            found.push(Warning::FlagDisabled);
+        }
+        if rule.enabled == Some(false) {
+            found.push(Warning::RuleDisabled);
+        }
+
+        let general = self.flag.rules.iter().take(self.at).find(|earlier| {
+            let is_for_all = earlier.condition.is_none() && earlier.by.is_none();
+            is_for_all
+                && earlier.enabled != Some(false)
+                && earlier.ramp.is_none()
+                && final_share(earlier) == Percent::WHOLE
+        });
+        found.extend(general.map(|earlier| Warning::Shadowed { rule: earlier.name.clone() }));
+        if final_share(rule) < Percent::WHOLE {
+            found.push(Warning::Partial { share: final_share(rule).to_string() });
+        }
+        found
     }
 
     /// The variants of the split with their weights, the control first, and the attribute that identifies a unit.
     pub fn arms(&self) -> Result<(Vec<Arm>, Box<str>), Rejection> {
         let definition = self.definition;
         let wrong = |what| Rejection::from(rejected(definition, what));
-        let rule: serde_json::Value =
-            serde_json::from_str(&json::write(&self.rule)).unwrap_or_default();
-        let flag = json!({"flags": {"flag": {"rules": [rule]}}}).to_string();
-        let parsed = Definitions::parse(&flag).map_err(|_| wrong("the rule is not valid"))?;
-        let flag = parsed.flags.get("flag");
-        let rule = flag.and_then(|flag| flag.rules.first());
-        let rule = rule.ok_or_else(|| wrong("the rule is not valid"))?;
+        let rule = self.rule().ok_or_else(|| wrong("the rule is not valid"))?;
         let split = rule.split.as_ref();
         let split = split.ok_or_else(|| wrong("the rule has no split"))?;
         // A variant can have several parts.
@@ -220,6 +267,12 @@ impl<'a> FlagRule<'a> {
         }
         Ok(planned)
     }
+}
+
+/// The share of the units to which a rule applies, after the last step of its ramp.
+fn final_share(rule: &RuleDefinition) -> Percent {
+    let last_step = rule.ramp.as_ref().and_then(|steps| steps.last());
+    last_step.map(|step| step.percent).or(rule.percent).unwrap_or(Percent::WHOLE)
 }
 
 fn rejected(definition: &Definition, what: &'static str) -> ExperimentRejection {

@@ -1,15 +1,12 @@
 //! Experiments: which variant of a feature flag is better, measured with the events of an application.
 //!
 //! ```text
-//!   event --FlagSet--> variant, group of the unit --Collector--> batches --CountEvents--> sums of the experiment
-//!             |                                      one member            one write per second      |
-//!    the hashing of the rule decides                                                                 v
-//!                                     stop by a guardrail <-- report <-- statistics <----------------'
+//!   event --FlagSet--> entry --Collector--> CountEvents --ledger--> sums --> report --> guardrails
 //! ```
 //!
 //! An experiment belongs to a rule with a split. The rule assigns users as always; the experiment only adds what their events
-//! say. A [`Batch`](collect::Batch) has a number of its sender, and the row with the [sums] also has the last number of each
-//! sender. Therefore a batch counts once, however often and through however many members it arrives.
+//! say. The [ledger] of exposed units and recent events is replicated with the [sums], so the
+//! results do not depend on the member that receives an event, or on restarts.
 //!
 //! | phase | the rule | events |
 //! |---|---|---|
@@ -35,8 +32,10 @@ pub mod sums;
 pub mod collect;
 
 pub mod report;
+pub mod warning;
 
 mod flag_rule;
+pub mod ledger;
 pub mod requests;
 pub mod rows;
 

@@ -32,6 +32,7 @@ rejections! {
             (match *phase {
                 "running" => "stop it first",
                 "a draft" => "start it first",
+                "superseded" => "a later experiment has decided its rule; --keep-rule only records the decision",
                 _ => "create another experiment to measure again",
             });
         #[error("meridian: the experiment {name} has no variant {variant:?}")]

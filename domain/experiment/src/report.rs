@@ -14,6 +14,7 @@ use crate::statistics::comparisons::{benjamini_hochberg, holm};
 use crate::statistics::groups::observations;
 use crate::statistics::{Alternative, Difference, Moments, Paired, Scale, cuped, mismatch};
 use crate::sums::{ArmSums, MetricSums, Sums};
+use crate::warning::Warning;
 
 /// The normal distribution of means needs some units. Variants with fewer are not compared.
 pub const UNITS_MIN: f64 = 100.0;
@@ -24,9 +25,7 @@ pub struct Report {
     pub arms: Vec<ArmReport>,
     /// The chance of shares that differ at least this much from the weights. None without units.
     pub mismatch_p_value: Option<f64>,
-    /// Whether the rule of a running experiment no longer divides the units as at the start. Then no events are counted, and nothing
-    /// is decided.
-    pub has_changed_split: bool,
+    pub warnings: Vec<Warning>,
     /// In the order of the definition.
     pub metrics: Vec<MetricReport>,
 }
@@ -88,6 +87,11 @@ impl Verdict {
 
 impl Report {
     pub fn new(experiment: &Experiment, sums: &Sums) -> Self {
+        Self::with_warnings(experiment, sums, vec![])
+    }
+
+    /// The report under circumstances that the sums do not show.
+    pub fn with_warnings(experiment: &Experiment, sums: &Sums, warnings: Vec<Warning>) -> Self {
         let arms = experiment.arms.iter().zip(&sums.arms);
         let arms = arms.map(|(arm, sums)| ArmReport {
             variant: arm.variant.clone(),
@@ -97,28 +101,28 @@ impl Report {
         let mut report = Self {
             arms: arms.collect(),
             mismatch_p_value: mismatch_p_value(experiment, sums),
-            has_changed_split: false,
+            warnings,
             metrics: metrics
                 .map(|(at, metric)| metric_report(experiment, sums, at, metric))
                 .collect(),
         };
+
+        if report.mismatch_p_value.is_some_and(|p_value| p_value < mismatch::ALARM) {
+            report.warnings.insert(0, Warning::Shares);
+        }
         report.correct(experiment);
+
+        // Guardrails act despite all other warnings, but must not undo somebody's change of the split.
+        if report.warnings.contains(&Warning::ChangedSplit) {
+            let comparisons = report.metrics.iter_mut().flat_map(|metric| &mut metric.comparisons);
+            comparisons.for_each(|comparison| comparison.verdict = Verdict::Undecided);
+        }
         report
     }
 
-    /// The report while the split of the rule differs from that at the start.
-    #[must_use]
-    pub fn with_changed_split(mut self) -> Self {
-        self.has_changed_split = true;
-        let comparisons = self.metrics.iter_mut().flat_map(|metric| &mut metric.comparisons);
-        comparisons.for_each(|comparison| comparison.verdict = Verdict::Undecided);
-        self
-    }
-
-    /// Whether the variants did not get the intended shares of the units, so that their results are not comparable.
+    /// Whether the results of the variants are not comparable.
     pub fn has_mismatch(&self) -> bool {
-        self.has_changed_split
-            || self.mismatch_p_value.is_some_and(|p_value| p_value < mismatch::ALARM)
+        self.warnings.iter().any(Warning::prevents_verdict)
     }
 
     /// The first guardrail in which a variant is worse than the control: metric and variant.
@@ -171,7 +175,7 @@ fn towards(goal: Goal, effect: f64) -> f64 {
     }
 }
 
-/// Tests the shares of the variants. A unit that is counted again after a long time makes the counts vary more than those of
+/// Tests the shares of the variants. A unit that an earlier version counted again makes the counts vary more than those of
 /// different units; the groups show by how much, and the counts are reduced accordingly (Rao and Scott).
 fn mismatch_p_value(experiment: &Experiment, sums: &Sums) -> Option<f64> {
     let weights: Vec<f64> = experiment.arms.iter().map(|arm| arm.weight.into()).collect();

@@ -3,9 +3,11 @@
 //! ```text
 //!   x <application> 0 <name>     the definition and the state
 //!   s <application> 0 <name>     the sums, and the last batch of each sender
+//!   s <application> 0 <name> 0 <table> <number:2>     a row of a `Table`
 //! ```
 //!
-//! Two rows, because the sums change every second and the rest a few times.
+//! The sums have kilobytes, and every version stays in the history. Small writes therefore append
+//! their batches to a journal, which a later write adds to the sums.
 
 use bytes::Bytes;
 use meridian_configuration::name::Application;
@@ -18,13 +20,13 @@ use meridian_core::revision::Revision;
 use meridian_core::txn::{Compare, Op};
 use meridian_core::view::View;
 
-use crate::collect::BatchId;
+use crate::collect::{Batch, BatchId, Observation, Part};
 use crate::definition::{Correction, Definition, ExperimentName, Goal, Metric, MetricKind};
 use crate::rejection::ExperimentRejection;
-use crate::state::{Arm, Cause, Experiment, Phase};
+use crate::state::{Arm, Assignment, Cause, Experiment, Phase};
 use crate::statistics::groups::GROUPS;
 use crate::statistics::quantile::{Histogram, SECTIONS};
-use crate::sums::{ArmSums, GroupSums, MetricSums, Sums};
+use crate::sums::{ArmSums, GroupSums, MetricSums, Sums, Tally};
 
 const EXPERIMENT: u8 = b'x';
 const SUMS: u8 = Space::EXPERIMENT_SUMS;
@@ -42,6 +44,69 @@ pub struct StoredExperiment {
 fn key(letter: u8, name: &ExperimentName) -> Bytes {
     let application = name.application.as_str().as_bytes();
     [&[letter], application, &[0], name.name().as_bytes()].concat().into()
+}
+
+/// The further rows of an experiment. The letters are stored.
+#[derive(Clone, Copy, Debug)]
+#[repr(u8)]
+pub(crate) enum Table {
+    Assignment = b'a',
+    Held = b'h',
+    Ids = b'i',
+    Journal = b'j',
+    Tally = b't',
+    Units = b'u',
+}
+
+impl Table {
+    fn prefix(self, name: &ExperimentName) -> Bytes {
+        [&key(SUMS, name)[..], &[0, self as u8]].concat().into()
+    }
+
+    fn key(self, name: &ExperimentName, number: u16) -> Bytes {
+        [&self.prefix(name)[..], &number.to_be_bytes()].concat().into()
+    }
+
+    pub fn get<T: StoredRow>(
+        self,
+        view: &dyn View,
+        name: &ExperimentName,
+        number: u16,
+    ) -> Result<Option<T>, Rejection> {
+        ROWS.row(view, self.key(name, number))?.as_ref().map(decode).transpose()
+    }
+
+    /// All rows in the order of their numbers.
+    pub fn all<T: StoredRow>(
+        self,
+        view: &dyn View,
+        name: &ExperimentName,
+    ) -> Result<Vec<T>, Rejection> {
+        ROWS.rows(view, KeyRange::prefix(self.prefix(name)))?.iter().map(decode).collect()
+    }
+
+    pub fn put(self, name: &ExperimentName, number: u16, row: &impl StoredRow) -> Op {
+        ROWS.put(self.key(name, number), row.encode())
+    }
+}
+
+/// A row that is a list.
+pub(crate) struct Page<T>(pub Vec<T>);
+
+impl<T: Encoding> Encoding for Page<T> {
+    fn write(&self, row: &mut Writer) {
+        self.0.write(row);
+    }
+
+    fn read(row: &mut Reader<'_>) -> Option<Self> {
+        Vec::read(row).map(Self)
+    }
+}
+
+impl<T: Encoding> StoredRow for Page<T> {}
+
+fn decode<T: StoredRow>(row: &KeyValue) -> Result<T, Rejection> {
+    Ok(T::decode(&row.value).ok_or(ExperimentRejection::Unreadable)?)
 }
 
 fn name_of(key: &[u8]) -> Option<ExperimentName> {
@@ -77,32 +142,66 @@ pub fn read_all(
     Ok(rows.iter().filter_map(|row| stored(row).ok()).collect())
 }
 
+/// The other experiments with the same rule.
+pub(crate) fn read_others_of_rule(
+    view: &dyn View,
+    name: &ExperimentName,
+    definition: &Definition,
+) -> Result<Vec<StoredExperiment>, Rejection> {
+    let mut found = read_all(view, Some(&name.application))?;
+    found.retain(|other| {
+        let Definition { environment, flag, rule, .. } = &other.experiment.definition;
+        other.name != *name
+            && (environment, flag, rule)
+                == (&definition.environment, &definition.flag, &definition.rule)
+    });
+    Ok(found)
+}
+
 /// The number of experiments.
 pub(crate) fn count(view: &dyn View) -> Result<usize, Rejection> {
     ROWS.count(view, KeyRange::prefix(vec![EXPERIMENT].into()))
 }
 
-/// Reads the sums with the revision of their row; zero if there are none yet.
-pub fn read_sums(
+/// The counted events of an experiment.
+pub(crate) struct Counts {
+    /// Including the journal.
+    pub sums: Sums,
+    pub tally: Tally,
+    /// Hold until more events are counted.
+    pub unchanged: Vec<Compare>,
+}
+
+pub(crate) fn read_counts(
     view: &dyn View,
     name: &ExperimentName,
     experiment: &Experiment,
-) -> Result<(Sums, Revision), Rejection> {
-    let Some(row) = ROWS.row(view, key(SUMS, name))? else {
-        let metrics = experiment.definition.metrics.len();
-        return Ok((Sums::new(experiment.arms.len(), metrics), 0));
+) -> Result<Counts, Rejection> {
+    let mut unchanged = vec![];
+    let mut guarded = |key: Bytes| {
+        let row = ROWS.row(view, key.clone())?;
+        unchanged.push(ROWS.unchanged(key, row.as_ref().map_or(0, |row| row.mod_revision)));
+        Ok::<_, Rejection>(row)
     };
-    let sums = Sums::decode(&row.value).ok_or(ExperimentRejection::Unreadable)?;
-    Ok((sums, row.mod_revision))
+    let mut sums = match guarded(key(SUMS, name))? {
+        Some(row) => decode(&row)?,
+        None => Sums::new(experiment.arms.len(), experiment.definition.metrics.len()),
+    };
+    let tally = match guarded(Table::Tally.key(name, 0))? {
+        Some(row) => decode(&row)?,
+        None => Tally::default(),
+    };
+
+    let journal = Table::Journal.all::<Page<Batch>>(view, name)?;
+    for batch in journal.iter().take(tally.journal_rows.into()).flat_map(|page| &page.0) {
+        sums.add(batch);
+    }
+    Ok(Counts { sums, tally, unchanged })
 }
 
 /// Holds if the experiment has this revision; zero: if there is none.
 pub(crate) fn experiment_unchanged(name: &ExperimentName, revision: Revision) -> Compare {
     ROWS.unchanged(key(EXPERIMENT, name), revision)
-}
-
-pub(crate) fn sums_unchanged(name: &ExperimentName, revision: Revision) -> Compare {
-    ROWS.unchanged(key(SUMS, name), revision)
 }
 
 pub(crate) fn put_experiment(name: &ExperimentName, experiment: &Experiment) -> Op {
@@ -114,7 +213,8 @@ pub(crate) fn put_sums(name: &ExperimentName, sums: &Sums) -> Op {
 }
 
 pub(crate) fn delete_all(name: &ExperimentName) -> Vec<Op> {
-    vec![ROWS.delete(key(EXPERIMENT, name)), ROWS.delete(key(SUMS, name))]
+    let tables = KeyRange::prefix([&key(SUMS, name)[..], &[0]].concat().into());
+    vec![ROWS.delete(key(EXPERIMENT, name)), ROWS.delete(key(SUMS, name)), Op::delete(ROWS, tables)]
 }
 
 encoding! {
@@ -134,10 +234,40 @@ encoding! {
     struct Sums { arms, senders }
     struct ArmSums { units, metrics }
     struct MetricSums { total, denominator, earlier, values }
+
+    struct Assignment { fingerprint, has_ended_reassigned }
+    struct Tally { journal_rows, units, moved, moved_in_sums, ids, held, released, anonymous, contradicted }
+    struct Batch { id, observations }
+    struct Observation { arm, group, part, value as little_endian }
 }
 
 impl StoredRow for Experiment {}
 impl StoredRow for Sums {}
+impl StoredRow for Assignment {}
+impl StoredRow for Tally {}
+
+impl Encoding for Part {
+    fn write(&self, row: &mut Writer) {
+        row.fixed_bytes(&match *self {
+            Self::Unit => [0, 0],
+            Self::Total(metric) => [1, metric],
+            Self::Denominator(metric) => [2, metric],
+            Self::Earlier(metric) => [3, metric],
+            Self::Value(metric) => [4, metric],
+        });
+    }
+
+    fn read(row: &mut Reader<'_>) -> Option<Self> {
+        match row.fixed_bytes::<2>()? {
+            [0, 0] => Some(Self::Unit),
+            [1, metric] => Some(Self::Total(metric)),
+            [2, metric] => Some(Self::Denominator(metric)),
+            [3, metric] => Some(Self::Earlier(metric)),
+            [4, metric] => Some(Self::Value(metric)),
+            _ => None,
+        }
+    }
+}
 
 /// The number of the sender is random, so it needs all of its bytes.
 impl Encoding for BatchId {
@@ -208,7 +338,6 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::collect::{Batch, Observation, Part};
 
     fn experiment() -> Experiment {
         let metric = |name: &str, kind, covariate: Option<&str>| Metric {

@@ -25,6 +25,15 @@ pub struct Experiment {
     pub decision: Option<Box<str>>,
 }
 
+/// Which units got which variant at the start. Equal shares do not imply equal assignments.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Assignment {
+    /// The hash of the seed, the hash function and the bounds of the split's parts.
+    pub fingerprint: u64,
+    /// Whether the rule had the same shares with another fingerprint when the experiment ended.
+    pub has_ended_reassigned: bool,
+}
+
 /// A variant that takes part.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Arm {

@@ -1,4 +1,4 @@
-//! The sums of an experiment: everything that is stored about its events.
+//! The sums of an experiment, from which its results are computed.
 //!
 //! ```text
 //!   variant -> units of each group
@@ -72,6 +72,32 @@ pub struct Sums {
     pub senders: Vec<BatchId>,
 }
 
+/// The counters of the [ledger](crate::ledger). Every write of events changes this row.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Tally {
+    /// The rows of the journal that are not part of the row of the sums yet.
+    pub journal_rows: u16,
+    /// The exposed units.
+    pub units: u64,
+    /// The units that got another variant after their exposure.
+    pub moved: u64,
+    /// The value of `moved` when the sums last changed. Later moves have not affected them.
+    pub moved_in_sums: u64,
+    /// The ids that were ever recorded.
+    pub ids: u64,
+    /// The events that arrived without an earlier exposure.
+    pub held: u64,
+    /// The held events that a later exposure has added to the sums.
+    pub released: u64,
+    pub anonymous: u64,
+    pub contradicted: u64,
+}
+
+impl Tally {
+    /// The maximum number of units. Further ones do not take part, which distorts no comparison.
+    pub const UNITS_MAX: u64 = 2_000_000;
+}
+
 impl Sums {
     pub fn new(arms: usize, metrics: usize) -> Self {
         let arm =
@@ -79,14 +105,19 @@ impl Sums {
         Self { arms: vec![arm; arms], senders: vec![] }
     }
 
+    /// Whether this batch, or a later one of its sender, was added.
+    pub fn contains(&self, id: BatchId) -> bool {
+        self.senders.iter().any(|last| last.sender == id.sender && last.number >= id.number)
+    }
+
     /// Adds a batch, unless it or a later one of the same sender was already added. Returns whether it was added.
     pub fn add(&mut self, batch: &Batch) -> bool {
         let id = batch.id;
+        if self.contains(id) {
+            return false;
+        }
         let held = self.senders.iter().position(|last| last.sender == id.sender);
         if let Some(at) = held {
-            if self.senders.get(at).is_some_and(|last| last.number >= id.number) {
-                return false;
-            }
             self.senders.remove(at);
         } else if self.senders.len() >= SENDERS_MAX {
             self.senders.remove(0);

@@ -156,6 +156,12 @@ impl Rollout {
         });
         self.change(name, flag, at, now_s)?;
         notices.extend(notice_about_others(flag, at));
+        if flag.rules.get(at).is_some_and(is_limited_split) {
+            notices.push(
+                "the rule splits this share among its variants; --variant NAME serves only one"
+                    .into(),
+            );
+        }
         Ok(())
     }
 
@@ -202,7 +208,9 @@ impl Rollout {
             let weights = [(variant.clone(), share), (rest, Percent::WHOLE.thousandths - share)];
             return set_weights(rule, &weights.map(Part::from));
         }
-        if rule.serve.is_none() || self.variant.is_some() {
+
+        // A split that is limited to a share, as in an experiment, only gets another share.
+        if (rule.serve.is_none() && !is_limited_split(rule)) || self.variant.is_some() {
             rule.serve = Some(variant.ok_or_else(|| FlagRejection::Input {
                 why: "the flag has no variant with the value true; choose one".into(),
                 example: "--variant NAME",
@@ -239,6 +247,10 @@ fn notice_about_others(flag: &FlagDefinition, at: usize) -> Option<String> {
     (is_last && is_default && rule.percent != Some(Percent::WHOLE)).then(|| {
         format!("the share has no effect: the other users get {variant:?}, too, because it is the default variant")
     })
+}
+
+fn is_limited_split(rule: &RuleDefinition) -> bool {
+    rule.split.is_some() && (rule.percent.is_some() || rule.ramp.is_some())
 }
 
 fn new_rule(name: &str) -> RuleDefinition {
@@ -350,6 +362,15 @@ mod tests {
             let notices = perform(&mut flag(default), line).unwrap();
             assert_eq!(notices.len(), usize::from(is_reported), "{line}: {notices:?}");
         }
+    }
+
+    #[test]
+    fn another_share_of_a_limited_split_keeps_the_split() {
+        let after = |line| rules(&["rollout split=on=1,off=1", "rule rollout percent=30", line]);
+        let expected =
+            json!([{"name": "rollout", "percent": 60, "split": [["on", 1], ["off", 1]]}]);
+        assert_eq!(after("rollout percent=60").unwrap(), expected);
+        assert_eq!(after("rollout percent=60 variant=on").unwrap()[0]["serve"], "on");
     }
 
     #[test]

@@ -2,9 +2,9 @@
 
 #![allow(clippy::float_cmp, reason = "whole numbers")]
 
-use std::sync::Arc;
-
-use meridian_domain::experiment::collect::{Batch, BatchId, Observation, Part};
+use meridian_domain::experiment::collect::{Action, BatchId, Delivery, Entry, Fact, Outcome};
+use meridian_domain::experiment::report::Report;
+use meridian_domain::experiment::warning::Warning;
 use meridian_domain::experiment::{
     ChangeExperiment, Correction, CountEvents, Definition, ExperimentName, Goal, HaltExperiment,
     Metric, MetricKind, Operation, Phase, ReadExperiment,
@@ -47,6 +47,22 @@ fn definition() -> Definition {
     }
 }
 
+fn exposed(user: u64, arm: u8) -> Entry {
+    let fact = Fact::Exposed { earlier: vec![] };
+    Entry::Identified { unit: (user << 46) | user, arm: Some(arm), at_s: 1_000, fact }
+}
+
+/// A purchase for 10, whose context has nothing but the user.
+fn bought(user: u64, id: u64, at_s: u32) -> Entry {
+    let action = Action { numerators: 0b11, denominators: 0, value: 10.0 };
+    Entry::Identified {
+        unit: (user << 46) | user,
+        arm: None,
+        at_s,
+        fact: Fact::Acted { id: Some(id), action },
+    }
+}
+
 impl ConfigFixture {
     fn with_flags() -> Self {
         let mut fixture = Self::with_sample_data();
@@ -75,6 +91,28 @@ impl ConfigFixture {
     fn started_ms(&self) -> u64 {
         let read = self.read(&ReadExperiment(name())).unwrap();
         read.stored.experiment.started_ms
+    }
+
+    /// Starts an experiment with the share of buyers and their revenue.
+    fn with_running_experiment() -> Self {
+        let (mut fixture, mut definition) = (Self::with_flags(), definition());
+        fixture.tenant.level = level::NEWEST;
+        let buyers = definition.metrics[0].clone();
+        definition.metrics.push(Metric { name: "revenue".into(), kind: MetricKind::Sum, ..buyers });
+        fixture.experiment(Operation::Create(definition)).unwrap();
+        fixture.experiment(Operation::Start).unwrap();
+        fixture
+    }
+
+    fn results(&self) -> Report {
+        self.read(&ReadExperiment(name())).unwrap().report
+    }
+
+    fn deliver(&mut self, entries: Vec<Entry>) -> Vec<Outcome> {
+        let id = BatchId { sender: 1, number: self.tenant.revision as u64 };
+        let count = CountEvents::new(name(), self.started_ms(), [Delivery { id, entries }].into());
+        self.apply("system", count.clone()).unwrap();
+        count.take_outcomes().concat()
     }
 
     /// Stops the experiment like the leader.
@@ -194,8 +232,8 @@ fn nothing_is_decided_while_the_split_differs_from_that_at_the_start() {
         let edit = path("shop/flags@environment/prod", "/flags/basket/rules", &rules);
         fixture.commit("ann", vec![edit]).unwrap();
         let report = fixture.read(&ReadExperiment(name())).unwrap().report;
-        assert_eq!(report.has_mismatch(), report.has_changed_split);
-        report.has_changed_split
+        assert!(report.has_mismatch());
+        report.warnings.contains(&Warning::ChangedSplit)
     };
     assert!(has_changed(r#""split":[["off",10],["on",90]]"#));
     assert!(!has_changed(r#""split":[["on",1],["off",1]]"#));
@@ -206,7 +244,7 @@ fn nothing_is_decided_while_the_split_differs_from_that_at_the_start() {
     assert!(fixture.is_enabled("prod"), "a guardrail must not undo it");
     fixture.experiment(Operation::Stop { keeps_rule: true }).unwrap();
     let read = fixture.read(&ReadExperiment(name())).unwrap();
-    assert!(!read.report.has_changed_split, "the results are those of the time before");
+    assert!(!read.report.has_mismatch(), "the results are those of the time before");
 }
 
 #[test]
@@ -214,12 +252,15 @@ fn a_repeated_batch_changes_nothing() {
     let mut fixture = ConfigFixture::with_flags();
     fixture.experiment(Operation::Create(definition())).unwrap();
     fixture.experiment(Operation::Start).unwrap();
-    let unit = Observation { arm: 1, group: 0, part: Part::Unit, value: 1.0 };
-    let batch = |number| Batch { id: BatchId { sender: 9, number }, observations: vec![unit; 3] };
-    let count = |started_ms, numbers: &[u64]| CountEvents {
-        name: name(),
-        started_ms,
-        batches: numbers.iter().copied().map(batch).collect::<Arc<[_]>>(),
+    let batch = |number| Delivery {
+        id: BatchId { sender: 9, number },
+        entries: (0..3)
+            .map(|user| exposed(number * 3 + user, 1))
+            .chain([Entry::Anonymous])
+            .collect(),
+    };
+    let count = |started_ms, numbers: &[u64]| {
+        CountEvents::new(name(), started_ms, numbers.iter().copied().map(batch).collect())
     };
     let started_ms = fixture.started_ms();
     fixture.apply("system", count(started_ms, &[1, 2])).unwrap();
@@ -232,6 +273,95 @@ fn a_repeated_batch_changes_nothing() {
     assert_eq!(units, [0.0, 9.0]);
     let other = fixture.apply("system", count(started_ms + 1, &[4]));
     assert_eq!(code(other), "EXPERIMENT_NOT_FOUND");
+}
+
+#[test]
+fn results_do_not_depend_on_the_order_batches_or_repetitions_of_events() {
+    // Of 200 exposed users, the first 50 buy twice. 40 other buyers are never exposed.
+    let exposures = (0..200).map(|user| exposed(user, (user % 2) as u8));
+    let buyers = (0..50).chain(0..50).chain(200..240);
+    let events: Vec<Entry> =
+        exposures.chain(buyers.zip(0..).map(|(user, id)| bought(user, id, 1_000))).collect();
+
+    // The steps have no common divisor with the number of events.
+    for (step, size) in [(1, 1_000), (339, 3), (7, 1), (113, 90)] {
+        let mut fixture = ConfigFixture::with_running_experiment();
+        let twice = (0..2 * events.len()).map(|at| events[at * step % events.len()].clone());
+        for entries in twice.collect::<Vec<_>>().chunks(size) {
+            fixture.deliver(entries.to_vec());
+        }
+
+        let report = fixture.results();
+        assert!(report.arms.iter().all(|arm| arm.units == 100.0), "{report:?}");
+        for (metric, expected) in report.metrics.iter().zip([0.25, 5.0]) {
+            let is_right = |value: &Option<f64>| (value.unwrap() - expected).abs() < 1e-9;
+            assert!(metric.values.iter().all(is_right), "{step}: {metric:?}");
+        }
+        assert!(report.warnings.contains(&Warning::Unexposed { events: 40 }), "{report:?}");
+    }
+}
+
+#[test]
+fn events_before_the_exposure_do_not_count() {
+    let mut fixture = ConfigFixture::with_running_experiment();
+    let outcomes = fixture.deliver(vec![bought(1, 1, 900), exposed(1, 0), bought(1, 2, 900)]);
+    assert_eq!(outcomes, [Outcome::Unassigned, Outcome::Counted, Outcome::Late]);
+    assert_eq!(fixture.results().metrics[1].values[0], Some(0.0));
+}
+
+#[test]
+fn moved_users_prevent_a_verdict_once_events_follow() {
+    let mut fixture = ConfigFixture::with_running_experiment();
+    fixture.deliver((0..200).map(|user| exposed(user, (user % 2) as u8)).collect());
+    fixture.deliver((0..20).map(|user| exposed(user, 1)).collect());
+    assert!(!fixture.results().has_mismatch());
+    fixture.deliver(vec![bought(0, 1, 1_000)]);
+    let report = fixture.results();
+    assert!(report.has_mismatch() && report.warnings.contains(&Warning::ManyMoved { units: 10 }));
+}
+
+#[test]
+fn the_same_shares_of_other_users_prevent_a_verdict_for_good() {
+    for (rule, expected) in [
+        (r#""split":[["on",1],["off",1],["off",1],["on",1]]"#, false),
+        (r#""split":[["on",1],["off",2],["on",1]],"seed":"other""#, true),
+        (r#""split":[["off",1],["on",1]]"#, true),
+    ] {
+        let mut fixture = ConfigFixture::with_running_experiment();
+        let rules = format!(r#"[{{"name":"test",{rule}}}]"#);
+        let edit = path("shop/flags@environment/prod", "/flags/basket/rules", &rules);
+        fixture.commit("ann", vec![edit]).unwrap();
+        assert_eq!(fixture.results().has_mismatch(), expected, "{rule}");
+        fixture.experiment(Operation::Decide { variant: "on".into(), keeps_rule: false }).unwrap();
+        assert_eq!(fixture.results().has_mismatch(), expected, "{rule}");
+    }
+}
+
+#[test]
+fn an_experiment_does_not_decide_the_rule_of_its_successor() {
+    let mut fixture = ConfigFixture::with_running_experiment();
+    fixture.halt().unwrap();
+    let decide = |keeps_rule| Operation::Decide { variant: "on".into(), keeps_rule };
+    let next = |operation, id| ChangeExperiment {
+        name: "shop/next".parse().unwrap(),
+        operation,
+        change: change_id(id),
+    };
+    fixture.apply("as:ann", next(Operation::Create(definition()), "n1")).unwrap();
+    fixture.apply("as:ann", next(Operation::Start, "n2")).unwrap();
+    assert_eq!(code(fixture.experiment(decide(false))), "EXPERIMENT_RULE_IN_USE");
+    fixture.apply("as:ann", next(decide(false), "n3")).unwrap();
+    assert_eq!(code(fixture.experiment(decide(false))), "EXPERIMENT_PHASE");
+
+    fixture.experiment(decide(true)).unwrap();
+    let off = path("shop/flags@environment/prod", "/flags/basket/enabled", "false");
+    fixture.commit("ann", vec![off]).unwrap();
+    let expected = [
+        Warning::FlagDisabled,
+        Warning::Shadowed { rule: "staff".into() },
+        Warning::HarmfulDecision { metric: "purchase".into() },
+    ];
+    assert_eq!(fixture.results().warnings, expected);
 }
 
 #[test]

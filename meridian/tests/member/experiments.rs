@@ -71,6 +71,10 @@ async fn an_experiment_runs_from_its_creation_to_the_decision() {
     assert_eq!(counted.status, 202, "{}", counted.body);
     assert_eq!(counted.json()["counted"], json!(2), "{}", counted.body);
     assert_eq!(counted.json()["duplicate"], json!(2), "{}", counted.body);
+    let numbered = json!({"sender": "job", "number": 1, "events": [purchase("")]});
+    for outcome in ["counted", "duplicate"] {
+        assert_eq!(track(&token, numbered.clone()).await.json()[outcome], json!(1));
+    }
     assert_eq!(track("invalid", purchase("2")).await.status, 401);
     assert_eq!(track(&token, json!({"context": {}})).await.status, 400);
     let text = json!({"events": [{"name": "purchase", "details": {"value": "20"}}]});
@@ -84,13 +88,7 @@ async fn an_experiment_runs_from_its_creation_to_the_decision() {
         let users = shown["report"]["users"].as_object().unwrap().values();
         users.map(|users| users.as_f64().unwrap()).sum::<f64>()
     };
-    let wait = async {
-        while users(&json_of(&secured, status).await) < 1.0 {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    let waited = tokio::time::timeout(Duration::from_secs(30), wait).await;
-    waited.expect("the events are not counted");
+    assert!(users(&json_of(&secured, status).await) >= 1.0, "the answer follows the commit");
     let (may_read, output) = run(&secured, &token, status).await;
     assert!(!may_read && output.contains("permission denied"), "{output}");
 
@@ -162,7 +160,6 @@ async fn a_batch_counts_once_even_after_a_restart() {
     };
     let counted = client.track_events(batch(1)).await.unwrap();
     assert_eq!(counted.counted, 300);
-    // These wait for the next write, which a member that stops does before it ends.
     let other = TrackedEvent {
         flag: "basket".into(),
         targeting_key: "other".into(),
@@ -171,10 +168,13 @@ async fn a_batch_counts_once_even_after_a_restart() {
     let without_number = TrackEventsRequest { events: vec![other], sender: 0, ..batch(0) };
     let counted = client.track_events(without_number).await.unwrap();
     assert_eq!(counted.counted, 1);
-    // The new process does not remember the users, but the sums remember the batch.
+
     let member = member.restart().await;
     let client = Client::connect([member.authority()], Options::default()).await.unwrap();
-    client.track_events(batch(1)).await.unwrap();
+    // The same request, and the same users in another one.
+    for number in [1, 2] {
+        assert_eq!(client.track_events(batch(number)).await.unwrap().duplicate, 300);
+    }
     let (_, report) = client.experiment("checkout/basket").await.unwrap();
     let users: f64 = report.units.iter().map(|of| of.units).sum();
     assert_eq!((users, report.mismatch), (301.0, false));
@@ -186,7 +186,13 @@ async fn a_violated_guardrail_disables_the_rule() {
     let (member, client) = start().await;
     let flags = client.config("checkout").environment("prod").flags();
     let flags = flags.or_default().await.unwrap();
-    let events = client.events("checkout", "prod");
+    // A program without definitions serves its default, so its users do not take part.
+    let empty = client.config("unknown").flags().or_default().await.unwrap();
+    let blind = client.events("checkout", "prod").with_flags(&empty);
+    blind.exposure("basket", &Context::new("early"));
+    blind.flush().await;
+
+    let events = client.events("checkout", "prod").with_flags(&flags);
     let users = (0..11_000).map(|user| Context::new(&format!("user-{user}")));
     let users: Vec<Context> = users.collect();
     // More than two batches, which are on their way at the same time.

@@ -153,6 +153,7 @@ pub fn report(report: &Report) -> v1::ExperimentReport {
         units: units.collect(),
         mismatch_p_value: report.mismatch_p_value,
         mismatch: report.has_mismatch(),
+        warnings: report.warnings.iter().map(ToString::to_string).collect(),
         metrics: metrics.map(|metric| metric_report(report, metric)).collect(),
     }
 }
@@ -187,7 +188,9 @@ fn comparison(found: &Comparison) -> v1::ExperimentComparison {
 /// Converts an event from its message.
 pub fn event(event: v1::TrackedEvent) -> Result<Event, ExperimentRejection> {
     let kind = match (event.flag.is_empty(), event.event.is_empty()) {
-        (false, true) => EventKind::Exposure { flag: event.flag.into() },
+        (false, true) => {
+            EventKind::Exposure { flag: event.flag.into(), variant: event.variant.map(Into::into) }
+        }
         (true, false) => {
             EventKind::Tracked { name: event.event.into(), value: event.value.unwrap_or(1.0) }
         }

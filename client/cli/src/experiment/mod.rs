@@ -20,7 +20,7 @@ use meridian_client::Client;
 use meridian_client::experiment::{ExperimentDefinition, ExperimentMetric};
 
 use super::failure::Failure;
-use super::out::Out;
+use super::out::{Out, plain};
 
 /// The description of `experiment create`.
 const CREATE: &str = "\
@@ -227,6 +227,15 @@ impl Experiments {
             Verb::Power(_) | Verb::Compare(_) => return self.run_offline(out),
         };
         show::print_success(out, &done)?;
+
+        // The change has succeeded, even if its author may not read the results.
+        if let Verb::Start { name } | Verb::Decide { name, .. } = &self.verb
+            && let Ok((_, report)) = client.experiment(&name.name).await
+        {
+            for warning in &report.warnings {
+                eprintln!("meridian: warning: {}", plain(warning));
+            }
+        }
         Ok(ExitCode::SUCCESS)
     }
 }

@@ -7,7 +7,7 @@ use meridian_domain::experiment::statistics::mismatch::ALARM;
 use serde_json::{Value, json};
 
 use crate::failure::Failure;
-use crate::out::Out;
+use crate::out::{Out, plain};
 use crate::time::rfc3339_ms;
 
 pub(super) fn print_success(out: &mut Out, text: &str) -> Result<(), Failure> {
@@ -100,6 +100,7 @@ fn report_json(report: &ExperimentReport) -> Value {
     json!({
         "users": Value::Object(users.collect()),
         "mismatch": report.mismatch,
+        "warnings": report.warnings,
         "mismatch_p_value": report.mismatch_p_value,
         "metrics": metrics.collect::<Vec<_>>(),
     })
@@ -173,7 +174,12 @@ pub(super) fn status(
         let users = report.units.iter();
         let users = users.map(|of| format!("{} {}", of.variant, of.units));
         out.line(format!("users: {}", users.collect::<Vec<_>>().join(", ")))?;
-        if report.mismatch {
+        for warning in &report.warnings {
+            let text = out.colour(&plain(warning), false);
+            out.line(text)?;
+        }
+        // Older members send no warnings.
+        if report.mismatch && report.warnings.is_empty() {
             let has_wrong_shares = report.mismatch_p_value.is_some_and(|p_value| p_value < ALARM);
             let text = if has_wrong_shares {
                 "The variants did not get the intended shares of the users, so their results are not comparable."

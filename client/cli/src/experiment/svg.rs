@@ -97,7 +97,7 @@ fn bars<'r>(experiment: &Experiment, report: &'r ExperimentReport) -> Vec<Bar<'r
 
 fn subtitle(experiment: &Experiment, report: &ExperimentReport) -> String {
     if report.mismatch {
-        return "not comparable: the variants did not get the intended shares of the users".into();
+        return "not comparable: `meridian experiment status` shows the reason".into();
     }
     let users: f64 = report.units.iter().map(|of| of.units).sum();
     let control = experiment.definition.clone().unwrap_or_default().control;

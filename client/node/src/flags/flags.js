@@ -20,9 +20,24 @@ const { Usage } = require('./usage.js');
 /** @typedef {import('../live/address.js').Address} Address */
 /** @typedef {import('../session.js').Session} Session */
 
+const DEFAULTED_MAX = 10_000;
 const NO_JSON = 'the context cannot be converted to JSON';
 const NO_OBJECT = 'the context is ignored; pass an object such as { targetingKey }';
 const UPGRADE = 'each evaluation needs a request; an upgrade of members and agents to version 0.2 avoids this';
+
+/**
+ * Identifies a flag and a user.
+ * @param {string} flag
+ * @param {any} context
+ */
+function useOf(flag, context) {
+  try {
+    return `${flag} ${context?.targetingKey}`;
+  } catch {
+    // An evaluation never fails, not even for a getter that throws.
+    return flag;
+  }
+}
 
 class Flags {
   /**
@@ -38,6 +53,11 @@ class Flags {
   #isOpen = false;
   /** @type {Set<string>} */
   #advised = new Set();
+  /**
+   * The flags and users whose last evaluation has failed. The definitions may arrive before their exposure.
+   * @type {Set<string>}
+   */
+  #defaulted = new Set();
 
   /**
    * The flags that all configurations of a client with this address and cache share.
@@ -95,7 +115,48 @@ class Flags {
    * @returns {FlagAnswer | Promise<FlagAnswer>}
    */
   evaluate(name, context) {
-    if (!this.#isOpen) return this.open().then(() => this.evaluate(name, context));
+    const found = this.#evaluate(name, context);
+    if (found instanceof Promise) return found.then((answer) => this.#note(name, context, answer));
+    return this.#note(name, context, found);
+  }
+
+  /**
+   * Reports an exposure with the variant that this program serves, unless only members know it.
+   * @param {string} flag
+   * @param {FlagContext} context
+   */
+  expose(flag, context) {
+    const definitions = this.follower.value;
+    const local = definitions?.flags.get(flag);
+    const isMissing = definitions && !local && !definitions.remote.has(flag);
+    const answer = this.#decide(flag, local, context);
+
+    let variant;
+    if (isMissing || this.#defaulted.has(useOf(flag, context))) variant = '';
+    else if (answer) variant = answer.reason === 'SPLIT' || answer.reason === 'TARGETING_MATCH' ? answer.variant : '';
+    this.tracking.add({ flag, variant, context });
+  }
+
+  /**
+   * @param {string} name
+   * @param {FlagContext} context
+   * @param {FlagAnswer} answer
+   */
+  #note(name, context, answer) {
+    if (answer.errorCode) {
+      if (this.#defaulted.size >= DEFAULTED_MAX) this.#defaulted.clear();
+      this.#defaulted.add(useOf(name, context));
+    } else if (this.#defaulted.size > 0) this.#defaulted.delete(useOf(name, context));
+    return answer;
+  }
+
+  /**
+   * @param {string} name
+   * @param {FlagContext} context
+   * @returns {FlagAnswer | Promise<FlagAnswer>}
+   */
+  #evaluate(name, context) {
+    if (!this.#isOpen) return this.open().then(() => this.#evaluate(name, context));
     const definitions = this.follower.value;
     // Members before version 0.2 send a plain document, or need the permission `read` for it.
     if (definitions === null || this.#remote.mayBeDenied) return this.#askInstead(name, context);

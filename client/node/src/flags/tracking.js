@@ -34,7 +34,7 @@ class Tracking {
     this.#path = path;
   }
 
-  /** @param {{ name?: string, flag?: string, context: import('./context.js').FlagContext, details?: object }} given */
+  /** @param {{ name?: string, flag?: string, variant?: string, context: import('./context.js').FlagContext, details?: object }} given */
   add(given) {
     const context = jsonContext(given.context);
     // With the id, members recognise an event that is sent again.

@@ -33,6 +33,12 @@ export class Flags {
      */
     evaluate(name: string, context: FlagContext): FlagAnswer | Promise<FlagAnswer>;
     /**
+     * Reports an exposure with the variant that this program serves, unless only members know it.
+     * @param {string} flag
+     * @param {FlagContext} context
+     */
+    expose(flag: string, context: FlagContext): void;
+    /**
      * The values of all flags, with at most one request. Nothing is counted.
      * @param {FlagContext} context
      * @returns {Promise<Record<string, any>>}

@@ -4,10 +4,11 @@ export class Tracking {
      * @param {string | undefined} path for events; undefined without an environment
      */
     constructor(session: import("../session.js").Session, path: string | undefined);
-    /** @param {{ name?: string, flag?: string, context: import('./context.js').FlagContext, details?: object }} given */
+    /** @param {{ name?: string, flag?: string, variant?: string, context: import('./context.js').FlagContext, details?: object }} given */
     add(given: {
         name?: string;
         flag?: string;
+        variant?: string;
         context: import("./context.js").FlagContext;
         details?: object;
     }): void;

@@ -58,8 +58,8 @@ class Configuration:
     all_flags_async = awaitable(all_flags)
 
     def expose(self, flag: str, context: object) -> None:
-        """Tells experiments that a user has seen the variant of a flag. Events are sent in the background."""
-        self._flags().tracking.add({"flag": flag}, context)
+        """Tells experiments that a user has seen a flag, whatever its variant. Events are sent in the background."""
+        self._flags().expose(flag, context)
 
     def track(self, name: str, context: object, value: float | None = None) -> None:
         """Tells experiments what a user has done, such as ``purchase``."""

@@ -1,25 +1,23 @@
 //! Events as clients report them, and what they contribute to an experiment.
 //!
-//! The variant is not part of an event. It follows from the context, with the same evaluation as for the application, so that
-//! an event cannot claim another variant.
+//! The variant of an exposure follows from its context, with the same evaluation as for the
+//! application. A program can contradict that variant, but cannot claim another one. Other events
+//! need only identify their unit.
 //!
 //! Events count only while the rule divides the units as at the start of the experiment. A user who was exposed to one variant and
 //! gets another one after a change of the split would count as a user of the first and as a buyer of the second.
 
 use std::borrow::Cow;
 
-use meridian_configuration::name::Application;
 use meridian_core::time::{DAY_MS, MINUTE_MS};
 use meridian_flags::context::TARGETING_KEY;
 use meridian_flags::{Context, FlagSet, Reason};
 use serde_json::Value;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::{Observation, Part};
 use crate::definition::{ExperimentName, Metric, MetricKind, TEXT_BYTES_MAX};
 use crate::rejection::ExperimentRejection;
 use crate::state::{Experiment, Phase};
-use crate::statistics::groups::GROUPS;
 
 /// Events that are older are not counted.
 pub const AGE_MAX_MS: u64 = DAY_MS;
@@ -42,24 +40,28 @@ pub struct Event {
 #[derive(Clone, Debug, PartialEq)]
 pub enum EventKind {
     /// The application has shown the variant of this flag.
-    Exposure { flag: Box<str> },
+    Exposure {
+        flag: Box<str>,
+        /// The variant that the program got from a split, if it reports that; empty: it got none.
+        variant: Option<Box<str>>,
+    },
     /// Something that metrics can measure.
     Tracked { name: Box<str>, value: f64 },
 }
 
 /// What happened to an event.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Outcome {
     Counted,
     /// Its id, or the exposure or conversion of its unit, is already counted.
     Duplicate,
-    /// Older than [`AGE_MAX_MS`], or from before the start of the experiment.
+    /// Older than [`AGE_MAX_MS`], or from before the start of the experiment or the exposure.
     Late,
     /// Its time is in the future.
     Future,
     /// All experiments that it belongs to have ended.
     Finished,
-    /// No experiment measures it, the user does not take part, or the split of the rule has changed since the start.
+    /// No experiment measures it, the user has no exposure, or the split of the rule has changed since the start.
     Unassigned,
 }
 
@@ -85,12 +87,52 @@ impl Outcome {
     }
 }
 
-/// Observations that count together.
+/// The meaning of an event for one experiment.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Candidate {
-    pub observations: Vec<Observation>,
-    /// The hash that recognises a repetition, if they count only once for each unit.
-    pub once: Option<u64>,
+pub enum Entry {
+    Identified {
+        /// The hash of the unit, which differs between experiments.
+        unit: u64,
+        /// The variant that the rule gives this context now, if it applies.
+        arm: Option<u8>,
+        at_s: u32,
+        fact: Fact,
+    },
+    /// A measured event without the attribute that identifies a unit.
+    Anonymous,
+    /// An exposure for which the program did not use the variant of the rule.
+    Contradicted,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Fact {
+    /// With the values from before the experiment, by the number of their metric.
+    Exposed { earlier: Vec<(u8, f64)> },
+    /// With the hash of the event's id.
+    Acted { id: Option<u64>, action: Action },
+    /// An event while the split differs from that at the start. It can only show a moved unit.
+    Paused,
+}
+
+/// The value of an event, and a bit for each metric that measures it.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Action {
+    pub numerators: u32,
+    pub denominators: u32,
+    pub value: f64,
+}
+
+impl Action {
+    fn new(metrics: &[Metric], event: &str, value: f64) -> Self {
+        let mut action = Self { numerators: 0, denominators: 0, value };
+        for (at, metric) in metrics.iter().enumerate() {
+            action.numerators |= u32::from(*metric.event == *event) << at;
+            if let MetricKind::Ratio { denominator } = &metric.kind {
+                action.denominators |= u32::from(**denominator == *event) << at;
+            }
+        }
+        action
+    }
 }
 
 /// An experiment to which events are added.
@@ -140,7 +182,7 @@ pub fn context(
 impl Event {
     pub fn check(&self) -> Result<(), ExperimentRejection> {
         let name = match &self.kind {
-            EventKind::Exposure { flag } => flag,
+            EventKind::Exposure { flag, .. } => flag,
             EventKind::Tracked { name, value } => {
                 if !value.is_finite() || value.abs() > VALUE_MAX {
                     let what = format!(
@@ -160,26 +202,18 @@ impl Event {
         Ok(())
     }
 
-    /// The hash of the id. Ids belong to an application.
-    pub fn id_hash(&self, application: &Application) -> Option<u64> {
-        (!self.id.is_empty()).then(|| {
-            let seed = xxh3_64(application.as_str().as_bytes());
-            xxh3_64_with_seed(self.id.as_bytes(), seed)
-        })
-    }
-
     fn concerns(&self, experiment: &Experiment) -> bool {
         let definition = &experiment.definition;
         match &self.kind {
-            EventKind::Exposure { flag } => definition.flag == *flag,
+            EventKind::Exposure { flag, .. } => definition.flag == *flag,
             EventKind::Tracked { name, .. } => {
                 definition.metrics.iter().any(|metric| metric.uses(name))
             }
         }
     }
 
-    /// The observations that the event adds to an experiment.
-    pub fn observe(&self, measured: &Measured<'_>, now_ms: u64) -> Result<Vec<Candidate>, Outcome> {
+    /// The entry for the ledger of an experiment, or the reason why there is none.
+    pub fn observe(&self, measured: &Measured<'_>, now_ms: u64) -> Result<Entry, Outcome> {
         let Measured { experiment, flags, has_split, seed } = *measured;
         if !self.concerns(experiment) {
             return Err(Outcome::Unassigned);
@@ -197,112 +231,47 @@ impl Event {
         if at_ms + AGE_MAX_MS < now_ms || at_ms + AHEAD_MAX_MS < experiment.started_ms {
             return Err(Outcome::Late);
         }
-        if !has_split {
+
+        // While the flag is disabled, no user has the variant of the exposure.
+        let definition = &experiment.definition;
+        let now_s = (now_ms / 1_000) as i64;
+        let evaluation = flags.evaluate(&definition.flag, &self.context, now_s).ok();
+        if evaluation.as_ref().is_some_and(|found| found.reason == Reason::Disabled) {
             return Err(Outcome::Unassigned);
         }
-        let unit = assign(experiment, flags, &self.context, now_ms).ok_or(Outcome::Unassigned)?;
-        let hash = xxh3_64_with_seed(unit.text.as_bytes(), seed);
-        let observer = Observer {
-            arm: unit.arm,
-            group: (hash % GROUPS as u64) as u8,
-            hash,
-            context: &self.context,
-        };
-        let metrics = &experiment.definition.metrics;
-        Ok(match &self.kind {
-            EventKind::Exposure { .. } => observer.exposure(metrics),
-            EventKind::Tracked { name, value } => observer.tracked(metrics, name, *value),
-        })
-    }
-}
+        let evaluation = evaluation.filter(|found| found.rule == Some(&*definition.rule));
+        let served = evaluation.and_then(|found| found.variant).map(|variant| &*variant.name);
+        let arm = served.and_then(|name| experiment.arm(name)).map(|arm| arm as u8);
 
-/// A unit that takes part in an experiment.
-struct Unit<'c> {
-    arm: u8,
-    text: Cow<'c, str>,
-}
-
-/// The variant of a context, if the rule of the experiment decides it.
-fn assign<'c>(
-    experiment: &Experiment,
-    flags: &FlagSet,
-    context: &'c Context,
-    now_ms: u64,
-) -> Option<Unit<'c>> {
-    let definition = &experiment.definition;
-    let now_s = (now_ms / 1_000) as i64;
-    let evaluation = flags.evaluate(&definition.flag, context, now_s).ok()?;
-    if evaluation.rule != Some(&*definition.rule) || evaluation.reason != Reason::Split {
-        return None;
-    }
-    let text = match context.find(&experiment.unit)? {
-        Value::String(text) => Cow::Borrowed(text.as_str()),
-        other => Cow::Owned(other.to_string()),
-    };
-    Some(Unit { arm: u8::try_from(experiment.arm(&evaluation.variant?.name)?).ok()?, text })
-}
-
-struct Observer<'e> {
-    arm: u8,
-    group: u8,
-    hash: u64,
-    context: &'e Context,
-}
-
-impl Observer<'_> {
-    fn observation(&self, part: Part, value: f64) -> Observation {
-        Observation { arm: self.arm, group: self.group, part, value }
-    }
-
-    /// The hash of something that happens to a unit once: 0 for its exposure, others for its conversions.
-    fn once(&self, number: u64) -> Option<u64> {
-        Some(xxh3_64_with_seed(&number.to_le_bytes(), self.hash))
-    }
-
-    /// The unit and its earlier values.
-    fn exposure(&self, metrics: &[Metric]) -> Vec<Candidate> {
-        let mut observations = vec![self.observation(Part::Unit, 1.0)];
-        for (at, metric) in metrics.iter().enumerate() {
-            let attribute = metric.covariate.as_deref();
-            let earlier = attribute.and_then(|path| self.context.find(path)?.as_f64());
-            let earlier = earlier.filter(|value| value.abs() <= VALUE_MAX);
-            observations
-                .extend(earlier.map(|value| self.observation(Part::Earlier(at as u8), value)));
-        }
-        vec![Candidate { observations, once: self.once(0) }]
-    }
-
-    fn tracked(&self, metrics: &[Metric], event: &str, value: f64) -> Vec<Candidate> {
-        let mut found = vec![];
-        let mut repeatable = vec![];
-        for (at, metric) in metrics.iter().enumerate() {
-            let is_numerator = *metric.event == *event;
-            let at = at as u8;
-            match &metric.kind {
-                MetricKind::Conversion if is_numerator => found.push(Candidate {
-                    observations: vec![self.observation(Part::Total(at), 1.0)],
-                    once: self.once(u64::from(at) + 1),
-                }),
-                MetricKind::Sum if is_numerator => {
-                    repeatable.push(self.observation(Part::Total(at), value));
+        let fact = match &self.kind {
+            EventKind::Tracked { name, value } if has_split => Fact::Acted {
+                id: (!self.id.is_empty()).then(|| xxh3_64_with_seed(self.id.as_bytes(), seed)),
+                action: Action::new(&definition.metrics, name, *value),
+            },
+            _ if arm.is_none() => return Err(Outcome::Unassigned),
+            EventKind::Exposure { variant, .. } if has_split => {
+                if variant.is_some() && variant.as_deref() != served {
+                    return Ok(Entry::Contradicted);
                 }
-                MetricKind::Quantile { .. } if is_numerator => {
-                    repeatable.push(self.observation(Part::Value(at), value));
-                }
-                MetricKind::Ratio { denominator } => {
-                    if is_numerator {
-                        repeatable.push(self.observation(Part::Total(at), value));
-                    }
-                    if **denominator == *event {
-                        repeatable.push(self.observation(Part::Denominator(at), value));
-                    }
-                }
-                MetricKind::Conversion | MetricKind::Sum | MetricKind::Quantile { .. } => {}
+                Fact::Exposed { earlier: self.earlier_values(&definition.metrics) }
             }
-        }
-        if !repeatable.is_empty() {
-            found.push(Candidate { observations: repeatable, once: None });
-        }
-        found
+            _ => Fact::Paused,
+        };
+
+        let unit = match self.context.find(&experiment.unit) {
+            None | Some(Value::Null) => return Ok(Entry::Anonymous),
+            Some(Value::String(text)) => Cow::Borrowed(text.as_str()),
+            Some(other) => Cow::Owned(other.to_string()),
+        };
+        let unit = xxh3_64_with_seed(unit.as_bytes(), seed);
+        Ok(Entry::Identified { unit, arm, at_s: (at_ms / 1_000) as u32, fact })
+    }
+
+    fn earlier_values(&self, metrics: &[Metric]) -> Vec<(u8, f64)> {
+        let values = metrics.iter().zip(0..).filter_map(|(metric, at)| {
+            let value = self.context.find(metric.covariate.as_deref()?)?.as_f64()?;
+            (value.abs() <= VALUE_MAX).then_some((at, value))
+        });
+        values.collect()
     }
 }

@@ -1,50 +1,38 @@
-//! Collects the events that one member receives, until their sums are committed.
+//! Queues the events that one member receives, so that concurrent requests share a write.
 //!
 //! ```text
-//!   event -> known? -> pending batches of an experiment --take--> one write --finish--> waiting clients
-//!             |                                            at most one at a time
-//!    ids, exposures and conversions of units
+//!   deliveries --add--> queue of an experiment --take_due--> write --finish--> waiting clients
 //! ```
 //!
-//! A client that sends numbered batches waits until they are committed. It repeats a batch with the same number, also through
-//! another member, and [`Sums`](crate::sums::Sums) recognise it. All other events get numbers of this member. They are lost if
-//! the member crashes before the next write.
-//!
-//! Limits: [`PENDING_MAX`] observations for all tenants and a quarter of it for one; [`WAITING_MAX`] waiting clients of a
-//! tenant; [`REMEMBERED_MAX`] ids and units. If too many are remembered, the tenant with the most forgets its older half.
+//! Every client waits until its events are committed. The queues therefore hold nothing that a
+//! crash could lose, and they decide nothing: the [ledger](crate::ledger) recognises repetitions.
 
 mod event;
-mod window;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 
 use meridian_core::name::TenantId;
-use meridian_core::time::{DAY_MS, MINUTE_MS};
+use xxhash_rust::xxh3::xxh3_64;
 
 pub use self::event::{
-    AGE_MAX_MS, AHEAD_MAX_MS, Candidate, Event, EventKind, Measured, Outcome, VALUE_MAX, context,
+    AGE_MAX_MS, AHEAD_MAX_MS, Action, Entry, Event, EventKind, Fact, Measured, Outcome, VALUE_MAX,
+    context,
 };
-use self::window::Window;
 use crate::definition::ExperimentName;
 use crate::rejection::ExperimentRejection;
 
-/// The maximum number of observations that wait for a write, of 16 bytes each.
-pub const PENDING_MAX: usize = 2_000_000;
+/// The maximum number of entries that wait for a write.
+pub const PENDING_MAX: usize = 1_000_000;
 const PENDING_PER_TENANT_MAX: usize = PENDING_MAX / 4;
-/// The maximum number of clients of a tenant that wait for a write.
-pub const WAITING_MAX: usize = 100_000;
-/// The maximum number of ids and units that are remembered.
-pub const REMEMBERED_MAX: usize = 4_000_000;
-/// How long the id of an event is remembered, at least, unless there are too many.
-pub const IDS_PERIOD_MS: u64 = 10 * MINUTE_MS;
-/// How long a unit is remembered, at least, unless there are too many.
-pub const UNITS_PERIOD_MS: u64 = DAY_MS;
-/// The maximum number of ids, and of units, in each half of the window of a tenant.
-const HALF_MAX: usize = 500_000;
-/// This many observations of an experiment are written as early as possible.
-const URGENT: usize = 2_000;
-/// Experiments without events are forgotten after this time.
-const IDLE_MS: u64 = 60 * 1_000;
+/// The maximum number of entries of a delivery. Their rows always fit into one write.
+pub const DELIVERY_MAX: usize = 1_000;
+/// The sustained interval of the writes of a queue. It limits the growth of the history, and
+/// leaves time for the writes of other members.
+const INTERVAL_MS: u64 = 500;
+/// The interval for a single program with a backlog, which sends one full request at a time.
+const BACKLOG_INTERVAL_MS: u64 = 50;
+/// How far writes may run ahead of their interval, so that short jobs never wait.
+const BURST_MS: u64 = 2_000 * INTERVAL_MS;
 
 /// A number that something adds to the sums of an experiment.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -84,294 +72,130 @@ pub struct Batch {
     pub observations: Vec<Observation>,
 }
 
-/// The batches of an experiment that are committed with one write. `W` wakes a waiting client.
-#[derive(Debug)]
-pub struct Flush<W> {
+impl BatchId {
+    /// The id for a sender that is any text. Digits mean the same sender as their number.
+    pub fn named(sender: &str, number: u64) -> Self {
+        Self { sender: sender.parse().unwrap_or_else(|_| xxh3_64(sender.as_bytes())), number }
+    }
+
+    /// The id of a part of a large request. Parts are committed separately, so each has a sender.
+    #[must_use]
+    pub fn part(self, index: usize) -> Self {
+        const SPREAD: u64 = 0x9e37_79b9_7f4a_7c15;
+        Self { sender: self.sender ^ (index as u64).wrapping_mul(SPREAD), ..self }
+    }
+}
+
+/// Entries of one request for one experiment, which are committed together.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Delivery {
+    pub id: BatchId,
+    pub entries: Vec<Entry>,
+}
+
+/// The experiment of a queue.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Destination {
     pub tenant: TenantId,
     pub experiment: ExperimentName,
     /// Distinguishes the experiment from earlier ones with its name.
     pub started_ms: u64,
-    pub batches: Vec<Batch>,
-    pub waiting: Vec<W>,
+}
+
+/// The deliveries that are due. `W` answers a waiting client.
+#[derive(Debug)]
+pub struct Flush<W> {
+    pub destination: Destination,
+    pub deliveries: Vec<(Delivery, W)>,
 }
 
 #[derive(Debug)]
-struct Pending<W> {
-    started_ms: u64,
-    batches: Vec<Batch>,
-    waiting: Vec<W>,
-    /// The time of the last write.
-    taken_ms: u64,
-    is_writing: bool,
-    /// The batches of the present write.
-    written: Vec<BatchId>,
-}
-
-#[derive(Debug)]
-struct Tenant<W> {
-    ids: Window,
-    units: Window,
-    experiments: BTreeMap<ExperimentName, Pending<W>>,
-    /// Those that wait for a write or are being written.
-    observations: usize,
+struct Queue<W> {
+    deliveries: Vec<(Delivery, W)>,
+    waiting_entries: usize,
+    /// The entries of the write in progress.
+    writing_entries: usize,
+    /// When the past writes would have ended at their sustained interval.
+    paced_until_ms: u64,
 }
 
 #[derive(Debug)]
 pub struct Collector<W> {
-    tenants: HashMap<TenantId, Tenant<W>>,
-    observations: usize,
-    /// The last batch of this member for events without a number.
+    queues: HashMap<Destination, Queue<W>>,
+    /// The last id that this member gave to a delivery, so that it can repeat a write.
     own: BatchId,
-}
-
-/// How often the sums of an experiment are written. Each write adds a version to the history of the tenant.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Pace {
-    /// The interval if many events arrive.
-    pub shortest_ms: u64,
-    /// The interval if few events arrive.
-    pub longest_ms: u64,
-}
-
-/// An event with what it adds to each experiment.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Observed {
-    /// The hash of the id of the event.
-    pub id: Option<u64>,
-    /// What happens to the event if it adds nothing.
-    pub otherwise: Outcome,
-    /// The number of the experiment in the list of the request, with what the event adds to it.
-    pub candidates: Vec<(usize, Candidate)>,
-}
-
-impl<W> Tenant<W> {
-    fn new() -> Self {
-        Self {
-            ids: Window::new(IDS_PERIOD_MS, HALF_MAX),
-            units: Window::new(UNITS_PERIOD_MS, HALF_MAX),
-            experiments: BTreeMap::new(),
-            observations: 0,
-        }
-    }
-
-    fn remembered(&self) -> usize {
-        self.ids.len() + self.units.len()
-    }
-
-    fn waiting(&self) -> usize {
-        let pending = self.experiments.values();
-        pending.map(|pending| pending.waiting.len()).sum()
-    }
 }
 
 impl<W> Collector<W> {
     /// `sender` is a random number of this process.
     pub fn new(sender: u64) -> Self {
-        Self { tenants: HashMap::new(), observations: 0, own: BatchId { sender, number: 0 } }
+        Self { queues: HashMap::new(), own: BatchId { sender, number: 0 } }
     }
 
-    /// Adds the events of a request. `experiments` have their names and the times of their starts. `wait` is called for each
-    /// experiment that gets a part of the batch.
-    pub fn add(
-        &mut self,
-        tenant: TenantId,
-        experiments: &[(ExperimentName, u64)],
-        events: Vec<Observed>,
-        batch: Option<BatchId>,
-        now_ms: u64,
-        mut wait: impl FnMut() -> Option<W>,
-    ) -> Result<Vec<Outcome>, ExperimentRejection> {
-        let held = self.tenants.get(&tenant);
-        for (pending, limit) in [
-            (self.observations, PENDING_MAX),
-            (held.map_or(0, |held| held.observations), PENDING_PER_TENANT_MAX),
-            (held.map_or(0, Tenant::waiting), WAITING_MAX),
-        ] {
+    /// Checks that a tenant may add the deliveries of another request.
+    pub fn check_room(&self, tenant: TenantId) -> Result<(), ExperimentRejection> {
+        let (mut of_all, mut of_tenant) = (0, 0);
+        for (destination, queue) in &self.queues {
+            let entries = queue.waiting_entries + queue.writing_entries;
+            of_all += entries;
+            if destination.tenant == tenant {
+                of_tenant += entries;
+            }
+        }
+
+        for (pending, limit) in [(of_all, PENDING_MAX), (of_tenant, PENDING_PER_TENANT_MAX)] {
             if pending >= limit {
                 return Err(ExperimentRejection::Overloaded { limit });
             }
         }
-        self.limit_remembered(now_ms);
-        let of_tenant = self.tenants.entry(tenant).or_insert_with(Tenant::new);
-        let mut found: Vec<Vec<Observation>> = vec![vec![]; experiments.len()];
-        let outcomes = events.into_iter().map(|event| {
-            if event.candidates.is_empty() {
-                return event.otherwise;
-            }
-            if event.id.is_some_and(|id| !of_tenant.ids.insert(id, now_ms)) {
-                return Outcome::Duplicate;
-            }
-            let mut outcome = Outcome::Duplicate;
-            for (experiment, candidate) in event.candidates {
-                let once = candidate.once;
-                if once.is_some_and(|hash| !of_tenant.units.insert(hash, now_ms)) {
-                    continue;
-                }
-                if let Some(found) = found.get_mut(experiment) {
-                    found.extend(candidate.observations);
-                    outcome = Outcome::Counted;
-                }
-            }
-            outcome
+        Ok(())
+    }
+
+    /// Queues 1 to [`DELIVERY_MAX`] entries.
+    pub fn add(&mut self, to: Destination, id: Option<BatchId>, entries: Vec<Entry>, client: W) {
+        let id = id.unwrap_or_else(|| {
+            self.own.number += 1;
+            self.own
         });
-        let outcomes = outcomes.collect();
-        for ((name, started_ms), observations) in experiments.iter().zip(found) {
-            let pending = of_tenant.experiments.get_mut(name);
-            // The sender of a repeated batch waits for the first attempt, which is not committed yet.
-            if let Some(pending) = pending.filter(|pending| pending.has(batch)) {
-                pending.waiting.extend(wait());
-                continue;
-            }
-            if observations.is_empty() {
-                continue;
-            }
-            let pending = of_tenant.experiments.entry(name.clone());
-            let pending = pending.or_insert_with(|| Pending::new(*started_ms));
-            if pending.started_ms > *started_ms {
-                // The experiment was removed meanwhile, and another one has its name.
-                continue;
-            }
-            let dropped = pending.begin(*started_ms);
-            of_tenant.observations =
-                of_tenant.observations.saturating_sub(dropped) + observations.len();
-            self.observations = self.observations.saturating_sub(dropped) + observations.len();
-            pending.add(batch, &mut self.own, observations);
-            pending.waiting.extend(wait());
-        }
-        Ok(outcomes)
+        let queue = self.queues.entry(to).or_insert_with(|| Queue {
+            deliveries: vec![],
+            waiting_entries: 0,
+            writing_entries: 0,
+            paced_until_ms: 0,
+        });
+        queue.waiting_entries += entries.len();
+        queue.deliveries.push((Delivery { id, entries }, client));
     }
 
-    /// Makes the tenant that remembers the most forget a half of it, if there is too much.
-    fn limit_remembered(&mut self, now_ms: u64) {
-        let total: usize = self.tenants.values().map(Tenant::remembered).sum();
-        if total < REMEMBERED_MAX {
-            return;
-        }
-        let largest = self.tenants.values_mut().max_by_key(|held| held.remembered());
-        if let Some(largest) = largest {
-            largest.ids.forget_older_half(now_ms);
-            largest.units.forget_older_half(now_ms);
-        }
-    }
+    /// Takes the due deliveries of queues without a write in progress. `now_ms` is monotonic.
+    pub fn take_due(&mut self, now_ms: u64) -> Vec<Flush<W>> {
+        self.queues.retain(|_, queue| {
+            queue.waiting_entries + queue.writing_entries > 0 || queue.paced_until_ms > now_ms
+        });
 
-    /// Takes what is due. Each experiment has one write at a time.
-    pub fn take_due(&mut self, now_ms: u64, pace: Pace) -> Vec<Flush<W>> {
         let mut due = vec![];
-        for (tenant, held) in &mut self.tenants {
-            for (name, pending) in &mut held.experiments {
-                // After a step of the clock into the past, a write is due.
-                let age_ms = now_ms.checked_sub(pending.taken_ms);
-                let is_early = age_ms.is_some_and(|age_ms| age_ms < pending.interval_ms(pace));
-                if is_early || pending.is_writing || pending.batches.is_empty() {
-                    continue;
-                }
-                pending.is_writing = true;
-                pending.taken_ms = now_ms;
-                pending.written = pending.batches.iter().map(|batch| batch.id).collect();
-                due.push(Flush {
-                    tenant: *tenant,
-                    experiment: name.clone(),
-                    started_ms: pending.started_ms,
-                    batches: std::mem::take(&mut pending.batches),
-                    waiting: std::mem::take(&mut pending.waiting),
-                });
+        for (destination, queue) in &mut self.queues {
+            let is_early = queue.paced_until_ms > now_ms + BURST_MS;
+            if is_early || queue.writing_entries > 0 || queue.deliveries.is_empty() {
+                continue;
             }
-            held.experiments.retain(|_, pending| {
-                let age_ms = now_ms.saturating_sub(pending.taken_ms);
-                let is_idle = age_ms > IDLE_MS.max(pace.longest_ms);
-                pending.is_writing || !pending.batches.is_empty() || !is_idle
-            });
+            let deliveries = std::mem::take(&mut queue.deliveries);
+            queue.writing_entries = std::mem::take(&mut queue.waiting_entries);
+
+            // A full request of an SDK has 500 to 3,000 events.
+            let is_backlog = queue.writing_entries >= 500 && deliveries.len() <= 3;
+            let interval_ms = if is_backlog { BACKLOG_INTERVAL_MS } else { INTERVAL_MS };
+            queue.paced_until_ms = queue.paced_until_ms.max(now_ms) + interval_ms;
+            due.push(Flush { destination: destination.clone(), deliveries });
         }
         due
     }
 
-    /// Ends a write. Returns the clients that began to wait for one of its batches during the write.
-    pub fn finish(
-        &mut self,
-        tenant: TenantId,
-        experiment: &ExperimentName,
-        observations: usize,
-    ) -> Vec<W> {
-        self.observations = self.observations.saturating_sub(observations);
-        let Some(held) = self.tenants.get_mut(&tenant) else {
-            return vec![];
-        };
-        held.observations = held.observations.saturating_sub(observations);
-        let Some(pending) = held.experiments.get_mut(experiment) else {
-            return vec![];
-        };
-        pending.is_writing = false;
-        pending.written.clear();
-        if pending.batches.is_empty() {
-            std::mem::take(&mut pending.waiting)
-        } else {
-            // They wait for the next write, because some of them may have a batch in it.
-            vec![]
+    /// Ends the write of a [`Flush`].
+    pub fn finish(&mut self, destination: &Destination) {
+        if let Some(queue) = self.queues.get_mut(destination) {
+            queue.writing_entries = 0;
         }
-    }
-
-    /// Forgets tenants that do not exist any more.
-    pub fn retain(&mut self, exists: impl Fn(TenantId) -> bool) {
-        self.tenants.retain(|tenant, _| exists(*tenant));
-        let observations = self.tenants.values().map(|held| held.observations);
-        self.observations = observations.sum();
-    }
-}
-
-impl<W> Pending<W> {
-    fn new(started_ms: u64) -> Self {
-        Self {
-            started_ms,
-            batches: vec![],
-            waiting: vec![],
-            taken_ms: 0,
-            is_writing: false,
-            written: vec![],
-        }
-    }
-
-    /// The number of observations that wait for the next write.
-    fn observations(&self) -> usize {
-        let batches = self.batches.iter();
-        batches.map(|batch| batch.observations.len()).sum()
-    }
-
-    fn interval_ms(&self, pace: Pace) -> u64 {
-        if self.observations() >= URGENT { pace.shortest_ms } else { pace.longest_ms }
-    }
-
-    /// Whether a batch waits for its commit.
-    fn has(&self, batch: Option<BatchId>) -> bool {
-        let waiting = self.batches.iter().map(|held| held.id);
-        let mut uncommitted = waiting.chain(self.written.iter().copied());
-        uncommitted.any(|held| Some(held) == batch)
-    }
-
-    /// Drops what belongs to an earlier experiment with the same name. Returns the number of dropped observations.
-    fn begin(&mut self, started_ms: u64) -> usize {
-        if self.started_ms == started_ms {
-            return 0;
-        }
-        let dropped = self.observations();
-        self.batches.clear();
-        self.started_ms = started_ms;
-        dropped
-    }
-
-    fn add(&mut self, batch: Option<BatchId>, own: &mut BatchId, observations: Vec<Observation>) {
-        if let Some(id) = batch {
-            self.batches.push(Batch { id, observations });
-            return;
-        }
-        // Consecutive events without a number share one.
-        if let Some(last) = self.batches.last_mut()
-            && last.id.sender == own.sender
-        {
-            last.observations.extend(observations);
-            return;
-        }
-        own.number += 1;
-        self.batches.push(Batch { id: *own, observations });
     }
 }
 

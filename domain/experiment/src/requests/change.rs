@@ -12,7 +12,7 @@ use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
 use meridian_core::reserve;
-use meridian_core::txn::Txn;
+use meridian_core::txn::{Op, Txn};
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
@@ -20,8 +20,8 @@ use super::{EXPERIMENTS_MAX, RUNNING_MAX, existing, on_experiment, on_flags};
 use crate::definition::{Definition, ExperimentName};
 use crate::flag_rule::{ChangeContext, FlagRule, RuleChange};
 use crate::rejection::ExperimentRejection;
-use crate::rows::{self, StoredExperiment};
-use crate::state::{Cause, Experiment, Phase};
+use crate::rows::{self, StoredExperiment, Table};
+use crate::state::{Assignment, Cause, Experiment, Phase};
 
 /// A request of a user.
 #[derive(Clone, Debug, PartialEq)]
@@ -74,6 +74,20 @@ fn with_experiment(
     txn
 }
 
+/// Records at the end of a running experiment that it has counted events with another assignment
+/// than at its start. Afterwards, the rule no longer shows that.
+fn note_reassignment(view: &dyn View, stored: &StoredExperiment) -> Option<Op> {
+    // An unreadable rule must not prevent a stop.
+    let StoredExperiment { name, experiment, .. } = stored;
+    let rule = FlagRule::read(view, &name.application, &experiment.definition).ok()?;
+    let start: Assignment = Table::Assignment.get(view, name, 0).ok()??;
+
+    let is_counting = experiment.phase == Phase::Running && rule.has_split(experiment);
+    let ended = Assignment { has_ended_reassigned: true, ..start };
+    (is_counting && rule.fingerprint() != start.fingerprint)
+        .then(|| Table::Assignment.put(name, 0, &ended))
+}
+
 fn guardrails<'w>(name: &'w ExperimentName, definition: &'w Definition) -> Work<'w> {
     Work::Experiment(&name.application, name.name(), &definition.environment)
 }
@@ -89,6 +103,19 @@ pub fn orphans(view: &dyn View) -> Result<Vec<Orphan>, Rejection> {
         }
     }
     Ok(found)
+}
+
+/// Checks that another experiment may run.
+fn check_running(view: &dyn View) -> Result<(), Rejection> {
+    let all = rows::read_all(view, None)?;
+    if all.iter().filter(|it| it.experiment.phase == Phase::Running).count() >= RUNNING_MAX {
+        return Err(ExperimentRejection::TooMany {
+            what: "running experiments",
+            limit: RUNNING_MAX,
+        }
+        .into());
+    }
+    Ok(())
 }
 
 impl ChangeExperiment {
@@ -143,44 +170,40 @@ impl ChangeExperiment {
             ));
         }
         experiment.start(name, call.now_ms)?;
-        self.check_running(view, &experiment.definition)?;
+        check_running(view)?;
+        self.check_rule_is_free(view, &experiment)?;
         let definition = experiment.definition.clone();
         let rule = FlagRule::read(view, &name.application, &definition)?;
         // The split may have changed since the experiment was created.
         (experiment.arms, experiment.unit) = rule.arms()?;
         let reason = format!("start of the experiment {name}");
-        let txn = rule.change(call, RuleChange::Enable, self.context(&reason))?;
+        let assignment =
+            Assignment { fingerprint: rule.fingerprint(), has_ended_reassigned: false };
+        let mut txn = rule.change(call, RuleChange::Enable, self.context(&reason))?;
+        txn.success.push(Table::Assignment.put(name, 0, &assignment));
         Ok(with_experiment(txn, name, before.revision, &experiment))
     }
 
-    /// Checks the number of running experiments, and that no other one uses the rule.
-    fn check_running(&self, view: &dyn View, definition: &Definition) -> Result<(), Rejection> {
-        let all = rows::read_all(view, None)?;
-        let running = all.iter().filter(|it| it.experiment.phase == Phase::Running);
-        if running.clone().count() >= RUNNING_MAX {
-            return Err(ExperimentRejection::TooMany {
-                what: "running experiments",
-                limit: RUNNING_MAX,
+    /// Checks that no other experiment runs with the rule, and that no later one has decided it.
+    fn check_rule_is_free(&self, view: &dyn View, own: &Experiment) -> Result<(), Rejection> {
+        for other in rows::read_others_of_rule(view, &self.name, &own.definition)? {
+            let Experiment { phase, started_ms, .. } = other.experiment;
+            if phase == Phase::Running {
+                return Err(ExperimentRejection::RuleInUse { name: other.name.to_string() }.into());
             }
-            .into());
-        }
-        let rule = |of: &Definition| (of.environment.clone(), of.flag.clone(), of.rule.clone());
-        let mut same = running.filter(|it| {
-            it.name.application == self.name.application
-                && rule(&it.experiment.definition) == rule(definition)
-        });
-        if let Some(other) = same.next() {
-            let name = other.name.to_string();
-            return Err(ExperimentRejection::RuleInUse { name }.into());
+            if phase == Phase::Decided && started_ms > own.started_ms {
+                let name = self.name.to_string();
+                return Err(ExperimentRejection::Phase { name, phase: "superseded" }.into());
+            }
         }
         Ok(())
     }
 
     fn stop(&self, call: Call<'_>, keeps_rule: bool) -> Result<Txn, Rejection> {
         let (name, before) = (&self.name, existing(call.view, &self.name)?);
-        let mut experiment = before.experiment;
+        let mut experiment = before.experiment.clone();
         experiment.stop(name, Cause::User, call.now_ms)?;
-        let txn = if keeps_rule {
+        let mut txn = if keeps_rule {
             Txn::guarded(vec![], vec![])
         } else {
             let (application, definition) = (&name.application, &experiment.definition);
@@ -188,22 +211,25 @@ impl ChangeExperiment {
             let by = self.context(&reason);
             FlagRule::disable(call, application, definition, by)?
         };
+        txn.success.extend(note_reassignment(call.view, &before));
         Ok(with_experiment(txn, name, before.revision, &experiment))
     }
 
     fn decide(&self, call: Call<'_>, variant: &str, keeps_rule: bool) -> Result<Txn, Rejection> {
         let view = call.view;
         let (name, before) = (&self.name, existing(view, &self.name)?);
-        let mut experiment = before.experiment;
+        let mut experiment = before.experiment.clone();
         experiment.decide(name, variant, call.now_ms)?;
-        let txn = if keeps_rule {
+        let mut txn = if keeps_rule {
             Txn::guarded(vec![], vec![])
         } else {
+            self.check_rule_is_free(view, &experiment)?;
             let reason = format!("decision of the experiment {name}");
             let rule = FlagRule::read(view, &name.application, &experiment.definition)?;
             let serve = RuleChange::Serve(variant);
             rule.change(call, serve, self.context(&reason))?
         };
+        txn.success.extend(note_reassignment(call.view, &before));
         Ok(with_experiment(txn, name, before.revision, &experiment))
     }
 
@@ -300,13 +326,14 @@ impl LeaderWrite for HaltExperiment {
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let view = call.view;
         let (name, before) = (&self.name, existing(view, &self.name)?);
-        let mut experiment = before.experiment;
+        let mut experiment = before.experiment.clone();
         if experiment.started_ms != self.started_ms {
             let name = name.to_string();
             return Err(ExperimentRejection::NotFound { name }.into());
         }
         // Somebody has decided meanwhile what users get, for example one variant for everybody.
-        if !FlagRule::has_split(view, &name.application, &experiment)? {
+        let rule = FlagRule::find(view, &name.application, &experiment.definition)?;
+        if !rule.is_some_and(|rule| rule.has_split(&experiment)) {
             let phase = "paused, because the split of its rule has changed";
             return Err(ExperimentRejection::Phase { name: name.to_string(), phase }.into());
         }
@@ -321,7 +348,8 @@ impl LeaderWrite for HaltExperiment {
             reason: &reason,
             bypasses_approval: definition.bypasses_approval,
         };
-        let txn = FlagRule::disable(call, &name.application, definition, context)?;
+        let mut txn = FlagRule::disable(call, &name.application, definition, context)?;
+        txn.success.extend(note_reassignment(call.view, &before));
         Ok(with_experiment(txn, name, before.revision, &experiment))
     }
 }

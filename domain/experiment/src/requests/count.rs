@@ -1,6 +1,6 @@
-//! Adds the batches of a member to the sums of an experiment, with one write.
+//! Adds the deliveries of a member to the sums of an experiment, with one write.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use meridian_access::description::Description;
 use meridian_access::request::{Call, LeaderWrite};
@@ -9,18 +9,32 @@ use meridian_core::txn::Txn;
 use meridian_core::view::View;
 
 use super::existing;
-use crate::collect::Batch;
+use crate::collect::{Delivery, Outcome};
 use crate::definition::ExperimentName;
+use crate::ledger;
 use crate::rejection::ExperimentRejection;
-use crate::rows;
 
-/// Only for the cluster itself. It can be repeated: a batch that is already part of the sums changes nothing.
-#[derive(Clone, Debug, PartialEq)]
+/// Only for the cluster itself. It can be repeated: a delivery that is already part of the sums changes nothing.
+#[derive(Clone, Debug)]
 pub struct CountEvents {
     pub name: ExperimentName,
     /// Distinguishes the experiment from earlier ones with its name.
     pub started_ms: u64,
-    pub batches: Arc<[Batch]>,
+    pub deliveries: Arc<[Delivery]>,
+    /// Those of the last plan. The state after the write does not show which entries were new.
+    outcomes: Arc<Mutex<Vec<Vec<Outcome>>>>,
+}
+
+impl CountEvents {
+    pub fn new(name: ExperimentName, started_ms: u64, deliveries: Arc<[Delivery]>) -> Self {
+        Self { name, started_ms, deliveries, outcomes: Arc::default() }
+    }
+
+    /// After the write of this value or a clone: the outcomes of the first deliveries. The others did
+    /// not fit, and need another write.
+    pub fn take_outcomes(&self) -> Vec<Vec<Outcome>> {
+        std::mem::take(&mut self.outcomes.lock().unwrap_or_else(PoisonError::into_inner))
+    }
 }
 
 impl LeaderWrite for CountEvents {
@@ -41,18 +55,9 @@ impl LeaderWrite for CountEvents {
             let name = name.to_string();
             return Err(ExperimentRejection::NotFound { name }.into());
         }
-        let (mut sums, revision) = rows::read_sums(call.view, name, &stored.experiment)?;
-        let mut is_changed = false;
-        for batch in self.batches.iter() {
-            is_changed |= sums.add(batch);
-        }
-        if !is_changed {
-            return Ok(Txn::default());
-        }
-        let guards = vec![
-            rows::experiment_unchanged(name, stored.revision),
-            rows::sums_unchanged(name, revision),
-        ];
-        Ok(Txn::guarded(guards, vec![rows::put_sums(name, &sums)]))
+
+        let (txn, outcomes) = ledger::count(call.view, &stored, &self.deliveries)?;
+        *self.outcomes.lock().unwrap_or_else(PoisonError::into_inner) = outcomes;
+        Ok(txn)
     }
 }

@@ -31,7 +31,7 @@ use crate::rows::{self, StoredExperiment};
 
 /// The maximum number of experiments of a tenant.
 pub const EXPERIMENTS_MAX: usize = 1_000;
-/// The maximum number of them that run at the same time. Each has a write per second.
+/// The maximum number of them that run at the same time. Each has its own writes.
 pub const RUNNING_MAX: usize = 100;
 
 /// Requires a verb on the flags of an application in an environment.

@@ -18,9 +18,9 @@ use super::{existing, on_experiment, on_flags};
 use crate::definition::ExperimentName;
 use crate::flag_rule::{FlagRule, document};
 use crate::report::Report;
-use crate::rows::{self, StoredExperiment};
-use crate::state::{Experiment, Phase};
-use crate::sums::Sums;
+use crate::rows::{self, Counts, StoredExperiment, Table};
+use crate::state::{Assignment, Cause, Experiment, Phase};
+use crate::warning::Warning;
 
 /// Reads an experiment with its report.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,19 +59,50 @@ pub struct Violation {
     pub variant: Box<str>,
 }
 
-/// The results of an experiment. Nothing is decided while its rule has another split than at the start.
+/// The results of an experiment, with the warnings about its rule and its events.
 fn report(
     view: &dyn View,
     name: &ExperimentName,
     experiment: &Experiment,
-    sums: &Sums,
+    counts: &Counts,
 ) -> Result<Report, Rejection> {
-    let report = Report::new(experiment, sums);
-    if experiment.phase != Phase::Running {
-        return Ok(report);
+    let (definition, mut warnings) = (&experiment.definition, vec![]);
+    let start: Option<Assignment> = Table::Assignment.get(view, name, 0)?;
+    if start.is_some_and(|start| start.has_ended_reassigned) {
+        warnings.push(Warning::Reassigned);
     }
-    let has_split = FlagRule::has_split(view, &name.application, experiment)?;
-    Ok(if has_split { report } else { report.with_changed_split() })
+
+    let rule = || FlagRule::find(view, &name.application, definition);
+    match experiment.phase {
+        Phase::Running => match rule()?.filter(|rule| rule.has_split(experiment)) {
+            Some(rule) => {
+                if start.is_some_and(|start| start.fingerprint != rule.fingerprint()) {
+                    warnings.push(Warning::Reassigned);
+                }
+                warnings.extend(rule.obstacles());
+            }
+            None => warnings.push(Warning::ChangedSplit),
+        },
+        // The results stay readable whatever happens to the flags later.
+        Phase::Decided => warnings.extend(rule().iter().flatten().flat_map(FlagRule::obstacles)),
+        Phase::Draft | Phase::Stopped => {}
+    }
+
+    if let Some(Cause::Guardrail { metric, variant }) = &experiment.cause
+        && experiment.decision.as_ref() == Some(variant)
+    {
+        warnings.push(Warning::HarmfulDecision { metric: metric.clone() });
+    }
+    warnings.extend(Warning::of_counts(experiment, &counts.sums, &counts.tally));
+
+    for other in rows::read_others_of_rule(view, name, definition)? {
+        let is_earlier = other.experiment.started_ms < experiment.started_ms;
+        if is_earlier && start.is_some() && start == Table::Assignment.get(view, &other.name, 0)? {
+            warnings.push(Warning::SameAssignment { earlier: other.name.to_string() });
+            break;
+        }
+    }
+    Ok(Report::with_warnings(experiment, &counts.sums, warnings))
 }
 
 impl Read for ReadExperiment {
@@ -85,8 +116,8 @@ impl Read for ReadExperiment {
     fn answer(&self, call: Call<'_>) -> Result<ReportedExperiment, Rejection> {
         let view = call.view;
         let stored = existing(view, &self.0)?;
-        let (sums, _) = rows::read_sums(view, &self.0, &stored.experiment)?;
-        let report = report(view, &self.0, &stored.experiment, &sums)?;
+        let counts = rows::read_counts(view, &self.0, &stored.experiment)?;
+        let report = report(view, &self.0, &stored.experiment, &counts)?;
         Ok(ReportedExperiment { stored, report })
     }
 }
@@ -154,15 +185,15 @@ impl Read for Violations {
                 continue;
             }
             // A damaged row must not protect the others from their guardrails.
-            let Ok((sums, _)) = rows::read_sums(view, &name, &experiment) else {
+            let Ok(counts) = rows::read_counts(view, &name, &experiment) else {
                 continue;
             };
-            if Report::new(&experiment, &sums).violation(&experiment).is_none() {
+            if Report::new(&experiment, &counts.sums).violation(&experiment).is_none() {
                 continue;
             }
             // The rule is read only now, because a report is needed every two seconds. A changed split also decides what users get:
             // the leader must not disable the rule.
-            let Ok(report) = report(view, &name, &experiment, &sums) else {
+            let Ok(report) = report(view, &name, &experiment, &counts) else {
                 continue;
             };
             if let Some((metric, variant)) = report.violation(&experiment) {

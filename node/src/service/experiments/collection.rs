@@ -3,12 +3,10 @@
 //! ```text
 //!   events -> permission, flags, experiments -> evaluated -> Collector -> CountEvents, repeated until it is committed
 //!                                                                            |
-//!                                                  clients with numbered batches wait for it
+//!                                                                    clients wait for it
 //! ```
-//!
-//! An experiment has at most one write per second, from all members together, and fewer if there are few events. In a cluster
-//! with more than five members each of them writes every five seconds, because clients do not wait longer.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,7 +15,7 @@ use meridian_data_plane::service::flags::Placement;
 use meridian_data_plane::service::flags::compiled::{CompiledSets, SetName};
 use meridian_domain::config::name::{Application, Environment};
 use meridian_domain::experiment::collect::{
-    Batch, BatchId, Collector, Event, Flush, Measured, Observed, Outcome, Pace,
+    BatchId, Collector, DELIVERY_MAX, Delivery, Destination, Entry, Event, Flush, Measured, Outcome,
 };
 use meridian_domain::experiment::{
     CountEvents, Experiment, ExperimentName, ExperimentRejection, TrackedExperiments,
@@ -26,7 +24,6 @@ use meridian_domain::flags::FlagSet;
 use meridian_domain::intent::Intent;
 use meridian_domain::name::TenantId;
 use meridian_domain::rejection::Rejection;
-use meridian_domain::view::ClusterView as _;
 use meridian_flagd::Flags;
 use meridian_member::authn::unix_ms;
 use meridian_member::jobs::Job;
@@ -36,8 +33,9 @@ use meridian_member::status::RequestError;
 use meridian_member::threads::at_low_priority;
 use meridian_raft::unavailable::{Delay, Unavailable};
 use parking_lot::Mutex;
-use tokio::sync::oneshot;
+use tokio::sync::{Notify, oneshot};
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::metrics;
@@ -60,16 +58,14 @@ const LIGHT_EVENTS_MAX: usize = 200;
 const STEPS_PER_EVENT: u64 = 100;
 /// How often due writes are looked for.
 const TICK: Duration = Duration::from_millis(100);
-/// The shortest interval of the writes of an experiment, from all members together.
-const INTERVAL_MS: u64 = 1_000;
-/// The interval of the writes of one member if there are few events. Clients with numbered batches wait for it.
-const QUIET_INTERVAL_MS: u64 = 5_000;
+/// A write is offered no further delivery once it has this many entries.
+const WRITE_ENTRIES: usize = 10_000;
 /// Pause before a failed write is repeated.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// How long the last writes of a member that stops may take.
 const LAST_WRITES: Duration = Duration::from_secs(2);
 
-type Waker = oneshot::Sender<()>;
+type Waker = oneshot::Sender<Vec<Outcome>>;
 type Running = Vec<(ExperimentName, Arc<Experiment>)>;
 
 /// Runs work whose duration depends on the number of events.
@@ -84,14 +80,26 @@ pub struct Report {
     /// The flags of this region and these labels decide the variant of a user.
     pub placement: Placement,
     pub events: Vec<Event>,
-    /// The number of the request, if the sender numbers them. Then the answer waits until the events are committed.
+    /// The number of the request, if the sender numbers them.
     pub batch: Option<BatchId>,
+}
+
+/// The entries of a part of a request for one experiment.
+struct Part {
+    destination: Destination,
+    id: Option<BatchId>,
+    entries: Vec<Entry>,
+    /// The position of each entry's event in the request.
+    positions: Vec<usize>,
 }
 
 pub struct Collection {
     pipeline: Arc<Pipeline>,
     sets: CompiledSets,
     collector: Mutex<Collector<Waker>>,
+    /// Signals that a write may be due.
+    changed: Notify,
+    created: Instant,
 }
 
 impl Collection {
@@ -99,11 +107,13 @@ impl Collection {
         Self {
             sets: CompiledSets::uncounted(Arc::clone(&pipeline)),
             collector: Mutex::new(Collector::new(rand::random())),
+            changed: Notify::new(),
+            created: Instant::now(),
             pipeline,
         }
     }
 
-    /// Counts events. Returns what happened to each of them.
+    /// Counts events. Returns the outcome of each one when all are committed.
     pub async fn count(
         &self,
         ctx: &RequestContext,
@@ -113,7 +123,8 @@ impl Collection {
             application: report.application.clone(),
             environment: report.environment.clone(),
         };
-        let experiments = self.pipeline.read(ctx, &read, Consistency::Serializable);
+        // A member that lags would discard the first events of an experiment.
+        let experiments = self.pipeline.read(ctx, &read, Consistency::Linearizable);
         let experiments = experiments.await?.content;
         check(&report.events)?;
         if experiments.is_empty() {
@@ -124,18 +135,34 @@ impl Collection {
         let flags = self.flags(ctx, &report).await?;
         let steps = check_steps(&report.events, &experiments, flags.set())?;
         let tenant = self.pipeline.tenant(ctx).await?.id();
-        let batch = report.batch;
+
         let work = report.events.len().max((steps / STEPS_PER_EVENT) as usize);
-        let observe = || observe(report, &experiments, flags.set(), unix_ms());
-        let observed = if work > LIGHT_EVENTS_MAX {
+        let observe = || observe(&report, tenant, &experiments, flags.set(), unix_ms());
+        let (mut outcomes, parts) = if work > LIGHT_EVENTS_MAX {
             self.pipeline.at_low_priority(ctx, LongWork::Reads, observe).await?
         } else {
             observe()
         };
-        let (outcomes, waiting) = self.add(tenant, &experiments, observed, batch)?;
-        for committed in waiting {
+
+        let mut waiting = vec![];
+        {
+            let mut collector = self.collector.lock();
+            collector.check_room(tenant)?;
+            for Part { destination, id, entries, positions } in parts {
+                let (waker, committed) = oneshot::channel();
+                collector.add(destination, id, entries, waker);
+                waiting.push((positions, committed));
+            }
+        }
+        self.changed.notify_one();
+
+        for (positions, committed) in waiting {
             match tokio::time::timeout_at(ctx.deadline, committed).await {
-                Ok(Ok(())) => {}
+                Ok(Ok(found)) => {
+                    for (at, outcome) in positions.into_iter().zip(found) {
+                        merge(&mut outcomes, at, outcome);
+                    }
+                }
                 Ok(Err(_)) => return Err(Unavailable::Stopped.into()),
                 Err(_) => return Err(ctx.unavailable(Unavailable::TimedOut(Delay::Plain))),
             }
@@ -162,49 +189,19 @@ impl Collection {
         })
     }
 
-    /// Adds evaluated events to the collector. Not at a low priority, because others would wait for the lock.
-    fn add(
-        &self,
-        tenant: TenantId,
-        experiments: &Running,
-        events: Vec<Observed>,
-        batch: Option<BatchId>,
-    ) -> Result<(Vec<Outcome>, Vec<oneshot::Receiver<()>>), Rejection> {
-        let names = experiments.iter();
-        let names = names.map(|(name, experiment)| (name.clone(), experiment.started_ms));
-        let names: Vec<(ExperimentName, u64)> = names.collect();
-        let mut waiting = vec![];
-        let wait = || {
-            batch?;
-            let (waker, committed) = oneshot::channel();
-            waiting.push(committed);
-            Some(waker)
-        };
-        let mut collector = self.collector.lock();
-        let outcomes = collector.add(tenant, &names, events, batch, unix_ms(), wait)?;
-        Ok((outcomes, waiting))
-    }
-
-    fn pace(&self) -> Pace {
-        let members = self.pipeline.store.cluster().members().len().max(1) as u64;
-        Pace {
-            shortest_ms: QUIET_INTERVAL_MS.min(members * INTERVAL_MS),
-            longest_ms: QUIET_INTERVAL_MS,
-        }
-    }
-
     /// Commits the collected events until `stop` is cancelled, and what is left at the end.
     pub async fn run(self: Arc<Self>, stop: CancellationToken) {
         let mut writes = JoinSet::new();
-        while stop.run_until_cancelled(tokio::time::sleep(TICK)).await.is_some() {
-            self.begin_writes(self.pace(), &mut writes);
+        let next = || tokio::time::timeout(TICK, self.changed.notified());
+        while stop.run_until_cancelled(next()).await.is_some() {
+            self.begin_writes(&mut writes);
             while writes.try_join_next().is_some() {}
         }
         let last = async {
             // Events that arrived during a write need another one.
-            self.begin_writes(Pace::default(), &mut writes);
+            self.begin_writes(&mut writes);
             while writes.join_next().await.is_some() {
-                self.begin_writes(Pace::default(), &mut writes);
+                self.begin_writes(&mut writes);
             }
         };
         if tokio::time::timeout(LAST_WRITES, last).await.is_err() {
@@ -212,35 +209,49 @@ impl Collection {
         }
     }
 
-    fn begin_writes(self: &Arc<Self>, pace: Pace, writes: &mut JoinSet<()>) {
-        let due = {
-            let mut collector = self.collector.lock();
-            collector.retain(|tenant| self.pipeline.store.tenant(tenant).is_some());
-            collector.take_due(unix_ms(), pace)
-        };
+    fn begin_writes(self: &Arc<Self>, writes: &mut JoinSet<()>) {
+        let due = self.collector.lock().take_due(self.created.elapsed().as_millis() as u64);
         for flush in due {
             writes.spawn(Arc::clone(self).write(flush).boxed());
         }
     }
 
-    /// Writes batches until they are committed, or their experiment does not exist any more.
+    /// Commits deliveries in their order, and answers their clients.
     async fn write(self: Arc<Self>, flush: Flush<Waker>) {
-        let (tenant_id, name) = (flush.tenant, flush.experiment);
-        let observations = flush.batches.iter().map(|batch| batch.observations.len());
-        let observations = observations.sum();
-        let batches: Arc<[Batch]> = flush.batches.into();
-        while let Some(tenant) = self.pipeline.store.tenant(tenant_id) {
+        let mut left = VecDeque::from(flush.deliveries);
+        while !left.is_empty() {
+            let mut entries = 0;
+            let offered = left.iter().map(|(delivery, _)| delivery).take_while(|delivery| {
+                let has_room = entries < WRITE_ENTRIES;
+                entries += delivery.entries.len();
+                has_room
+            });
+            let offered = offered.cloned().collect();
+
+            for outcomes in self.commit(&flush.destination, offered).await {
+                if let Some((_, waker)) = left.pop_front() {
+                    // A client that no longer waits sends its events again.
+                    let _ = waker.send(outcomes);
+                }
+            }
+        }
+
+        self.collector.lock().finish(&flush.destination);
+        self.changed.notify_one();
+    }
+
+    /// Repeats a write until it is committed, or its experiment does not exist any more. Returns the
+    /// outcomes of the first deliveries, at least of one.
+    async fn commit(&self, to: &Destination, deliveries: Arc<[Delivery]>) -> Vec<Vec<Outcome>> {
+        let name = &to.experiment;
+        let count = CountEvents::new(name.clone(), to.started_ms, deliveries);
+        while let Some(tenant) = self.pipeline.store.tenant(to.tenant) {
             let tenant = tenant.record().name.clone();
-            let count = CountEvents {
-                name: name.clone(),
-                started_ms: flush.started_ms,
-                batches: Arc::clone(&batches),
-            };
             let ctx = self.pipeline.system_context(tenant.clone());
-            match self.pipeline.write(&ctx, Intent::feature(count)).await {
+            match self.pipeline.write(&ctx, Intent::feature(count.clone())).await {
                 Ok(_) => {
                     self.pipeline.jobs.clear(&JOB, &format!("{tenant}/{name}"));
-                    break;
+                    return count.take_outcomes();
                 }
                 Err(RequestError::Rejection(rejection)) if is_missing(&rejection) => break,
                 Err(error) => {
@@ -249,13 +260,7 @@ impl Collection {
                 }
             }
         }
-        let mut collector = self.collector.lock();
-        let others = collector.finish(tenant_id, &name, observations);
-        drop(collector);
-        for waker in flush.waiting.into_iter().chain(others) {
-            // A client that no longer waits sends the batch again.
-            let _ = waker.send(());
-        }
+        count.deliveries.iter().map(|lost| vec![Outcome::Finished; lost.entries.len()]).collect()
     }
 }
 
@@ -291,22 +296,44 @@ fn check_steps(events: &[Event], experiments: &Running, flags: &FlagSet) -> Resu
     Err(ExperimentRejection::Invalid { what }.into())
 }
 
-/// What each event adds to the experiments of its application.
-fn observe(report: Report, experiments: &Running, flags: &FlagSet, now_ms: u64) -> Vec<Observed> {
-    let measured = experiments.iter();
-    let measured = measured.map(|(name, experiment)| Measured::new(name, experiment, flags));
-    let measured: Vec<Measured<'_>> = measured.collect();
-    let events = report.events.into_iter().map(|event| {
-        let mut otherwise = Outcome::Unassigned;
-        let mut candidates = vec![];
-        for (at, measured) in measured.iter().enumerate() {
-            match event.observe(measured, now_ms) {
-                Ok(found) => candidates.extend(found.into_iter().map(|candidate| (at, candidate))),
-                Err(Outcome::Unassigned) => {}
-                Err(outcome) => otherwise = outcome,
+/// An event that concerns several experiments has the first of their outcomes.
+fn merge(outcomes: &mut [Outcome], at: usize, outcome: Outcome) {
+    if let Some(known) = outcomes.get_mut(at) {
+        *known = outcome.min(*known);
+    }
+}
+
+/// Returns the outcomes that are known without a ledger, and the entries for the ledgers.
+fn observe(
+    report: &Report,
+    tenant: TenantId,
+    experiments: &Running,
+    flags: &FlagSet,
+    now_ms: u64,
+) -> (Vec<Outcome>, Vec<Part>) {
+    let (mut outcomes, mut parts) = (vec![Outcome::Unassigned; report.events.len()], vec![]);
+    for (name, experiment) in experiments {
+        let measured = Measured::new(name, experiment, flags);
+        let destination =
+            Destination { tenant, experiment: name.clone(), started_ms: experiment.started_ms };
+
+        // Divided by position, so that a repeated request has the same parts.
+        for (index, events) in report.events.chunks(DELIVERY_MAX).enumerate() {
+            let (mut entries, mut positions) = (vec![], vec![]);
+            for (event, at) in events.iter().zip(index * DELIVERY_MAX..) {
+                match event.observe(&measured, now_ms) {
+                    Ok(entry) => {
+                        entries.push(entry);
+                        positions.push(at);
+                    }
+                    Err(outcome) => merge(&mut outcomes, at, outcome),
+                }
+            }
+            if !entries.is_empty() {
+                let id = report.batch.map(|batch| batch.part(index));
+                parts.push(Part { destination: destination.clone(), id, entries, positions });
             }
         }
-        Observed { id: event.id_hash(&report.application), otherwise, candidates }
-    });
-    events.collect()
+    }
+    (outcomes, parts)
 }

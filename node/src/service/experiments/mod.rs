@@ -1,7 +1,7 @@
 //! The experiment service, and the events that it counts.
 //!
 //! ```text
-//!   gRPC, REST            --events--> [`collection`] --one write per second and experiment--> sums
+//!   gRPC, REST            --events--> [`collection`] --------one write for many requests----> sums
 //!   OFREP ([`tracking`])  --events-->      |                                                   |
 //!                                     any member                          leader: [`guardrails`] <--'
 //! ```

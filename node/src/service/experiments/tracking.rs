@@ -5,7 +5,7 @@
 //! ```
 //!
 //! The protocol does not define this path yet. An event has the parameters of OpenFeature's function `track`: name, context and
-//! details. An exposure has the name of a flag instead. The answer does not wait until the events are committed.
+//! details. An exposure has the name of a flag instead. The answer waits until the events are committed.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ use meridian_data_plane::service::caller::HttpCallers;
 use meridian_data_plane::service::flags::Placement;
 use meridian_data_plane::service::rest::read_body_up_to;
 use meridian_domain::experiment::ExperimentRejection;
-use meridian_domain::experiment::collect::{Event, EventKind, Outcome};
+use meridian_domain::experiment::collect::{BatchId, Event, EventKind, Outcome};
 use meridian_domain::flags::Context;
 use meridian_member::status::problem::Problem;
 use serde::Deserialize;
@@ -52,11 +52,16 @@ pub fn router(events: &Arc<Collection>, callers: &HttpCallers) -> Router {
 #[serde(default, rename_all = "camelCase")]
 struct TrackedEvent {
     events: Option<Vec<TrackedEvent>>,
+    /// With `number`, identifies a request that may be repeated: a text or a number.
+    sender: Option<Value>,
+    number: Option<u64>,
     id: String,
     /// The name of the event.
     name: String,
     /// The flag whose variant the user has seen.
     flag: String,
+    /// The variant that the program got from a split; empty: it got none.
+    variant: Option<Box<str>>,
     context: Map<String, Value>,
     details: Details,
     /// In milliseconds since 1970-01-01T00:00:00Z; zero: now.
@@ -125,12 +130,13 @@ impl Tracking {
         let (ctx, login) = self.callers.context(&head, "x-api-key").await?;
         let (application, environment) = place(application, environment)?;
         let body = body?;
+        let (events, batch) = work_on(body.len() / EVENT_BYTES, || read_events(&body))?;
         let report = Report {
             placement: Placement::read(head.uri.query(), &head.headers)?,
             application,
             environment,
-            events: work_on(body.len() / EVENT_BYTES, || read_events(&body))?,
-            batch: None,
+            events,
+            batch,
         };
         let counted = self.events.count(&ctx, report).await;
         let counted = counted.map_err(Problem::from);
@@ -139,15 +145,26 @@ impl Tracking {
     }
 }
 
-fn read_events(body: &[u8]) -> Result<Vec<Event>, Problem> {
+fn read_events(body: &[u8]) -> Result<(Vec<Event>, Option<BatchId>), Problem> {
     let mut body: TrackedEvent = serde_json::from_slice(body).map_err(invalid)?;
+    let batch = match (&body.sender, body.number) {
+        (None, None) => None,
+        (Some(Value::String(sender)), Some(number)) => Some(BatchId::named(sender, number)),
+        (Some(Value::Number(sender)), Some(number)) => {
+            Some(BatchId::named(&sender.to_string(), number))
+        }
+        _ => return Err(invalid("a numbered request needs a `sender` and a `number`")),
+    };
+
     let events = body.events.take().unwrap_or_else(|| vec![body]);
-    events.into_iter().map(read_event).collect()
+    let events = events.into_iter().map(read_event).collect::<Result<_, _>>()?;
+    // As in gRPC, the sender zero does not number its requests.
+    Ok((events, batch.filter(|batch| batch.sender != 0)))
 }
 
 fn read_event(event: TrackedEvent) -> Result<Event, Problem> {
     let kind = match (event.flag.is_empty(), event.name.is_empty()) {
-        (false, true) => EventKind::Exposure { flag: event.flag.into() },
+        (false, true) => EventKind::Exposure { flag: event.flag.into(), variant: event.variant },
         (true, false) => EventKind::Tracked {
             name: event.name.into(),
             value: event.details.value.unwrap_or(1.0),

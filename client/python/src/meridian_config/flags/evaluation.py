@@ -2,6 +2,7 @@
 
 import asyncio
 import concurrent.futures
+import contextlib
 import threading
 import time
 from collections.abc import Callable
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 _DENIED_PAUSE_SECONDS = 1.0
+_DEFAULTED_MAX = 10_000
 
 
 class Flags:
@@ -47,6 +49,8 @@ class Flags:
         self._opening = threading.Lock()
         # Until when the last definitions answer without asking whether the permission is back.
         self._denied_until = 0.0
+        # The flags and users whose last evaluation has ended with the program's default.
+        self._defaulted: set[tuple[str, str | None]] = set()
 
     @classmethod
     def of(cls, session: "Session", address: Address, cache: str) -> "Flags":
@@ -81,6 +85,8 @@ class Flags:
             result = self._after_failure(name, context, error)
         if result.error:
             self._mistakes.warn(name, result.details)
+        if result.error or self._defaulted:
+            self._note_default(name, given, bool(result.error))
         return result
 
     async def evaluate_async(self, name: str, given: object) -> Result:
@@ -100,7 +106,33 @@ class Flags:
             result = self._after_failure(name, context, error)
         if result.error:
             self._mistakes.warn(name, result.details)
+        if result.error or self._defaulted:
+            self._note_default(name, given, bool(result.error))
         return result
+
+    def expose(self, name: str, given: object) -> None:
+        """Reports an exposure with the variant that this program serves, unless only members know it."""
+        event = {"flag": name}
+        definitions = self.definitions.held.value
+        # `tracking` warns about an invalid context.
+        with contextlib.suppress(InvalidContext):
+            context = as_context(given)
+            if (name, key_text(context.get(TARGETING_KEY))) in self._defaulted:
+                event["variant"] = ""
+            elif definitions is not None and (result := definitions.evaluate(name, context)):
+                event["variant"] = result.variant if result.reason in ("SPLIT", "TARGETING_MATCH") else ""
+        self.tracking.add(event, given)
+
+    def _note_default(self, name: str, given: object, is_default: bool) -> None:
+        """The definitions may arrive between an evaluation and its exposure."""
+        with contextlib.suppress(InvalidContext):
+            use = name, key_text(as_context(given).get(TARGETING_KEY))
+            if not is_default:
+                self._defaulted.discard(use)
+                return
+            if len(self._defaulted) >= _DEFAULTED_MAX:
+                self._defaulted.clear()
+            self._defaulted.add(use)
 
     def values(self, given: object) -> dict[str, Any]:
         """The values of all flags, with at most one request. Nothing is counted."""
@@ -137,22 +169,23 @@ class Flags:
 
     def value(self, name: str, default: T, context: object) -> T:
         try:
-            return self._value(name, default, self.evaluate(name, context))
+            return self._value(name, default, context, self.evaluate(name, context))
         except MeridianError as error:
-            return self._value(name, default, failed(error))
+            return self._value(name, default, context, failed(error))
 
     async def value_async(self, name: str, default: T, context: object) -> T:
         try:
-            return self._value(name, default, await self.evaluate_async(name, context))
+            return self._value(name, default, context, await self.evaluate_async(name, context))
         except MeridianError as error:
-            return self._value(name, default, failed(error))
+            return self._value(name, default, context, failed(error))
 
-    def _value(self, name: str, default: T, result: Result) -> T:
+    def _value(self, name: str, default: T, context: object, result: Result) -> T:
         value: Any = None if result.value is NO_VALUE else result.typed(type(default))
         if value is not None:
             typed: T = value
             return typed
         if result.error or result.value is not NO_VALUE:
+            self._note_default(name, context, True)
             problem = result.details or f"its value is no {type(default).__name__}"
             self._mistakes.warn(name, f"it has the program's default: {problem}")
         return default
@@ -184,6 +217,7 @@ class Flags:
         if isinstance(error, PermissionDenied):
             self._denied_until = time.monotonic() + _DENIED_PAUSE_SECONDS
         if definitions is None or (result := definitions.evaluate(name, context)) is None:
+            self._note_default(name, context, True)
             raise error
         result.count()
         return result

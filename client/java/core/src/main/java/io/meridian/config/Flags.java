@@ -7,6 +7,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
@@ -19,6 +20,7 @@ import java.util.function.Supplier;
  * with the same definitions has the reason {@code STALE}. Safe for use by several threads.
  */
 public final class Flags {
+  private static final int DEFAULTED_MAX = 10_000;
   private static final String NOT_FOUND = "FLAG_NOT_FOUND";
 
   /** How often to look for missing heartbeats, which no event announces. */
@@ -32,6 +34,9 @@ public final class Flags {
   private final Tracking tracking;
   private final List<Consumer<Boolean>> staleListeners = new CopyOnWriteArrayList<>();
   private final Lane staleLane;
+
+  /** The flags and users whose last evaluation has failed. The definitions may arrive before their exposure. */
+  private final Set<List<String>> defaulted = ConcurrentHashMap.newKeySet();
 
   /** Set by {@link #open}, before the program gets this object. */
   private volatile Live<Definitions> definitions;
@@ -75,8 +80,16 @@ public final class Flags {
     boolean isStale = isStale();
     try {
       Flag flag = evaluate(definitions.current(), name, context == null ? Map.of() : context);
+      if (!defaulted.isEmpty()) {
+        defaulted.remove(use(name, context));
+      }
       return isStale ? flag.asStale() : flag;
     } catch (MeridianException error) {
+      if (defaulted.size() >= DEFAULTED_MAX) {
+        defaulted.clear();
+      }
+      defaulted.add(use(name, context));
+
       // OpenFeature turns the error into the default. Outages have their own warning.
       if (error.code().equals(NOT_FOUND) || error.code().equals("INVALID_CONTEXT")) {
         mistakes.ofFlag(name, error.getMessage());
@@ -213,7 +226,27 @@ public final class Flags {
    * @param context as for {@link #evaluate}
    */
   public void trackExposure(String flag, Map<String, ?> context) {
-    tracking.add(Map.of("flag", flag), context);
+    String variant = servedVariant(flag, context == null ? Map.of() : context);
+    tracking.add(variant == null ? Map.of("flag", flag) : Map.of("flag", flag, "variant", variant), context);
+  }
+
+  /** The variant that this program gets from a rule: empty if it gets none, and null if only members know it. */
+  private String servedVariant(String name, Map<String, ?> context) {
+    if (defaulted.contains(use(name, context))) {
+      return "";
+    }
+    Definitions.Prepared flag = definitions.get().find(name);
+    Definitions.Outcome outcome = flag == null ? null : flag.evaluate(context);
+    if (outcome == null) {
+      return null;
+    }
+    String reason = outcome.flag().reason();
+    return reason.equals("SPLIT") || reason.equals("TARGETING_MATCH") ? outcome.flag().variant() : "";
+  }
+
+  private static List<String> use(String flag, Map<String, ?> context) {
+    Object key = context == null ? null : context.get("targetingKey");
+    return List.of(String.valueOf(flag), String.valueOf(key));
   }
 
   /**

@@ -1,0 +1,118 @@
+//! Circumstances that limit the results of an experiment, or the effect of its decision.
+
+use crate::state::Experiment;
+use crate::sums::{Sums, Tally};
+
+/// A smaller share of moved units changes a difference by about two percent of its size at most.
+const MOVED_SHARE_MAX: f64 = 0.01;
+const MEASURE_AGAIN: &str =
+    "To measure again, give the rule a new `seed` and create another experiment.";
+
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Warning {
+    #[error(
+        "The variants did not get the intended shares of the users, so their results are not \
+         comparable. Report exposures for every variant, including the control."
+    )]
+    Shares,
+    #[error(
+        "The split of the rule differs from that at the start. Until that change is reverted, \
+         events are not counted and nothing is decided. To measure with the new split, stop this \
+         experiment with --keep-rule and create another one."
+    )]
+    ChangedSplit,
+    #[error(
+        "A change of the rule has given users other variants than at the start, although the \
+         shares are the same, so there is no verdict. {}",
+        MEASURE_AGAIN
+    )]
+    Reassigned,
+    #[error(
+        "{units} users got another variant after their exposure, so there is no verdict. {}",
+        MEASURE_AGAIN
+    )]
+    ManyMoved { units: u64 },
+    #[error("{units} users got another variant after their exposure, and count for the first one.")]
+    FewMoved { units: u64 },
+    #[error(
+        "An earlier version of Meridian counted {units} users without recording them. They can \
+         count twice, so there is no verdict. {}",
+        MEASURE_AGAIN
+    )]
+    Unrecorded { units: u64 },
+    #[error(
+        "{events} events are not counted, because their users had no exposure to the rule. An \
+         exposure needs the context with which the flag was evaluated."
+    )]
+    Unexposed { events: u64 },
+    #[error(
+        "{events} events are not counted, not even for guardrails, because their context lacks \
+         the attribute {unit:?}."
+    )]
+    Anonymous { events: u64, unit: Box<str> },
+    #[error(
+        "{exposures} exposures are not counted, because the program used its own default or \
+         outdated definitions."
+    )]
+    Contradicted { exposures: u64 },
+    #[error("The experiment has reached its limit of users. Further ones are not counted.")]
+    Full,
+    #[error(
+        "The flag is disabled, so no user gets a variant from the rule; see `meridian flag on`."
+    )]
+    FlagDisabled,
+    #[error("The rule is disabled, so no user gets a variant from it.")]
+    RuleDisabled,
+    #[error("The earlier rule {rule:?} applies to all users, so none reaches this rule.")]
+    Shadowed { rule: String },
+    #[error(
+        "The rule applies only to {share} of the users, also after a decision; \
+         `meridian flag rule` with `--percent 100` includes the others."
+    )]
+    Partial { share: String },
+    #[error("The chosen variant has violated the guardrail {metric}.")]
+    HarmfulDecision { metric: Box<str> },
+    #[error(
+        "Users have the same variants as in the experiment {earlier}, whose effects can carry \
+         over. A new `seed` of the rule before the start avoids that."
+    )]
+    SameAssignment { earlier: String },
+}
+
+impl Warning {
+    /// Whether the variants are not comparable.
+    pub fn prevents_verdict(&self) -> bool {
+        matches!(
+            self,
+            Self::Shares
+                | Self::ChangedSplit
+                | Self::Reassigned
+                | Self::ManyMoved { .. }
+                | Self::Unrecorded { .. }
+        )
+    }
+
+    /// The warnings about the events that were reported.
+    pub(crate) fn of_counts(experiment: &Experiment, sums: &Sums, tally: &Tally) -> Vec<Self> {
+        // Results to which only an earlier version has contributed stay as they were.
+        if *tally == Tally::default() {
+            return vec![];
+        }
+
+        let counted: f64 = sums.arms.iter().map(|arm| arm.units.total()).sum();
+        let unrecorded = (counted as u64).saturating_sub(tally.units);
+        let unexposed = tally.held.saturating_sub(tally.released);
+        let Tally { moved_in_sums: moved, anonymous, contradicted, .. } = *tally;
+        let have_many_moved = moved as f64 > counted * MOVED_SHARE_MAX;
+        let all = [
+            (unrecorded > 0, Self::Unrecorded { units: unrecorded }),
+            (have_many_moved, Self::ManyMoved { units: moved }),
+            (moved > 0 && !have_many_moved, Self::FewMoved { units: moved }),
+            (anonymous > 0, Self::Anonymous { events: anonymous, unit: experiment.unit.clone() }),
+            (contradicted > 0, Self::Contradicted { exposures: contradicted }),
+            (unexposed > 0, Self::Unexposed { events: unexposed }),
+            (tally.units >= Tally::UNITS_MAX, Self::Full),
+        ];
+        all.into_iter().filter_map(|(applies, warning)| applies.then_some(warning)).collect()
+    }
+}
