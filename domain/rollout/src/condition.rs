@@ -81,6 +81,17 @@ impl Condition {
         &self.text
     }
 
+    /// Whether some result meets both conditions.
+    pub fn overlaps(&self, other: &Self) -> bool {
+        // The outcome changes only at the numbers in the comparisons.
+        let limits = self.comparisons.iter().chain(&other.comparisons);
+        let mut results = limits.flat_map(|&(_, limit)| {
+            let distance = limit.abs().max(1.0) * 4.0 * f64::EPSILON;
+            [limit - distance, limit, limit + distance]
+        });
+        results.any(|result| self.holds(result) && other.holds(result))
+    }
+
     pub fn holds(&self, result: f64) -> bool {
         self.comparisons.iter().all(|(operator, number)| match operator {
             Operator::AtMost => result <= *number,

@@ -217,7 +217,7 @@ pub fn rollout(stored: &StoredRollout) -> v1::Rollout {
         },
         step: write_stage(rollout.stage),
         since_unix_ms: rollout.since_ms,
-        waits_for: rollout.waits_for.to_string(),
+        waits_for: if rollout.has_ended() { String::new() } else { rollout.waits_for.to_string() },
         plan: Some(write_plan(&rollout.plan)),
         documents: documents.collect(),
         started_by: actor::credential(&stored.started_by),

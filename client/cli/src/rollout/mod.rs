@@ -139,7 +139,15 @@ impl Rollouts {
                     Some(seen) => client.rollout_resume_from(&seen).await?,
                     None => client.rollout_resume(&name.change).await?,
                 }
-                format!("the rollout of {} continues", name.change)
+                // Resuming does not need the permission to read the rollout.
+                let after = client.rollout(&name.change).await;
+                let is_at_gate = after.is_ok_and(|after| after.reason == "approval");
+                let state = if is_at_gate {
+                    "now waits for `meridian rollout approve`"
+                } else {
+                    "continues"
+                };
+                format!("the rollout of {} {state}", name.change)
             }
             Verb::Approve { name, expected } => {
                 match expected.find(client, name).await? {

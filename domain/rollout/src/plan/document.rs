@@ -183,6 +183,9 @@ fn read_metric(metric: &Value) -> Result<Analysis> {
     let condition =
         condition.ok_or_else(|| invalid("a metric needs a `successCondition`".into()))?;
     let mut condition = Condition::parse(condition)?;
+    if let Some(failure) = text(metric, "failureCondition")? {
+        check_failure_condition(failure, &condition)?;
+    }
     if time(metric, "initialDelay")?.is_some() {
         condition = condition.after(text(metric, "initialDelay")?.unwrap_or_default())?;
     }
@@ -194,6 +197,20 @@ fn read_metric(metric: &Value) -> Result<Analysis> {
             condition,
         })
     })
+}
+
+/// A result fails unless it meets the success condition. So a failure condition can be ignored only
+/// if no successful result meets it.
+fn check_failure_condition(failure: &str, success: &Condition) -> Result<()> {
+    let is_covered = |part| Condition::parse(part).is_ok_and(|part| !part.overlaps(success));
+    if failure.split("||").all(is_covered) {
+        return Ok(());
+    }
+    Err(invalid(format!(
+        "`failureCondition` is not evaluated, and a result that meets it could pass `{}`; remove \
+         it, and put its limit into `successCondition`, such as `result[0] >= 0 && result[0] <= 0.01`",
+        success.text()
+    )))
 }
 
 fn read_webhook(webhook: &Value) -> Result<Analysis> {
@@ -338,6 +355,25 @@ webhooks:
             let plan =
                 read(&format!("{{steps: [{{setWeight: 1}}], analysis: {{metrics: [{metric}]}}}}"));
             assert_eq!(plan.unwrap().analyses[0].delay_ms(), delay_ms, "{fields}");
+        }
+    }
+
+    #[test]
+    fn a_failure_condition_is_rejected_if_ignoring_it_would_pass_a_failure() {
+        for (success, failure, is_accepted) in [
+            (">= 0", "> 0.01", false),
+            ("<= 5", ">= 5", false),
+            ("< 5", "> 9 || < 1", false),
+            ("< 5", "len(result) > 1", false),
+            ("< 5", ">= 5", true),
+            ("== 1", "!= 1", true),
+            ("> 1 && < 5", "> 9 || < 1", true),
+        ] {
+            let conditions =
+                format!("successCondition: '{success}', failureCondition: '{failure}'");
+            let metrics = format!("[{{name: m, query: up, {conditions}}}]");
+            let plan = format!("{{steps: [{{setWeight: 1}}], analysis: {{metrics: {metrics}}}}}");
+            assert_eq!(read(&plan).is_ok(), is_accepted, "{conditions}");
         }
     }
 

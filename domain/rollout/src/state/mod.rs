@@ -238,6 +238,14 @@ impl Rollout {
         self.plan.steps.get(index)
     }
 
+    /// The gate at the end of the stage.
+    fn gate(&self) -> Gate {
+        match self.stage {
+            Stage::Step(step) => self.step(step).map_or(Gate::Open, |step| step.gate),
+            Stage::Bake => Gate::Open,
+        }
+    }
+
     /// Adds the requests and errors since the last observation.
     fn count(&mut self, evidence: &Evidence) {
         if let Some(comparison) = &evidence.comparison {
@@ -304,10 +312,6 @@ impl Rollout {
 
     /// Enters the next stage if the time of this one is over and there is enough evidence. Asks a person after the deadline.
     fn continue_if_proven(&mut self, evidence: &Evidence, now_ms: u64) {
-        let gate = match self.stage {
-            Stage::Step(step) => self.step(step).map_or(Gate::Open, |step| step.gate),
-            Stage::Bake => Gate::Open,
-        };
         let Some(late_ms) = now_ms.checked_sub(self.due_ms()) else {
             return;
         };
@@ -318,7 +322,7 @@ impl Rollout {
             return;
         }
         match self.missing(evidence) {
-            None => match gate {
+            None => match self.gate() {
                 Gate::Open => self.enter_next_stage(now_ms),
                 Gate::Resume => self.status = Status::Paused(PauseReason::Confirmation),
                 Gate::Approval => self.status = Status::Paused(PauseReason::Approval),
@@ -401,6 +405,11 @@ impl Rollout {
         match self.paused()? {
             PauseReason::Frozen => return Err(RolloutRejection::Frozen),
             PauseReason::Approval => return Err(RolloutRejection::NeedsApproval),
+            // The decision replaces the missing evidence, but not the second person.
+            PauseReason::Inconclusive if self.gate() == Gate::Approval => {
+                next.status = Status::Paused(PauseReason::Approval);
+                next.waits_for = "".into();
+            }
             PauseReason::Confirmation | PauseReason::Inconclusive => next.enter_next_stage(now_ms),
             PauseReason::Crash | PauseReason::Requested | PauseReason::Suspended(_) => {
                 next.begin_stage(now_ms);

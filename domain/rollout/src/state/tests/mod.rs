@@ -126,6 +126,24 @@ fn problems_abort_and_missing_data_asks_a_person() {
 }
 
 #[test]
+fn resuming_without_evidence_does_not_skip_the_approval() {
+    let unanswered = Evidence { checks: vec![], ..good() };
+    let paused = start().advance(&good(), HOLD_MS).advance(&unanswered, 20 * HOLD_MS);
+    assert_eq!(paused.status, Status::Paused(PauseReason::Inconclusive));
+
+    let resumed = paused.resume(21 * HOLD_MS).unwrap();
+    assert_eq!(resumed.stage, Stage::Step(1));
+    assert_eq!(resumed.approve(22 * HOLD_MS).unwrap().stage, Stage::Step(2));
+}
+
+#[test]
+fn a_failed_analysis_aborts_a_paused_rollout() {
+    let failed = Evidence { checks: smoke(Finding::Failed("".into())), ..good() };
+    let next = start().pause().unwrap().advance(&failed, 1);
+    assert_eq!(next.status, Status::Aborted(AbortReason::Analysis("smoke".into())));
+}
+
+#[test]
 fn an_analysis_counts_if_it_was_measured_after_the_time_of_the_step() {
     let mut evidence = good();
     evidence.checks[0].measured_ms = HOLD_MS - 1;
