@@ -24,6 +24,19 @@ use super::status::snapshot_failure;
 /// The largest page of a file in etcd's format, in bytes.
 const PAGE_BYTES_MAX: usize = 64 << 10;
 
+/// The risk of a migration that no command can detect.
+pub(super) const LATER_WRITES: &str = "\
+    The old cluster must have accepted no writes since this snapshot. Later writes are lost, their locks can be\n\
+    taken twice, and their revisions are used again, so that watchers miss events. If clients could still reach it,\n\
+    disconnect them and save a new snapshot. If it is gone, restore with --bump-revision 1000000000 --mark-compacted.\n\
+    Leases run from the first start, or with --muted from `meridian recover activate`.";
+
+/// The next step for a file with authentication.
+pub(super) const FIRST_LOGIN: &str = "\
+    Authentication stays enabled, without the old users and roles. To create them, log in with the token that\n\
+    `meridian auth bootstrap-token --data-dir DIRECTORY` prints on the first leader. With the settings of\n\
+    `meridian init`, run `meridian init finish` instead.";
+
 /// Reads a whole file in etcd's format and returns its properties, or none if it has another format. The hash is not
 /// checked; see [`check_hash`].
 pub(super) fn inspect(path: &Path) -> Result<Option<Inspection>, Failure> {
@@ -107,8 +120,8 @@ pub(super) fn warn(path: &Path, inspection: &Inspection) {
     }
     if inspection.auth {
         let text = format!(
-            "warning: {} has authentication enabled, but its users and roles are not restored. Set up access \
-             control before clients reach the new cluster\n",
+            "warning: {} has authentication enabled, but its users and roles are not restored. The new cluster \
+             requires authentication, so create them again before clients use it\n",
             path.display()
         );
         // If standard error is closed, there is no other place for the warning.

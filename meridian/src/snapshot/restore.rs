@@ -37,7 +37,7 @@ use meridian_domain::epoch::Epoch;
 use meridian_domain::shell;
 use meridian_member::directory::{Directory, Ids};
 use meridian_member::settings::{Settings, check};
-use meridian_node::run::identity;
+use meridian_node::run::{administrator, identity};
 use meridian_private_file::flush_folder_of;
 use meridian_raft::encoding::{initial_membership, initial_vote};
 use meridian_storage::disk::OsDisk;
@@ -50,6 +50,7 @@ use meridian_storage::wal::{self, Wal};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
+use super::etcd::{FIRST_LOGIN, LATER_WRITES};
 use super::from_archive::{self, RestoredPoint};
 use super::status::snapshot_failure;
 use crate::archive::{ArchiveOptions, Source, Target};
@@ -74,6 +75,8 @@ enum Input<'a> {
 struct Backup {
     /// Whether the file has etcd's format.
     etcd: bool,
+    /// Whether it is from an etcd with authentication, whose users are not restored.
+    needs_administrator: bool,
     /// The SHA-256 of the content.
     content: [u8; 32],
 }
@@ -124,7 +127,7 @@ pub(super) fn run(args: &Restore, out: &mut Out) -> Result<(), Failure> {
     })?;
 
     let is_installed = voters.iter().any(|(_, url)| settings.advertised_peer_urls().contains(url));
-    show(args, out, &restored, is_installed)
+    show(args, out, &input, &restored, is_installed)
 }
 
 /// Takes the addresses of a named member and its peers from the voters of a recovery file, unless
@@ -152,7 +155,7 @@ fn with_voters(args: &Restore, voters: &[(String, String)]) -> Result<Restore, F
 fn verify(file: &Path, skip_hash_check: bool) -> Result<Backup, Failure> {
     let Some(etcd) = super::etcd::inspect(file)? else {
         let inspection = super::status::verify(file)?;
-        return Ok(Backup { etcd: false, content: inspection.hash });
+        return Ok(Backup { etcd: false, needs_administrator: false, content: inspection.hash });
     };
     super::etcd::check_hash(file, etcd.checksum, skip_hash_check)?;
     super::etcd::warn(file, &etcd);
@@ -162,7 +165,7 @@ fn verify(file: &Path, skip_hash_check: bool) -> Result<Backup, Failure> {
             hash_of(file).map_err(|error| Failure::io("cannot read the snapshot", &error))?
         }
     };
-    Ok(Backup { etcd: true, content })
+    Ok(Backup { etcd: true, needs_administrator: etcd.auth, content })
 }
 
 /// The settings that determine the identity of the member.
@@ -230,6 +233,10 @@ fn from_file(
     let (ids, membership) = create_identity(settings, directory, &backup.content, epoch, raise)?;
     let new = NewCluster { id: ids.cluster, membership, epoch, raise };
     let source = new.write_rows(rows.as_mut(), directory).map_err(fault)?;
+    if backup.needs_administrator {
+        let required = administrator::require(directory.path());
+        required.map_err(|error| Failure::io("cannot write to the data directory", &error))?;
+    }
     let next_epoch = next_epoch(args, epoch, raise);
     Ok(Restored { ids, point: None, source, next_epoch })
 }
@@ -295,6 +302,7 @@ fn common_content(content: &[u8; 32], epoch: Epoch, raise: Raise) -> [u8; 32] {
 fn show(
     args: &Restore,
     out: &mut Out,
+    input: &Input<'_>,
     restored: &Restored,
     is_installed: bool,
 ) -> Result<(), Failure> {
@@ -342,10 +350,7 @@ fn show(
         if let Some(next_step) = &next_step {
             out.line(format!("\n{next_step}."))?;
         }
-        out.line(
-            "\nAccess returns to the state of the backup: tokens that were revoked later are valid again, and newer ones are unknown.\n\
-             After the start, check `meridian access token list`, revoke those tokens again, and issue new ones for your programs.",
-        )?;
+        for note in notes(input) { out.line(format!("\n{note}"))?; }
         if is_installed {
             out.line("\nRestore only voters, each with its own --name. Learners join with an empty data directory.")?;
             out.line("Then run `systemctl start meridian`, or for another data directory than that of the settings:\n")?;
@@ -355,6 +360,18 @@ fn show(
         out.line("\nThen start with these flags, and the others that the member had:\n")?;
         Ok(out.line(start_command(args, source))?)
     })
+}
+
+/// The consequences of the restore for clients.
+fn notes(input: &Input<'_>) -> &'static [&'static str] {
+    match input {
+        Input::File(_, backup) if backup.needs_administrator => &[LATER_WRITES, FIRST_LOGIN],
+        Input::File(_, backup) if backup.etcd => &[LATER_WRITES],
+        Input::File(..) | Input::Archive(_) => &[
+            "Access returns to the state of the backup: tokens that were revoked later are valid again, and newer ones are unknown.\n\
+             After the start, check `meridian access token list`, revoke those tokens again, and issue new ones for your programs.",
+        ],
+    }
 }
 
 /// The command that starts the restored member. Its peers are in the data directory, and

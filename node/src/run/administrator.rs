@@ -10,6 +10,9 @@
 //! script that waits for them finds the token. The token is in a file and not in the log, because logs are often sent elsewhere.
 //! It is valid for one day and can be revoked earlier. If the cluster has access rules, nothing happens, regardless of the settings.
 //!
+//! Data from an etcd with authentication arrives without its users. The restore leaves the file
+//! `needs-administrator`: the default is then a token, and no client is served before it exists.
+//!
 //! Later, `meridian break-glass open --data-dir` puts a request into the directory, and the member answers with a break-glass session
 //! in a file that only its own user can read. That user has the data and the keys of the member anyway.
 
@@ -27,6 +30,7 @@ use meridian_domain::audit::record::{TEXT_BYTES_MAX, truncate};
 use meridian_domain::intent::Intent;
 use meridian_domain::name::{TenantId, TenantName};
 use meridian_member::authn::{token, unix_ms};
+use meridian_member::directory::{remove_durably, write_durably};
 use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::settings::mode::Administrator;
@@ -59,16 +63,30 @@ const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// How long the readiness of a member waits for the administrator. The leader may have other settings, and never create one.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 
+/// The file that exists until a cluster with protected data has access rules.
+const MARK: &str = "needs-administrator";
+
+/// Makes the member of a data directory enable authentication, whatever its settings are.
+pub fn require(directory: &Path) -> io::Result<()> {
+    write_durably(directory, MARK, b"")
+}
+
+/// Whether clients must wait for the first administrator; see [`require`].
+pub(super) fn is_required(directory: &Path) -> bool {
+    directory.join(MARK).exists()
+}
+
 fn has_rules(pipeline: &Pipeline) -> bool {
     let tenant = pipeline.store.tenant(TenantId::DEFAULT);
     tenant.is_some_and(|tenant| tenant.root().rules_revision() != 0)
 }
 
-/// Waits until the cluster has the administrator that the settings of this member ask for.
-pub async fn wait_until_created(pipeline: &Pipeline) {
+/// Waits until the cluster has the administrator that the settings or the data directory ask for.
+pub async fn wait_until_created(pipeline: &Pipeline, directory: &Path) {
     let deadline = Instant::now() + WAIT_MAX;
     let is_expected = pipeline.settings.parse_administrator().is_some();
-    while is_expected && !has_rules(pipeline) && Instant::now() < deadline {
+    let must_wait = || is_required(directory) || (is_expected && Instant::now() < deadline);
+    while !has_rules(pipeline) && must_wait() {
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
 }
@@ -76,8 +94,15 @@ pub async fn wait_until_created(pipeline: &Pipeline) {
 /// Creates the first administrator if the settings name one, and then watches the data directory.
 pub async fn run(pipeline: Arc<Pipeline>, directory: PathBuf) {
     let first = async {
-        if let Some(administrator) = pipeline.settings.parse_administrator() {
+        let is_marked = is_required(&directory);
+        let named = pipeline.settings.parse_administrator();
+        if let Some(administrator) = named.or(is_marked.then_some(Administrator::Token)) {
             create_when_needed(&pipeline, &administrator, &directory).await;
+        }
+        if is_marked {
+            // If the mark stays, the next start only waits for a leader before it serves clients.
+            let directory = directory.clone();
+            let _ = task::spawn_blocking(move || remove_durably(&directory, MARK)).await;
         }
         remove_token_when_invalid(&pipeline, &directory.join(BOOTSTRAP_FILE)).await;
     };

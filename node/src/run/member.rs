@@ -139,7 +139,8 @@ impl Member {
         let (store, replica) = (data.store, data.replica);
         let pipeline = Pipeline::new(store, replica, settings, ids, fetch, keyring);
         let pipeline = Arc::new(pipeline);
-        pipeline.joining.begin(data.phase);
+        let needs_administrator = administrator::is_required(data.directory.path());
+        pipeline.joining.begin(if needs_administrator { Phase::Joining } else { data.phase });
         open_journal(&pipeline, &data.directory)?;
         let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
         let services = service::Services::start(&pipeline, &stop, &tasks);
@@ -159,7 +160,9 @@ impl Member {
         };
         member.serve(sockets, flags_port, certificates.client.as_ref());
         member.start_background(certificates, published);
-        warn_without_authentication(&member.pipeline);
+        if !needs_administrator {
+            warn_without_authentication(&member.pipeline);
+        }
         Ok(member)
     }
 
@@ -610,7 +613,7 @@ async fn publish(
     wait_for_vote(&pipeline).await;
     // In a new cluster this raises the level before the first client request.
     level::raise_once(&pipeline).await;
-    administrator::wait_until_created(&pipeline).await;
+    administrator::wait_until_created(&pipeline, &data_dir).await;
     HostRecords::new(&pipeline).try_update().await;
     pipeline.joining.complete();
     let unmarked = task::spawn_blocking(move || joining::unmark(&data_dir)).await;

@@ -54,11 +54,18 @@ pub(super) async fn run(
         }
     }
     let verified = wait_for_backup(&administrator, &mut waiting).await?;
-    let (user, time) = (&file.administrator.user, rfc3339(verified.time));
+
+    let (user, time) = (&file.administrator.user, verified.map(|point| rfc3339(point.time)));
     let json = json!({"changed": unfinished.is_some(), "user": user, "backup_verified": time});
     let state = if unfinished.is_some() { "is set up" } else { "was set up already" };
+    let backup = match &time {
+        Some(time) => format!("and a backup was verified at {time}"),
+        None => "but it is muted and writes NO BACKUPS: run `meridian recover activate`, and then \
+                 this command again to verify the first one"
+            .to_owned(),
+    };
     let text = format!(
-        "The cluster {state}. Its administrator is {user}, and a backup was verified at {time}.\n\
+        "The cluster {state}. Its administrator is {user}, {backup}.\n\
          Move the recovery file to a safe place, with any settings that you have added: it does not contain them. \
          The file `env` beside it has the variables for the command line."
     );
@@ -210,16 +217,23 @@ async fn remove_role(administrator: &Client, role: &str) -> Result<(), Error> {
     }
 }
 
-async fn wait_for_backup(client: &Client, waiting: &mut Waiting) -> Result<BackupPoint, Failure> {
+/// `None` if the cluster is muted, as during a migration: its backups begin with its activation.
+async fn wait_for_backup(
+    client: &Client,
+    waiting: &mut Waiting,
+) -> Result<Option<BackupPoint>, Failure> {
     waiting.began = Instant::now();
     loop {
         let status = waiting.repeat(async || client.backup_status().await).await?;
-        if !status.setting.is_active() || status.is_muted {
-            let failure = Failure::general("backups are paused, turned off or muted");
+        if !status.setting.is_active() {
+            let failure = Failure::general("backups are paused or turned off");
             return Err(failure.hint("see `meridian backup status`"));
         }
-        if let Some(verified) = status.verified {
-            return Ok(verified);
+        if status.is_muted {
+            return Ok(None);
+        }
+        if status.verified.is_some() {
+            return Ok(status.verified);
         }
         let reason =
             status.problems.first().map_or("the first backup is not verified yet", String::as_str);

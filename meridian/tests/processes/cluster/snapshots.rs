@@ -332,6 +332,44 @@ async fn meridian_restores_a_snapshot_of_etcd() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "with tools: etcd and etcdctl"]
+async fn keys_of_an_etcd_with_authentication_are_never_open() {
+    let old = Cluster::prepare(1);
+    let (_etcd, _) = etcd(&old).await;
+    let (endpoint, file) = (&old.members[0].endpoint, old.path("saved.db"));
+    for command in ["put k private", "user add root:pw", "user grant-role root root", "auth enable"]
+    {
+        etcdctl(endpoint, &command.split(' ').collect::<Vec<_>>()).await.ok();
+    }
+    etcdctl(endpoint, &["--user", "root:pw", "snapshot", "save", &file]).await.ok();
+
+    let mut new = Cluster::prepare(1);
+    let (data, initial) = (new.members[0].data.display().to_string(), new.initial_cluster());
+    let meridian = || Command::new(test_support::program());
+    run(meridian().args(restore(&new, &file, &data, &initial))).await.ok();
+    new.run(0, &["--initial-cluster", &initial]);
+
+    // A serializable read needs no leader, so it could pass before the administrator exists.
+    let deadline = Instant::now() + TIMEOUT;
+    loop {
+        assert!(Instant::now() < deadline, "the member did not ask for a login");
+        if let Ok(channel) = new.connect(0).await {
+            let read = RangeRequest { serializable: true, ..get("k") };
+            let refusal = KvClient::new(channel).range(read).await.unwrap_err();
+            if refusal.message().contains("user name is empty") {
+                break;
+            }
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(5)).await;
+    }
+
+    let token = run(meridian().args(["auth", "bootstrap-token", "--data-dir", &data])).await;
+    let read = ["--endpoints", &new.members[0].endpoint, "kv", "get", "k"];
+    let read = run(meridian().env("MERIDIAN_TOKEN", token.out.trim()).args(read)).await;
+    assert!(read.out.contains("private"), "{read:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "with tools: etcd and etcdctl"]
 async fn revisions_of_an_etcd_snapshot_can_be_raised() {
     let old = Cluster::prepare(1);
     let (_etcd, before) = etcd(&old).await;
