@@ -131,18 +131,25 @@ fn needs_no_space(call: Call<'_>, intent: &Intent) -> bool {
 /// The [`reserve`] above the quota of the tenant that an intent may use.
 fn tenant_reserve(view: &dyn View, intent: &Intent, needs_no_space: bool) -> Option<u64> {
     let bytes = match intent {
-        Intent::Access(change) => revocation_reserve(change)?,
         Intent::Feature(write) if write.is_stop() => reserve::REVOCATION_BYTES,
         Intent::Feature(write) if needs_no_space => {
             write.removal_reserve().max(write.stop_reserve(view).unwrap_or_default())
         }
-        Intent::Feature(write) => write.stop_reserve(view)?,
-        _ => return None,
+        _ => stop_reserve(view, intent)?,
     };
 
     let quota = view.tenant().quota;
     let is_limited = quota.bytes > 0 || quota.keys > 0;
     (is_limited && view.cluster().level() >= level::STOP_RESERVE).then_some(bytes)
+}
+
+/// The [`reserve`] of a kill switch, a revocation or another write that ends an emergency.
+pub fn stop_reserve(view: &dyn View, intent: &Intent) -> Option<u64> {
+    match intent {
+        Intent::Access(change) => revocation_reserve(change),
+        Intent::Feature(write) => write.stop_reserve(view),
+        _ => None,
+    }
 }
 
 fn revocation_reserve(change: &AccessChange) -> Option<u64> {

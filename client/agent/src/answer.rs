@@ -110,7 +110,7 @@ pub fn with_source(mut response: Response<Body>, source: &'static str) -> Respon
 
 /// Tells a program to wait, as a member does, if the error with this code comes from an overload or a rate limit.
 pub fn ask_to_wait(headers: &mut HeaderMap, code: &str) {
-    if matches!(code, "RATE_EXCEEDED" | "TOO_MANY_REQUESTS") {
+    if matches!(code, "RATE_EXCEEDED" | "COST_BUDGET_USED" | "TOO_MANY_REQUESTS") {
         headers.insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
     }
 }

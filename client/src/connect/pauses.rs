@@ -36,7 +36,9 @@ impl Pauses {
             return;
         }
         let (paused, pause) = match trailer(status, "meridian-code").as_deref() {
-            Some("RATE_EXCEEDED") => (None, named_pause(status).max(RATE_PAUSE)),
+            Some("RATE_EXCEEDED" | "COST_BUDGET_USED") => {
+                (None, named_pause(status).max(RATE_PAUSE))
+            }
             _ => (Some(operation), named_pause(status)),
         };
         if !pause.is_zero() {

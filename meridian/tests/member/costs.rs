@@ -111,6 +111,35 @@ async fn requests_at_all_interfaces_become_a_bill_that_adds_up() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn denied_reads_cost_nothing() {
+    let member = TestMember::start().await;
+    run(&member, "app create shop").await.ok();
+    run_with_input(&member, "auth enable", "s3cret\n").await.ok();
+    let root = "--user root:s3cret";
+    let issue =
+        format!("access token issue narrow --role meridian:editor --path k --ttl 1h {root}");
+    let issued = run(&member, &issue).await;
+    let token = issued.ok().lines().last().unwrap();
+    let reads = async || {
+        tenant(&report(&member, root).await, "default")["usage"]["reads"].as_u64().unwrap()
+    };
+
+    // The reports are reads of this tenant, too.
+    let (first, second) = (reads().await, reads().await);
+    let header = format!("Authorization: Bearer {token}");
+    for request in ["GET /v1/config/shop/db", "GET /vault/v1/secret/data/shop/db"] {
+        let answer = send_request(&member.authority(), request, &[header.as_str()], "").await;
+        assert_eq!(answer.status, 403, "{request}");
+    }
+    let mut range = tonic::Request::new(get("other"));
+    range.metadata_mut().insert("token", token.parse().unwrap());
+    let denied = member.kv().await.range(range).await.unwrap_err();
+    assert_eq!(denied.code(), tonic::Code::PermissionDenied);
+    assert_eq!(reads().await - second, second - first);
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_tenant_that_is_deleted_between_two_collections_keeps_its_name() {
     let member = TestMember::start().await;
     report(&member, "").await;

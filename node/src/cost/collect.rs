@@ -195,6 +195,7 @@ impl Collector {
                 name: tenant.record().name.as_str().into(),
                 bytes: root.stored_bytes(),
                 keys: root.usage().keys,
+                created_ms: tenant.record().created.unix_ms,
             });
         }
         let used = batches.iter().flat_map(|batch| batch.tenants.keys());

@@ -45,7 +45,13 @@ impl Cluster {
             hour: (counted_ms / HOUR_MS) as u32,
             tenants: [(self.tenant, Usage { writes: 1, ..Usage::default() })].into(),
         };
-        let samples = vec![Sample { tenant: self.tenant, name: "a".into(), bytes: 9, keys: 1 }];
+        let samples = vec![Sample {
+            tenant: self.tenant,
+            name: "a".into(),
+            bytes: 9,
+            keys: 1,
+            created_ms: 0,
+        }];
         self.rows.write(&MergeUsage { pack: 0, batches: [batch].into(), samples }, self.now_ms);
         let now = Month::at(self.now_ms);
         let price = if now == june() { 1 } else { 3 };

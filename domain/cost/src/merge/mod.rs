@@ -34,6 +34,8 @@ pub struct Sample {
     /// With earlier versions.
     pub bytes: u64,
     pub keys: u64,
+    /// The creation of the tenant, in milliseconds since 1970-01-01T00:00:00Z.
+    pub created_ms: u64,
 }
 
 /// Adds batches and samples to the rows of a pack. Batches that they already contain change nothing.
@@ -193,6 +195,7 @@ impl MergeUsage {
         let seconds = elapsed_ms / 1_000;
         let hour = open_hour(call, ((call.now_ms - elapsed_ms / 2) / HOUR_MS) as u32)?;
         for sample in self.samples.iter().filter(|sample| seconds > 0 && sample.bytes > 0) {
+            let seconds = seconds.min(call.now_ms.saturating_sub(sample.created_ms) / 1_000);
             let usage = Usage {
                 byte_seconds: sample.bytes.saturating_mul(seconds),
                 key_seconds: sample.keys.saturating_mul(seconds),

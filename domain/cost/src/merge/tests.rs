@@ -157,7 +157,7 @@ fn batch(incarnation: u64, number: u64, at_ms: u64, reads: u64) -> Batch {
 }
 
 fn sample(bytes: u64) -> Sample {
-    Sample { tenant: 2, name: "a".into(), bytes, keys: 3 }
+    Sample { tenant: 2, name: "a".into(), bytes, keys: 3, created_ms: 0 }
 }
 
 fn merge(batches: &[Batch], samples: &[Sample]) -> MergeUsage {
@@ -178,6 +178,15 @@ fn a_batch_is_counted_once_whoever_is_the_leader() {
     let other = MergeUsage { pack: 1, ..merge(&all, &[]) };
     assert!(rows.write(&other, START));
     assert_eq!(rows.sum().reads, 18, "the other tenant is in another pack");
+}
+
+#[test]
+fn a_new_tenant_is_charged_from_its_creation() {
+    let mut rows = Rows::new();
+    rows.write(&merge(&[], &[sample(0)]), START);
+    let new = Sample { created_ms: START + 50_000, ..sample(100) };
+    rows.write(&merge(&[], &[new]), START + 60_000);
+    assert_eq!((rows.sum().byte_seconds, rows.sum().key_seconds), (1_000, 30));
 }
 
 #[test]
@@ -222,7 +231,7 @@ fn the_usage_of_deleted_tenants_is_kept_as_long_as_that_of_others() {
         rows.write(&merged, now);
     };
     store(&mut rows, 0);
-    let gone = Sample { tenant: 1_001, name: "gone".into(), bytes: 1, keys: 1 };
+    let gone = Sample { tenant: 1_001, name: "gone".into(), bytes: 1, keys: 1, created_ms: 0 };
     rows.write(&MergeUsage { pack: 1, ..merge(&[], &[gone]) }, START);
     let of_gone = |rows: &Rows| {
         let used = usage(rows, 0..u32::MAX / 24).unwrap().contains_key(&1_001);

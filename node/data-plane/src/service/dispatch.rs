@@ -404,7 +404,11 @@ impl Dispatcher {
         accepted: Accepted,
     ) -> Result<Response<Body>, Refused> {
         let metered = self.metering.begin();
-        let answer = pin!(metered.answer(self.answer(request, &accepted, &metered)));
+        let answer = pin!(metered.answer(async {
+            let response = self.answer(request, &accepted, &metered).await;
+            metered.note_response(&response);
+            response
+        }));
         stale::scope(async {
             let mut response = accepted.run(answer).await?;
             if let Some(grpc) = self.grpc.as_ref().filter(|_| stale::is_marked()) {

@@ -65,6 +65,8 @@ pub const WAITING_PER_TENANT: usize = 16_384;
 pub const WAITING_BYTES_PER_TENANT: usize = 64 << 20;
 /// Maximum size of all waiting writes, in bytes.
 pub const WAITING_BYTES: usize = 256 << 20;
+/// The stops of each kind that a tenant may send per second above its rate limit.
+const STOPS_PER_SECOND: u64 = 10;
 /// The quantum of the deficit round robin, in bytes.
 const QUANTUM: usize = 16 << 10;
 /// The fixed cost of a write in addition to its size, in bytes.
@@ -105,6 +107,8 @@ impl Lane {
 #[derive(Default)]
 pub struct Admission {
     buckets: Buckets,
+    /// For stops above the rate limit. The size of their reserve of space distinguishes their kinds.
+    stop_buckets: Buckets<(TenantId, u64)>,
     /// Lower rate limits of tenants that have used up their budget; `None` if there are none.
     budget_rates: ArcSwapOption<BTreeMap<TenantId, u64>>,
     state: Mutex<State>,
@@ -191,6 +195,12 @@ impl Admission {
             kind: QuotaKind::RequestsPerSecond,
             limit,
         })
+    }
+
+    /// Whether a stop may exceed the rate limit. Each [reserve](meridian_domain::reserve) has a rate
+    /// of its own, so that writes that are easy to repeat cannot crowd out more urgent ones.
+    pub fn admits_stop(&self, tenant: TenantId, reserve: u64) -> bool {
+        self.stop_buckets.take((tenant, reserve), STOPS_PER_SECOND, Instant::now())
     }
 
     /// Uses up a part of the rate limit for a request that is never rejected.

@@ -13,12 +13,16 @@ use std::task::{Context, Poll};
 
 use bytes::Bytes;
 use hyper::body::{Body, Frame, SizeHint};
+use hyper::header::HeaderName;
+use hyper::{Response, StatusCode};
 
 use super::{Counters, Metering, RequestKind};
 
 tokio::task_local! {
     static CALL: Arc<Call>;
 }
+
+static GRPC_STATUS: HeaderName = HeaderName::from_static("grpc-status");
 
 const READ: u8 = 1;
 const WRITE: u8 = 2;
@@ -28,18 +32,26 @@ pub struct Call {
     metering: Arc<Metering>,
     /// The counters of its tenant, as soon as it is known.
     tenant: OnceLock<Arc<Counters>>,
-    /// The bytes that were counted before that.
+    /// The bytes that were counted before the payer was known.
     received: AtomicU64,
     sent: AtomicU64,
     /// What it contains: nothing yet, [`READ`], [`WRITE`].
     kind: AtomicU8,
     /// Whether its response has begun.
     is_answered: AtomicBool,
+    /// Whether its response is a denial, which no tenant pays for.
+    is_denied: AtomicBool,
 }
 
 /// Counts an operation as a part of the present request. Returns false without one.
 pub(super) fn charge(counters: impl FnOnce() -> Arc<Counters>, kind: RequestKind) -> bool {
     CALL.try_with(|call| call.charge(counters, kind)).is_ok()
+}
+
+/// Whether the present request has already passed a rate limit, and its response has not begun.
+pub(crate) fn is_admitted() -> bool {
+    CALL.try_with(|call| call.tenant.get().is_some() && !call.is_answered.load(Ordering::Relaxed))
+        .unwrap_or(false)
 }
 
 impl Call {
@@ -51,6 +63,7 @@ impl Call {
             sent: AtomicU64::new(0),
             kind: AtomicU8::new(0),
             is_answered: AtomicBool::new(false),
+            is_denied: AtomicBool::new(false),
         }
     }
 
@@ -58,11 +71,31 @@ impl Call {
         let tenant = self.tenant.get_or_init(counters);
         if self.is_answered.load(Ordering::Relaxed) {
             tenant.count(kind);
+            self.move_bytes(tenant);
         } else {
             let kind = if kind == RequestKind::Write { WRITE } else { READ };
             self.kind.fetch_max(kind, Ordering::Relaxed);
         }
-        self.move_bytes(tenant);
+    }
+
+    /// Makes the request free if its response is a denial. Only the response shows that: some
+    /// interfaces read several times, and omit the parts that the caller may not see.
+    pub fn note_response<B>(&self, response: &Response<B>) {
+        // In gRPC, these are `PERMISSION_DENIED` and `UNAUTHENTICATED`.
+        let is_denied =
+            matches!(response.status(), StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN)
+                || response
+                    .headers()
+                    .get(&GRPC_STATUS)
+                    .is_some_and(|code| code == "7" || code == "16");
+        self.is_denied.store(is_denied, Ordering::Relaxed);
+    }
+
+    /// The tenant that pays for the request. It is known when the response begins.
+    fn payer(&self) -> Option<&Arc<Counters>> {
+        let is_due =
+            self.is_answered.load(Ordering::Relaxed) && !self.is_denied.load(Ordering::Relaxed);
+        self.tenant.get().filter(|_| is_due)
     }
 
     fn move_bytes(&self, tenant: &Counters) {
@@ -81,7 +114,7 @@ impl Call {
 
     /// Counts bytes of the body of the response.
     pub fn add_sent(&self, bytes: usize) {
-        let counter = self.tenant.get().map_or(&self.sent, |tenant| &tenant.sent);
+        let counter = self.payer().map_or(&self.sent, |tenant| &tenant.sent);
         counter.fetch_add(bytes as u64, Ordering::Relaxed);
     }
 
@@ -103,15 +136,16 @@ impl Drop for Answering<'_> {
             WRITE => RequestKind::Write,
             _ => return,
         };
-        if let Some(tenant) = call.tenant.get() {
+        if let Some(tenant) = call.payer() {
             tenant.count(kind);
+            call.move_bytes(tenant);
         }
     }
 }
 
 impl Drop for Call {
     fn drop(&mut self) {
-        match self.tenant.get() {
+        match self.payer() {
             Some(tenant) => self.move_bytes(tenant),
             // Its bytes are among those of the connection that belong to no tenant.
             None => self.metering.cluster.count(RequestKind::Read),
@@ -145,7 +179,7 @@ impl<B: Body<Data = Bytes> + Unpin> Body for Received<B> {
             && let Some(data) = frame.data_ref()
         {
             let call = &self.call;
-            let counter = call.tenant.get().map_or(&call.received, |tenant| &tenant.received);
+            let counter = call.payer().map_or(&call.received, |tenant| &tenant.received);
             counter.fetch_add(data.len() as u64, Ordering::Relaxed);
         }
         polled

@@ -154,7 +154,23 @@ impl Pipeline {
 
     /// Counts an operation towards the costs and the rate limit of its tenant. Above the limit, it costs nothing.
     pub fn count(&self, tenant: &Tenant, kind: RequestKind) -> Result<(), Rejection> {
-        self.admission.count(&tenant.record())?;
+        self.count_unless(tenant, kind, || false)
+    }
+
+    /// The same, but above the limit `is_exempt` can admit the operation.
+    fn count_unless(
+        &self,
+        tenant: &Tenant,
+        kind: RequestKind,
+        is_exempt: impl FnOnce() -> bool,
+    ) -> Result<(), Rejection> {
+        // A request with several operations would otherwise never finish under a low limit.
+        if let Err(rejection) = self.admission.count(&tenant.record())
+            && !crate::metering::call::is_admitted()
+            && !is_exempt()
+        {
+            return Err(rejection);
+        }
         self.metering.charge(tenant.id(), kind);
         Ok(())
     }

@@ -205,7 +205,9 @@ impl Pipeline {
 
         let tenant = self.tenant_confirming(ctx, &mut is_confirmed).await?;
         if self.is_known(&tenant, ctx) {
-            self.count(&tenant, RequestKind::Read)?;
+            // A kill switch reads the flag first. Reads have no reserve of space.
+            let is_exempt = || ctx.is_urgent && self.admission.admits_stop(tenant.id(), 0);
+            self.count_unless(&tenant, RequestKind::Read, is_exempt)?;
         }
         Ok((tenant, is_confirmed))
     }

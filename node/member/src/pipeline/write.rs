@@ -23,7 +23,7 @@ use meridian_domain::command::{AdminCommand, AlarmKind, Applied, Command, Receip
 use meridian_domain::intent::{AnsweredWrite, Intent};
 use meridian_domain::limits;
 use meridian_domain::name::{TenantId, TenantName};
-use meridian_domain::plan::{Plan, plan};
+use meridian_domain::plan::{Plan, plan, stop_reserve};
 use meridian_domain::rejection::Rejection;
 use meridian_domain::service_level::Signal;
 use meridian_raft::unavailable::{Delay, Unavailable};
@@ -229,11 +229,13 @@ impl Write for Request<'_> {
         // A caller who may not write does not use up the tenant's rate limit.
         let is_denied = planned.as_ref().is_err_and(Rejection::is_about_rights);
         if self.progress == Progress::Received && !is_denied {
-            let counted = self.pipeline.count(tenant, RequestKind::Write);
-            let planned = planned.as_ref();
-            if !planned.is_ok_and(|(plan, _)| is_stop(self.intent, plan)) {
-                counted?;
-            }
+            self.pipeline.count_unless(tenant, RequestKind::Write, || {
+                let admits = |reserve| self.pipeline.admission.admits_stop(tenant.id(), reserve);
+                planned.as_ref().is_ok_and(|(plan, _)| {
+                    is_stop(self.intent, plan)
+                        || stop_reserve(&tenant.view(), self.intent).is_some_and(admits)
+                })
+            })?;
             self.progress = Progress::Counted;
         }
         Ok(planned)
