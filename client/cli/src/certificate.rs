@@ -38,6 +38,8 @@ const CLOCK_DIFFERENCE: Duration = Duration::minutes(5);
 const COMMON_NAME_BYTES_MAX: usize = 64;
 /// The file name of the authority, without extension.
 const AUTHORITY: &str = "ca";
+/// The file in which `meridian init` keeps its authority and all other secrets.
+pub(crate) const RECOVERY: &str = "recovery.toml";
 /// How long an authority is valid by default.
 pub(crate) const AUTHORITY_DAYS: u32 = 3_650;
 /// How long other certificates are valid by default.
@@ -98,7 +100,7 @@ struct Validity {
 
 #[derive(Debug, Args)]
 struct Directory {
-    /// The directory with the authority, and for new files
+    /// The directory with the authority or the recovery.toml of `meridian init`, and for new files
     #[arg(long, value_name = "DIR", default_value = "certificates")]
     directory: PathBuf,
 }
@@ -270,13 +272,12 @@ fn issue(
     days: u32,
 ) -> Result<Files, Failure> {
     let (certificate, key_file) = files(directory, name);
-    let (authority, authority_key) = files(directory, AUTHORITY);
     let stem = certificate.file_stem().unwrap_or_default().to_string_lossy();
     // It must not replace the authority or the key of another certificate.
     if stem.starts_with('.') || stem == AUTHORITY || stem.ends_with("-key") {
         return Err(Failure::usage(format!("{name:?} cannot be the name of a file")));
     }
-    let authority = KeyedCertificate { key: read(&authority_key)?, certificate: read(&authority)? };
+    let authority = read_authority(directory)?;
     if certificate.exists() {
         check_holder(&certificate, subject, &request)?;
     }
@@ -343,13 +344,32 @@ fn failed(error: &rcgen::Error) -> Failure {
     Failure::general(format!("cannot create the certificate: {error}"))
 }
 
+/// The authority in its own files, or otherwise in the recovery file of `meridian init`.
+fn read_authority(directory: &Path) -> Result<KeyedCertificate, Failure> {
+    #[derive(Deserialize)]
+    struct Recovery {
+        authority: KeyedCertificate,
+    }
+
+    let (certificate, key) = files(directory, AUTHORITY);
+    let recovery = directory.join(RECOVERY);
+    if key.exists() || !recovery.exists() {
+        return Ok(KeyedCertificate { key: read(&key)?, certificate: read(&certificate)? });
+    }
+
+    // The error of the parser would quote a line, which can be a secret.
+    let invalid = |_| Failure::general(format!("{} has no valid [authority]", recovery.display()));
+    Ok(toml::from_str::<Recovery>(&read(&recovery)?).map_err(invalid)?.authority)
+}
+
 fn read(path: &Path) -> Result<String, Failure> {
     fs::read_to_string(path).map_err(|error| {
         let failure = Failure::io(&format!("cannot read {}", path.display()), &error);
         match error.kind() {
-            io::ErrorKind::NotFound => {
-                failure.hint("create an authority first: `meridian certificate authority`")
-            }
+            io::ErrorKind::NotFound => failure.hint(
+                "create an authority first: `meridian certificate authority`; after `meridian \
+                 init`, name the directory of recovery.toml with --directory",
+            ),
             _ => failure,
         }
     })

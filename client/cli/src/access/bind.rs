@@ -74,6 +74,13 @@ impl Bind {
                 check_issuer(client, subject).await?;
                 let assignment = assignment(role, scope, window);
                 let revision = client.access_bind(subject, &assignment).await?;
+                if is_untrusted_certificate(client, subject).await {
+                    eprintln!(
+                        "meridian: the tenant does not trust {subject} yet, and denies its \
+                         requests: add it to `domains`, or set `dns_names`, with `meridian access \
+                         trust set`"
+                    );
+                }
                 let message = format!("{subject} has {}", show::assignment(&assignment));
                 report_change(out, revision, message)
             }
@@ -84,6 +91,21 @@ impl Bind {
             }
         }
     }
+}
+
+/// A new tenant trusts only its first administrator. False if the caller may not read the trust.
+async fn is_untrusted_certificate(client: &Client, subject: &Subject) -> bool {
+    let Subject::Certificate(name) = subject else { return false };
+    let Ok(trust) = client.access_trust().await else { return false };
+    let is_spiffe = name.starts_with("spiffe://");
+    let is_listed = if is_spiffe { trust.trusts_spiffe_id(name) } else { trust.dns_names };
+    if is_listed {
+        return false;
+    }
+
+    // The tenant `default` accepts all names until it restricts them.
+    let is_restricted = !trust.domains.is_empty() || !is_spiffe && !trust.issuers.is_empty();
+    is_restricted || client.access_whoami().await.is_ok_and(|me| &*me.tenant != "default")
 }
 
 /// Members accept any issuer until the tenant trusts its first one, for programs that set it up in this order.

@@ -14,7 +14,7 @@ use super::RecoveryFile;
 use crate::failure::Failure;
 use crate::input;
 
-pub(super) const RECOVERY: &str = "recovery.toml";
+pub(super) const RECOVERY: &str = crate::certificate::RECOVERY;
 /// The certificate of the authority. It also marks the directory as that of one cluster.
 pub(super) const AUTHORITY: &str = "ca.pem";
 /// The variables for the command line.
