@@ -619,9 +619,26 @@ impl Client {
         let request = api::RestoreSecretsRequest {
             tenant: tenant.into(),
             rows: rows.into_iter().map(row).collect(),
+            ..api::RestoreSecretsRequest::default()
         };
         let call = Call::change("tenant restore");
         self.change(call, request, secret_methods::RESTORE).await.map(drop)
+    }
+
+    /// Records the origins of a restored tenant's data, so that certificates of erasures list it.
+    /// Describes the erasures after the last one in the backup; `None` if the member is too old.
+    pub async fn origins_restore(
+        &self,
+        tenant: impl Into<String>,
+        origins: Vec<String>,
+        last_erasure_unix_ms: u64,
+    ) -> Result<Option<Vec<String>>> {
+        let tenant = tenant.into();
+        let request =
+            api::RestoreSecretsRequest { tenant, rows: vec![], origins, last_erasure_unix_ms };
+        let call = Call::change("tenant restore");
+        let answer = self.change(call, request, secret_methods::RESTORE).await?;
+        Ok(answer.origins_recorded.then_some(answer.later_erasures))
     }
 
     /// Destroys the keys of the tenant `tenant`: nobody can read its secrets any more. Returns their number.

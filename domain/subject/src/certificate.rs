@@ -8,7 +8,7 @@
 //!   erased: 2026-12-21T03:40:00Z by user:ann
 //!   deleted: shop/ann/email, 2 values
 //!   audit trail: 120 records, root 5f083f0a..                its proofs remain valid
-//!   not checked: deleted data that is not overwritten yet, encrypted with the keys of the members; copies outside the cluster
+//!   not checked: deleted data that is not overwritten yet, encrypted with the keys of the members; ..
 //!   as of: 2026-12-21T03:41:00Z
 //!   copy: full backup of 2026-12-20, until 2027-01-20
 //! ```
@@ -83,7 +83,8 @@ impl Certificate {
             format!("not encrypted on {}", members.join(", "))
         };
         lines.push(format!(
-            "not checked: deleted data that is not overwritten yet, {protection}; copies outside the cluster"
+            "not checked: deleted data that is not overwritten yet, {protection}; copies outside the \
+             cluster; files and backups of other tenants that had a copy"
         ));
         lines.push(format!("as of: {}", rfc3339(self.issued_ms)));
         if end.is_none() {

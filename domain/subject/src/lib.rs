@@ -20,6 +20,7 @@
 mod rejection;
 
 pub mod certificate;
+pub mod origin;
 pub mod protection;
 pub mod record;
 pub mod scheduled;

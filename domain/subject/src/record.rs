@@ -102,7 +102,7 @@ pub fn read(view: &dyn View, number: u64) -> Result<StoredErasure, Rejection> {
     })
 }
 
-/// Reads the newest erasures, newest first.
+/// Reads the newest erasures, newest first. The limit zero reads all.
 pub fn newest(view: &dyn View, limit: usize) -> Result<Vec<StoredErasure>, Rejection> {
     let range = Range {
         limit: limit as i64,

@@ -3,7 +3,7 @@
 //! ```text
 //!   read_meta    the secrets of a subject; certificates          on the path `subject`
 //!   reveal       the names of all subjects                       on the path `subject`
-//!   keys.shred   erase a subject
+//!   keys.shred   erase a subject; certificates
 //! ```
 
 use bytes::Bytes;
@@ -29,6 +29,7 @@ use meridian_secret::write::stamp;
 
 use crate::record::{self, Deleted, Erased, Erasure, ErasureEnd, StoredErasure};
 use crate::rejection::SubjectRejection;
+use crate::shred::shred_or;
 
 /// The permission path.
 const PATH: &str = "subject";
@@ -83,8 +84,8 @@ pub struct ListErasures {
 impl Read for ListErasures {
     type Answer = Vec<StoredErasure>;
 
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(on_subjects(Verb::ReadMeta))
+    fn required_permissions(&self, _: &dyn View, caller: Option<&Caller>) -> Required {
+        Ok(shred_or(path(Verb::ReadMeta, PATH.into()), caller))
     }
 
     fn answer(&self, call: Call<'_>) -> Result<Vec<StoredErasure>, Rejection> {

@@ -64,11 +64,11 @@ fn shred() -> Requirements {
 }
 
 /// The permission of those who may shred the tenant, or another one for administrators who may not.
-fn shred_or(other: Verb, caller: Option<&Caller>) -> Requirements {
+pub(crate) fn shred_or(other: Requirement, caller: Option<&Caller>) -> Requirements {
     let shred = Requirement::new(Verb::KeysShred, Target::Tenant);
     let may_shred = caller
         .is_some_and(|caller| decide(&caller.rights, from_ref(&shred), |_| vec![]).is_allowed());
-    let required = if may_shred { shred } else { Requirement::new(other, Target::Tenant) };
+    let required = if may_shred { shred } else { other };
     Requirements::from_iter([required])
 }
 
@@ -87,7 +87,7 @@ impl Read for ReadScheduledShred {
     type Answer = Option<ScheduledShred>;
 
     fn required_permissions(&self, _: &dyn View, caller: Option<&Caller>) -> Required {
-        Ok(shred_or(Verb::TenantRead, caller))
+        Ok(shred_or(Requirement::new(Verb::TenantRead, Target::Tenant), caller))
     }
 
     fn answer(&self, call: Call<'_>) -> Result<Self::Answer, Rejection> {
@@ -199,7 +199,7 @@ impl FeatureWrite for CancelShred {
     }
 
     fn required_permissions(&self, _: &dyn View, caller: Option<&Caller>) -> Required {
-        Ok(shred_or(Verb::PolicyWrite, caller))
+        Ok(shred_or(Requirement::new(Verb::PolicyWrite, Target::Tenant), caller))
     }
 
     fn reach(&self, _: &dyn View) -> Reach {

@@ -213,6 +213,8 @@ async fn a_shredded_tenant_is_empty_and_can_be_used_again() {
     assert_eq!(ann.tenant_scheduled_shred().await.unwrap(), None);
     assert!(ann.get("k").await.unwrap().is_some());
 
+    let live = ann.secret_live("shop/db").await.unwrap();
+    assert_eq!(live.get().value(), b"canary");
     ann.tenant_shred("shop", Some(Duration::ZERO)).await.unwrap();
     let shredded = ben.tenant_shred_confirm("shop", Duration::ZERO).await;
     let note = shredded.unwrap().1.unwrap().note;
@@ -224,6 +226,12 @@ async fn a_shredded_tenant_is_empty_and_can_be_used_again() {
     assert!(ann.get("k").await.unwrap().is_none());
     assert_eq!(code(ann.secret_get("shop/db").await), "SECRET_NOT_FOUND");
     assert!(default.get("k").await.unwrap().is_some());
+    let forgotten = async {
+        while !live.get().value().is_empty() {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    within_timeout(forgotten).await;
 
     ann.secret_put("shop/db", "new").await.unwrap();
     document(&ann, "database", json!({"url": "${secret:shop/db}"})).await;

@@ -8,7 +8,7 @@ use meridian_proto::etcdserverpb::lease_client::LeaseClient;
 use meridian_proto::etcdserverpb::{DeleteRangeRequest, LeaseGrantRequest, LeaseKeepAliveRequest};
 use tonic::Code;
 
-use crate::command_line::run;
+use crate::command_line::{run, run_with_input};
 use crate::requests::{assert_refused, bytes, get, prefix, put, under};
 use crate::test_member::TestMember;
 
@@ -133,6 +133,50 @@ async fn leases_expire_although_their_tenant_is_above_its_rate_limit() {
     for path in ["/livez", "/readyz", "/health"] {
         assert_eq!(member.http("GET", path).await.0, 200, "{path}");
     }
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stops_pass_while_a_program_uses_up_the_rate_limit() {
+    let member = TestMember::start().await;
+    for line in [
+        "app create shop",
+        "flag create shop/new --rollout 30",
+        "access role put leaked",
+        "tenant quota default --requests-per-second 1",
+    ] {
+        run(&member, line).await.ok();
+    }
+
+    let mut kv = member.kv().await;
+    while kv.range(get("k")).await.is_ok() {}
+    let program = tokio::spawn(async move {
+        loop {
+            let _ = kv.range(get("k")).await;
+        }
+    });
+    run(&member, "flag off shop/new").await.ok();
+    run(&member, "access role delete leaked").await.ok();
+    program.abort();
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn diff_and_swap_name_the_secrets_that_differ() {
+    let member = TestMember::with(&[("encryption", "true")]).await;
+    for name in ["a", "b"] {
+        run(&member, &format!("tenant create {name}")).await.ok();
+        for secret in ["db", name] {
+            let put = format!("--tenant {name} secret put shop/{secret}");
+            run_with_input(&member, &put, name).await.ok();
+        }
+    }
+
+    let diff = run(&member, "tenant diff a b").await;
+    assert_eq!(diff.ok(), "- secret shop/a\n~ secret shop/db\n+ secret shop/b\n3 differences\n");
+    assert_eq!(run(&member, "tenant diff a a").await.ok(), "no differences\n");
+    let swap = run(&member, "tenant swap a b").await;
+    assert!(swap.err.contains("these differ: shop/a, shop/db, shop/b"), "{swap:?}");
     member.stop().await;
 }
 

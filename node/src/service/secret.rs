@@ -52,6 +52,7 @@ use tonic::{Request, Response};
 use zeroize::Zeroizing;
 
 use crate::service::description::describe_secret;
+use crate::service::subject::origins;
 
 /// The length of a random value if the request contains none.
 const LENGTH_DEFAULT: u32 = 32;
@@ -540,7 +541,8 @@ impl SecretService for SecretApi {
     ) -> Answer<RestoreSecretsResponse> {
         let mut ctx = self.pipeline.context(&request)?;
         ctx.tenant = TenantName::new(TenantName::DEFAULT)?;
-        let RestoreSecretsRequest { tenant, rows } = request.into_inner();
+        let RestoreSecretsRequest { tenant, rows, origins, last_erasure_unix_ms } =
+            request.into_inner();
         let rows = rows.into_iter().map(|row| SecretRow {
             key: row.key,
             value: row.value,
@@ -553,8 +555,20 @@ impl SecretService for SecretApi {
         permitted.await?;
         let name = TenantName::new(&tenant)?;
         let ctx = self.pipeline.system_context(name);
+
+        // Origins come first, so that certificates also list an incomplete copy.
+        let (origins_recorded, mut later_erasures) = (!origins.is_empty(), vec![]);
+        if origins_recorded {
+            self.pipeline.barrier(&ctx).await?;
+            let tenant = self.pipeline.known_tenant(&ctx)?;
+            origins::add(&self.pipeline, &tenant, origins.into_iter().map(Into::into).collect())
+                .await?;
+            later_erasures =
+                origins::later_erasures(&self.pipeline, &tenant, last_erasure_unix_ms)?;
+        }
+
         let revision = self.pipeline.write(&ctx, intent).await?.revision;
-        Ok(Response::new(RestoreSecretsResponse { revision }))
+        Ok(Response::new(RestoreSecretsResponse { revision, origins_recorded, later_erasures }))
     }
 
     async fn destroy_keys(

@@ -42,6 +42,7 @@ use meridian_storage::store;
 use tokio::time::Instant;
 use tonic::{Request, Response};
 
+use super::subject::origins;
 use crate::cost::ASK_STORE;
 
 /// How long a deletion waits for the leader to store the name of a new tenant for its bill.
@@ -322,11 +323,22 @@ impl TenantService for Tenants {
             let tenant = self.tenant_named(&TenantName::new(name)?)?;
             Ok(self.tenant_message(&tenant.record(), tenant.view().usage()))
         };
-        Ok(Response::new(SwapTenantsResponse {
+        let response = SwapTenantsResponse {
             tenant: Some(shown(&request.name)?),
             other: Some(shown(&request.other)?),
             next_key,
             revision: self.pipeline.applied_revision(&ctx),
-        }))
+        };
+
+        // The response keeps the revisions of the exchange. An error would let the caller repeat the
+        // exchange, and thereby undo it.
+        if !request.only_compare
+            && let [Some(first), Some(second)] =
+                names.map(|name| self.pipeline.store.tenant_named(name))
+            && let Err(error) = origins::exchange(&self.pipeline, [&first, &second]).await
+        {
+            tracing::error!(?names, %error, "certificates will not list these tenants as copies");
+        }
+        Ok(Response::new(response))
     }
 }

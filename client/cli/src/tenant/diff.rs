@@ -1,10 +1,11 @@
-//! `meridian tenant diff`: compares the configuration and the keys of two tenants.
+//! `meridian tenant diff`: compares the configuration, the secrets and the keys of two tenants.
 //!
 //! Only names are shown. Both tenants are read in key order, one page at a time, so their size does not matter.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, VecDeque};
 
+use meridian_client::secret::Secret;
 use meridian_client::{Client, KeyValue, Keys, Pages};
 use serde_json::json;
 
@@ -14,7 +15,7 @@ use crate::out::Out;
 
 /// How an object differs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Difference {
+pub(super) enum Difference {
     /// Only the first tenant has it.
     Removed,
     /// Only the second tenant has it.
@@ -49,6 +50,11 @@ pub(super) async fn run(first: &Client, second: &Client, out: &mut Out) -> Resul
         show(out, "configuration", &object.to_string(), difference)?;
         count += 1;
     }
+    for (name, difference) in secrets(first, second).await? {
+        show(out, "secret", &name, difference)?;
+        count += 1;
+    }
+
     let (mut before, mut after) = (Cursor::new(first), Cursor::new(second));
     loop {
         before.fill().await?;
@@ -68,6 +74,35 @@ pub(super) async fn run(first: &Client, second: &Client, out: &mut Out) -> Resul
         _ => format!("{count} differences"),
     })?;
     Ok(())
+}
+
+/// The secrets whose current versions differ. A restore keeps versions, so no value is revealed.
+pub(super) async fn secrets(
+    first: &Client,
+    second: &Client,
+) -> Result<Vec<(String, Difference)>, Failure> {
+    let by_name = |all: Vec<Secret>| -> BTreeMap<String, CurrentVersion> {
+        all.into_iter().map(|secret| (secret.name.clone(), CurrentVersion(secret))).collect()
+    };
+    let (before, after) = (by_name(first.secrets("").await?), by_name(second.secrets("").await?));
+    let mut found = vec![];
+    maps(&mut found, &before, &after, |name| name);
+    Ok(found)
+}
+
+/// Compares secrets by the version that programs get.
+struct CurrentVersion(Secret);
+
+impl PartialEq for CurrentVersion {
+    fn eq(&self, Self(other): &Self) -> bool {
+        let current = |secret: &Secret| {
+            let found = secret.versions.iter().find(|version| version.label == "CURRENT");
+            found.map(|version| (version.number, version.created))
+        };
+        // An erasure keeps the versions of a secret that a document refers to.
+        let is_erased = self.0.versions == other.versions && self.0.changed != other.changed;
+        current(&self.0) == current(other) && !is_erased
+    }
 }
 
 fn show(out: &mut Out, kind: &str, name: &str, difference: Difference) -> Result<(), Failure> {
@@ -130,11 +165,11 @@ fn configuration(before: &Tree, after: &Tree) -> Vec<(ConfigObject, Difference)>
     found
 }
 
-fn maps<K: Ord + Clone, V: PartialEq>(
-    found: &mut Vec<(ConfigObject, Difference)>,
+fn maps<K: Ord + Clone, V: PartialEq, O>(
+    found: &mut Vec<(O, Difference)>,
     before: &BTreeMap<K, V>,
     after: &BTreeMap<K, V>,
-    object: impl Fn(K) -> ConfigObject,
+    object: impl Fn(K) -> O,
 ) {
     for (key, value) in before {
         let difference = match after.get(key) {

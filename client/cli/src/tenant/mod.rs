@@ -61,8 +61,10 @@ enum Verb {
     ///
     /// Configuration and keys are written as the caller. Not restored: history, access rules, credentials, keys of leases,
     /// freeze windows, labels, waiting changes, and schemas of raw keys.
+    ///
+    /// It needs the roles meridian:backup-operator and meridian:cluster-admin.
     Restore(Box<RestoreTenant>),
-    /// Show the names of configuration and keys that differ between two tenants
+    /// Show the names of configuration, secrets and keys that differ between two tenants
     Diff {
         /// Name of the first tenant
         first: String,
@@ -193,6 +195,7 @@ impl Tenant {
                     (global.client_for_tenant(first)?, global.client_for_tenant(second)?);
                 diff::run(&first, &second, out).await?;
             }
+            Verb::Swap(swap) => swap.run(global, out).await?,
             Verb::Shred(shred) => shred.run(global, out).await?,
             Verb::AllowSwap { name, other, options } => {
                 let edit = meridian_client::config::api::Edit::AllowExchange(other.clone());
@@ -216,6 +219,7 @@ impl Tenant {
         match &self.verb {
             Verb::Restore(_)
             | Verb::Diff { .. }
+            | Verb::Swap(_)
             | Verb::Shred(_)
             | Verb::Protect { .. }
             | Verb::AllowSwap { .. } => {}
@@ -245,7 +249,6 @@ impl Tenant {
                 };
                 show(out, &changed, sizes)?;
             }
-            Verb::Swap(swap) => swap.run(client, out).await?,
             Verb::Delete { name, yes } => {
                 // Nothing is known about it afterwards.
                 let last = client.tenant_with_history(name).await;

@@ -22,6 +22,7 @@ use meridian_domain::kv::Range;
 use meridian_domain::name::TenantName;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::secret::restore::{SecretRow, secret_rows};
+use meridian_domain::subject::{origin, record};
 use meridian_domain::view::View;
 use serde_json::json;
 
@@ -39,6 +40,7 @@ const KEYS_MAX: usize = 50;
 const BYTES_MAX: usize = 64 << 10;
 /// The pause after each transaction, as a multiple of its duration. Other tenants have the cluster for themselves meanwhile.
 const PAUSE: u32 = 3;
+const DENIED: &str = "PERMISSION_DENIED";
 
 #[derive(Debug, Args)]
 pub struct RestoreTenant {
@@ -81,6 +83,9 @@ struct Content {
     keys: Vec<KeyValue>,
     /// The secrets, sealed, with the encrypted keys of the tenant.
     secrets: Vec<SecretRow>,
+    origins: Vec<String>,
+    /// Zero if nothing was erased.
+    last_erasure_ms: u64,
     /// The number of keys that were attached to leases.
     leased: usize,
     /// Whether the tenant has users, roles or bindings, or requires authentication.
@@ -98,6 +103,8 @@ impl Content {
         Ok(Self {
             configuration: Tree::of_view(view)?,
             secrets: secret_rows(view)?,
+            origins: origin::present(view)?.into_iter().map(String::from).collect(),
+            last_erasure_ms: record::newest(view, 1)?.first().map_or(0, |it| it.erasure.erased_ms),
             leased: all - keys.len(),
             has_access_rules: has_access_rules(view)?,
             keys,
@@ -150,23 +157,26 @@ impl RestoreTenant {
                  --without-access-rules",
             ));
         }
+
         // Without limits, so that the restore is not throttled.
         let (quota, retention) = (Quota::default(), Retention::default());
-        client.tenant_create_for(&self.new_name, quota, retention, &self.admin).await?;
+        let created = client.tenant_create_for(&self.new_name, quota, retention, &self.admin).await;
+        created.map_err(|error| name_roles(error.into()))?;
         let restored = global.client_for_tenant(&self.new_name)?;
         let written = self.write(&client, &restored, &content).await;
         let name = &self.new_name;
-        let edits = written.map_err(|failure| {
-            failure.add_hint(format!(
+        let (edits, warnings) = written.map_err(|failure| { name_roles(failure).add_hint(format!(
                 "the tenant is not complete: run `meridian tenant delete {name}` before you try again"
             ))
         })?;
+
         let (keys, leased) = (content.keys.len(), content.leased);
         let json = json!({
             "tenant": name,
             "keys": keys,
             "leased_keys_omitted": leased,
             "configuration_edits": edits,
+            "warnings": warnings,
         });
         let text = format!(
             "Restored tenant {} as {name}: {keys} keys, {edits} objects of configuration; {leased} keys of leases were \
@@ -193,13 +203,43 @@ impl RestoreTenant {
         Ok(())
     }
 
-    /// Writes the content into the new tenant. Returns the number of edits of the configuration.
+    /// Makes the new tenant known to certificates of erasures. Returns warnings.
+    async fn record_origins(
+        &self,
+        client: &Client,
+        content: &Content,
+    ) -> Result<Vec<String>, Failure> {
+        let name = &self.new_name;
+        let unlisted = |reason: &str| {
+            vec![format!("certificates of erasures will not list {name} as a copy: {reason}")]
+        };
+        let revived = |erasure: &String| {
+            format!("{erasure}, but the backup lacks that erasure: repeat it in {name}")
+        };
+        match client.origins_restore(name, content.origins.clone(), content.last_erasure_ms).await {
+            Ok(Some(erasures)) => Ok(erasures.iter().map(revived).collect()),
+            Ok(None) => Ok(unlisted("the member has an earlier version")),
+            // Everything but secrets can be restored with ordinary writes.
+            Err(error) if error.code() == Some(DENIED) && content.secrets.is_empty() => {
+                Ok(unlisted("you lack backup.restore on the cluster"))
+            }
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Writes the content into the new tenant. Returns the number of edits of the configuration, and
+    /// the warnings.
     async fn write(
         &self,
         client: &Client,
         restored: &Client,
         content: &Content,
-    ) -> Result<usize, Failure> {
+    ) -> Result<(usize, Vec<String>), Failure> {
+        let warnings = self.record_origins(client, content).await?;
+        for warning in &warnings {
+            eprintln!("meridian: {warning}");
+        }
+
         // Documents refer to them.
         for rows in batches(&content.secrets, |row| row.key.len() + row.value.len()) {
             client.secrets_restore(&self.new_name, rows.to_vec()).await?;
@@ -221,8 +261,19 @@ impl RestoreTenant {
             tokio::time::sleep(begun.elapsed() * PAUSE).await;
         }
         client.tenant_change(&self.new_name, Some(content.quota), Some(content.retention)).await?;
-        Ok(count)
+        Ok((count, warnings))
     }
+}
+
+/// A denial names only the permission of one step, so this adds those of the whole command.
+fn name_roles(failure: Failure) -> Failure {
+    if failure.error_code() != Some(DENIED) {
+        return failure;
+    }
+    failure.add_hint(
+        "a restore needs the roles meridian:backup-operator and meridian:cluster-admin on the \
+         cluster, and your own identity as --admin",
+    )
 }
 
 /// Splits keys into transactions.

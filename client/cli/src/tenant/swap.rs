@@ -10,8 +10,9 @@ use meridian_client::{Client, Error, Tenant as Record, TenantPart};
 use meridian_domain::shell;
 use serde_json::json;
 
-use super::to_json;
+use super::{diff, to_json};
 use crate::failure::Failure;
+use crate::global_options::GlobalOptions;
 use crate::lock::interrupted;
 use crate::out::Out;
 
@@ -38,7 +39,8 @@ pub(super) struct SwapTenants {
 }
 
 impl SwapTenants {
-    pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
+    pub(super) async fn run(&self, global: &GlobalOptions, out: &mut Out) -> Result<(), Failure> {
+        let client = &global.client()?;
         let (first, second) = (&self.first, &self.second);
         let whole = self.part();
         let exchanged = client.tenant_swap_part(first, second, whole.clone()).await;
@@ -51,7 +53,32 @@ impl SwapTenants {
         let json = json!({"tenants": [to_json(&one), to_json(&other)]});
         let text =
             format!("tenants {first} and {second} are exchanged; repeat the command to undo it");
-        out.done(&json, text)
+        out.done(&json, text)?;
+
+        if self.configuration || self.part() == TenantPart::default() {
+            self.report_secrets(global).await;
+        }
+        Ok(())
+    }
+
+    /// The exchanged documents now refer to the secrets of their new tenant.
+    async fn report_secrets(&self, global: &GlobalOptions) {
+        let compared = async {
+            let first = global.client_for_tenant(&self.first)?;
+            diff::secrets(&first, &global.client_for_tenant(&self.second)?).await
+        };
+        let detail = match compared.await {
+            Ok(found) if found.is_empty() => return,
+            Ok(found) => {
+                let names: Vec<String> = found.into_iter().map(|(name, _)| name).collect();
+                format!("these differ: {}", names.join(", "))
+            }
+            Err(_) => {
+                "could not be compared: a reader of both can run `meridian tenant diff`".into()
+            }
+        };
+        eprintln!("meridian: secrets are not exchanged, and {detail}");
+        eprintln!("meridian: `meridian secret rollback` or `secret put` brings back a value");
     }
 
     fn part(&self) -> TenantPart {

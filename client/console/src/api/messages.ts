@@ -2088,12 +2088,14 @@ export interface components {
         ExperimentReport: {
             /** @description The results of each metric. */
             metrics: components["schemas"]["ExperimentMetricReport"][];
-            /** @description Whether the variants did not get the intended shares of the users. Then the results are not comparable. */
+            /** @description Whether the results are not comparable, for example because the variants did not get the intended shares of the users. */
             mismatch: boolean;
             /** @description The chance of such different numbers of users; absent: there are none. */
             mismatch_p_value?: number;
             /** @description How many users have seen each variant. */
             units: components["schemas"]["ExperimentUnits"][];
+            /** @description What limits the results or the effect of a decision, as sentences for people. */
+            warnings: string[];
         };
         /** @description The response of Status. */
         ExperimentStatusResponse: {
@@ -4576,6 +4578,10 @@ export interface components {
         };
         /** @description The response of Restore. */
         RestoreSecretsResponse: {
+            /** @description The erasures that the backup lacks, as one sentence for each tenant with a common origin. */
+            later_erasures: string[];
+            /** @description Whether origins were recorded. Earlier versions ignore them. */
+            origins_recorded: boolean;
             /**
              * Format: int64
              * @description The revision of the tenant after the change.
@@ -6402,6 +6408,8 @@ export interface components {
             unix_ms: number;
             /** @description The value of the event; absent: 1. */
             value?: number;
+            /** @description For exposures: the variant that the program got from a split; empty: none. If it is present, the exposure counts only if the rule gives the user this variant. */
+            variant?: string;
         };
         /** @description The certificates and JWTs that a tenant accepts. */
         Trust: {

@@ -421,3 +421,47 @@ async fn a_tenant_is_restored_beside_the_running_one() {
     let roles = shop(&cluster, &["access", "role", "list"]);
     assert!(roles.contains("reader"), "{roles}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn certificates_list_restored_tenants_until_they_are_erased_too() {
+    let mut cluster = Processes::start(1);
+    let run =
+        |cluster: &Processes, line: &str| cluster.meridian(0, &line.split(' ').collect::<Vec<_>>());
+    for tenant in ["shop", "unrelated", "exchanged"] {
+        run(&cluster, &format!("tenant create {tenant}"));
+        run(&cluster, &format!("--tenant {tenant} kv put owner {tenant}"));
+    }
+    cluster.kill(0);
+    let log = FolderArchive::create(&cluster, 0, &[6], None).await;
+    cluster.start_member(0);
+
+    let run = |line: &str| run(&cluster, line);
+    let restore = |name: &str| {
+        let (scratch, from) = (cluster.dir.path().join("scratch"), log.options().join(" "));
+        run(&format!("-o json tenant restore shop {name} --scratch {} {from}", scratch.display()))
+    };
+    let shred = |name: &str| {
+        run(&format!("--as ann tenant shred {name} --now"));
+        run(&format!("--as ben tenant shred {name} --confirm --yes"));
+    };
+    let copies = |name: &str| {
+        let certificate = run(&format!("--tenant {name} subject certificate 1"));
+        let listed = certificate.lines().filter_map(|line| line.strip_prefix("copy: tenant "));
+        let mut names: Vec<&str> = listed.filter_map(|rest| rest.split(',').next()).collect();
+        names.sort_unstable();
+        names.join(" ")
+    };
+
+    assert!(restore("early").contains(r#""warnings":[]"#));
+    shred("shop");
+    assert_eq!(copies("shop"), "early");
+    assert!(restore("late").contains("tenant shop was shredded (certificate 1)"));
+    run("tenant swap late exchanged");
+    assert_eq!(copies("shop"), "early exchanged late");
+
+    run("tenant delete late --yes");
+    shred("early");
+    assert_eq!([copies("shop"), copies("early")], ["exchanged", "exchanged"]);
+    shred("exchanged");
+    assert_eq!(copies("shop"), "");
+}

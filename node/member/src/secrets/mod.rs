@@ -256,7 +256,8 @@ impl<'a> Secrets<'a> {
         self.reveal_stored(ctx, answer.content).await
     }
 
-    async fn reveal_stored(
+    /// Decrypts a value that the caller has been permitted to read, and records that.
+    pub async fn reveal_stored(
         self,
         ctx: &RequestContext,
         stored: StoredValue,

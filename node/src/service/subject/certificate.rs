@@ -13,7 +13,7 @@ use meridian_proto::api::v1::ErasureCertificate;
 use meridian_proto::peer::TracesAnswer;
 use meridian_storage::store::Tenant;
 
-use super::{Subjects, traces};
+use super::{Subjects, origins, traces};
 use crate::audit::signing::published_key;
 use crate::backup::policy;
 use crate::service::backup::catalog;
@@ -69,7 +69,8 @@ impl Subjects {
         stored: StoredErasure,
         purge: bool,
     ) -> Result<ErasureCertificate, RequestError> {
-        let (mut copies, mut plain) = (vec![], vec![]);
+        let mut copies = origins::copies(&self.pipeline, tenant, &stored.erasure).await?;
+        let mut plain = vec![];
         if let Some(end) = stored.erasure.end {
             let answers = traces::ask(&self.pipeline, end.index, purge).await;
             for (member, answer) in &answers {

@@ -2,6 +2,7 @@
 
 mod certificate;
 pub mod leader;
+pub mod origins;
 pub mod purge;
 mod shred;
 pub mod traces;

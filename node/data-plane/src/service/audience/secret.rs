@@ -2,10 +2,11 @@
 //!
 //! ```text
 //!   its rows or the access rules changed  -> check the permission -> another version than the client has?
-//!                                                                      -> read it as `SecretService.Get` does, with a record
+//!                                                                      -> decrypt it, with a record
 //! ```
 //!
 //! A client that connects again with the current version causes no record: no value leaves the member.
+//! Like a document, a new version is delivered regardless of the rate limit.
 
 use std::sync::Arc;
 
@@ -17,8 +18,10 @@ use meridian_domain::config::key;
 use meridian_domain::config::reader::{RowReader, Rows as _};
 use meridian_domain::config::resolve::Resolver;
 use meridian_domain::rejection::Rejection;
+use meridian_domain::revision::Revision;
 use meridian_domain::secret::read::ReadValue;
 use meridian_domain::secret::{Class, Label, SecretName, SecretRejection, Selector, VersionId};
+use meridian_domain::subject::{Erased, record};
 use meridian_domain::view::View as _;
 use meridian_member::audience::outcome::sum;
 use meridian_member::audience::wakeup::{Listener, Subject};
@@ -36,6 +39,8 @@ use crate::service::audience::observation::ObservingCaller;
 const PERSONAL: u32 = 1;
 /// The checksum of an erased secret. As in documents it is empty, so that programs and their caches forget the value.
 const ERASED: u32 = PERSONAL;
+/// The number of recent erasures among which a stream looks for that of the tenant.
+const ERASURES_CHECKED: usize = 16;
 
 /// Identifies a version. It is not that of the value, which could be guessed with it.
 fn checksum(id: VersionId, class: Class) -> u32 {
@@ -49,6 +54,8 @@ pub struct ObservedSecret {
     read: ReadValue,
     /// The checksum of the version that the client has.
     last: Option<u32>,
+    /// The revision at which the client last received a value. It keeps the value after a refusal.
+    received: Option<Revision>,
 }
 
 impl ObservedSecret {
@@ -57,7 +64,7 @@ impl ObservedSecret {
             name: name.parse::<SecretName>()?,
             selector: Selector::Label(Label::Current),
         };
-        Ok(Self { name: name.into(), read, last: None })
+        Ok(Self { name: name.into(), read, last: None, received: None })
     }
 
     /// What the caller must be allowed to do.
@@ -85,6 +92,16 @@ impl ObservedSecret {
         }
     }
 
+    /// Whether the value that the client has was erased, with its subject or with the whole tenant.
+    fn is_erased(&self, view: &TenantView, rejection: &Rejection) -> bool {
+        let is_personal = self.last.is_some_and(|last| last & PERSONAL != 0);
+        let is_shredded_after = |received| {
+            let erasures = record::newest(view, ERASURES_CHECKED).unwrap_or_default();
+            erasures.iter().any(|it| it.erasure.what == Erased::Tenant && it.revision > received)
+        };
+        is_personal && is_gone(rejection) || self.received.is_some_and(is_shredded_after)
+    }
+
     /// Returns a message if the client does not have the current version. `known`: what it had when it connected.
     pub async fn check_for_change(
         &mut self,
@@ -100,22 +117,22 @@ impl ObservedSecret {
         permitted?;
         let ObservingCaller { lock_queue, ctx, tenant, .. } = caller;
         self.last = self.last.or(known.map(|known| known.sum));
-        let is_personal = self.last.is_some_and(|last| last & PERSONAL != 0);
-        let current = match lock_queue.pipeline.answer_from_view(tenant, ctx, &self.read) {
-            Ok(stored) => {
-                let version = &stored.content.secret.version;
-                checksum(version.id, version.class)
-            }
-            Err(RequestError::Rejection(rejection)) if is_personal && is_gone(&rejection) => ERASED,
+        self.received = self.received.or(known.map(|known| known.revision));
+
+        let stored = match lock_queue.pipeline.answer_from_view(tenant, ctx, &self.read) {
+            Ok(stored) => Some(stored.content),
+            // The rejection can come from a newer view than that of this round.
+            Err(RequestError::Rejection(why)) if self.is_erased(&tenant.view(), &why) => None,
             Err(error) => return Err(error),
         };
+        let version = stored.as_ref().map(|stored| &stored.secret.version);
+        let current = version.map_or(ERASED, |version| checksum(version.id, version.class));
         self.subscribe(view, &caller.listener, current);
         if self.last == Some(current) {
             return Ok(None);
         }
-        let (sum, content) = if current == ERASED {
-            (ERASED, json!({"value": "", "version": 0, "name": self.name}))
-        } else {
+
+        let content = if let Some(stored) = stored {
             // The deadline of the request was for opening the stream.
             let deadline = Instant::now() + lock_queue.pipeline.settings.request_timeout();
             let ctx = RequestContext {
@@ -125,19 +142,21 @@ impl ObservedSecret {
                 ..ctx.clone()
             };
             let (secret, value) =
-                Secrets::new(&lock_queue.pipeline).read_secret(&ctx, &self.read).await?;
+                Secrets::new(&lock_queue.pipeline).reveal_stored(&ctx, stored).await?;
             let (value, version) = (STANDARD.encode(value.expose()), &secret.version);
             let name = secret.name.to_string();
-            let content = json!({"value": value, "version": version.number, "name": name});
-            (checksum(version.id, version.class), content)
+            self.received = Some(view.revision());
+            json!({"value": value, "version": version.number, "name": name})
+        } else {
+            json!({"value": "", "version": 0, "name": self.name})
         };
-        self.last = Some(sum);
+        self.last = Some(current);
         Ok(Some(WatchConfigResponse {
             body: Some(content.to_string().into()),
             // A rollback returns to an older version, which clients must not take for old data.
             revision: view.revision(),
             read_revision: view.revision(),
-            sum,
+            sum: current,
             has_secrets: true,
             ..WatchConfigResponse::default()
         }))
