@@ -138,6 +138,11 @@ impl Alerts {
             }
             Verb::Silence(silence) => {
                 let id = client.silence_create(silence.into()).await?;
+                // The silence exists, even if the caller may not list it.
+                let all = client.silences().await.unwrap_or_default();
+                if silence.from.is_none() && all.iter().any(|it| it.id == id && it.alerts == 0) {
+                    eprintln!("meridian: the silence matches no alert that fires now");
+                }
                 format!("created the silence {}", created.insert(id))
             }
             Verb::Unsilence { silence } => {
@@ -284,6 +289,10 @@ fn show_alert(out: &mut Out, found: &AlertDetails) -> Result<(), Failure> {
             pairs.collect::<Vec<_>>().join(", ")
         };
         let or_none = |time_: Option<SystemTime>| time_.map(rfc3339).unwrap_or_default();
+        let receivers = match &found.receivers[..] {
+            [] => "nobody".into(),
+            names => names.join(", "),
+        };
         let lines = [
             ("id", alert.id.clone()),
             ("name", alert.name.clone()),
@@ -297,7 +306,7 @@ fn show_alert(out: &mut Out, found: &AlertDetails) -> Result<(), Failure> {
             ("acknowledged by", alert.acknowledged_by.clone()),
             ("reminder", or_none(alert.remind)),
             ("silence", alert.silence.clone()),
-            ("receivers", found.receivers.join(", ")),
+            ("receivers", receivers),
             ("next step", or_none(alert.next_step)),
         ];
         let texts = alert.annotations.iter();

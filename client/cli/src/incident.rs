@@ -5,12 +5,14 @@ use std::process::ExitCode;
 
 use clap::{ArgGroup, Args, Subcommand, ValueEnum};
 use meridian_client::Client;
+use meridian_client::config::api::ListFreezesRequest;
 use meridian_client::incident::api;
+use meridian_runtime::clock::unix_time;
 use serde_json::{Value, json};
 
 use super::config::time;
 use super::failure::Failure;
-use super::out::Out;
+use super::out::{Out, plain};
 use crate::time;
 
 #[derive(Debug, Args)]
@@ -31,8 +33,8 @@ enum Verb {
         /// The affected environment
         #[arg(long, short, value_name = "NAME", default_value = "")]
         env: String,
-        /// When users were first affected, for example 2026-12-21T14:00:00; default: now
-        #[arg(long, value_name = "TIME", value_parser = time::parse_local)]
+        /// When users were first affected, for example 2026-12-21T14:00:00 or "20m ago"; default: now
+        #[arg(long, value_name = "TIME", value_parser = time::parse_past)]
         started: Option<u64>,
         /// The document with the targets of the severities, which has the catalogue's schema `incident-response`
         #[arg(long, value_name = "APPLICATION/DOCUMENT", default_value = "")]
@@ -97,7 +99,7 @@ struct Update {
     /// The new severity
     #[arg(long, short, value_parser = clap::value_parser!(u32).range(1..=5))]
     severity: Option<u32>,
-    /// The document with the targets of the new severity
+    /// Another policy than the one that the incident has
     #[arg(long, value_name = "APPLICATION/DOCUMENT", requires = "severity")]
     policy: Option<String>,
     /// The new title
@@ -151,6 +153,9 @@ impl Incidents {
                 let incident = opened.incident.unwrap_or_default();
                 let text = format!("incident {} opened", incident.number);
                 out.done(&incident_json(&incident), text)?;
+                if *freeze || !policy.is_empty() {
+                    print_consequences(client, incident.number).await;
+                }
             }
             Verb::List { all } => {
                 let request = api::ListIncidentsRequest { all: *all };
@@ -168,7 +173,12 @@ impl Incidents {
                 };
                 update(client, out, request).await?;
             }
-            Verb::Update(changes) => update(client, out, changes.request()?).await?,
+            Verb::Update(changes) => {
+                update(client, out, changes.request()?).await?;
+                if changes.severity.is_some() || changes.status.is_some() {
+                    print_consequences(client, changes.number).await;
+                }
+            }
             Verb::Timeline { number, revision } => {
                 let request = api::IncidentTimelineRequest { number: *number, revision: *revision };
                 timeline(out, &client.incident_timeline(request).await?)?;
@@ -209,7 +219,7 @@ impl Update {
             Ok(api::IncidentRole { role: role.into(), person: person.into() })
         });
         let actions = self.actions.iter().map(|given| {
-            let (text, owner) = given.rsplit_once('@').unwrap_or((given, ""));
+            let (text, owner) = text_and_owner(given);
             api::IncidentAction {
                 text: text.trim().into(),
                 owner: owner.into(),
@@ -227,6 +237,47 @@ impl Update {
             new_actions: actions.collect(),
             finished_actions: self.finished.clone(),
         })
+    }
+}
+
+/// Splits `TEXT @OWNER` or `TEXT@OWNER`. Both parts can contain e-mail addresses.
+fn text_and_owner(action: &str) -> (&str, &str) {
+    let action = action.trim();
+    let is_name = |owner: &str| !owner.contains(char::is_whitespace);
+    let attached =
+        || action.rsplit_once('@').filter(|(_, owner)| is_name(owner) && !owner.contains('.'));
+    action
+        .rsplit_once(" @")
+        .filter(|(_, owner)| is_name(owner))
+        .or_else(attached)
+        .unwrap_or((action, ""))
+}
+
+/// Prints the effects of the policy in the last write, and the emergency freezes that are open.
+/// The write has succeeded, so parts that the caller may not read are left out.
+async fn print_consequences(client: &Client, number: u32) {
+    let log = client.incident_get(api::GetIncidentRequest { number }).await.unwrap_or_default().log;
+    let last =
+        log.chunk_by(|one, next| one.unix_ms == next.unix_ms).next_back().unwrap_or_default();
+    // The first entry repeats the request.
+    for entry in last.iter().filter(|entry| entry.kind == "status").skip(1) {
+        eprintln!("meridian: {}", plain(&entry.text));
+    }
+
+    let now_ms = unix_time().as_millis() as u64;
+    for freeze in client.config_freezes(ListFreezesRequest {}).await.unwrap_or_default().freezes {
+        let (name, window) = (freeze.name, freeze.state.unwrap_or_default());
+        if name.starts_with("emergency") && now_ms < window.until_unix_ms {
+            let place = match &*window.environment {
+                "" => "every environment",
+                environment => environment,
+            };
+            let (until, reason) = (time(window.until_unix_ms), plain(&window.reason));
+            eprintln!(
+                "meridian: {place} is frozen until {until} ({reason}); \
+                 `meridian freeze delete {name} --break-glass -m REASON` ends that"
+            );
+        }
     }
 }
 

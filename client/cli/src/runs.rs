@@ -3,12 +3,14 @@
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use meridian_client::Client;
 use meridian_client::incident::api;
+use meridian_client::{Client, GuardOptions};
+use meridian_domain::level;
 use serde_json::{Value, json};
 
 use super::config::time;
 use super::failure::Failure;
+use super::older_members;
 use super::out::Out;
 use super::person;
 
@@ -40,6 +42,12 @@ enum Verb {
         /// The incident to which it belongs
         #[arg(long, value_name = "NUMBER", default_value_t = 0)]
         incident: u32,
+        /// Let the changes of a runbook bypass approvals, freezes and error budgets; is recorded
+        #[arg(long, requires = "reason")]
+        break_glass: bool,
+        /// The reason for --break-glass
+        #[arg(long, short = 'm', value_name = "TEXT", requires = "break_glass")]
+        reason: Option<String>,
     },
     /// List runs
     Runs {
@@ -121,7 +129,15 @@ impl Verb {
                 };
                 procedures(out, &client.procedures(request).await?)?;
             }
-            Self::Start { source, name, incident } => {
+            Self::Start { source, name, incident, break_glass, reason } => {
+                if *break_glass {
+                    older_members::require::<{ level::EMERGENCY_RUNS }>(client, "--break-glass")
+                        .await?;
+                }
+                let mut guard = GuardOptions::default();
+                guard.break_glass = *break_glass;
+                guard.reason = reason.clone().unwrap_or_default();
+
                 let request = api::StartRunRequest {
                     kind: kind.into(),
                     document: source.document.clone(),
@@ -129,7 +145,7 @@ impl Verb {
                     name: name.clone(),
                     incident: *incident,
                 };
-                let started = client.run_start(request).await?;
+                let started = client.with_guard(guard).run_start(request).await?;
                 print_problems(&started.problems);
                 show(out, &started.run.unwrap_or_default())?;
             }

@@ -247,6 +247,9 @@ features! {
 
     /// Rotations store the reason of a failure, and a request to end connections. Older members cannot read such rows.
     ROTATION_DETAILS = 6, "`rotation run --end-connections`, and the reasons of failures in `rotation show`";
+
+    /// The changes of a run can be emergency changes. Older members would ignore the option.
+    EMERGENCY_RUNS = 6, "`runbook start --break-glass`";
 }
 
 /// The highest level that this program supports.

@@ -21,6 +21,7 @@ pub mod freeze;
 
 mod policy;
 pub mod request;
+mod response;
 pub mod state;
 pub mod timeline;
 

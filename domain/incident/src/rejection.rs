@@ -32,6 +32,10 @@ rejections! {
         #[error("meridian: the step {step} is {phase}")]
         StepState { step: String, phase: &'static str } => Precondition "RUN_STEP_STATE",
             "`meridian runbook show` shows the state of all steps";
+        /// A person has reported a step as done whose change has not taken effect.
+        #[error("meridian: the step {step} is done only when its change is applied")]
+        ChangeNotApplied { step: String } => Precondition "RUN_CHANGE_NOT_APPLIED",
+            "`meridian runbook show` says why it waits; `meridian runbook failed` gives the change up";
         /// An open run makes a change with this name.
         #[error("meridian: {name} is reserved for a change of run {number}")]
         NameOfRun { name: String, number: u32 } => Precondition "NAME_OF_RUN",

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   OpenIncident     a new number and row, the first log entry; with a freeze window if the policy requires it
-//!   UpdateIncident   the row, and a log entry for each thing that has changed, in one transaction
+//!   UpdateIncident   the row, and a log entry for each thing that has changed; the policy applies again to a new severity
 //! ```
 //!
 //! A tenant keeps a limited number of incidents: a new one replaces the oldest resolved one.
@@ -30,10 +30,11 @@ use crate::freeze::{EmergencyFreeze, SECONDS_DEFAULT};
 use crate::permission::on_call;
 use crate::policy::{self, SeverityPolicy};
 use crate::rejection::IncidentRejection;
+use crate::response::Response;
 use crate::rows::{Counter, ROWS, created_at};
 use crate::state::{
-    Action, EntryKind, Incident, LogEntry, Role, Severity, Status, counter_key, entries, entry_key,
-    incident_key, incidents, number_of,
+    Action, EntryKind, Incident, LogEntry, Role, Severity, Status, Targets, counter_key, entries,
+    entry_key, incident_key, incidents, number_of,
 };
 
 /// The permission path of incidents.
@@ -70,7 +71,7 @@ pub struct OpenIncident {
 pub struct IncidentChanges {
     pub title: Box<str>,
     pub severity: Option<Severity>,
-    /// The policy from which the targets of the new severity are read.
+    /// Another policy than the one that the incident has.
     pub policy: Option<Source>,
     pub status: Option<Status>,
     /// Roles with their new person; an empty name: nobody.
@@ -157,6 +158,24 @@ impl Log<'_> {
         }
     }
 
+    /// Freezes the environment of the incident.
+    fn freeze(
+        &mut self,
+        call: Call<'_>,
+        change: ChangeId,
+        response: &mut Response,
+    ) -> Result<Txn, Rejection> {
+        self.add(EntryKind::Status, "froze the configuration")?;
+        response.frozen_ms = Some(call.now_ms);
+        let freeze = EmergencyFreeze {
+            change,
+            environment: self.incident.environment.clone(),
+            seconds: SECONDS_DEFAULT,
+            reason: format!("incident: {}", self.incident.title).into(),
+        };
+        freeze.plan(call)
+    }
+
     fn add(&mut self, kind: EntryKind, text: impl Into<Box<str>>) -> Result<(), Rejection> {
         if self.incident.entries >= ENTRIES_MAX {
             let (what, limit) = ("entries in the log of an incident", ENTRIES_MAX as usize);
@@ -178,17 +197,6 @@ impl OpenIncident {
         Ok(found.transpose()?.unwrap_or_default())
     }
 
-    /// The window for the time of the incident, if there is to be one.
-    fn freeze(&self, call: Call<'_>) -> Result<Txn, Rejection> {
-        let freeze = EmergencyFreeze {
-            change: self.change.clone(),
-            environment: self.environment.clone(),
-            seconds: SECONDS_DEFAULT,
-            reason: format!("incident: {}", self.title).into(),
-        };
-        freeze.plan(call)
-    }
-
     /// Deletes the oldest resolved incident if there are too many.
     fn make_room(view: &dyn View) -> Result<Vec<Op>, Rejection> {
         let known = ROWS.rows(view, incidents())?;
@@ -207,7 +215,11 @@ impl OpenIncident {
             let (what, limit) = ("incidents that are not resolved", INCIDENTS_MAX);
             return Err(IncidentRejection::TooMany { what, limit }.into());
         };
-        Ok(vec![ROWS.delete(row.key), Op::delete(ROWS, entries(number))])
+        Ok(vec![
+            ROWS.delete(row.key),
+            ROWS.delete(Response::key(number)),
+            Op::delete(ROWS, entries(number)),
+        ])
     }
 }
 
@@ -275,9 +287,9 @@ impl FeatureWrite for OpenIncident {
             log.check_policy(view, source)?;
         }
 
+        let mut response = Response::default().with_policy(self.policy.as_ref());
         let mut txn = if self.freezes || policy.freezes {
-            log.add(EntryKind::Status, "froze the configuration")?;
-            self.freeze(call)?
+            log.freeze(call, self.change.clone(), &mut response)?
         } else {
             Txn::guarded(vec![], vec![])
         };
@@ -286,11 +298,85 @@ impl FeatureWrite for OpenIncident {
         txn.success.extend(Self::make_room(view)?);
         txn.success.push(ROWS.put(incident_key(number), incident.encode()));
         txn.success.extend(ops);
+        txn.success.extend(response.put(number));
         Ok(txn)
     }
 }
 
 impl UpdateIncident {
+    /// The response to an incident if its policy applies again: to a new severity, as a new policy,
+    /// or because the incident is opened again.
+    fn new_response(
+        &self,
+        view: &dyn View,
+        before: &Incident,
+    ) -> Result<Option<Response>, Rejection> {
+        let IncidentChanges { severity, policy, .. } = &self.changes;
+        let is_reopened = before.status() == Status::Resolved && !self.leaves_resolved(before);
+        let response = Response::read(view, self.number)?.with_policy(policy.as_ref());
+        let applies = severity.is_some()
+            || policy.is_some()
+            || is_reopened && response.policy(before).is_some();
+        Ok(applies.then_some(response))
+    }
+
+    fn leaves_resolved(&self, incident: &Incident) -> bool {
+        self.changes.status.unwrap_or(incident.status()) == Status::Resolved
+    }
+
+    /// The policy that this update applies, and whether it demands a freeze.
+    fn applied_policy(&self, view: &dyn View) -> Option<(Source, bool)> {
+        let (before, _) = existing(view, self.number, 0).ok()?;
+        let source = self.new_response(view, &before).ok()??.policy(&before)?;
+        let found = policy::read(view, &source, self.changes.severity.unwrap_or(before.severity));
+        Some((source, found.is_ok_and(|it| it.freezes) && !self.leaves_resolved(&before)))
+    }
+
+    /// Gives the updated incident the targets of its severity, and the freeze that it demands.
+    fn follow_policy(
+        &self,
+        call: Call<'_>,
+        log: &mut Log<'_>,
+        mut response: Response,
+    ) -> Result<Txn, Rejection> {
+        let (view, severity) = (call.view, log.incident.severity);
+        let source = response.policy(log.incident);
+        let found = match &source {
+            Some(source) if self.changes.policy.is_some() => {
+                log.check_policy(view, source)?;
+                Some(policy::read(view, source, severity)?)
+            }
+            Some(source) => match policy::read(view, source, severity) {
+                // An edit of the document must not prevent the work on an incident.
+                Err(Rejection::Feature(_)) => None,
+                found => Some(found?),
+            },
+            None => None,
+        };
+
+        // An incident of an earlier version has targets, but not the name of its policy.
+        if found.is_none() && (source.is_some() || log.incident.targets != Targets::default()) {
+            let why = source.map_or_else(
+                || "the policy is not known".into(),
+                |source| format!("{source} has no valid entry for it"),
+            );
+            log.add(
+                EntryKind::Status,
+                format!("{severity} has no targets and starts no freeze: {why}"),
+            )?;
+        }
+        let SeverityPolicy { targets, freezes } = found.unwrap_or_default();
+        log.incident.targets = targets;
+
+        let mut txn = Txn::guarded(vec![], vec![]);
+        if freezes && !self.leaves_resolved(log.incident) && !response.is_frozen(call)? {
+            let change = ChangeId::new(&format!("freeze-{}-{:x}", self.number, call.now_ms))?;
+            txn = log.freeze(call, change, &mut response)?;
+        }
+        log.ops.extend(response.put(self.number));
+        Ok(txn)
+    }
+
     fn apply(&self, call: Call<'_>, log: &mut Log<'_>) -> Result<(), Rejection> {
         let changes = &self.changes;
         if !changes.title.is_empty() {
@@ -301,10 +387,7 @@ impl UpdateIncident {
         if let Some(severity) = changes.severity {
             let before = log.incident.severity;
             log.incident.severity = severity;
-            if let Some(source) = &changes.policy {
-                log.incident.targets = policy::read(call.view, source, severity)?.targets;
-                log.check_policy(call.view, source)?;
-            }
+
             log.add(EntryKind::Status, format!("{before} became {severity}"))?;
         }
         if let Some(status) = changes.status {
@@ -375,18 +458,27 @@ impl FeatureWrite for UpdateIncident {
 
     fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
         let mut required = on_call(caller, PATH);
-        if let Some(policy) = &self.changes.policy {
-            required.extend(policy.required_permissions(view)?);
+        if let Some((source, freezes)) = self.applied_policy(view) {
+            if self.changes.policy.is_some() {
+                required.extend(source.required_permissions(view)?);
+            }
+            if freezes {
+                required.extend(on_call(caller, "freeze/emergency"));
+            }
         }
         Ok(required)
     }
 
-    fn reach(&self, _: &dyn View) -> Reach {
-        Reach::Nothing
+    fn reach(&self, view: &dyn View) -> Reach {
+        match self.applied_policy(view) {
+            Some((_, true)) => Reach::Change,
+            _ => Reach::Nothing,
+        }
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let (mut incident, revision) = existing(call.view, self.number, 0)?;
+        let response = self.new_response(call.view, &incident)?;
         let mut log = Log {
             number: self.number,
             incident: &mut incident,
@@ -395,18 +487,25 @@ impl FeatureWrite for UpdateIncident {
             ops: vec![],
         };
         self.apply(call, &mut log)?;
+        let mut txn = match response {
+            Some(response) => self.follow_policy(call, &mut log, response)?,
+            None => Txn::guarded(vec![], vec![]),
+        };
+
         let mut ops = log.ops;
         if ops.is_empty() {
             return Ok(Txn::default());
         }
         let key = incident_key(self.number);
-        let guards = vec![ROWS.unchanged(key.clone(), revision)];
+        txn.compares.push(ROWS.unchanged(key.clone(), revision));
         ops.push(ROWS.put(key, incident.encode()));
-        Ok(Txn::guarded(guards, ops))
+        txn.success.extend(ops);
+        Ok(txn)
     }
 
     fn is_heavy(&self) -> bool {
-        false
+        let IncidentChanges { severity, policy, status, .. } = &self.changes;
+        severity.is_some() || policy.is_some() || status.is_some()
     }
 }
 

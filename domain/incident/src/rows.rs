@@ -7,6 +7,7 @@
 //!   n                the number of the last incident                   see crate::incident
 //!   i <number>       an incident
 //!   e <number> <entry>    an entry of its log
+//!   o <number>       its policy and its freeze                         see crate::response
 //!   m                the number of the last run                        see crate::run
 //!   r <number>       a run of a runbook or of a chaos experiment
 //! ```

@@ -5,6 +5,7 @@
 //!   configuration history   changes, with author and reason
 //!   halts, runs             what was stopped, and which steps were executed
 //!   rollouts                steps, pauses and aborts; passed in, because they belong to another feature
+//!   alerts                  their states, notifications and silences; passed in, too
 //!   audit trail             everything else, and the numbers of the records that prove it     for callers who may read it
 //! ```
 //!
@@ -58,6 +59,7 @@ pub enum EventSource {
     Halt,
     Change,
     Rollout,
+    Alert,
     Audit,
     Run,
     Incident,
@@ -69,6 +71,7 @@ impl EventSource {
             Self::Halt => "halt",
             Self::Change => "change",
             Self::Rollout => "rollout",
+            Self::Alert => "alert",
             Self::Audit => "audit",
             Self::Run => "run",
             Self::Incident => "incident",
@@ -166,7 +169,7 @@ impl Event {
 }
 
 /// The time of a timeline: its begin, and the first millisecond after it.
-fn span(stored: &StoredIncident) -> (u64, u64) {
+pub fn span(stored: &StoredIncident) -> (u64, u64) {
     let incident = &stored.incident;
     let end = incident.resolved_ms.map_or(u64::MAX, |end| end + 1);
     (incident.started_ms.saturating_sub(BEFORE_MS), end)
@@ -186,7 +189,7 @@ impl Read for ReadTimeline {
         let environments = Environments::of(view, &incident)?;
         let mut events = changes(call, &incident, &environments)?;
         events.extend(halts(view, incident.revision)?);
-        events.extend(runs(view, incident.revision)?);
+        events.extend(runs(view, &incident)?);
         events.extend(incident.log.iter().map(|entry| {
             let text = entry.text.clone();
             Event::new(EventSource::Incident, entry.at_ms, &entry.author, text)
@@ -266,13 +269,16 @@ fn halts(view: &dyn View, at: Revision) -> Result<Vec<Event>, Rejection> {
 }
 
 /// The steps of runs, and who confirmed them.
-fn runs(view: &dyn View, at: Revision) -> Result<Vec<Event>, Rejection> {
+fn runs(view: &dyn View, incident: &StoredIncident) -> Result<Vec<Event>, Rejection> {
     let mut events = vec![];
-    for stored in all_at(view, at)? {
+    for stored in all_at(view, incident.revision)? {
         let (run, number) = (&stored.run, stored.number);
         let name = format!("{} {}, run {number}", run.kind.name(), run.name);
-        let text = format!("started {name}");
-        events.push(Event::new(EventSource::Run, run.started_ms, &run.author, text));
+        // The log of the incident has the start of its own runs.
+        if run.incident != Some(incident.number) {
+            let text = format!("started {name}");
+            events.push(Event::new(EventSource::Run, run.started_ms, &run.author, text));
+        }
         for step in run.steps.iter().filter(|step| step.state.ended_ms > 0) {
             let state = &step.state;
             let text = match &*state.note {
@@ -452,9 +458,11 @@ fn describe_write(record: &Record) -> Option<Box<str>> {
         Space::SECRET => "changed secrets or their keys".into(),
         Space::ROTATION => "changed rotations".into(),
         Space::CLUSTER => "changed settings of the cluster".into(),
-        Space::ALERT if *record.actor != *Principal::System.name() => {
-            "acknowledged, silenced or sent alerts".into()
-        }
+        Space::ALERT if *record.actor != *Principal::System.name() => match first.key.first() {
+            Some(b's') => "created or ended a silence".into(),
+            Some(b'n') => "sent a test, or a notification again".into(),
+            _ => "acknowledged or sent alerts".into(),
+        },
         // The leader writes alerts all the time. The rows of this feature are read directly.
         Space::ALERT | Space::INCIDENT => return None,
         other => format!("changed {other}").into(),

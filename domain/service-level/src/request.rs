@@ -440,7 +440,7 @@ impl RestrictChanges {
             let until_ms = recovery_ms(policy, &level.hours, objective.target, period, call.now_ms);
             let reached = level.sum.reached().map_or_else(|| "nothing".into(), percent);
             let reason = format!(
-                "{} % were promised and {reached} % reached; the error budget is used up",
+                "the target is {} %, and {reached} % were reached; the error budget is used up",
                 percent(objective.target)
             );
             let restriction = BudgetRestriction {

@@ -319,7 +319,10 @@ fn waits_for(rejection: &Rejection) -> Option<Box<str>> {
             format!("its change waits for approvals for the environment {environment}")
         }
         ConfigRejection::Frozen { window, .. } => {
-            format!("its change waits for the end of the freeze window {window}")
+            format!(
+                "its change waits for the end of the freeze window {window}; to go on now, write \
+                 the same values with `meridian config set --break-glass`"
+            )
         }
         _ => return None,
     };

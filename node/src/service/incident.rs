@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use meridian_data_plane::service::Answer;
 use meridian_domain::access::{Action, Operation};
+use meridian_domain::alert::request::OpenAlertHistory;
 use meridian_domain::config::name::{ChangeId, Environment};
 use meridian_domain::incident::IncidentRejection;
 use meridian_domain::incident::freeze::{EmergencyFreeze, SECONDS_DEFAULT};
@@ -38,6 +39,7 @@ use meridian_runtime::task;
 use tonic::{Request, Response, Status};
 
 use crate::audit::timeline::add_records;
+use crate::service::incident_alerts;
 use crate::service::rollout::timeline::events;
 
 pub struct Incidents {
@@ -49,7 +51,7 @@ impl Incidents {
         Self { pipeline }
     }
 
-    /// The timeline of an incident, with the rollouts that the caller may see, and the audit trail if the caller may read it.
+    /// The timeline of an incident, with the rollouts and alerts that the caller may see, and the audit trail if the caller may read it.
     async fn timeline_of<T>(
         &self,
         request: &Request<T>,
@@ -67,15 +69,24 @@ impl Incidents {
                 .any(|it| timeline.environments.contains(it.environment.as_ref()))
         });
         timeline.add(rollouts.iter().flat_map(events));
+
         let ctx = self.pipeline.context(request)?;
         let tenant = self.pipeline.known_tenant(&ctx)?;
         let action = Action::Operate(Operation::AuditRead);
         let permitted = self.pipeline.permits(&tenant, &ctx.requester, action);
-        if permitted.is_err() || !tenant.is_audited() {
-            return Ok(timeline);
-        }
-        let trail = tenant.audit();
-        let read = move || at_low_priority(|| add_records(&trail, timeline.audit()));
+        let is_audited = permitted.is_ok() && tenant.is_audited();
+        let alerts = self.pipeline.read_for(request, OpenAlertHistory).await?;
+        let pipeline = Arc::clone(&self.pipeline);
+        let read = move || {
+            at_low_priority(|| {
+                incident_alerts::add(&mut timeline, &alerts, pipeline.store.history(), &tenant)?;
+                if is_audited {
+                    add_records(&tenant.audit(), timeline.audit())
+                } else {
+                    Ok(timeline)
+                }
+            })
+        };
         Ok(task::spawn_blocking(read).await??)
     }
 

@@ -30,6 +30,7 @@ mod forecast;
 pub mod health;
 pub mod http;
 pub mod incident;
+mod incident_alerts;
 mod join;
 mod object_pages;
 pub mod overview;

@@ -7,6 +7,7 @@
 
 mod change;
 mod compare;
+mod history;
 mod leader;
 mod read;
 mod receive;
@@ -21,6 +22,7 @@ pub use self::change::{
     AcknowledgeAlert, CreateSilence, EndSilence, ResendNotification, TestReceiver,
 };
 pub use self::compare::{CompareShifts, ComparedShift};
+pub use self::history::{AlertHistory, OpenAlertHistory, PastEvent};
 pub use self::leader::{AdvanceAlerts, FiringAlerts, LeaderView, ReadForLeader, is_unused};
 pub use self::read::{
     AlertDetails, AlertList, ListAlerts, ListSilences, ListUndelivered, ListedAlert, ListedSilence,

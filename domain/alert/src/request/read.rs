@@ -14,7 +14,7 @@ use meridian_core::view::View;
 use super::sees;
 use crate::alert::Alert;
 use crate::documents::escalation::Escalation;
-use crate::documents::{Documents, Problem, Scope};
+use crate::documents::{CLUSTER_APPLICATION, Documents, Problem, Scope};
 use crate::label::{CRITICAL, Id, SEVERITY};
 use crate::notification::Notification;
 use crate::rejection::AlertRejection;
@@ -156,29 +156,40 @@ fn documents(view: &dyn View, tables: &Tables) -> Result<Documents, Rejection> {
     Documents::read(view, scopes)
 }
 
-/// Scopes with firing alerts that notify nobody, although the application has receivers for some environments.
+/// Why firing alerts do not reach the people that their authors expect.
 fn unnotified(tables: &Tables, documents: &Documents) -> Vec<Problem> {
     let firing = tables.alerts.iter().filter(|(_, alert)| alert.is_firing());
-    let scopes: BTreeSet<&Scope> = firing.map(|(_, alert)| &alert.scope).collect();
-    let lost = scopes.into_iter().filter(|scope| {
-        let mut others = documents.scopes.iter();
-        documents.channels(scope).is_none()
-            && others.any(|(other, found)| {
-                other.application == scope.application && found.channels.is_some()
-            })
-    });
-    let problems = lost.map(|scope| {
-        let place = match &*scope.environment {
-            "" => "without the label `environment`".to_owned(),
-            name => format!("in {name}"),
+    let texts = firing.filter_map(|(_, alert)| {
+        let text = match documents.channels(&alert.scope) {
+            None => without_channels(&alert.scope),
+            Some(_) => without_escalation(alert, documents)?,
         };
-        let application = &scope.application;
-        let text = format!(
-            "{application}/notification-channels has no content for alerts {place}: they notify nobody"
-        );
-        Problem { application: application.clone(), text: text.into() }
+        Some((alert.scope.application.clone(), text))
     });
-    problems.collect()
+    let texts = texts.collect::<BTreeSet<_>>().into_iter();
+    texts.map(|(application, text)| Problem { application, text: text.into() }).collect()
+}
+
+fn without_channels(Scope { application, environment }: &Scope) -> String {
+    let which = match (&**application, &**environment) {
+        (CLUSTER_APPLICATION, _) => "of the cluster, or without a known `application`".to_owned(),
+        (_, "") => "without the label `environment`".to_owned(),
+        (_, name) => format!("in {name}"),
+    };
+    format!(
+        "{application}/notification-channels has no content for alerts {which}: they notify nobody"
+    )
+}
+
+/// Other tools call people for severities such as `page` or `P1`.
+fn without_escalation(alert: &Alert, documents: &Documents) -> Option<String> {
+    let (scope, severity) = (&alert.scope, alert.label(SEVERITY));
+    let is_usual = matches!(severity, CRITICAL | "warning" | "info" | "none" | "");
+    (!is_usual && documents.of(scope)?.escalation.is_some()).then(|| {
+        format!(
+            "alerts of {scope} with severity {severity:?} do not escalate: only critical ones do"
+        )
+    })
 }
 
 fn any_read() -> Requirements {

@@ -7,6 +7,7 @@
 //!   AdvanceRun     a transition of the leader, in one transaction with its change of configuration
 //! ```
 
+use meridian_access::authorize::authorize;
 use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
@@ -42,7 +43,7 @@ use meridian_core::{actor, level};
 use crate::document::Source;
 use crate::permission::on_call;
 use crate::rejection::IncidentRejection;
-use crate::request::{IncidentChanges, UpdateIncident, invalid};
+use crate::request::{IncidentChanges, UpdateIncident, check_line, invalid};
 use crate::rows::{Counter, ROWS, created_at};
 use crate::run::names::free_number;
 use crate::run::runbook::Procedure;
@@ -239,8 +240,7 @@ impl StoredRun {
             txn
         };
         for (at, step) in next.steps.iter().enumerate() {
-            let has_given_up = matches!(step.state.phase, Phase::Failed | Phase::Skipped)
-                || !step.state.confirmed_by.is_empty();
+            let has_given_up = matches!(step.state.phase, Phase::Failed | Phase::Skipped);
             let before = self.run.steps.get(at).map(|step| step.state.phase);
             if has_given_up
                 && before == Some(Phase::Active)
@@ -371,6 +371,32 @@ impl StartRun {
         Ok(oldest.into_iter().collect())
     }
 
+    /// Makes emergency changes of the changes of a procedure.
+    fn break_glass(&self, call: Call<'_>, steps: &mut [Step]) -> Result<(), Rejection> {
+        call.view.cluster().require_level(level::EMERGENCY_RUNS)?;
+        if self.kind == Kind::Chaos {
+            return Err(invalid(
+                "a chaos experiment is no emergency: start it without break-glass",
+            ));
+        }
+        if call.guard.reason.is_empty() {
+            let what = "a reason, which break-glass requires";
+            return Err(ConfigRejection::Incomplete { what }.into());
+        }
+        check_line("the reason", call.guard.reason)?;
+
+        for step in steps {
+            let Work::Change(set) = &mut step.work else { continue };
+            set.break_glass = true;
+            set.reason = call.guard.reason.into();
+            // The step checks this again, but the run must not fail halfway for a known reason.
+            for required in &permissions::write(call.view, &ChangeOperation::Commit(set.clone()))? {
+                authorize(call.view, call.principal, required)?;
+            }
+        }
+        Ok(())
+    }
+
     /// The log entry in the incident.
     fn mention(&self, call: Call<'_>, run: u32) -> Result<Txn, Rejection> {
         let Some(number) = self.incident else {
@@ -442,7 +468,11 @@ impl FeatureWrite for StartRun {
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let view = call.view;
         view.cluster().require_level(level::INCIDENTS)?;
-        let (procedure, concurrent) = self.procedure(view)?;
+        let (mut procedure, concurrent) = self.procedure(view)?;
+        if call.guard.break_glass {
+            self.break_glass(call, &mut procedure.steps)?;
+        }
+
         let counter = Counter::read(view, counter_key())?;
         let (number, names) = free_number(view, counter.next(), call.now_ms)?;
         let run = Run {
@@ -524,6 +554,13 @@ impl ConfirmStep {
                 state.approved_by = valid;
             }
             (Confirmation::Done, Phase::Active) if is_current => {
+                // Later steps rely on the change.
+                if matches!(step.work, Work::Change(_) | Work::Revert) {
+                    return Err(IncidentRejection::ChangeNotApplied {
+                        step: self.step.to_string(),
+                    }
+                    .into());
+                }
                 state.phase = Phase::Done;
                 state.ended_ms = call.now_ms;
                 state.confirmed_by = caller;
@@ -622,6 +659,10 @@ impl AdvanceRun {
         let unchanged = || Ok((Txn::default(), self.transition.clone()));
         let txn = match &self.transition {
             Transition::Propose { step } => match run.change(self.run, *step)? {
+                Some(set) if set.break_glass => {
+                    let commit = commit_for(view, stored.mandate(), call.now_ms, &set)?;
+                    return Ok((commit, Transition::Apply { step: *step }));
+                }
                 Some(set) => propose_for(view, stored.mandate(), call.now_ms, &set)?,
                 None => Txn::default(),
             },

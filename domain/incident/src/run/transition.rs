@@ -135,6 +135,10 @@ impl Run {
         let id = change_of(number, step)?;
         let reason = format!("{} {}, run {number}", self.kind.name(), self.name);
         Ok(match (&found.work, found.undoes) {
+            (Work::Change(set), _) if set.break_glass => {
+                let reason = format!("{reason}: {}", set.reason).into();
+                Some(ChangeSet { id, reason, ..set.clone() })
+            }
             (Work::Change(set), _) => Some(ChangeSet { id, reason: reason.into(), ..set.clone() }),
             (Work::Revert, Some(undone)) => {
                 let edit =

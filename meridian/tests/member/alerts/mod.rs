@@ -1,6 +1,7 @@
 //! Alerts from the query to the receiver, with a Prometheus, a webhook and a PagerDuty on this host.
 
 mod changes;
+mod on_call;
 mod owners;
 mod permissions;
 mod rule_files;

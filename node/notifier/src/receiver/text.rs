@@ -69,13 +69,16 @@ pub fn full_text(notification: &Notification, page: &str) -> String {
         for line in details(alert) {
             text += &format!("    {line}\n");
         }
+        if notification.event == Event::Firing && alert.ended_ms.is_none() {
+            text += &format!("    meridian alert acknowledge {}\n", alert.id);
+        }
         text += "\n";
     }
     if notification.omitted > 0 {
         text += &format!("and {} more\n\n", notification.omitted);
     }
     if notification.event == Event::Firing {
-        text += "Acknowledge with `meridian alert acknowledge ID`, or here:\n";
+        text += "Acknowledge with the command above, or here:\n";
     }
     text + page
 }
