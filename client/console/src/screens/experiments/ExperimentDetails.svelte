@@ -114,7 +114,7 @@
   >
     <p>{ACTIONS[asked].effect}</p>
     {#if asked === 'decide'}
-      {#if found.data?.report?.mismatch}<p><State tone="bad">The variants did not get their intended shares, so the results are not comparable.</State></p>{/if}
+      {#if found.data?.report?.mismatch}<p><State tone="bad">The results of the variants are not comparable.</State></p>{/if}
       <label class="field">
         <span>Variant</span>
         <select class="input" bind:value={variant} required>

@@ -16,15 +16,15 @@
 <section class="form">
   <h2>Data quality</h2>
   {#if report.mismatch}
-    <p>
-      <State tone="bad"><strong>Do not use the results: the variants did not get their intended shares of the users.</strong></State>
-      Look for a variant that fails to load, or programs that do not report every exposure.
-    </p>
+    <p><State tone="bad"><strong>Do not use the results: the variants are not comparable.</strong></State></p>
   {:else if missing > 0}
     <p><State tone="neutral">Not enough data yet: {plural(Math.ceil(missing), 'user')} more {missing > 1 ? 'are' : 'is'} needed before the variants are compared.</State></p>
   {:else}
     <p><State tone="good">The variants got their intended shares of the users.</State></p>
   {/if}
+  {#each report.warnings as warning (warning)}
+    <p>{warning}</p>
+  {/each}
   <Table>
     <table>
       <thead><tr><th>Variant</th><th class="number">Users</th><th class="number">Share</th><th class="number">Intended</th></tr></thead>
