@@ -2,6 +2,9 @@ package meridian
 
 import (
 	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 )
@@ -79,5 +82,18 @@ func TestDurationsHaveAUnitAndListsNoNull(t *testing.T) {
 		if _, err := decode[value]([]byte(document)); err == nil || asInvalid(err).Path != path {
 			t.Errorf("%s: %v, expected %s", document, err, path)
 		}
+	}
+}
+
+func TestAPrintedStatusHasNoValue(t *testing.T) {
+	_, err := decode[struct{ Start time.Time }]([]byte(`{"Start": "s3cret"}`))
+	var invalid *InvalidDocument
+	if !errors.As(err, &invalid) {
+		t.Fatal(err)
+	}
+	status := Status{Rejected: &Rejected{Reason: invalid.Reason, why: invalid}}
+	encoded, err := json.Marshal(status)
+	if text := fmt.Sprintf("%s %+v", encoded, status.Rejected); err != nil || strings.Contains(text, "s3cret") {
+		t.Error(text, err)
 	}
 }

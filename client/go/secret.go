@@ -18,8 +18,10 @@ type Secret struct {
 	value   []byte
 }
 
-// SecretGet reads a secret such as checkout/db/password, or checkout/db/password@prod for an environment.
+// SecretGet reads a secret such as checkout/db/password, or checkout/db/password@prod for an environment. The default environment is
+// MERIDIAN_ENVIRONMENT.
 func (c *Client) SecretGet(ctx context.Context, name string) (Secret, error) {
+	name = c.secretInEnvironment(name)
 	call := jsonRequest(http.MethodPost, "/v1/secrets/get", map[string]string{"name": name})
 	call.expects, call.allowsStale = `"value"`, true
 	found, err := c.members.do(ctx, call)
@@ -39,6 +41,7 @@ func (c *Client) SecretGet(ctx context.Context, name string) (Secret, error) {
 // SecretLive reads a secret, and follows it like a document: a new version replaces the value and calls the callbacks. The cache is a
 // folder as in [Target]; if it is empty, that of MERIDIAN_CACHE.
 func (c *Client) SecretLive(ctx context.Context, name, cache string) (*Live[Secret], error) {
+	name = c.secretInEnvironment(name)
 	all := Config{client: c, application: "$secret", target: Target{Cache: cmp.Or(cache, c.defaults.Cache)}}
 	parse := func(body []byte) (*Secret, error) { return readSecret(name, body) }
 	// One invalid name would end the stream of all secrets.
@@ -54,6 +57,14 @@ func (c *Client) SecretLive(ctx context.Context, name, cache string) (*Live[Secr
 		return nil, err
 	}
 	return live, nil
+}
+
+// secretInEnvironment adds the program's environment to a name without one.
+func (c *Client) secretInEnvironment(name string) string {
+	if c.defaults.Environment == "" || strings.Contains(name, "@") {
+		return name
+	}
+	return name + "@" + c.defaults.Environment
 }
 
 var secretName = regexp.MustCompile(`^[[:alnum:]][\w.-]{0,62}(/[[:alnum:]][\w.-]{0,62})+(@[[:alnum:]][\w.-]{0,62})?$`)

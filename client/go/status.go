@@ -1,6 +1,10 @@
 package meridian
 
-import "time"
+import (
+	"encoding/json"
+	"fmt"
+	"time"
+)
 
 // State says where a value comes from.
 type State string
@@ -42,4 +46,21 @@ type Rejected struct {
 	Reason string
 
 	why *InvalidDocument
+}
+
+// String omits a reason that may contain a value.
+func (r Rejected) String() string {
+	return fmt.Sprintf("revision %d at %q: %s", r.Revision, r.Path, r.publicReason())
+}
+
+// MarshalJSON omits a reason that may contain a value, because a status often goes to a log or a health page.
+func (r Rejected) MarshalJSON() ([]byte, error) {
+	return json.Marshal(map[string]any{"Revision": r.Revision, "Path": r.Path, "Reason": r.publicReason()})
+}
+
+func (r Rejected) publicReason() string {
+	if r.why != nil && r.why.isPublic {
+		return r.Reason
+	}
+	return "the program's type or check refuses it"
 }

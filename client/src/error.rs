@@ -67,10 +67,10 @@ pub enum Kind {
 }
 
 /// The error of a failed call.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Error(Box<Inner>);
 
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 struct Inner {
     kind: Kind,
     operation: &'static str,
@@ -83,7 +83,7 @@ struct Inner {
     source: Option<Source>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 enum Source {
     Status(Status),
     Other(Arc<dyn std::error::Error + Send + Sync>),
@@ -285,6 +285,20 @@ impl std::fmt::Display for Error {
             f.write_str("; the write may or may not have been applied")?;
         }
         Ok(())
+    }
+}
+
+/// `main` and `unwrap` print this form, so it omits the metadata of the status.
+impl std::fmt::Debug for Error {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{self}; kind: {:?}", self.0.kind)?;
+        if let Some(code) = self.code() {
+            write!(f, "; code: {code}")?;
+        }
+        if let Some(Source::Other(cause)) = &self.0.source {
+            write!(f, "; cause: {cause}")?;
+        }
+        self.hint().map_or(Ok(()), |hint| write!(f, "; hint: {hint}"))
     }
 }
 

@@ -45,6 +45,24 @@ def live_secret(run: Run) -> None:
     expect(len(adapter.find("changed")), 2, "number of callbacks")
 
 
+@scenario(149, title="secrets of the program's environment", seconds=3)
+def environment(run: Run) -> None:
+    store = run.open_store()
+    for name, value in {"db": "general", "db@prod": "prod-s3cret", "db@staging": "staging", "key": "shared"}.items():
+        store.put_secret(f"{run.application}/{name}", value)
+    adapter = run.start({"MERIDIAN_ENDPOINTS": run.clusters.open().endpoints, "MERIDIAN_ENVIRONMENT": "prod"})
+
+    for name, value in {"db": "prod-s3cret", "db@staging": "staging", "key": "shared"}.items():
+        adapter.ask("open_secret", id=name, name=f"{run.application}/{name}")
+        expect(adapter.value(name), value, f"live value of {name}")
+        expect(adapter.ask("secret", name=f"{run.application}/{name}").get("value"), value, name)
+
+    store.put(run.limits, {"max_items": f"${{secret:{run.application}/db}}"}, "environment/prod")
+    answer = adapter.open(run.limits)
+    ensure("code" in answer, f"a secret in place of a number is rejected: {answer}")
+    ensure("s3cret" not in str(answer) + adapter.logged(), "the error and the log have no secrets")
+
+
 @scenario(85, title="permission for a live secret lost", seconds=10)
 def permission_lost(run: Run) -> None:
     store = run.secured_store()

@@ -49,7 +49,7 @@ class Client {
   }
 
   /**
-   * Reads a secret, such as `checkout/db@prod`.
+   * Reads a secret, such as `checkout/db@prod`. The default environment is `MERIDIAN_ENVIRONMENT`.
    * @param {string} name
    * @returns {Promise<Secret>}
    */
@@ -57,7 +57,7 @@ class Client {
     const { headers, text } = await this.#session.request({
       method: 'POST',
       path: '/v1/secrets/get',
-      body: { name },
+      body: { name: this.#session.settings.secretInEnvironment(name) },
       headers: ALLOW_STALE,
       field: 'name',
     });
@@ -77,7 +77,8 @@ class Client {
     checkOptions('secretLive', options, ['cache', 'timeoutMs']);
     const session = this.#session;
     const { cache = session.settings.cache, timeoutMs } = options;
-    const binding = { session, address: addressOfSecret(name), parse: parseSecret };
+    const address = addressOfSecret(session.settings.secretInEnvironment(name));
+    const binding = { session, address, parse: parseSecret };
     // `open` fails unless it finds a value.
     const follower = createFollower(/** @type {any} */ (undefined), binding, cache);
     await open(follower, { timeoutMs });

@@ -183,7 +183,7 @@ impl Configuration {
 fn parse<T: DeserializeOwned>(answer: &api::GetConfigResponse) -> Result<T> {
     masks::reject("config get", &answer.masked, &answer.sha256, &answer.body)?;
     from_json(&answer.body)
-        .map_err(|rejected| Error::of(Kind::NotAccepted, "config get", rejected.reason))
+        .map_err(|rejected| Error::of(Kind::NotAccepted, "config get", rejected.to_string()))
 }
 
 /// A document of an application, resolved for an instance.

@@ -18,6 +18,7 @@ pub(super) const MANIFESTS: &str = "$application";
 impl Client {
     /// Prepares a value that follows the CURRENT version of a secret, such as `checkout/db@prod`. It behaves like the
     /// [live value](crate::config::Live) of a document, but is not reported. Needs members and agents of version 0.2.
+    /// With [`Client::from_env`], a name without `@` is read for `MERIDIAN_ENVIRONMENT`.
     ///
     /// ```no_run
     /// # async fn example(client: meridian_client::Client) -> meridian_client::Result<()> {
@@ -28,12 +29,24 @@ impl Client {
     /// ```
     pub fn secret_live(&self, name: impl Into<String>) -> LiveBuilder<SecretValue> {
         let instance = Instance { is_for_secrets: true, ..Instance::default() };
+        let name = self.secret_in_environment(name.into());
         let document = Document {
             client: self.clone(),
-            address: Address { application: SECRETS.into(), document: name.into(), instance },
+            address: Address { application: SECRETS.into(), document: name, instance },
             cache: self.inner().config_defaults.get().and_then(|defaults| defaults.cache.clone()),
         };
         LiveBuilder::new(document, read)
+    }
+
+    /// Adds the program's environment to a name without one, so that the program reads the value
+    /// that its documents contain.
+    pub(crate) fn secret_in_environment(&self, name: String) -> String {
+        match self.inner().config_defaults.get() {
+            Some(defaults) if !defaults.environment.is_empty() && !name.contains('@') => {
+                format!("{name}@{}", defaults.environment)
+            }
+            _ => name,
+        }
     }
 }
 

@@ -93,8 +93,9 @@ class Client:
         return Configuration(self._session, application, target, settings.cache_folder(cache))
 
     def secret_get(self, name: str) -> Secret:
-        """Reads a secret, such as ``checkout/db@prod``."""
+        """Reads a secret, such as ``checkout/db@prod``. The default environment is ``MERIDIAN_ENVIRONMENT``."""
         self._session.ensure_open()
+        name = self._session.settings.secret_in_environment(name)
         answer = self._session.request(Request("POST", "/v1/secrets/get", {"name": name}, ALLOW_STALE, "version"))
         if answer.is_from_cut_off_member():
             log.warning("the secret %s may be stale: the member is cut off from its cluster", name)
@@ -105,7 +106,7 @@ class Client:
     @known_options
     def secret_live(self, name: str, *, cache: Folder = None, timeout: float | None = None) -> Live[Secret]:
         """Opens a value that follows a secret. With a ``cache``, the program can start while no member is reachable."""
-        address = Address(SECRETS, name, Target(), Kind.SECRET)
+        address = Address(SECRETS, self._session.settings.secret_in_environment(name), Target(), Kind.SECRET)
         folder = self._session.settings.cache_folder(cache)
         # The opening fails unless it replaces this placeholder.
         binding = Binding(cast(Secret, None), source_of(self._session, address, parse_secret, folder))

@@ -29,6 +29,7 @@ mod callback;
 pub(super) mod feed;
 mod notices;
 mod open;
+mod reason;
 mod report;
 mod shared_stream;
 mod status;
@@ -98,7 +99,7 @@ pub(crate) fn from_json<T: DeserializeOwned>(body: &[u8]) -> Result<T, InvalidDo
 
 /// The path of a missing field includes its name, which serde only has in the message.
 fn invalid(error: &serde_path_to_error::Error<serde_json::Error>) -> InvalidDocument {
-    let (parent, reason) = (error.path().to_string(), error.inner().to_string());
+    let (parent, reason) = (error.path().to_string(), reason::without_values(error.inner()));
     let missing = reason.strip_prefix("missing field `").and_then(|rest| rest.split_once('`'));
     let path = match (missing, parent.as_str()) {
         (Some((field, _)), "." | "") => field.to_owned(),

@@ -32,7 +32,8 @@ pub struct Rejected {
     pub revision: i64,
     /// Path of the error in the document, such as `pool.max`. Empty for the whole document. See also [`Status::rejected_pointer`].
     pub path: String,
-    /// The reason. It may contain a value of the document, so be careful where you log it.
+    /// The reason. It contains no value of the document, unless the program's own function for
+    /// `check`, `live_by` or `live_from` returns one.
     pub why: String,
 }
 

@@ -97,11 +97,12 @@ public final class MeridianClient implements AutoCloseable {
   /**
    * Reads a secret.
    *
-   * @param name such as {@code checkout/db/password}, or {@code checkout/db/password@prod} for an environment
+   * @param name such as {@code checkout/db/password}, or {@code checkout/db/password@prod} for an environment; by default that of
+   *     {@code MERIDIAN_ENVIRONMENT}
    * @throws MeridianException if the secret does not exist, the caller may not read it, or no member answers
    */
   public Secret secretGet(String name) {
-    Members.Answer answer = members.send(Secret.request(name).allowingStale(true), Members.REQUEST_MILLIS);
+    Members.Answer answer = members.send(Secret.request(inEnvironment(name)).allowingStale(true), Members.REQUEST_MILLIS);
     if (Source.isFromCutOffMember(answer.headers())) {
       Log.write(Level.WARNING, "the secret " + name + " may be stale: the member is cut off from its cluster");
     }
@@ -125,8 +126,14 @@ public final class MeridianClient implements AutoCloseable {
    * @param cache keeps the secret encrypted, so that the program can start while no member is reachable; null for no cache
    */
   public Live<Secret> secretLive(String name, Path cache) {
-    Document document = new Document(this, Document.Kind.SECRET, Document.SECRETS, name, Target.NONE, cache);
+    Document document = new Document(this, Document.Kind.SECRET, Document.SECRETS, inEnvironment(name), Target.NONE, cache);
     return document.live(json -> Secret.of(name, Json.members(new String(json, StandardCharsets.UTF_8))));
+  }
+
+  /** Adds the program's environment to the name of a secret that has none. */
+  private String inEnvironment(String name) {
+    String environment = settings.target().environment();
+    return environment.isEmpty() || name.contains("@") ? name : name + "@" + environment;
   }
 
   /** The status of all open documents, secrets, flags and watched keys by name, for health checks. Of equal names, the worse counts. */
