@@ -25,7 +25,7 @@ use meridian_core::verb::Verb;
 
 use crate::key::{Key, KeySelector};
 use crate::layer::{self, Layer, Place};
-use crate::name::{Application, Document, Environment, FreezeName, SecretName};
+use crate::name::{Application, Document, Environment, SecretName};
 
 /// Requires a verb on a path.
 pub fn path(verb: Verb, path: String) -> Requirement {
@@ -50,15 +50,6 @@ pub fn layer_of_path(path: &str) -> Option<Layer> {
     })
 }
 
-/// The permission path of a freeze window. Emergency freezes share one, because Meridian numbers
-/// them: a role cannot name `emergency-2` in advance.
-pub fn freeze_path(name: &FreezeName) -> String {
-    match name.as_str().strip_prefix("emergency-").map(str::parse::<u32>) {
-        Some(Ok(_)) => "freeze/emergency".into(),
-        _ => format!("freeze/{name}"),
-    }
-}
-
 /// The permission path of a row; `None` for rows without one.
 pub fn row_path(key: &Key) -> Option<String> {
     Some(match key {
@@ -67,7 +58,7 @@ pub fn row_path(key: &Key) -> Option<String> {
         Key::Environment(name) | Key::Refusals(name) => format!("environment/{name}"),
         Key::Exchange => "environment".into(),
         Key::Setting { path, .. } => path.to_string(),
-        Key::Freeze(name) => freeze_path(name),
+        Key::Freeze(name) => format!("freeze/{name}"),
         Key::Retention => "history".into(),
         Key::Label(name) => format!("label/{name}"),
         Key::Binding(layer) => binding_path(layer),

@@ -48,7 +48,7 @@ use crate::change::{
 use crate::key::Key;
 use crate::layer::{Layer, Place};
 use crate::name::{Application, ChangeId, Environment, Profile};
-use crate::paths::{freeze_path, 
+use crate::paths::{
     any_key, below, binding_path, everything, keys_path, layer_path, path, row_path, secret_path,
 };
 use crate::reader::{Draft, RowReader, Rows as _};
@@ -344,10 +344,10 @@ fn edits(
             // Deletes the application's documents in all places.
             Edit::RemoveApplication { .. } => required.push(everything(verb_or(Verb::Delete))),
             Edit::SetFreeze { name, .. } => {
-                required.push(path(verb_or(Verb::Write), freeze_path(name)));
+                required.push(path(verb_or(Verb::Write), format!("freeze/{name}")));
             }
             Edit::RemoveFreeze { name } => {
-                required.push(path(verb_or(Verb::Delete), freeze_path(name)));
+                required.push(path(verb_or(Verb::Delete), format!("freeze/{name}")));
             }
             Edit::KeepHistory { .. } => {
                 required.push(path(verb_or(Verb::Delete), "history".into()));

@@ -686,8 +686,9 @@ impl AdvanceRun {
                     return unchanged();
                 };
                 let state = run.steps.get(undone as usize).map(|step| step.state.phase);
-                if state != Some(Phase::Done)
-                    && let Some(set) = run.change(self.run, undone)?
+                // An emergency change has no record if its values were set already.
+                if let Some(set) = run.change(self.run, undone)?
+                    && (state != Some(Phase::Done) || set.break_glass)
                     && history::find_unloaded(&RowReader::of(view), &set.id).is_err()
                 {
                     // It never took effect.

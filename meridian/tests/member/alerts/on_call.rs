@@ -9,6 +9,7 @@ use super::Test;
 use crate::access::configuration::{run, run_all};
 use crate::access::team::{expect, join};
 use crate::access::within_timeout;
+use crate::requests::get;
 
 impl Test {
     /// Stores a policy and a runbook for `prod`, and returns the session of the person on call.
@@ -20,7 +21,11 @@ impl Test {
         ]);
         let change =
             json!({"application": "shop", "document": "limits", "path": "/max", "value": 55});
-        let procedures = json!([{"id": "fix", "steps": [{"id": "shift", "changes": [change]}]}]);
+        let shift = json!({"id": "shift", "changes": [change]});
+        let procedures = json!([
+            {"id": "fix", "steps": [shift]},
+            {"id": "try", "steps": [shift, {"id": "look", "onFailure": "rollback"}]},
+        ]);
         let setup = [
             "env create prod",
             "env create dev",
@@ -31,7 +36,7 @@ impl Test {
             "access grant add duty write,read_meta --config --path incident",
             "access grant add duty write,read_meta --config --path runbook",
             "access role put freezer",
-            "access grant add freezer write,delete,bypass --config --path freeze/emergency",
+            "access grant add freezer write,delete,bypass --config --glob freeze/emergency*",
         ];
         run_all(&self.secured, &setup).await;
         join(&self.secured, "ada", &["meridian:on-call/shop", "duty", "freezer"]).await
@@ -99,9 +104,61 @@ async fn a_runbook_passes_a_freeze_only_with_break_glass() {
         .await;
     test.until_printed("runbook show 2", "fix: done").await;
     assert_eq!(test.get("/v1/config/shop/limits?environment=prod").await["max"], 55);
+    assert!(test.run("change exceptions").await.contains("run-2-1"));
     let report = test.run("incident report 1").await;
     assert!(report.contains("run 2: outage"), "{report}");
     assert_eq!(report.matches("started runbook fix, run 2").count(), 1, "{report}");
+
+    // The values are set now, so this run has nothing to revert.
+    let undo = "runbook start shop/recovery try --env prod --break-glass -m outage";
+    expect(&test.secured, &[(ada, undo, "ok")]).await;
+    let reaches = async |step: usize, state: &str| {
+        while test.get("/v1/runs/3").await["run"]["steps"][step]["state"] != state {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    within_timeout(reaches(1, "active")).await;
+    test.run("runbook failed 3 look").await;
+    within_timeout(reaches(2, "done")).await;
+    test.secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_numbered_freeze_has_its_own_permission_path() {
+    let test = Test::start().await;
+    let ada = &*test.on_call().await;
+    test.run("access grant add freezer delete --config --path freeze/emergency-2 --deny").await;
+    let steps = [
+        (ada, "freeze now --env dev --reason first", "ok"),
+        (ada, "freeze now --env prod --reason second", "ok"),
+        (ada, "freeze delete emergency-2 --break-glass -m over", "no permission denied"),
+        (ada, "freeze delete emergency --break-glass -m over", "ok"),
+    ];
+    expect(&test.secured, &steps).await;
+    test.secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn urgent_readers_leave_the_rate_of_kill_switches_alone() {
+    let test = Test::start().await;
+    let ada = &*test.on_call().await;
+    let reader = join(&test.secured, "bob", &["meridian:reader"]).await;
+    test.run("flag create shop/new --rollout 30").await;
+    test.run("tenant quota default --requests-per-second 1").await;
+
+    let mut kv = test.secured.member.kv().await;
+    let mut is_admitted = async || {
+        let mut range = tonic::Request::new(get("k"));
+        range.metadata_mut().insert("token", reader.parse().unwrap());
+        range.metadata_mut().insert("meridian-urgent", "true".parse().unwrap());
+        !kv.range(range).await.is_err_and(|it| it.code() == tonic::Code::ResourceExhausted)
+    };
+    let mut admitted = 0;
+    while is_admitted().await {
+        admitted += 1;
+        assert!(admitted < 10, "a reader has exceeded the limit");
+    }
+    expect(&test.secured, &[(ada, "flag off shop/new", "ok")]).await;
     test.secured.member.stop().await;
 }
 

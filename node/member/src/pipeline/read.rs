@@ -5,8 +5,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use meridian_domain::access::Action;
+use meridian_domain::access::decide::is_allowed;
+use meridian_domain::access::verb::Verb;
+use meridian_domain::access::{Action, Principal};
 use meridian_domain::answer::{Answer, answer};
+use meridian_domain::config::paths::any_key;
 use meridian_domain::query::{Call, Read, ReadRequest};
 use meridian_domain::rejection::Rejection;
 use meridian_domain::service_level::Signal;
@@ -205,11 +208,22 @@ impl Pipeline {
 
         let tenant = self.tenant_confirming(ctx, &mut is_confirmed).await?;
         if self.is_known(&tenant, ctx) {
-            // A kill switch reads the flag first. Reads have no reserve of space.
-            let is_exempt = || ctx.is_urgent && self.admission.admits_stop(tenant.id(), 0);
+            let is_exempt = || ctx.is_urgent && self.admits_urgent_read(&tenant, ctx);
             self.count_unless(&tenant, RequestKind::Read, is_exempt)?;
         }
         Ok((tenant, is_confirmed))
+    }
+
+    /// A kill switch reads its flag first. Programs that only read must not use up the rate for that.
+    fn admits_urgent_read(&self, tenant: &Arc<Tenant>, ctx: &RequestContext) -> bool {
+        let may_switch = match &self.authn.principal(&tenant.view(), &ctx.requester) {
+            Ok(Principal::Caller(caller)) => [Verb::Write, Verb::Bypass]
+                .into_iter()
+                .any(|verb| is_allowed(&caller.rights, &[any_key(verb)])),
+            other => other.is_ok(),
+        };
+        // Reads have no reserve of space.
+        may_switch && self.admission.admits_stop(tenant.id(), 0)
     }
 
     /// Makes sure that this member has applied every write that was acknowledged longer ago than `age_max`. Returns
