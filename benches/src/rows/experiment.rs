@@ -50,7 +50,14 @@ pub async fn run(product: Product, arguments: &Arguments) -> Result<Figures, Ben
     }
     let cluster = Cluster::start(product, arguments).await?;
     let leader = cluster.leader().await?;
-    start_experiment(&client(cluster.url(leader)?, TENANT)?).await?;
+    let setup = client(cluster.url(leader)?, TENANT)?;
+    start_experiment(&setup).await?;
+    // Only the events of exposed users count.
+    let exposure = TrackedEvent { flag: "basket".into(), ..TrackedEvent::default() };
+    for sender in 1..=SENDERS {
+        setup.track_events(first_batch(sender, &exposure)).await?;
+    }
+
     let kv = KvClient::new(cluster.connect((leader + 1) % 3).await?);
     paced_p99(&kv, &None, 1).await?;
     let before = paced_p99(&kv, &None, arguments.seconds).await?;
@@ -149,22 +156,27 @@ async fn start_experiment(client: &Client) -> Result<(), BenchError> {
     Ok(())
 }
 
-/// Sends batches at the pace of one sender, until the load is over.
-async fn send(url: String, sender: u64, load: Arc<Load>) -> Result<(), BenchError> {
-    let client = client(url, TENANT)?;
+/// A request with this event for each user of a sender.
+fn first_batch(sender: u64, event: &TrackedEvent) -> TrackEventsRequest {
     let events = (0..BATCH).map(|user| TrackedEvent {
-        event: "purchase".into(),
-        value: Some(20.0),
         targeting_key: format!("user-{sender}-{user}"),
-        ..TrackedEvent::default()
+        ..event.clone()
     });
-    let mut request = TrackEventsRequest {
+    TrackEventsRequest {
         application: "checkout".into(),
         environment: "prod".into(),
         events: events.collect(),
         sender,
-        number: 0,
-    };
+        number: 1,
+    }
+}
+
+/// Sends batches at the pace of one sender, until the load is over.
+async fn send(url: String, sender: u64, load: Arc<Load>) -> Result<(), BenchError> {
+    let client = client(url, TENANT)?;
+    let purchase =
+        TrackedEvent { event: "purchase".into(), value: Some(20.0), ..TrackedEvent::default() };
+    let mut request = first_batch(sender, &purchase);
     let pace = Duration::from_secs_f64((SENDERS * BATCH) as f64 / RATE as f64);
     // The senders begin one after the other.
     tokio::time::sleep(pace * sender as u32 / SENDERS as u32).await;

@@ -17,7 +17,7 @@ use crate::time::rfc3339;
 
 /// What the file about a person cannot contain.
 const NOT_COVERED: [&str; 4] = [
-    "documents, flags, segments and raw keys with their history, which belong to no subject and were not searched",
+    "documents, flags, segments, experiments and raw keys with their history, which belong to no subject and were not searched",
     "tokens for values, and secrets that were stored without this subject",
     "deleted versions of secrets, which are kept for seven days; `meridian secret restore` makes them readable",
     "users, audit records, backups and other tenants",

@@ -45,6 +45,10 @@ rejections! {
         #[error("meridian: this member has {limit} events that are not counted yet")]
         Overloaded { limit: usize } => LimitReached Request "EXPERIMENT_OVERLOADED",
             "send the events again after a pause";
+        /// The remaining space is left to configuration and keys.
+        #[error("meridian: events are not counted, because {quota} is almost used up")]
+        NoSpace { quota: &'static str } => Precondition Request "EXPERIMENT_NO_SPACE",
+            "remove experiments that have ended, and old versions with `meridian kv compact`; or raise the quota";
         /// The flags of the application cannot be evaluated.
         #[error("meridian: the events cannot be assigned to variants: {what}")]
         Flags { what: String } => Precondition Request "EXPERIMENT_FLAGS",

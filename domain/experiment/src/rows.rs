@@ -3,7 +3,7 @@
 //! ```text
 //!   x <application> 0 <name>     the definition and the state
 //!   s <application> 0 <name>     the sums, and the last batch of each sender
-//!   s <application> 0 <name> 0 <table> <number:2>     a row of a `Table`
+//!   s <application> 0 <name> 0 <start:8> <table> <number:2>     a row of a `Table`
 //! ```
 //!
 //! The sums have kilobytes, and every version stays in the history. Small writes therefore append
@@ -46,6 +46,26 @@ fn key(letter: u8, name: &ExperimentName) -> Bytes {
     [&[letter], application, &[0], name.name().as_bytes()].concat().into()
 }
 
+/// The owner of tables. Older members remove an experiment without its tables, so the time of the
+/// start separates them from those of a later experiment with the same name.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Run<'a> {
+    name: &'a ExperimentName,
+    started_ms: u64,
+}
+
+impl<'a> Run<'a> {
+    pub fn new(name: &'a ExperimentName, experiment: &Experiment) -> Self {
+        Self { name, started_ms: experiment.started_ms }
+    }
+}
+
+impl StoredExperiment {
+    pub(crate) fn run(&self) -> Run<'_> {
+        Run::new(&self.name, &self.experiment)
+    }
+}
+
 /// The further rows of an experiment. The letters are stored.
 #[derive(Clone, Copy, Debug)]
 #[repr(u8)]
@@ -59,34 +79,36 @@ pub(crate) enum Table {
 }
 
 impl Table {
-    fn prefix(self, name: &ExperimentName) -> Bytes {
-        [&key(SUMS, name)[..], &[0, self as u8]].concat().into()
+    fn prefix(self, run: Run<'_>) -> Bytes {
+        [&key(SUMS, run.name)[..], &[0], &run.started_ms.to_be_bytes(), &[self as u8]]
+            .concat()
+            .into()
     }
 
-    fn key(self, name: &ExperimentName, number: u16) -> Bytes {
-        [&self.prefix(name)[..], &number.to_be_bytes()].concat().into()
+    fn key(self, run: Run<'_>, number: u16) -> Bytes {
+        [&self.prefix(run)[..], &number.to_be_bytes()].concat().into()
     }
 
     pub fn get<T: StoredRow>(
         self,
         view: &dyn View,
-        name: &ExperimentName,
+        run: Run<'_>,
         number: u16,
     ) -> Result<Option<T>, Rejection> {
-        ROWS.row(view, self.key(name, number))?.as_ref().map(decode).transpose()
+        ROWS.row(view, self.key(run, number))?.as_ref().map(decode).transpose()
     }
 
     /// All rows in the order of their numbers.
-    pub fn all<T: StoredRow>(
-        self,
-        view: &dyn View,
-        name: &ExperimentName,
-    ) -> Result<Vec<T>, Rejection> {
-        ROWS.rows(view, KeyRange::prefix(self.prefix(name)))?.iter().map(decode).collect()
+    pub fn all<T: StoredRow>(self, view: &dyn View, run: Run<'_>) -> Result<Vec<T>, Rejection> {
+        self.encoded(view, run)?.iter().map(decode).collect()
     }
 
-    pub fn put(self, name: &ExperimentName, number: u16, row: &impl StoredRow) -> Op {
-        ROWS.put(self.key(name, number), row.encode())
+    pub fn encoded(self, view: &dyn View, run: Run<'_>) -> Result<Vec<KeyValue>, Rejection> {
+        ROWS.rows(view, KeyRange::prefix(self.prefix(run)))
+    }
+
+    pub fn put(self, run: Run<'_>, number: u16, row: &impl StoredRow) -> Op {
+        ROWS.put(self.key(run, number), row.encode())
     }
 }
 
@@ -177,7 +199,7 @@ pub(crate) fn read_counts(
     name: &ExperimentName,
     experiment: &Experiment,
 ) -> Result<Counts, Rejection> {
-    let mut unchanged = vec![];
+    let (run, mut unchanged) = (Run::new(name, experiment), vec![]);
     let mut guarded = |key: Bytes| {
         let row = ROWS.row(view, key.clone())?;
         unchanged.push(ROWS.unchanged(key, row.as_ref().map_or(0, |row| row.mod_revision)));
@@ -187,12 +209,12 @@ pub(crate) fn read_counts(
         Some(row) => decode(&row)?,
         None => Sums::new(experiment.arms.len(), experiment.definition.metrics.len()),
     };
-    let tally = match guarded(Table::Tally.key(name, 0))? {
+    let tally = match guarded(Table::Tally.key(run, 0))? {
         Some(row) => decode(&row)?,
         None => Tally::default(),
     };
 
-    let journal = Table::Journal.all::<Page<Batch>>(view, name)?;
+    let journal = Table::Journal.all::<Page<Batch>>(view, run)?;
     for batch in journal.iter().take(tally.journal_rows.into()).flat_map(|page| &page.0) {
         sums.add(batch);
     }
@@ -236,7 +258,7 @@ encoding! {
     struct MetricSums { total, denominator, earlier, values }
 
     struct Assignment { fingerprint, has_ended_reassigned }
-    struct Tally { journal_rows, units, moved, moved_in_sums, ids, held, released, anonymous, contradicted }
+    struct Tally { journal_rows, units, assumed, moved, moved_in_sums, ids, held, released, anonymous, contradicted }
     struct Batch { id, observations }
     struct Observation { arm, group, part, value as little_endian }
 }

@@ -79,6 +79,8 @@ pub struct Tally {
     pub journal_rows: u16,
     /// The exposed units.
     pub units: u64,
+    /// The units with events, whose exposure only an earlier version can have counted.
+    pub assumed: u64,
     /// The units that got another variant after their exposure.
     pub moved: u64,
     /// The value of `moved` when the sums last changed. Later moves have not affected them.
@@ -96,6 +98,16 @@ pub struct Tally {
 impl Tally {
     /// The maximum number of units. Further ones do not take part, which distorts no comparison.
     pub const UNITS_MAX: u64 = 2_000_000;
+
+    pub fn is_full(&self) -> bool {
+        self.units + self.assumed >= Self::UNITS_MAX
+    }
+
+    /// The units that members without a ledger have added to the sums.
+    pub fn unrecorded(&self, sums: &Sums) -> u64 {
+        let counted: f64 = sums.arms.iter().map(|arm| arm.units.total()).sum();
+        (counted as u64).saturating_sub(self.units)
+    }
 }
 
 impl Sums {

@@ -36,7 +36,7 @@ pub enum Warning {
     FewMoved { units: u64 },
     #[error(
         "An earlier version of Meridian counted {units} users without recording them. They can \
-         count twice, so there is no verdict. {}",
+         count twice, and events count without an exposure, so the results are less reliable. {}",
         MEASURE_AGAIN
     )]
     Unrecorded { units: u64 },
@@ -84,11 +84,7 @@ impl Warning {
     pub fn prevents_verdict(&self) -> bool {
         matches!(
             self,
-            Self::Shares
-                | Self::ChangedSplit
-                | Self::Reassigned
-                | Self::ManyMoved { .. }
-                | Self::Unrecorded { .. }
+            Self::Shares | Self::ChangedSplit | Self::Reassigned | Self::ManyMoved { .. }
         )
     }
 
@@ -100,7 +96,7 @@ impl Warning {
         }
 
         let counted: f64 = sums.arms.iter().map(|arm| arm.units.total()).sum();
-        let unrecorded = (counted as u64).saturating_sub(tally.units);
+        let unrecorded = tally.unrecorded(sums);
         let unexposed = tally.held.saturating_sub(tally.released);
         let Tally { moved_in_sums: moved, anonymous, contradicted, .. } = *tally;
         let have_many_moved = moved as f64 > counted * MOVED_SHARE_MAX;
@@ -111,7 +107,7 @@ impl Warning {
             (anonymous > 0, Self::Anonymous { events: anonymous, unit: experiment.unit.clone() }),
             (contradicted > 0, Self::Contradicted { exposures: contradicted }),
             (unexposed > 0, Self::Unexposed { events: unexposed }),
-            (tally.units >= Tally::UNITS_MAX, Self::Full),
+            (tally.is_full(), Self::Full),
         ];
         all.into_iter().filter_map(|(applies, warning)| applies.then_some(warning)).collect()
     }

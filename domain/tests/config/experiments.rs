@@ -10,8 +10,10 @@ use meridian_domain::experiment::{
     Metric, MetricKind, Operation, Phase, ReadExperiment,
 };
 use meridian_domain::intent::{FeatureWrite, Intent};
+use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::level;
 use meridian_domain::rejection::Rejection;
+use meridian_domain::txn::{Op, Txn};
 
 use super::limits::is_exact;
 use super::{ConfigFixture, Environment, When, change_id, code, content, json, layer, path, query};
@@ -299,6 +301,47 @@ fn results_do_not_depend_on_the_order_batches_or_repetitions_of_events() {
         }
         assert!(report.warnings.contains(&Warning::Unexposed { events: 40 }), "{report:?}");
     }
+}
+
+#[test]
+fn an_experiment_of_an_earlier_version_keeps_counting() {
+    // Such a version writes only the sums.
+    let mut fixture = ConfigFixture::with_running_experiment();
+    fixture.deliver((0..200).map(|user| exposed(user, (user % 2) as u8)).collect());
+    let tables = KeyRange::prefix("sshop\0basket\0".into());
+    assert!(fixture.tenant.apply(&Txn::single(Op::delete(Space::EXPERIMENT, tables))));
+
+    let purchase = |user, id| {
+        let mut entry = bought(user, id, 1_000);
+        if let Entry::Identified { arm, .. } = &mut entry {
+            *arm = Some((user % 2) as u8);
+        }
+        entry
+    };
+    fixture.deliver(vec![purchase(0, 1), purchase(0, 2), purchase(201, 3)]);
+    let outcomes = fixture.deliver(vec![exposed(201, 1), exposed(201, 1)]);
+    assert_eq!(outcomes, [Outcome::Counted, Outcome::Duplicate]);
+
+    let report = fixture.results();
+    for (metric, expected) in report.metrics.iter().zip([0.01, 0.2]) {
+        assert!((metric.values[0].unwrap() - expected).abs() < 1e-9, "{metric:?}");
+    }
+    assert!(report.warnings.contains(&Warning::Unrecorded { units: 200 }));
+    assert!(!report.has_mismatch());
+}
+
+#[test]
+fn an_experiment_ignores_the_ledger_that_an_earlier_version_did_not_remove() {
+    let mut fixture = ConfigFixture::with_running_experiment();
+    fixture.deliver(vec![exposed(1, 0), exposed(2, 0)]);
+    let rows = ["xshop\0basket", "sshop\0basket"].map(|key| Space::EXPERIMENT.delete(key.into()));
+    assert!(fixture.tenant.apply(&Txn::guarded(vec![], rows.into())));
+
+    fixture.tenant.now_ms += 1_000;
+    fixture.experiment(Operation::Create(definition())).unwrap();
+    fixture.experiment(Operation::Start).unwrap();
+    assert_eq!(fixture.deliver(vec![exposed(1, 0)]), [Outcome::Counted]);
+    assert_eq!(fixture.results().arms[0].units, 1.0);
 }
 
 #[test]

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use crate::access::SecuredMember;
 use crate::access::configuration::{run, run_all};
+use crate::command_line;
 use crate::rest::send_request;
 use crate::test_member::TestMember;
 
@@ -107,6 +108,35 @@ async fn an_experiment_runs_from_its_creation_to_the_decision() {
     let all = json_of(&secured, "experiment list checkout -o json").await;
     assert_eq!(all["experiments"][0]["decision"], json!("on"));
     run_all(&secured, &["experiment remove checkout/basket"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn events_leave_the_rest_of_a_quota_to_other_writes() {
+    for quota in ["--keys 100", "--bytes 60000"] {
+        let (member, client) = start().await;
+        command_line::run(&member, &format!("tenant quota default {quota}")).await.ok();
+
+        let mut refusal = String::new();
+        for user in 0..100 {
+            let exposure = TrackedEvent {
+                flag: "basket".into(),
+                targeting_key: format!("user-{user}"),
+                ..TrackedEvent::default()
+            };
+            let request = TrackEventsRequest {
+                application: "checkout".into(),
+                environment: "prod".into(),
+                events: vec![exposure],
+                ..TrackEventsRequest::default()
+            };
+            if let Err(error) = client.track_events(request).await {
+                refusal = error.to_string();
+                break;
+            }
+        }
+        assert!(refusal.contains("is almost used up"), "{quota}: {refusal}");
+        command_line::run(&member, "kv put key value").await.ok();
+    }
 }
 
 /// A member with a running experiment that has a guardrail.

@@ -79,7 +79,10 @@ pub(super) fn search(
     raw.range(view, Space::RAW, KeyRange::all())?;
     let mut notes = Search::new("rows of other features");
     for space in NOTES {
-        notes.range(view, space, KeyRange::all())?;
+        // Only the definitions of experiments have texts. Their ledgers would exhaust the limit.
+        let is_experiment = space == Space::EXPERIMENT;
+        let keys = if is_experiment { KeyRange::prefix("x".into()) } else { KeyRange::all() };
+        notes.range(view, space, keys)?;
     }
     // These rows change with time, and their number would make reports about the same state differ.
     notes.rows = 0;

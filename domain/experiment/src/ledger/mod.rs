@@ -10,6 +10,9 @@
 //! A unit counts once, for the variant of its first exposure, and converts once for each metric.
 //! An event can overtake its exposure if different programs report them, so recent events of
 //! unknown units are held. A unit is new only once, so no event is released twice.
+//!
+//! Earlier versions have counted exposures without a ledger. In their experiments, the event of an
+//! unknown unit counts for the variant of its context, because its exposure may never be repeated.
 
 mod ring;
 mod units;
@@ -17,10 +20,10 @@ mod units;
 use std::collections::{BTreeMap, BTreeSet};
 
 use meridian_core::codec::little_endian;
+use meridian_core::encoding;
 use meridian_core::rejection::Rejection;
 use meridian_core::txn::Txn;
 use meridian_core::view::View;
-use meridian_core::{encoding, level};
 
 use self::ring::Ring;
 use self::units::{Unit, Units};
@@ -28,7 +31,6 @@ use crate::collect::{Action, Batch, Delivery, Entry, Fact, Observation, Outcome,
 use crate::definition::MetricKind;
 use crate::rows::{self, Counts, Page, StoredExperiment, Table};
 use crate::statistics::groups::GROUPS;
-use crate::sums::Tally;
 
 const IDS: Ring = Ring { table: Table::Ids, rows: 4_096, records_per_row: 64 };
 const HELD: Ring = Ring { table: Table::Held, rows: 2_048, records_per_row: 32 };
@@ -36,6 +38,8 @@ const HELD: Ring = Ring { table: Table::Held, rows: 2_048, records_per_row: 32 }
 const CLOCK_TOLERANCE_S: u32 = 60;
 /// A write of this size takes no further delivery.
 const WRITE_BYTES: usize = 384 * 1024;
+/// Members below this level read the sums without the journal. They ignore the other tables.
+const JOURNAL_LEVEL: u32 = 6;
 const JOURNAL_ROWS_MAX: u16 = 64;
 /// More batches and observations need about as much space as the sums.
 const JOURNAL_RECORDS_MAX: usize = 128;
@@ -58,9 +62,10 @@ struct Ledger<'a> {
     view: &'a dyn View,
     stored: &'a StoredExperiment,
     counts: Counts,
+    has_unrecorded_units: bool,
     units: Units<'a>,
     /// The ids in the deliveries that are not recorded yet.
-    unseen_ids: BTreeSet<[u8; 8]>,
+    unseen_ids: BTreeSet<u64>,
     /// The held events of the new units that the deliveries expose.
     releasable: BTreeMap<u64, Vec<Held>>,
     new_ids: Vec<[u8; 8]>,
@@ -76,11 +81,13 @@ pub(crate) fn count(
     stored: &StoredExperiment,
     deliveries: &[Delivery],
 ) -> Result<(Txn, Vec<Vec<Outcome>>), Rejection> {
+    let counts = rows::read_counts(view, &stored.name, &stored.experiment)?;
     let mut ledger = Ledger {
         view,
         stored,
-        counts: rows::read_counts(view, &stored.name, &stored.experiment)?,
-        units: Units::new(view, &stored.name),
+        has_unrecorded_units: counts.tally.unrecorded(&counts.sums) > 0,
+        counts,
+        units: Units::new(view, stored.run()),
         unseen_ids: BTreeSet::new(),
         releasable: BTreeMap::new(),
         new_ids: vec![],
@@ -107,7 +114,7 @@ impl Ledger<'_> {
         for entry in deliveries.iter().flat_map(|delivery| &delivery.entries) {
             let Entry::Identified { unit, fact, .. } = entry else { continue };
             match fact {
-                Fact::Acted { id, .. } => self.unseen_ids.extend(id.map(u64::to_le_bytes)),
+                Fact::Acted { id, .. } => self.unseen_ids.extend(*id),
                 Fact::Exposed { .. } if self.units.get(*unit)?.is_none() => {
                     self.releasable.insert(*unit, vec![]);
                 }
@@ -116,13 +123,34 @@ impl Ledger<'_> {
         }
 
         if !self.unseen_ids.is_empty() {
-            for id in IDS.read::<[u8; 8]>(self.view, &self.stored.name)? {
-                self.unseen_ids.remove(&id);
-            }
+            self.remove_recorded_ids()?;
         }
         if !self.releasable.is_empty() {
-            for held in HELD.read::<Held>(self.view, &self.stored.name)? {
+            for held in HELD.read::<Held>(self.view, self.stored.run())? {
                 self.releasable.entry(held.unit).and_modify(|events| events.push(held));
+            }
+        }
+        Ok(())
+    }
+
+    /// Almost every write visits all recorded ids. So their pages are not decoded, and two bytes
+    /// rule out most ids without a search.
+    fn remove_recorded_ids(&mut self) -> Result<(), Rejection> {
+        let mut candidates = vec![false; 1 << u16::BITS];
+        for id in &self.unseen_ids {
+            if let Some(is_candidate) = candidates.get_mut(usize::from(*id as u16)) {
+                *is_candidate = true;
+            }
+        }
+
+        for page in IDS.table.encoded(self.view, self.stored.run())? {
+            // The version and the length of a page are shorter than an id.
+            let (_, ids) = page.value.as_rchunks::<8>();
+            for id in ids {
+                let id = u64::from_le_bytes(*id);
+                if matches!(candidates.get(usize::from(id as u16)), Some(true)) {
+                    self.unseen_ids.remove(&id);
+                }
             }
         }
         Ok(())
@@ -154,7 +182,7 @@ impl Ledger<'_> {
             return Ok(Outcome::Unassigned);
         };
         if let Fact::Acted { id: Some(id), .. } = fact {
-            if !self.unseen_ids.remove(&id.to_le_bytes()) {
+            if !self.unseen_ids.remove(id) {
                 return Ok(Outcome::Duplicate);
             }
             self.new_ids.push(id.to_le_bytes());
@@ -170,6 +198,12 @@ impl Ledger<'_> {
         }
 
         let outcome = match fact {
+            Fact::Exposed { earlier } if unit.exposed_s == 0 => {
+                tally.assumed = tally.assumed.saturating_sub(1);
+                unit.exposed_s = at_s;
+                self.expose(hash, unit.arm, earlier);
+                Outcome::Counted
+            }
             Fact::Exposed { .. } => {
                 unit.exposed_s = unit.exposed_s.min(at_s);
                 Outcome::Duplicate
@@ -189,10 +223,18 @@ impl Ledger<'_> {
         at_s: u32,
         fact: &Fact,
     ) -> Result<Outcome, Rejection> {
-        if self.counts.tally.units >= Tally::UNITS_MAX {
+        if self.counts.tally.is_full() {
             return Ok(Outcome::Unassigned);
         }
         if let Fact::Acted { action, .. } = *fact {
+            if let Some(arm) = arm.filter(|_| self.has_unrecorded_units) {
+                let mut unit = Unit { arm, exposed_s: 0, conversions: 0, is_moved: false };
+                let outcome = self.act(hash, &mut unit, at_s, action);
+                self.counts.tally.assumed += 1;
+                self.units.set(hash, unit)?;
+                return Ok(outcome);
+            }
+
             let held = Held { unit: hash, at_s, action };
             self.releasable.entry(hash).and_modify(|events| events.push(held));
             self.new_held.push(held);
@@ -202,12 +244,7 @@ impl Ledger<'_> {
             return Ok(Outcome::Unassigned);
         };
 
-        self.counts.tally.units += 1;
-        self.observe(hash, arm, Part::Unit, 1.0);
-        for (metric, value) in earlier {
-            self.observe(hash, arm, Part::Earlier(*metric), *value);
-        }
-
+        self.expose(hash, arm, earlier);
         let mut unit = Unit { arm, exposed_s: at_s, conversions: 0, is_moved: false };
         for held in self.releasable.remove(&hash).unwrap_or_default() {
             let outcome = self.act(hash, &mut unit, held.at_s, held.action);
@@ -215,6 +252,14 @@ impl Ledger<'_> {
         }
         self.units.set(hash, unit)?;
         Ok(Outcome::Counted)
+    }
+
+    fn expose(&mut self, hash: u64, arm: u8, earlier: &[(u8, f64)]) {
+        self.counts.tally.units += 1;
+        self.observe(hash, arm, Part::Unit, 1.0);
+        for (metric, value) in earlier {
+            self.observe(hash, arm, Part::Earlier(*metric), *value);
+        }
     }
 
     /// Adds an event of an exposed unit to the metrics that measure it.
@@ -252,27 +297,26 @@ impl Ledger<'_> {
     }
 
     fn into_txn(self) -> Result<Txn, Rejection> {
-        let (view, name) = (self.view, &self.stored.name);
+        let (view, name, run) = (self.view, &self.stored.name, self.stored.run());
         let Counts { sums, mut tally, mut unchanged } = self.counts;
         let mut ops = self.units.puts();
         if ops.is_empty() && self.batches.is_empty() {
             return Ok(Txn::default());
         }
-        ops.extend(IDS.append(view, name, self.new_ids, tally.ids)?);
-        ops.extend(HELD.append(view, name, self.new_held, tally.held)?);
+        ops.extend(IDS.append(view, run, self.new_ids, tally.ids)?);
+        ops.extend(HELD.append(view, run, self.new_held, tally.held)?);
 
-        // Older members read the sums without the journal.
-        let has_journal = view.cluster().level() >= level::LAYER_DIFFERENCES;
+        let has_journal = view.cluster().level() >= JOURNAL_LEVEL;
         let records: usize = self.batches.iter().map(|batch| 1 + batch.observations.len()).sum();
         if has_journal && tally.journal_rows < JOURNAL_ROWS_MAX && records <= JOURNAL_RECORDS_MAX {
-            ops.push(Table::Journal.put(name, tally.journal_rows, &Page(self.batches)));
+            ops.push(Table::Journal.put(run, tally.journal_rows, &Page(self.batches)));
             tally.journal_rows += 1;
         } else {
             ops.push(rows::put_sums(name, &sums));
             tally.journal_rows = 0;
         }
 
-        ops.push(Table::Tally.put(name, 0, &tally));
+        ops.push(Table::Tally.put(run, 0, &tally));
         unchanged.push(rows::experiment_unchanged(name, self.stored.revision));
         Ok(Txn::guarded(unchanged, ops))
     }

@@ -7,8 +7,7 @@ use meridian_core::rejection::Rejection;
 use meridian_core::txn::Op;
 use meridian_core::view::View;
 
-use crate::definition::ExperimentName;
-use crate::rows::{Page, Table};
+use crate::rows::{Page, Run, Table};
 
 #[derive(Clone, Copy)]
 pub struct Ring {
@@ -22,16 +21,16 @@ impl Ring {
     pub fn read<T: Encoding>(
         self,
         view: &dyn View,
-        name: &ExperimentName,
+        run: Run<'_>,
     ) -> Result<impl Iterator<Item = T> + use<T>, Rejection> {
-        Ok(self.table.all::<Page<T>>(view, name)?.into_iter().flat_map(|page| page.0))
+        Ok(self.table.all::<Page<T>>(view, run)?.into_iter().flat_map(|page| page.0))
     }
 
     /// Appends fewer records than the ring holds. `total` counts all records, including these.
     pub fn append<T: Encoding>(
         self,
         view: &dyn View,
-        name: &ExperimentName,
+        run: Run<'_>,
         records: Vec<T>,
         total: u64,
     ) -> Result<Vec<Op>, Rejection> {
@@ -40,12 +39,12 @@ impl Ring {
         while position < total {
             let number = (position / self.records_per_row % self.rows) as u16;
             let used = position % self.records_per_row;
-            let begun = if used == 0 { None } else { self.table.get(view, name, number)? };
+            let begun = if used == 0 { None } else { self.table.get(view, run, number)? };
             let mut page: Page<T> = begun.unwrap_or(Page(vec![]));
 
             let room = self.records_per_row - used;
             page.0.extend(records.by_ref().take(room as usize));
-            ops.push(self.table.put(name, number, &page));
+            ops.push(self.table.put(run, number, &page));
             position += room;
         }
         Ok(ops)

@@ -11,8 +11,7 @@ use meridian_core::rejection::Rejection;
 use meridian_core::txn::Op;
 use meridian_core::view::View;
 
-use crate::definition::ExperimentName;
-use crate::rows::Table;
+use crate::rows::{Run, Table};
 
 /// The maximum encoded size of a unit.
 const UNIT_BYTES: usize = 16;
@@ -23,6 +22,7 @@ const KEY_BYTES: usize = 150;
 pub struct Unit {
     /// The variant of the first exposure.
     pub arm: u8,
+    /// Zero: the unit is only assumed to have had an exposure in an earlier version.
     pub exposed_s: u32,
     /// A bit for each conversion that is counted.
     pub conversions: u32,
@@ -45,7 +45,7 @@ impl StoredRow for Row {}
 /// The rows that one write has read and changed.
 pub struct Units<'a> {
     view: &'a dyn View,
-    name: &'a ExperimentName,
+    run: Run<'a>,
     rows: BTreeMap<u16, Row>,
     changed: BTreeSet<u16>,
     /// The approximate size of the changed rows.
@@ -58,15 +58,15 @@ fn locate(hash: u64) -> (u16, [u8; 6]) {
 }
 
 impl<'a> Units<'a> {
-    pub fn new(view: &'a dyn View, name: &'a ExperimentName) -> Self {
-        Self { view, name, rows: BTreeMap::new(), changed: BTreeSet::new(), changed_bytes: 0 }
+    pub fn new(view: &'a dyn View, run: Run<'a>) -> Self {
+        Self { view, run, rows: BTreeMap::new(), changed: BTreeSet::new(), changed_bytes: 0 }
     }
 
     fn row(&mut self, number: u16) -> Result<&mut Row, Rejection> {
         Ok(match self.rows.entry(number) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(place) => {
-                place.insert(Table::Units.get(self.view, self.name, number)?.unwrap_or_default())
+                place.insert(Table::Units.get(self.view, self.run, number)?.unwrap_or_default())
             }
         })
     }
@@ -89,6 +89,6 @@ impl<'a> Units<'a> {
 
     pub fn puts(&self) -> Vec<Op> {
         let changed = self.rows.iter().filter(|(number, _)| self.changed.contains(number));
-        changed.map(|(number, row)| Table::Units.put(self.name, *number, row)).collect()
+        changed.map(|(number, row)| Table::Units.put(self.run, *number, row)).collect()
     }
 }

@@ -20,7 +20,7 @@ use super::{EXPERIMENTS_MAX, RUNNING_MAX, existing, on_experiment, on_flags};
 use crate::definition::{Definition, ExperimentName};
 use crate::flag_rule::{ChangeContext, FlagRule, RuleChange};
 use crate::rejection::ExperimentRejection;
-use crate::rows::{self, StoredExperiment, Table};
+use crate::rows::{self, Run, StoredExperiment, Table};
 use crate::state::{Assignment, Cause, Experiment, Phase};
 
 /// A request of a user.
@@ -80,12 +80,12 @@ fn note_reassignment(view: &dyn View, stored: &StoredExperiment) -> Option<Op> {
     // An unreadable rule must not prevent a stop.
     let StoredExperiment { name, experiment, .. } = stored;
     let rule = FlagRule::read(view, &name.application, &experiment.definition).ok()?;
-    let start: Assignment = Table::Assignment.get(view, name, 0).ok()??;
+    let start: Assignment = Table::Assignment.get(view, stored.run(), 0).ok()??;
 
     let is_counting = experiment.phase == Phase::Running && rule.has_split(experiment);
     let ended = Assignment { has_ended_reassigned: true, ..start };
     (is_counting && rule.fingerprint() != start.fingerprint)
-        .then(|| Table::Assignment.put(name, 0, &ended))
+        .then(|| Table::Assignment.put(stored.run(), 0, &ended))
 }
 
 fn guardrails<'w>(name: &'w ExperimentName, definition: &'w Definition) -> Work<'w> {
@@ -180,7 +180,7 @@ impl ChangeExperiment {
         let assignment =
             Assignment { fingerprint: rule.fingerprint(), has_ended_reassigned: false };
         let mut txn = rule.change(call, RuleChange::Enable, self.context(&reason))?;
-        txn.success.push(Table::Assignment.put(name, 0, &assignment));
+        txn.success.push(Table::Assignment.put(Run::new(name, &experiment), 0, &assignment));
         Ok(with_experiment(txn, name, before.revision, &experiment))
     }
 

@@ -18,7 +18,7 @@ use super::{existing, on_experiment, on_flags};
 use crate::definition::ExperimentName;
 use crate::flag_rule::{FlagRule, document};
 use crate::report::Report;
-use crate::rows::{self, Counts, StoredExperiment, Table};
+use crate::rows::{self, Counts, Run, StoredExperiment, Table};
 use crate::state::{Assignment, Cause, Experiment, Phase};
 use crate::warning::Warning;
 
@@ -67,7 +67,7 @@ fn report(
     counts: &Counts,
 ) -> Result<Report, Rejection> {
     let (definition, mut warnings) = (&experiment.definition, vec![]);
-    let start: Option<Assignment> = Table::Assignment.get(view, name, 0)?;
+    let start: Option<Assignment> = Table::Assignment.get(view, Run::new(name, experiment), 0)?;
     if start.is_some_and(|start| start.has_ended_reassigned) {
         warnings.push(Warning::Reassigned);
     }
@@ -97,7 +97,7 @@ fn report(
 
     for other in rows::read_others_of_rule(view, name, definition)? {
         let is_earlier = other.experiment.started_ms < experiment.started_ms;
-        if is_earlier && start.is_some() && start == Table::Assignment.get(view, &other.name, 0)? {
+        if is_earlier && start.is_some() && start == Table::Assignment.get(view, other.run(), 0)? {
             warnings.push(Warning::SameAssignment { earlier: other.name.to_string() });
             break;
         }

@@ -56,6 +56,8 @@ const EVENT_STEPS_MAX: u64 = 1_000_000_000;
 const LIGHT_EVENTS_MAX: usize = 200;
 /// Reading an event takes as long as so many steps of an evaluation.
 const STEPS_PER_EVENT: u64 = 100;
+/// Events are refused once a quota is this full.
+const QUOTA_PERCENT_MAX: u64 = 90;
 /// How often due writes are looked for.
 const TICK: Duration = Duration::from_millis(100);
 /// A write is offered no further delivery once it has this many entries.
@@ -144,6 +146,9 @@ impl Collection {
             observe()
         };
 
+        if !parts.is_empty() {
+            self.check_space(tenant)?;
+        }
         let mut waiting = vec![];
         {
             let mut collector = self.collector.lock();
@@ -169,6 +174,27 @@ impl Collection {
         }
         metrics::count(&outcomes);
         Ok(outcomes)
+    }
+
+    /// The cluster's own writes may exceed the quota of a tenant by old versions. Without this check,
+    /// the events of one program could fill the store, and stop the writes of all tenants.
+    fn check_space(&self, tenant: TenantId) -> Result<(), ExperimentRejection> {
+        let Pipeline { store, settings, .. } = &*self.pipeline;
+        let Some(tenant) = store.tenant(tenant) else { return Ok(()) };
+        let root = tenant.root();
+        let limits = root.record().quota;
+
+        for (quota, used, limit) in [
+            ("the tenant's quota of bytes", root.stored_bytes(), limits.bytes),
+            ("the tenant's quota of keys", root.usage().keys, limits.keys),
+            ("the space quota", store.stored_bytes(), settings.quota_bytes().unwrap_or(0)),
+        ] {
+            let percent = used.saturating_mul(100).checked_div(limit);
+            if percent.is_some_and(|percent| percent >= QUOTA_PERCENT_MAX) {
+                return Err(ExperimentRejection::NoSpace { quota });
+            }
+        }
+        Ok(())
     }
 
     async fn flags(
