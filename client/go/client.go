@@ -51,6 +51,8 @@ type Client struct {
 	failures  atomic.Uint64
 	// openFlags has each *Flags as a key.
 	openFlags sync.Map
+	// secretWarning is for the first secret without the program's environment.
+	secretWarning sync.Once
 
 	// ctx ends with the client.
 	ctx    context.Context

@@ -18,10 +18,9 @@ type Secret struct {
 	value   []byte
 }
 
-// SecretGet reads a secret such as checkout/db/password, or checkout/db/password@prod for an environment. The default environment is
-// MERIDIAN_ENVIRONMENT.
+// SecretGet reads a secret such as checkout/db/password, or checkout/db/password@prod for an environment.
 func (c *Client) SecretGet(ctx context.Context, name string) (Secret, error) {
-	name = c.secretInEnvironment(name)
+	c.warnOfGeneralSecret(name)
 	call := jsonRequest(http.MethodPost, "/v1/secrets/get", map[string]string{"name": name})
 	call.expects, call.allowsStale = `"value"`, true
 	found, err := c.members.do(ctx, call)
@@ -41,7 +40,7 @@ func (c *Client) SecretGet(ctx context.Context, name string) (Secret, error) {
 // SecretLive reads a secret, and follows it like a document: a new version replaces the value and calls the callbacks. The cache is a
 // folder as in [Target]; if it is empty, that of MERIDIAN_CACHE.
 func (c *Client) SecretLive(ctx context.Context, name, cache string) (*Live[Secret], error) {
-	name = c.secretInEnvironment(name)
+	c.warnOfGeneralSecret(name)
 	all := Config{client: c, application: "$secret", target: Target{Cache: cmp.Or(cache, c.defaults.Cache)}}
 	parse := func(body []byte) (*Secret, error) { return readSecret(name, body) }
 	// One invalid name would end the stream of all secrets.
@@ -59,12 +58,13 @@ func (c *Client) SecretLive(ctx context.Context, name, cache string) (*Live[Secr
 	return live, nil
 }
 
-// secretInEnvironment adds the program's environment to a name without one.
-func (c *Client) secretInEnvironment(name string) string {
-	if c.defaults.Environment == "" || strings.Contains(name, "@") {
-		return name
+// warnOfGeneralSecret warns once if a program with an environment reads the general value of a secret.
+func (c *Client) warnOfGeneralSecret(name string) {
+	if environment := c.defaults.Environment; environment != "" && !strings.Contains(name, "@") {
+		c.secretWarning.Do(func() {
+			c.log().Warn("meridian: MERIDIAN_ENVIRONMENT does not apply to secrets; for the value of that environment, read " + name + "@" + environment)
+		})
 	}
-	return name + "@" + c.defaults.Environment
 }
 
 var secretName = regexp.MustCompile(`^[[:alnum:]][\w.-]{0,62}(/[[:alnum:]][\w.-]{0,62})+(@[[:alnum:]][\w.-]{0,62})?$`)

@@ -310,7 +310,6 @@ impl Client {
     }
 
     /// Returns the CURRENT value. With an environment in the name, the value that applies there.
-    /// With [`Client::from_env`], the default environment is `MERIDIAN_ENVIRONMENT`.
     pub async fn secret_get(&self, name: impl Into<String>) -> Result<SecretValue> {
         let request =
             api::GetSecretRequest { name: name.into(), ..api::GetSecretRequest::default() };
@@ -355,11 +354,8 @@ impl Client {
         self.get_secret(request).await
     }
 
-    async fn get_secret(&self, mut request: api::GetSecretRequest) -> Result<SecretValue> {
-        // Each environment numbers its own versions, so a number belongs to the name as it is.
-        if request.version == 0 {
-            request.name = self.secret_in_environment(request.name);
-        }
+    async fn get_secret(&self, request: api::GetSecretRequest) -> Result<SecretValue> {
+        self.warn_of_general_secret(&request.name);
 
         // Programs must start in a region that is cut off. People expect the present value.
         let is_for_people = self.inner().shows_masks.load(std::sync::atomic::Ordering::Relaxed);

@@ -45,17 +45,19 @@ def live_secret(run: Run) -> None:
     expect(len(adapter.find("changed")), 2, "number of callbacks")
 
 
-@scenario(149, title="secrets of the program's environment", seconds=3)
+@scenario(149, title="secrets in a program with an environment", seconds=3)
 def environment(run: Run) -> None:
     store = run.open_store()
     for name, value in {"db": "general", "db@prod": "prod-s3cret", "db@staging": "staging", "key": "shared"}.items():
         store.put_secret(f"{run.application}/{name}", value)
     adapter = run.start({"MERIDIAN_ENDPOINTS": run.clusters.open().endpoints, "MERIDIAN_ENVIRONMENT": "prod"})
 
-    for name, value in {"db": "prod-s3cret", "db@staging": "staging", "key": "shared"}.items():
+    for name, value in {"db@staging": "staging", "db": "general", "key": "shared"}.items():
         adapter.ask("open_secret", id=name, name=f"{run.application}/{name}")
         expect(adapter.value(name), value, f"live value of {name}")
         expect(adapter.ask("secret", name=f"{run.application}/{name}").get("value"), value, name)
+    expect(adapter.logged().count("does not apply to secrets"), 1, "number of warnings")
+    ensure(f"{run.application}/db@prod" in adapter.logged(), "the warning has the name for the environment")
 
     store.put(run.limits, {"max_items": f"${{secret:{run.application}/db}}"}, "environment/prod")
     answer = adapter.open(run.limits)

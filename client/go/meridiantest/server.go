@@ -235,19 +235,9 @@ func (s *Server) events(documents []wanted, known map[string]string, hasFlags bo
 	return events.String()
 }
 
-// secretValue returns the value for the environment in the name, or else the one for all environments. The caller holds the lock.
-func (s *Server) secretValue(name string) (string, bool) {
-	value, exists := s.secrets[name]
-	if !exists {
-		general, _, _ := strings.Cut(name, "@")
-		value, exists = s.secrets[general]
-	}
-	return value, exists
-}
-
 // secretDocument returns a secret as a stream has it. The caller holds the lock.
 func (s *Server) secretDocument(name string) (document, bool) {
-	value, exists := s.secretValue(name)
+	value, exists := s.secrets[name]
 	content, _ := json.Marshal(map[string]any{"name": name, "value": []byte(value), "version": 1})
 	return document{content: string(content), revision: s.revision}, exists
 }
@@ -264,7 +254,7 @@ func (s *Server) secret(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.mu.Lock()
-	value, exists := s.secretValue(request.Name)
+	value, exists := s.secrets[request.Name]
 	s.mu.Unlock()
 	if !exists {
 		answerProblem(w, http.StatusNotFound, "SECRET_NOT_FOUND")

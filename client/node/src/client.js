@@ -20,6 +20,7 @@ const { Settings } = require('./settings.js');
 /** A connection to the members of a cluster, or to `meridian agent`. One is enough for a process. */
 class Client {
   #session;
+  #hasWarnedOfSecret = false;
 
   /**
    * @param {import('./settings.js').ClientOptions} [options]
@@ -49,15 +50,16 @@ class Client {
   }
 
   /**
-   * Reads a secret, such as `checkout/db@prod`. The default environment is `MERIDIAN_ENVIRONMENT`.
+   * Reads a secret, such as `checkout/db@prod`.
    * @param {string} name
    * @returns {Promise<Secret>}
    */
   async secretGet(name) {
+    this.#warnOfGeneralSecret(name);
     const { headers, text } = await this.#session.request({
       method: 'POST',
       path: '/v1/secrets/get',
-      body: { name: this.#session.settings.secretInEnvironment(name) },
+      body: { name },
       headers: ALLOW_STALE,
       field: 'name',
     });
@@ -65,6 +67,18 @@ class Client {
       this.#session.logger.warn(`the secret ${name} may be stale: the member is cut off from its cluster`);
     }
     return parseSecret({ text });
+  }
+
+  /**
+   * Warns once if a program with an environment reads the general value of a secret.
+   * @param {string} name
+   */
+  #warnOfGeneralSecret(name) {
+    const { environment } = this.#session.settings;
+    if (!environment || name.includes('@') || this.#hasWarnedOfSecret) return;
+    this.#hasWarnedOfSecret = true;
+    const advice = `for the value of that environment, read ${name}@${environment}`;
+    this.logger.warn(`MERIDIAN_ENVIRONMENT does not apply to secrets; ${advice}`);
   }
 
   /**
@@ -77,8 +91,8 @@ class Client {
     checkOptions('secretLive', options, ['cache', 'timeoutMs']);
     const session = this.#session;
     const { cache = session.settings.cache, timeoutMs } = options;
-    const address = addressOfSecret(session.settings.secretInEnvironment(name));
-    const binding = { session, address, parse: parseSecret };
+    const binding = { session, address: addressOfSecret(name), parse: parseSecret };
+    this.#warnOfGeneralSecret(name);
     // `open` fails unless it finds a value.
     const follower = createFollower(/** @type {any} */ (undefined), binding, cache);
     await open(follower, { timeoutMs });

@@ -82,14 +82,6 @@ class Settings {
     this.cache = variable('CACHE');
   }
 
-  /**
-   * Adds the program's environment to the name of a secret that has none.
-   * @param {string} name
-   */
-  secretInEnvironment(name) {
-    return this.environment && !name.includes('@') ? `${name}@${this.environment}` : name;
-  }
-
   /** The settings with which another thread reaches the same members. */
   forThread() {
     const { ca: cacert, cert, key } = this.files;

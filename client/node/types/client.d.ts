@@ -20,7 +20,7 @@ export class Client {
      */
     config(application: string, options?: import("./configuration.js").ConfigurationOptions): Configuration;
     /**
-     * Reads a secret, such as `checkout/db@prod`. The default environment is `MERIDIAN_ENVIRONMENT`.
+     * Reads a secret, such as `checkout/db@prod`.
      * @param {string} name
      * @returns {Promise<Secret>}
      */

@@ -66,11 +66,6 @@ export class Settings {
     environment: string;
     region: string;
     cache: string | undefined;
-    /**
-     * Adds the program's environment to the name of a secret that has none.
-     * @param {string} name
-     */
-    secretInEnvironment(name: string): string;
     /** The settings with which another thread reaches the same members. */
     forThread(): {
         options: {

@@ -1,5 +1,7 @@
 //! Secrets as live values. Members send a secret like a document of the application `$secret`, in streams for several documents.
 
+use std::sync::Once;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
@@ -18,7 +20,6 @@ pub(super) const MANIFESTS: &str = "$application";
 impl Client {
     /// Prepares a value that follows the CURRENT version of a secret, such as `checkout/db@prod`. It behaves like the
     /// [live value](crate::config::Live) of a document, but is not reported. Needs members and agents of version 0.2.
-    /// With [`Client::from_env`], a name without `@` is read for `MERIDIAN_ENVIRONMENT`.
     ///
     /// ```no_run
     /// # async fn example(client: meridian_client::Client) -> meridian_client::Result<()> {
@@ -29,7 +30,9 @@ impl Client {
     /// ```
     pub fn secret_live(&self, name: impl Into<String>) -> LiveBuilder<SecretValue> {
         let instance = Instance { is_for_secrets: true, ..Instance::default() };
-        let name = self.secret_in_environment(name.into());
+        let name: String = name.into();
+        self.warn_of_general_secret(&name);
+
         let document = Document {
             client: self.clone(),
             address: Address { application: SECRETS.into(), document: name, instance },
@@ -38,14 +41,20 @@ impl Client {
         LiveBuilder::new(document, read)
     }
 
-    /// Adds the program's environment to a name without one, so that the program reads the value
-    /// that its documents contain.
-    pub(crate) fn secret_in_environment(&self, name: String) -> String {
-        match self.inner().config_defaults.get() {
-            Some(defaults) if !defaults.environment.is_empty() && !name.contains('@') => {
-                format!("{name}@{}", defaults.environment)
-            }
-            _ => name,
+    /// Warns once if a program with an environment reads the general value of a secret. Adding the
+    /// environment would need another permission, and miss the program's cache.
+    pub(crate) fn warn_of_general_secret(&self, name: &str) {
+        static WARNING: Once = Once::new();
+        let defaults = self.inner().config_defaults.get();
+        if let Some(defaults) =
+            defaults.filter(|it| !it.environment.is_empty() && !name.contains('@'))
+        {
+            WARNING.call_once(|| {
+                tracing::warn!(
+                    "MERIDIAN_ENVIRONMENT does not apply to secrets; for the value of that environment, read {name}@{}",
+                    defaults.environment
+                );
+            });
         }
     }
 }

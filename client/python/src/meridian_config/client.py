@@ -59,6 +59,7 @@ class Client:
             key=key,
         )
         self._session = self._create_session(settings)
+        self._has_warned_of_secret = False
         self.kv = Keys(self._session)
         """Plain keys, watches and leases."""
 
@@ -92,10 +93,21 @@ class Client:
         self._session.members.prefer(target.region)
         return Configuration(self._session, application, target, settings.cache_folder(cache))
 
+    def _warn_of_general_secret(self, name: str) -> None:
+        """Warns once if a program with an environment reads the general value of a secret."""
+        environment = self._session.settings.environment
+        if environment and "@" not in name and not self._has_warned_of_secret:
+            self._has_warned_of_secret = True
+            log.warning(
+                "MERIDIAN_ENVIRONMENT does not apply to secrets; for the value of that environment, read %s@%s",
+                name,
+                environment,
+            )
+
     def secret_get(self, name: str) -> Secret:
-        """Reads a secret, such as ``checkout/db@prod``. The default environment is ``MERIDIAN_ENVIRONMENT``."""
+        """Reads a secret, such as ``checkout/db@prod``."""
         self._session.ensure_open()
-        name = self._session.settings.secret_in_environment(name)
+        self._warn_of_general_secret(name)
         answer = self._session.request(Request("POST", "/v1/secrets/get", {"name": name}, ALLOW_STALE, "version"))
         if answer.is_from_cut_off_member():
             log.warning("the secret %s may be stale: the member is cut off from its cluster", name)
@@ -106,7 +118,8 @@ class Client:
     @known_options
     def secret_live(self, name: str, *, cache: Folder = None, timeout: float | None = None) -> Live[Secret]:
         """Opens a value that follows a secret. With a ``cache``, the program can start while no member is reachable."""
-        address = Address(SECRETS, self._session.settings.secret_in_environment(name), Target(), Kind.SECRET)
+        self._warn_of_general_secret(name)
+        address = Address(SECRETS, name, Target(), Kind.SECRET)
         folder = self._session.settings.cache_folder(cache)
         # The opening fails unless it replaces this placeholder.
         binding = Binding(cast(Secret, None), source_of(self._session, address, parse_secret, folder))

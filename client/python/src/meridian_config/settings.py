@@ -121,10 +121,6 @@ class Settings:
         """The folder for an argument ``cache``; empty for none."""
         return self.cache if given is None else os.fspath(given)
 
-    def secret_in_environment(self, name: str) -> str:
-        """Adds the program's environment to the name of a secret that has none."""
-        return f"{name}@{self.environment}" if self.environment and "@" not in name else name
-
     def current_token(self) -> str | None:
         """The token. Its file is read each time, because it may have been replaced."""
         if self.token_file is None:

@@ -54,8 +54,8 @@ class FakeClient(Client):
             self.kv.put(key, text)
 
     def _create_session(self, settings: Settings) -> Session:
-        # Values of a test must not reach the cache of a real program, or depend on the environment of the host.
-        return _FakeSession(dataclasses.replace(settings, cache="", environment=""))
+        # Values of a test must not reach the cache of a real program.
+        return _FakeSession(dataclasses.replace(settings, cache=""))
 
     def set_document(self, name: str, value: Any) -> None:
         """Replaces a document, such as ``checkout/limits``."""

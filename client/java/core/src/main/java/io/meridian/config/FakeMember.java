@@ -246,13 +246,8 @@ public final class FakeMember implements AutoCloseable {
     return new Answer(200, headers, found.text());
   }
 
-  /** A secret without a value for the environment in its name has the one for all environments. */
-  private Stored find(String name) {
-    return documents.getOrDefault(name, documents.get(name.replaceFirst("@.*", "")));
-  }
-
   private Answer secret(String name) {
-    Stored found = find(Document.SECRETS + "/" + name);
+    Stored found = documents.get(Document.SECRETS + "/" + name);
     return found == null ? Answer.problem(404, "SECRET_NOT_FOUND") : new Answer(200, "", found.text());
   }
 
@@ -271,7 +266,7 @@ public final class FakeMember implements AutoCloseable {
     for (String item : wanted) {
       Map<String, String> place = Json.members(item);
       String name = Json.text(place.get("application")) + "/" + Json.text(place.get("document"));
-      Stored found = asksForFlags && name.endsWith("/flags") ? documents.getOrDefault(name + ".flagd", NO_DEFINITIONS) : find(name);
+      Stored found = asksForFlags && name.endsWith("/flags") ? documents.getOrDefault(name + ".flagd", NO_DEFINITIONS) : documents.get(name);
       Long version = found == null ? 0 : found.revision();
       if (!version.equals(sent.put(item, version))) {
         events.append(event(place, found));

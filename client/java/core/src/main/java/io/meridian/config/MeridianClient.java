@@ -9,6 +9,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
@@ -47,6 +48,7 @@ public final class MeridianClient implements AutoCloseable {
   /** Held while the values of one revision are replaced, so that a callback does not begin with a part of them. */
   private final Object showing = new Object();
 
+  private final AtomicBoolean hasWarnedOfSecret = new AtomicBoolean();
   private final AtomicLong requests = new AtomicLong();
   private final AtomicLong failures = new AtomicLong();
   private final String process = Long.toString(ThreadLocalRandom.current().nextLong(1, Long.MAX_VALUE));
@@ -97,12 +99,12 @@ public final class MeridianClient implements AutoCloseable {
   /**
    * Reads a secret.
    *
-   * @param name such as {@code checkout/db/password}, or {@code checkout/db/password@prod} for an environment; by default that of
-   *     {@code MERIDIAN_ENVIRONMENT}
+   * @param name such as {@code checkout/db/password}, or {@code checkout/db/password@prod} for an environment
    * @throws MeridianException if the secret does not exist, the caller may not read it, or no member answers
    */
   public Secret secretGet(String name) {
-    Members.Answer answer = members.send(Secret.request(inEnvironment(name)).allowingStale(true), Members.REQUEST_MILLIS);
+    warnOfGeneralSecret(name);
+    Members.Answer answer = members.send(Secret.request(name).allowingStale(true), Members.REQUEST_MILLIS);
     if (Source.isFromCutOffMember(answer.headers())) {
       Log.write(Level.WARNING, "the secret " + name + " may be stale: the member is cut off from its cluster");
     }
@@ -126,14 +128,18 @@ public final class MeridianClient implements AutoCloseable {
    * @param cache keeps the secret encrypted, so that the program can start while no member is reachable; null for no cache
    */
   public Live<Secret> secretLive(String name, Path cache) {
-    Document document = new Document(this, Document.Kind.SECRET, Document.SECRETS, inEnvironment(name), Target.NONE, cache);
+    warnOfGeneralSecret(name);
+    Document document = new Document(this, Document.Kind.SECRET, Document.SECRETS, name, Target.NONE, cache);
     return document.live(json -> Secret.of(name, Json.members(new String(json, StandardCharsets.UTF_8))));
   }
 
-  /** Adds the program's environment to the name of a secret that has none. */
-  private String inEnvironment(String name) {
+  /** Warns once if a program with an environment reads the general value of a secret. */
+  private void warnOfGeneralSecret(String name) {
     String environment = settings.target().environment();
-    return environment.isEmpty() || name.contains("@") ? name : name + "@" + environment;
+    if (!environment.isEmpty() && !name.contains("@") && !hasWarnedOfSecret.getAndSet(true)) {
+      String advice = "for the value of that environment, read " + name + "@" + environment;
+      Log.write(Level.WARNING, "MERIDIAN_ENVIRONMENT does not apply to secrets; " + advice);
+    }
   }
 
   /** The status of all open documents, secrets, flags and watched keys by name, for health checks. Of equal names, the worse counts. */
