@@ -5,12 +5,13 @@
 //! HPACK. It does not decode headers: a response with a message is an answer, and one without is an error.
 
 use std::collections::HashSet;
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Read, Write};
 use std::net::TcpStream;
 
 use bytes::{Buf as _, BufMut as _, BytesMut};
 use prost::Message;
 
+use crate::access::{self, Access};
 use crate::error::BenchError;
 
 const DATA: u8 = 0;
@@ -29,9 +30,29 @@ const FIRST_WINDOW: usize = 65_535;
 /// The flow control window for responses, large enough that the server never waits for it.
 const WINDOW: u32 = 1 << 30;
 
+/// A connection with or without TLS.
+trait Socket: Read + Write {}
+
+impl<T: Read + Write> Socket for T {}
+
+fn open(address: &str, access: &Access) -> Result<Box<dyn Socket>, BenchError> {
+    let mut socket = TcpStream::connect(address)?;
+    socket.set_nodelay(true)?;
+    let Some(tls) = access.tls("h2")? else {
+        socket.set_nonblocking(true)?;
+        return Ok(Box::new(socket));
+    };
+
+    let mut session =
+        rustls::ClientConnection::new(tls, access::member_name()).map_err(io::Error::other)?;
+    session.complete_io(&mut socket)?;
+    socket.set_nonblocking(true)?;
+    Ok(Box::new(rustls::StreamOwned::new(session, socket)))
+}
+
 /// A connection for calls of one method.
 pub struct FrameConnection {
-    socket: TcpStream,
+    socket: Box<dyn Socket>,
     /// The headers of the next call.
     headers: Vec<u8>,
     /// The same as indexes.
@@ -46,21 +67,26 @@ pub struct FrameConnection {
 }
 
 impl FrameConnection {
-    /// Connects to a URL like `http://127.0.0.1:2379`. Names and values of `metadata` must be shorter than 127 bytes.
-    pub fn connect(url: &str, path: &str, metadata: &[(&str, &str)]) -> Result<Self, BenchError> {
-        let address = url.strip_prefix("http://").unwrap_or(url);
-        let socket = TcpStream::connect(address)?;
-        socket.set_nodelay(true)?;
-        socket.set_nonblocking(true)?;
+    /// Connects to a URL like `http://127.0.0.1:2379`.
+    pub fn connect(
+        url: &str,
+        access: &Access,
+        path: &str,
+        metadata: &[(&str, &str)],
+    ) -> Result<Self, BenchError> {
+        let address = access::address(url);
+        let socket = open(address, access)?;
+
         // `POST` and `http` are in the static table. The dynamic one begins at 62, with its newest entry.
         let (mut headers, mut indexed) = (vec![0x83, 0x86], vec![0x83, 0x86]);
         let grpc = [("content-type", "application/grpc"), ("te", "trailers")];
-        let fields = [&[(":path", path), (":authority", address)][..], &grpc, metadata].concat();
+        let mut fields =
+            [&[(":path", path), (":authority", address)][..], &grpc, metadata].concat();
+        fields.extend(access.token.as_deref().map(|token| ("token", token)));
         for (at, (name, value)) in fields.iter().enumerate() {
             headers.push(0x40);
             for text in [name, value] {
-                headers.push(text.len() as u8);
-                headers.extend(text.as_bytes());
+                put_header_text(&mut headers, text);
             }
             indexed.push(0x80 | (61 + fields.len() - at) as u8);
         }
@@ -149,6 +175,16 @@ impl FrameConnection {
         }
         Ok(())
     }
+}
+
+/// Adds a name or a value to a block of headers, without Huffman's code (RFC 7541, section 5.2).
+pub fn put_header_text(block: &mut Vec<u8>, text: &str) {
+    const PREFIX_MAX: usize = 127;
+    block.push(text.len().min(PREFIX_MAX) as u8);
+    if let Some(rest) = text.len().checked_sub(PREFIX_MAX) {
+        prost::encoding::encode_varint(rest as u64, block);
+    }
+    block.extend(text.as_bytes());
 }
 
 fn put_frame(to: &mut BytesMut, kind: u8, flags: u8, stream: u32, payload: &[u8]) {

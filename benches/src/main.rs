@@ -7,15 +7,11 @@
 //! Every row starts new clusters of three members on the loopback interface, on the same disk, with durable writes on
 //! both sides and in alternating order. It prints the median of each side, the ratio, and etcd's version. The load
 //! generator shares the machine with the servers, so each throughput is shown with the servers' own CPU time per
-//! operation.
-//!
-//! No single part dominates the profiles of the members. With one client, each put needs three flushes, eight messages
-//! and 34 task switches. With 512, applying needs a third of the time, and HTTP/2 with the path of the request a
-//! quarter; for linearizable reads, these two need half. The latency of watches is that of waking threads and of the
-//! flush. In the row `fan-out`, 44 % of the work is the generator's.
+//! operation. The clusters that are compared have the configuration of production (`cluster/production.rs`).
 
 #![allow(clippy::print_stdout, reason = "a program that prints its measurements")]
 
+mod access;
 mod cluster;
 mod error;
 mod figures;
@@ -65,6 +61,9 @@ pub struct Arguments {
     /// Compare with this earlier Meridian binary instead of etcd, and fail if a figure has lost a fifth.
     #[arg(long, conflicts_with_all = ["etcd", "only"])]
     earlier: Option<PathBuf>,
+    /// Compare clusters without TLS, authentication, audit, encryption and backups.
+    #[arg(long)]
+    plain: bool,
     /// Also write the table to this file.
     #[arg(long)]
     out: Option<PathBuf>,

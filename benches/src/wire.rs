@@ -16,6 +16,7 @@ use http::{HeaderValue, Method, Request, StatusCode};
 use prost::Message;
 use tokio::net::TcpStream;
 
+use crate::access::{self, Access};
 use crate::error::BenchError;
 
 /// The size of the compression flag and length before each message.
@@ -28,6 +29,7 @@ const WINDOW_BYTES: u32 = 8 * 1024 * 1024;
 pub struct Connection {
     streams: SendRequest<Bytes>,
     origin: String,
+    token: Option<String>,
 }
 
 /// A prepared method call; the calls differ only in their messages.
@@ -39,10 +41,9 @@ pub struct PreparedCall {
 
 impl Connection {
     /// Connects to the member at a URL like `http://127.0.0.1:2379`.
-    pub async fn connect(url: &str) -> Result<Self, BenchError> {
-        let address = url.strip_prefix("http://").unwrap_or(url);
-        let stream = TcpStream::connect(address).await?;
-        stream.set_nodelay(true)?;
+    pub async fn connect(url: &str, access: &Access) -> Result<Self, BenchError> {
+        let socket = TcpStream::connect(access::address(url)).await?;
+        let stream = access::transport(socket, access.tls("h2")?).await?;
         let (streams, connection) = h2::client::Builder::new()
             .initial_window_size(WINDOW_BYTES)
             .initial_connection_window_size(WINDOW_BYTES)
@@ -50,18 +51,20 @@ impl Connection {
             .await?;
         // This task ends with the connection; later calls return an error.
         tokio::spawn(connection);
-        Ok(Self { streams, origin: url.to_owned() })
+        Ok(Self { streams, origin: url.to_owned(), token: access.token.clone() })
     }
 
     /// Prepares calls of a method, given its path: `/etcdserverpb.KV/Put`.
     pub fn calls(&self, method: &str) -> Result<PreparedCall, BenchError> {
-        let request = Request::builder()
+        let mut request = Request::builder()
             .method(Method::POST)
             .uri(format!("{}{method}", self.origin))
             .header("content-type", "application/grpc")
-            .header("te", "trailers")
-            .body(())?;
-        Ok(PreparedCall { streams: self.streams.clone(), request })
+            .header("te", "trailers");
+        if let Some(token) = &self.token {
+            request = request.header("token", token);
+        }
+        Ok(PreparedCall { streams: self.streams.clone(), request: request.body(())? })
     }
 }
 

@@ -1,6 +1,7 @@
 //! A cluster of three members of either product, as real processes on the loopback interface with real data
 //! directories.
 
+mod production;
 pub mod usage;
 
 use std::path::{Path, PathBuf};
@@ -10,8 +11,9 @@ use std::time::{Duration, Instant};
 use meridian_proto::etcdserverpb as pb;
 use meridian_proto::etcdserverpb::kv_client::KvClient;
 use meridian_proto::etcdserverpb::maintenance_client::MaintenanceClient;
-use tonic::transport::{Channel, Endpoint};
 
+use self::production::Setup;
+use crate::access::{Access, Channel};
 use crate::error::BenchError;
 use crate::{Arguments, process};
 
@@ -28,6 +30,47 @@ pub struct Cluster {
     /// The only processor of the members, if they may not use all.
     processor: Option<usize>,
     dir: tempfile::TempDir,
+    /// Only with the configuration of production.
+    setup: Option<Setup>,
+    access: Access,
+}
+
+/// The addresses of a member.
+struct Urls {
+    client: String,
+    peer: String,
+}
+
+impl Urls {
+    fn new(scheme: &str) -> Self {
+        // `meridian init` uses the next port for peers.
+        let port = test_support::ports::consecutive(2);
+        let url = |port| format!("{scheme}://127.0.0.1:{port}");
+        Self { client: url(port), peer: url(port + 1) }
+    }
+
+    /// The flags of etcd, which Meridian understands, too, for the member with these addresses.
+    fn flags(&self, i: usize, all: &[Self]) -> Vec<(&'static str, String)> {
+        let initial = all.iter().enumerate().map(|(i, urls)| format!("m{i}={}", urls.peer));
+        vec![
+            ("--name", format!("m{i}")),
+            ("--listen-client-urls", self.client.clone()),
+            ("--advertise-client-urls", self.client.clone()),
+            ("--listen-peer-urls", self.peer.clone()),
+            ("--initial-advertise-peer-urls", self.peer.clone()),
+            ("--initial-cluster", initial.collect::<Vec<_>>().join(",")),
+            ("--initial-cluster-state", "new".into()),
+            ("--initial-cluster-token", "compare".into()),
+        ]
+    }
+}
+
+/// What differs between the clusters of rows.
+#[derive(Default)]
+struct Variant<'a> {
+    is_production: bool,
+    flags: &'a [(&'a str, String)],
+    processor: Option<usize>,
 }
 
 struct Member {
@@ -55,18 +98,24 @@ fn wait_for_idle_disk(dir: &Path) -> Result<(), BenchError> {
 }
 
 impl Cluster {
-    /// Starts three members and waits until each answers a linearizable read.
+    /// Starts three members as in production, unless the arguments say `--plain`. Waits until each answers a linearizable read.
     pub async fn start(product: Product, arguments: &Arguments) -> Result<Self, BenchError> {
+        let variant = Variant { is_production: !arguments.plain, ..Variant::default() };
+        Self::start_members(product, arguments, variant).await
+    }
+
+    /// Starts members without TLS, authentication and encryption, for rows that set up what they measure.
+    pub async fn start_plain(product: Product, arguments: &Arguments) -> Result<Self, BenchError> {
         Self::start_with(product, arguments, &[]).await
     }
 
-    /// As [`Cluster::start`], with more flags and their values for all members.
+    /// As [`Cluster::start_plain`], with more flags and their values for all members.
     pub async fn start_with(
         product: Product,
         arguments: &Arguments,
-        more: &[(&str, String)],
+        flags: &[(&str, String)],
     ) -> Result<Self, BenchError> {
-        Self::start_members(product, arguments, more, None).await
+        Self::start_members(product, arguments, Variant { flags, ..Variant::default() }).await
     }
 
     /// As [`Cluster::start`], with all members on one processor.
@@ -75,67 +124,78 @@ impl Cluster {
         arguments: &Arguments,
         processor: usize,
     ) -> Result<Self, BenchError> {
-        Self::start_members(product, arguments, &[], Some(processor)).await
+        let variant =
+            Variant { is_production: !arguments.plain, flags: &[], processor: Some(processor) };
+        Self::start_members(product, arguments, variant).await
+    }
+
+    async fn prepare(
+        product: Product,
+        arguments: &Arguments,
+        variant: Variant<'_>,
+    ) -> Result<Self, BenchError> {
+        let dir = tempfile::TempDir::new_in(&arguments.dir)?;
+        let all = [if variant.is_production { "https" } else { "http" }; 3].map(Urls::new);
+        let mut setup = None;
+        if variant.is_production {
+            setup = Some(Setup::write(&arguments.meridian, dir.path(), &all).await?);
+        }
+        let (program, command) = match product {
+            Product::Meridian => (&arguments.meridian, "server --log-level warn"),
+            Product::Etcd => (&arguments.etcd, "--logger zap --log-level error"),
+        };
+
+        let mut members = vec![];
+        for (i, urls) in all.iter().enumerate() {
+            let data = dir.path().join(format!("m{i}"));
+            let mut flags = match (&setup, product) {
+                (None, _) => urls.flags(i, &all),
+                (Some(setup), Product::Etcd) => {
+                    [&urls.flags(i, &all), &setup.etcd_flags(i)[..]].concat()
+                }
+                (Some(setup), Product::Meridian) => vec![("--config", setup.install(i, &data)?)],
+            };
+            flags.push(("--data-dir", data.display().to_string()));
+            flags.push(("--quota-backend-bytes", "8589934592".into()));
+            let flags = flags.iter().chain(variant.flags).flat_map(|(flag, value)| [*flag, value]);
+
+            members.push(Member {
+                child: None,
+                start_cpu_us: 0,
+                program: program.clone(),
+                arguments: command.split(' ').chain(flags).map(String::from).collect(),
+                client_url: urls.client.clone(),
+                log: dir.path().join(format!("m{i}.log")),
+            });
+        }
+
+        let access = setup.as_ref().map(Setup::anonymous).transpose()?.unwrap_or_default();
+        Ok(Self { members, processor: variant.processor, dir, setup, access })
     }
 
     async fn start_members(
         product: Product,
         arguments: &Arguments,
-        more: &[(&str, String)],
-        processor: Option<usize>,
+        variant: Variant<'_>,
     ) -> Result<Self, BenchError> {
         wait_for_idle_disk(&arguments.dir)?;
-        let dir = tempfile::TempDir::new_in(&arguments.dir)?;
-        let urls: Vec<String> = (0..6).map(|_| test_support::ports::url("http")).collect();
-        let initial: Vec<String> =
-            urls.iter().skip(3).enumerate().map(|(i, url)| format!("m{i}={url}")).collect();
-        let mut members = vec![];
-        for (i, (client, peer)) in urls.iter().zip(urls.iter().skip(3)).enumerate() {
-            let data = dir.path().join(format!("m{i}"));
-            let mut flags: Vec<String> = match product {
-                Product::Meridian => vec!["server".into(), "--log-level".into(), "warn".into()],
-                Product::Etcd => {
-                    vec!["--logger".into(), "zap".into(), "--log-level".into(), "error".into()]
-                }
-            };
-            for (flag, value) in [
-                ("--name", format!("m{i}")),
-                ("--data-dir", data.display().to_string()),
-                ("--listen-client-urls", client.clone()),
-                ("--advertise-client-urls", client.clone()),
-                ("--listen-peer-urls", peer.clone()),
-                ("--initial-advertise-peer-urls", peer.clone()),
-                ("--initial-cluster", initial.join(",")),
-                ("--initial-cluster-state", "new".into()),
-                ("--initial-cluster-token", "compare".into()),
-                ("--quota-backend-bytes", "8589934592".into()),
-            ] {
-                flags.push(flag.into());
-                flags.push(value);
-            }
-            for (flag, value) in more {
-                flags.extend([(*flag).to_owned(), value.clone()]);
-            }
-            let program = match product {
-                Product::Meridian => arguments.meridian.clone(),
-                Product::Etcd => arguments.etcd.clone(),
-            };
-            members.push(Member {
-                child: None,
-                start_cpu_us: 0,
-                program,
-                arguments: flags,
-                client_url: client.clone(),
-                log: dir.path().join(format!("m{i}.log")),
-            });
-        }
-        let mut cluster = Self { members, processor, dir };
+        let mut cluster = Self::prepare(product, arguments, variant).await?;
         for i in 0..3 {
             cluster.spawn(i)?;
+        }
+
+        // `meridian init finish` waits by itself.
+        if product == Product::Etcd {
+            cluster.wait_ready(0).await?;
+        }
+        if let Some(setup) = &cluster.setup {
+            setup.finish(product, &cluster.url(0)?).await?;
+            cluster.access = setup.user(&cluster.url(0)?).await?;
         }
         for i in 0..3 {
             cluster.wait_ready(i).await?;
         }
+
         for member in &mut cluster.members {
             if let Some(child) = &member.child {
                 member.start_cpu_us = process::cpu_us(child.id())?;
@@ -214,24 +274,46 @@ impl Cluster {
         Err(BenchError::new(format!("member {i} still runs after a minute")))
     }
 
-    async fn try_read(&self, i: usize) -> Result<(), BenchError> {
+    async fn try_read(&mut self, i: usize) -> Result<(), BenchError> {
         let channel = self.connect(i).await?;
         let request = pb::RangeRequest { key: "ready".into(), ..Default::default() };
         let call = async move { KvClient::new(channel).range(request).await };
-        tokio::time::timeout(Duration::from_secs(2), call)
-            .await
-            .map_err(|_| BenchError::new("timed out"))??;
-        Ok(())
+        let read = tokio::time::timeout(Duration::from_secs(2), call).await;
+        let read = read.map_err(|_| BenchError::new("timed out"))?;
+
+        // A member of etcd forgets its tokens when it restarts.
+        if let (Err(refusal), Some(setup)) = (&read, &self.setup)
+            && refusal.code() == tonic::Code::Unauthenticated
+        {
+            self.access = setup.user(&self.url(i)?).await?;
+        }
+        Ok(read.map(drop)?)
     }
 
     /// Opens a new connection to a member.
     pub async fn connect(&self, i: usize) -> Result<Channel, BenchError> {
-        let url = self.url(i)?;
-        let endpoint = Endpoint::from_shared(url.clone())
-            .map_err(|e| BenchError::new(format!("{url}: {e}")))?
-            .tcp_nodelay(true)
-            .connect_timeout(Duration::from_secs(2));
-        Ok(endpoint.connect().await?)
+        self.access.channel(&self.url(i)?).await
+    }
+
+    /// The same without the token, for the clients of Meridian's own API.
+    pub async fn connect_anonymously(
+        &self,
+        i: usize,
+    ) -> Result<tonic::transport::Channel, BenchError> {
+        self.access.anonymous_channel(&self.url(i)?).await
+    }
+
+    /// The access of the loads.
+    pub fn access(&self) -> &Access {
+        &self.access
+    }
+
+    /// The access of the administrator.
+    pub async fn root_access(&self) -> Result<Access, BenchError> {
+        match &self.setup {
+            Some(setup) => setup.root(&self.url(0)?).await,
+            None => Ok(Access::default()),
+        }
     }
 
     /// Opens `count` connections, distributed over the members.
@@ -245,9 +327,10 @@ impl Cluster {
 
     /// Finds the leader. Waits while there is none: a stalled disk may just have caused an election.
     pub async fn leader(&self) -> Result<usize, BenchError> {
+        let root = self.root_access().await?;
         for _ in 0..100 {
             for i in 0..self.members.len() {
-                let Ok(channel) = self.connect(i).await else {
+                let Ok(channel) = root.channel(&self.url(i)?).await else {
                     continue;
                 };
                 let status = MaintenanceClient::new(channel).status(pb::StatusRequest {}).await?;

@@ -24,10 +24,10 @@ use meridian_proto::authpb;
 use meridian_proto::etcdserverpb as pb;
 use meridian_proto::etcdserverpb::auth_client::AuthClient;
 use meridian_proto::etcdserverpb::kv_client::KvClient;
-use tonic::transport::Channel;
 
 use super::identity::{PASSWORD, enable_auth, log_in, with_tenant};
 use crate::Arguments;
+use crate::access::Channel;
 use crate::cluster::{Cluster, Product};
 use crate::error::BenchError;
 use crate::figures::Figures;
@@ -83,10 +83,9 @@ pub async fn puts(product: Product, arguments: &Arguments) -> Result<Figures, Be
     if product == Product::Etcd {
         return Ok(vec![]);
     }
-    let cluster = Cluster::start(product, arguments).await?;
-    let channel = cluster.connect(cluster.leader().await?).await?;
-    create_tenant(&channel, "open").await?;
-    let token = create_audited_tenant(&channel, "closed", None).await?;
+    let cluster = Cluster::start_plain(product, arguments).await?;
+    create_tenant(&cluster, "open").await?;
+    let token = create_audited_tenant(&cluster, "closed", None).await?;
     let sides = [Side::new("open", ""), Side::new("closed", &token)];
     compare(&cluster, arguments, sides, true).await
 }
@@ -96,10 +95,9 @@ pub async fn gets(product: Product, arguments: &Arguments) -> Result<Figures, Be
     if product == Product::Etcd {
         return Ok(vec![]);
     }
-    let cluster = Cluster::start(product, arguments).await?;
-    let channel = cluster.connect(cluster.leader().await?).await?;
-    let plain = create_audited_tenant(&channel, "plain", None).await?;
-    let summed = create_audited_tenant(&channel, "summed", Some(v1::ReadAudit::Summary)).await?;
+    let cluster = Cluster::start_plain(product, arguments).await?;
+    let plain = create_audited_tenant(&cluster, "plain", None).await?;
+    let summed = create_audited_tenant(&cluster, "summed", Some(v1::ReadAudit::Summary)).await?;
     let sides = [Side::new("plain", &plain), Side::new("summed", &summed)];
     let clients = clients(&cluster).await?;
     for side in &sides {
@@ -112,9 +110,9 @@ pub async fn gets(product: Product, arguments: &Arguments) -> Result<Figures, Be
     compare(&cluster, arguments, sides, false).await
 }
 
-async fn create_tenant(channel: &Channel, tenant: &'static str) -> Result<(), BenchError> {
+async fn create_tenant(cluster: &Cluster, tenant: &'static str) -> Result<(), BenchError> {
     let request = v1::CreateTenantRequest { name: tenant.into(), ..Default::default() };
-    let mut tenants = TenantServiceClient::new(channel.clone());
+    let mut tenants = TenantServiceClient::new(cluster.connect_anonymously(0).await?);
     tenants.create(request).await?;
     Ok(())
 }
@@ -122,12 +120,12 @@ async fn create_tenant(channel: &Channel, tenant: &'static str) -> Result<(), Be
 /// Creates a tenant with authentication and an audit trail that has begun. Returns the session of a user that may put
 /// and get.
 async fn create_audited_tenant(
-    channel: &Channel,
+    cluster: &Cluster,
     tenant: &'static str,
     audited: Option<v1::ReadAudit>,
 ) -> Result<String, BenchError> {
-    create_tenant(channel, tenant).await?;
-    let mut auth = AuthClient::new(channel.clone());
+    create_tenant(cluster, tenant).await?;
+    let mut auth = AuthClient::new(cluster.connect(0).await?);
     let root = enable_auth(&mut auth, tenant).await?;
     for (name, role) in [("ann", "writer"), ("eve", "meridian:auditor")] {
         let user = pb::AuthUserAddRequest {
@@ -154,7 +152,7 @@ async fn create_audited_tenant(
         auth.role_grant_permission(with_tenant(tenant, &root, grant)?).await?;
     }
     if let Some(detail) = audited {
-        let mut access = AccessServiceClient::new(channel.clone());
+        let mut access = AccessServiceClient::new(cluster.connect_anonymously(0).await?);
         let policy = access.get_policy(with_tenant(tenant, &root, v1::GetPolicyRequest {})?);
         let mut policy = policy.await?.into_inner().policy.unwrap_or_default();
         let everything = v1::Scope { of: Some(v1::scope::Of::Tenant(true)), ..Default::default() };
@@ -164,17 +162,17 @@ async fn create_audited_tenant(
         let set = with_tenant(tenant, &root, v1::SetPolicyRequest { policy })?;
         access.set_policy(set).await?;
     }
-    until_audited(channel, &mut auth, tenant).await?;
+    until_audited(cluster, &mut auth, tenant).await?;
     log_in(&mut auth, tenant, "ann").await
 }
 
 /// Waits until the audit trail begins: all members must first publish that they support it.
 async fn until_audited(
-    channel: &Channel,
+    cluster: &Cluster,
     auth: &mut AuthClient<Channel>,
     tenant: &'static str,
 ) -> Result<(), BenchError> {
-    let mut audit = AuditServiceClient::new(channel.clone());
+    let mut audit = AuditServiceClient::new(cluster.connect_anonymously(0).await?);
     for _ in 0..600 {
         // Logins are recorded as soon as the trail exists.
         let eve = log_in(auth, tenant, "eve").await?;

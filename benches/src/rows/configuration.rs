@@ -18,10 +18,10 @@ use meridian_proto::api::v1::tenant_service_client::TenantServiceClient;
 use meridian_proto::etcdserverpb::kv_client::KvClient;
 use serde::Deserialize;
 use tonic::metadata::MetadataValue;
-use tonic::transport::Channel;
 
 use super::fairness::paced_p99;
 use crate::Arguments;
+use crate::access::Access;
 use crate::cluster::{Cluster, Product};
 use crate::error::BenchError;
 use crate::figures::Figures;
@@ -48,7 +48,15 @@ impl From<Error> for BenchError {
 }
 
 pub(super) fn client(url: String, tenant: &str) -> Result<Client, BenchError> {
+    client_with(url, tenant, Access::default())
+}
+
+pub(super) fn client_with(url: String, tenant: &str, access: Access) -> Result<Client, BenchError> {
     let options = Options {
+        tls: access
+            .authority
+            .map(|ca| meridian_client::Tls { ca: ca.into(), ..Default::default() }),
+        token: access.token,
         tenant: Some(tenant.into()),
         connections: 1,
         watch_streams: 1,
@@ -129,7 +137,7 @@ pub(super) fn initial_edits(applications: usize, environments: usize) -> Vec<api
     edits
 }
 
-pub(super) async fn create_tenants(channel: Channel) -> Result<(), BenchError> {
+pub(super) async fn create_tenants(channel: tonic::transport::Channel) -> Result<(), BenchError> {
     let mut tenants = TenantServiceClient::new(channel);
     for name in ["quiet", "shop"] {
         let request = CreateTenantRequest { name: name.into(), ..Default::default() };
@@ -143,9 +151,9 @@ pub async fn plan(product: Product, arguments: &Arguments) -> Result<Figures, Be
     if product == Product::Etcd {
         return Ok(vec![]);
     }
-    let cluster = Cluster::start(product, arguments).await?;
+    let cluster = Cluster::start_plain(product, arguments).await?;
     let leader = cluster.leader().await?;
-    create_tenants(cluster.connect(leader).await?).await?;
+    create_tenants(cluster.connect_anonymously(leader).await?).await?;
     let shop = client(cluster.url(leader)?, "shop")?;
     commit(&shop, initial_edits(APPLICATIONS, ENVIRONMENTS)).await?;
     let kv = KvClient::new(cluster.connect((leader + 1) % 3).await?);
@@ -185,9 +193,9 @@ pub async fn live(product: Product, arguments: &Arguments) -> Result<Figures, Be
     if product == Product::Etcd {
         return Ok(vec![]);
     }
-    let cluster = Cluster::start(product, arguments).await?;
+    let cluster = Cluster::start_plain(product, arguments).await?;
     let leader = cluster.leader().await?;
-    create_tenants(cluster.connect(leader).await?).await?;
+    create_tenants(cluster.connect_anonymously(leader).await?).await?;
     let shop = client(cluster.url(leader)?, "shop")?;
     commit(&shop, initial_edits(1, 1)).await?;
     let mut programs: Vec<Live<Limits>> = vec![];
@@ -209,16 +217,15 @@ pub async fn live(product: Product, arguments: &Arguments) -> Result<Figures, Be
                 Instant::now()
             });
         }
+        let requested = Instant::now();
         commit(&shop, vec![maximum(max)]).await?;
-        let applied = Instant::now();
         let all = tokio::time::timeout(Duration::from_secs(60), waiting.join_all()).await;
         let all =
             all.map_err(|_| BenchError::new("a live value was not updated within a minute"))?;
-        if round >= 2 {
-            for updated in all {
-                let latency = updated.saturating_duration_since(applied);
-                latency_us.saturating_record(latency.as_micros() as u64);
-            }
+        if round >= 2
+            && let Some(last) = all.into_iter().max()
+        {
+            latency_us.saturating_record((last - requested).as_micros() as u64);
         }
         tokio::time::sleep(Duration::from_millis(200)).await;
     }

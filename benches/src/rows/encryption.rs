@@ -29,7 +29,7 @@ pub async fn run(product: Product, arguments: &Arguments) -> Result<Figures, Ben
     if product == Product::Etcd {
         return Ok(vec![]);
     }
-    let plain = Cluster::start(product, arguments).await?;
+    let plain = Cluster::start_plain(product, arguments).await?;
     let (encrypted, _key) = encrypted_cluster(product, arguments).await?;
     let mut sides = [(&plain, vec![], vec![]), (&encrypted, vec![], vec![])];
     for round in 0..ROUNDS {

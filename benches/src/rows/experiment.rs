@@ -48,7 +48,7 @@ pub async fn run(product: Product, arguments: &Arguments) -> Result<Figures, Ben
     if product == Product::Etcd {
         return Ok(vec![]);
     }
-    let cluster = Cluster::start(product, arguments).await?;
+    let cluster = Cluster::start_plain(product, arguments).await?;
     let leader = cluster.leader().await?;
     let setup = client(cluster.url(leader)?, TENANT)?;
     start_experiment(&setup).await?;

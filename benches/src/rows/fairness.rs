@@ -13,9 +13,9 @@ use meridian_proto::etcdserverpb as pb;
 use meridian_proto::etcdserverpb::kv_client::KvClient;
 use tonic::Request;
 use tonic::metadata::{Ascii, MetadataValue};
-use tonic::transport::Channel;
 
 use crate::Arguments;
+use crate::access::Channel;
 use crate::cluster::{Cluster, Product};
 use crate::error::BenchError;
 use crate::figures::Figures;
@@ -30,12 +30,12 @@ pub(super) type Tenant = Option<MetadataValue<Ascii>>;
 
 /// The quiet tenant puts a hundred times per second, first alone and then together with the busy one.
 pub async fn run(product: Product, arguments: &Arguments) -> Result<Figures, BenchError> {
-    let cluster = Cluster::start(product, arguments).await?;
+    let cluster = Cluster::start_plain(product, arguments).await?;
     let leader = cluster.leader().await?;
     let (quiet, busy) = match product {
         Product::Etcd => (None, None),
         Product::Meridian => {
-            let mut tenants = TenantServiceClient::new(cluster.connect(leader).await?);
+            let mut tenants = TenantServiceClient::new(cluster.connect_anonymously(leader).await?);
             for name in ["quiet", "busy"] {
                 let request = CreateTenantRequest { name: name.into(), ..Default::default() };
                 tenants.create(request).await?;

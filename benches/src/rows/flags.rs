@@ -105,7 +105,7 @@ pub async fn ofrep(product: Product, arguments: &Arguments) -> Result<Figures, B
     if product == Product::Etcd {
         return Ok(vec![]);
     }
-    let cluster = Cluster::start(product, arguments).await?;
+    let cluster = Cluster::start_plain(product, arguments).await?;
     create(&cluster, 100).await?;
     let body = r#"{"context":{"targetingKey":"user-1","country":"CH","plan":"free","age":40,"email":"a@example.org"}}"#;
     let request = format!(
@@ -167,7 +167,7 @@ pub async fn off(product: Product, arguments: &Arguments) -> Result<Figures, Ben
     if product == Product::Etcd {
         return Ok(vec![]);
     }
-    let cluster = Cluster::start(product, arguments).await?;
+    let cluster = Cluster::start_plain(product, arguments).await?;
     create(&cluster, 100).await?;
     let operator = client(cluster.url(cluster.leader().await?)?, TENANT)?;
     let mut programs = vec![];
@@ -191,13 +191,14 @@ pub async fn off(product: Product, arguments: &Arguments) -> Result<Figures, Ben
         commit(&operator, vec![switch]).await?;
         let all = tokio::time::timeout(Duration::from_secs(60), waiting.join_all()).await;
         let all = all.map_err(|_| BenchError::new("a program did not follow within a minute"))?;
+        let mut last = begun;
         for program in all {
             let (program, at) = program?;
-            if round >= 4 && !is_on {
-                let latency = at.saturating_duration_since(begun);
-                latency_us.saturating_record(latency.as_micros() as u64);
-            }
+            last = last.max(at);
             programs.push(program);
+        }
+        if round >= 4 && !is_on {
+            latency_us.saturating_record((last - begun).as_micros() as u64);
         }
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
@@ -211,7 +212,7 @@ pub async fn first(product: Product, arguments: &Arguments) -> Result<Figures, B
     if product == Product::Etcd {
         return Ok(vec![]);
     }
-    let cluster = Cluster::start(product, arguments).await?;
+    let cluster = Cluster::start_plain(product, arguments).await?;
     create(&cluster, FLAGS).await?;
     let mut latency_us = load::histogram();
     for round in 0..ROUNDS {
@@ -233,7 +234,7 @@ pub async fn stored_keys(product: Product, arguments: &Arguments) -> Result<Figu
     if product == Product::Etcd {
         return Ok(vec![]);
     }
-    let cluster = Cluster::start(product, arguments).await?;
+    let cluster = Cluster::start_plain(product, arguments).await?;
     create(&cluster, 0).await?;
     let operator = client(cluster.url(cluster.leader().await?)?, TENANT)?;
     let keys = operator.segment_keys("checkout", "defaults");

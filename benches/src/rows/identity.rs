@@ -22,10 +22,10 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Request;
 use tonic::metadata::MetadataValue;
-use tonic::transport::Channel;
 
 use super::fairness::paced_p99;
 use crate::Arguments;
+use crate::access::Channel;
 use crate::cluster::{Cluster, Product};
 use crate::error::BenchError;
 use crate::figures::Figures;
@@ -86,9 +86,9 @@ pub async fn login_storm(product: Product, arguments: &Arguments) -> Result<Figu
     if product == Product::Etcd {
         return Ok(vec![]);
     }
-    let cluster = Cluster::start(product, arguments).await?;
+    let cluster = Cluster::start_plain(product, arguments).await?;
     let leader = cluster.leader().await?;
-    let mut tenants = TenantServiceClient::new(cluster.connect(leader).await?);
+    let mut tenants = TenantServiceClient::new(cluster.connect_anonymously(leader).await?);
     for name in ["quiet", "storm"] {
         let request = CreateTenantRequest { name: name.into(), ..Default::default() };
         tenants.create(request).await?;
@@ -157,7 +157,7 @@ pub async fn revocation(product: Product, arguments: &Arguments) -> Result<Figur
     if product == Product::Etcd {
         return Ok(vec![]);
     }
-    let cluster = Cluster::start(product, arguments).await?;
+    let cluster = Cluster::start_plain(product, arguments).await?;
     let mut auth = AuthClient::new(cluster.connect(cluster.leader().await?).await?);
     let tenant = "default";
     let root = enable_auth(&mut auth, tenant).await?;

@@ -50,7 +50,7 @@ pub async fn run(product: Product, arguments: &Arguments) -> Result<Figures, Ben
     if product == Product::Etcd {
         return Ok(vec![]);
     }
-    let cluster = Cluster::start(product, arguments).await?;
+    let cluster = Cluster::start_plain(product, arguments).await?;
     let leader = cluster.leader().await?;
     // The audit trail of a tenant begins with its first rule.
     let name = "reader".into();

@@ -89,7 +89,7 @@ pub async fn run(product: Product, arguments: &Arguments) -> Result<Figures, Ben
     if product == Product::Etcd {
         return Ok(vec![]);
     }
-    let cluster = Cluster::start(product, arguments).await?;
+    let cluster = Cluster::start_plain(product, arguments).await?;
     let clients = (0..CONNECTIONS).map(|n| client(cluster.url(n % cluster.size())?, TENANT));
     let clients: Vec<Client> = clients.collect::<Result<_, BenchError>>()?;
     let operator = client(cluster.url(cluster.leader().await?)?, TENANT)?;

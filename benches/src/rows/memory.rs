@@ -37,6 +37,27 @@ pub async fn keys(product: Product, arguments: &Arguments) -> Result<Figures, Be
     Ok(vec![("MB", settled_megabytes(&cluster).await?)])
 }
 
+/// The means over the members with 100,000 keys, and half a minute after these were deleted and compacted.
+pub async fn release(product: Product, arguments: &Arguments) -> Result<Figures, BenchError> {
+    let cluster = Cluster::start(product, arguments).await?;
+    let mut figures = vec![("MB empty", settled_megabytes(&cluster).await?)];
+    fill(&cluster, 100_000).await?;
+    figures.push(("MB with 100,000 keys", settled_megabytes(&cluster).await?));
+
+    let mut kv = KvClient::new(cluster.root_access().await?.channel(&cluster.url(0)?).await?);
+    let all =
+        pb::DeleteRangeRequest { key: load::key(0), range_end: load::key(100_000), prev_kv: false };
+    kv.delete_range(all).await?;
+    // A compaction keeps the changes of its own revision.
+    let later = kv.put(pb::PutRequest { key: load::key(0), ..Default::default() }).await?;
+    let revision = later.into_inner().header.map_or(0, |header| header.revision);
+    kv.compact(pb::CompactionRequest { revision, physical: true }).await?;
+
+    tokio::time::sleep(Duration::from_secs(25)).await;
+    figures.push(("MB after their deletion", settled_megabytes(&cluster).await?));
+    Ok(figures)
+}
+
 /// The means over the members while a million keys are written one by one. The first 100,000 are written twice.
 pub async fn footprint(product: Product, arguments: &Arguments) -> Result<Figures, BenchError> {
     let cluster = Cluster::start(product, arguments).await?;
@@ -45,7 +66,8 @@ pub async fn footprint(product: Product, arguments: &Arguments) -> Result<Figure
     figures.push(("MB with 100,000 keys", settled_megabytes(&cluster).await?));
     fill(&cluster, 1_000_000).await?;
     figures.push(("MB with 1,000,000 keys", settled_megabytes(&cluster).await?));
-    let disk = disk_bytes(cluster.dir())? as f64 / cluster.size() as f64;
+    let disks = (0..cluster.size()).map(|i| disk_bytes(&cluster.data_dir(i)));
+    let disk = disks.sum::<Result<u64, _>>()? as f64 / cluster.size() as f64;
     figures.push(("MB on disk after 1,100,000 puts", disk / 1e6));
     Ok(figures)
 }

@@ -71,6 +71,7 @@ enum Kind {
     Incident,
     KeyMemory,
     Footprint,
+    ReleasedMemory,
     WatcherMemory,
     Failover,
     Restart,
@@ -108,7 +109,7 @@ pub const ALL: &[Row] = &[
     Row {
         name: "get-64",
         description: "linearizable get, 64 clients",
-        targets: &[("op/s", ">= 2")],
+        targets: &[("op/s", ">= 2"), ("server CPU us/op", "<= 0.5")],
         kind: Kind::Load(throughput::Load::get(64, false)),
     },
     Row {
@@ -158,6 +159,12 @@ pub const ALL: &[Row] = &[
         description: "replay of their history to a watcher on each member, per event",
         targets: &[("server CPU us/op", "<= 0.5")],
         kind: Kind::Objects(objects::Load::Replay),
+    },
+    Row {
+        name: "objects-replay-go",
+        description: "one watcher of etcd's Go client reads 50,000 past events of 2 KB in 500 revisions; needs Go",
+        targets: &[("server CPU us/op", "<= 0.5")],
+        kind: Kind::Objects(objects::Load::ReplayInGo),
     },
     Row {
         name: "objects-revoke",
@@ -391,6 +398,12 @@ pub const ALL: &[Row] = &[
         kind: Kind::Footprint,
     },
     Row {
+        name: "released-memory",
+        description: "memory of a member after 100,000 keys were deleted and compacted",
+        targets: &[("MB after their deletion", "<= 1")],
+        kind: Kind::ReleasedMemory,
+    },
+    Row {
         name: "watcher-memory",
         description: "RSS per watcher, 5,000 watchers on separate streams",
         targets: &[("KB", "<= 0.5")],
@@ -494,6 +507,7 @@ pub async fn run(
         Kind::FlagsKeys => flags::stored_keys(product, arguments).await,
         Kind::KeyMemory => memory::keys(product, arguments).await,
         Kind::Footprint => memory::footprint(product, arguments).await,
+        Kind::ReleasedMemory => memory::release(product, arguments).await,
         Kind::WatcherMemory => memory::watchers(product, arguments).await,
         Kind::Failover => failover::run(product, arguments).await,
         Kind::Restart => restart::run(product, arguments).await,

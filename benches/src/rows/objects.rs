@@ -7,10 +7,11 @@ use std::time::{Duration, Instant};
 use meridian_proto::etcdserverpb as pb;
 use meridian_proto::etcdserverpb::kv_client::KvClient;
 use meridian_proto::etcdserverpb::lease_client::LeaseClient;
-use tonic::transport::Channel;
+use tokio::process::Command;
 
 use super::watching::{Stream, watch_prefix};
 use crate::Arguments;
+use crate::access::Channel;
 use crate::cluster::{Cluster, Product, usage};
 use crate::error::BenchError;
 use crate::figures::Figures;
@@ -23,8 +24,13 @@ const LEASED_BYTES: usize = 200;
 const PAGE_OBJECTS: u64 = 500;
 /// The number of pages that are read.
 const PAGES: u64 = 1_000;
-/// The number of watchers that replay the history, three at a time.
+/// The number of watchers that replay the history: three at a time, or one at a time in Go.
 const REPLAYS: u64 = 9;
+/// The number of events that the single watcher in Go replays.
+const EVENTS_IN_GO: u64 = 50_000;
+/// Its events are in few revisions, which is the best case for etcd: that sends 1,000 revisions at a time, and reads all later events
+/// again for each of these batches.
+const EVENTS_PER_REVISION: u64 = 100;
 
 #[derive(Clone, Copy)]
 pub enum Load {
@@ -32,6 +38,7 @@ pub enum Load {
     List,
     Pages,
     Replay,
+    ReplayInGo,
     Revoke,
 }
 
@@ -58,8 +65,36 @@ pub async fn run(
             members.fill(OBJECT_BYTES, 0).await?;
             measure(&cluster, REPLAYS * OBJECTS, members.replay()).await
         }
+        Load::ReplayInGo => replay_in_go(&cluster, &members).await,
         Load::Revoke => revoke(&cluster, &members).await,
     }
+}
+
+async fn replay_in_go(cluster: &Cluster, members: &Members) -> Result<Figures, BenchError> {
+    let program = cluster.dir().canonicalize()?.join("replay");
+    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/replay");
+    succeed(Command::new("go").args(["-C", source, "build", "-o"]).arg(&program)).await?;
+    members.fill_in_transactions().await?;
+
+    let mut watcher = Command::new(program);
+    watcher.args([cluster.url(0)?, "compare/".into(), EVENTS_IN_GO.to_string()]);
+    watcher.envs(cluster.access().variables());
+
+    // Snapshots and backups of 100 MB would count as a part of the replay.
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    let replays = async {
+        for _ in 0..REPLAYS {
+            succeed(&mut watcher).await?;
+        }
+        Ok(())
+    };
+    measure(cluster, REPLAYS * EVENTS_IN_GO, replays).await
+}
+
+async fn succeed(command: &mut Command) -> Result<(), BenchError> {
+    let status = command.kill_on_drop(true).status().await?;
+    let program = command.as_std().get_program().display();
+    status.success().then_some(()).ok_or_else(|| BenchError::new(format!("{program}: {status}")))
 }
 
 async fn revoke(cluster: &Cluster, members: &Members) -> Result<Figures, BenchError> {
@@ -127,6 +162,19 @@ impl Members {
             }
         })
         .await
+    }
+
+    async fn fill_in_transactions(&self) -> Result<(), BenchError> {
+        let mut kv = KvClient::new(self.of(0)?);
+        for first in (0..EVENTS_IN_GO).step_by(EVENTS_PER_REVISION as usize) {
+            let puts = (first..first + EVENTS_PER_REVISION).map(|n| {
+                let (key, value) = (load::key(n), load::value_of(OBJECT_BYTES));
+                let put = pb::PutRequest { key, value, ..Default::default() };
+                pb::RequestOp { request: Some(pb::request_op::Request::RequestPut(put)) }
+            });
+            kv.txn(pb::TxnRequest { success: puts.collect(), ..Default::default() }).await?;
+        }
+        Ok(())
     }
 
     /// Reads ranges of one page. With a revision, each range has all later objects, and a limit ends the page.

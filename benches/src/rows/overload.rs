@@ -10,6 +10,7 @@ use meridian_proto::api::v1::CreateTenantRequest;
 use meridian_proto::api::v1::tenant_service_client::TenantServiceClient;
 use meridian_proto::etcdserverpb as pb;
 
+use crate::access::Access;
 use crate::cluster::{Cluster, Product};
 use crate::error::BenchError;
 use crate::figures::Figures;
@@ -52,8 +53,13 @@ pub async fn run(
     arguments: &Arguments,
 ) -> Result<Figures, BenchError> {
     let [of_members, of_generator] = process::two_processors()?;
-    let cluster = Cluster::start_on(product, arguments, of_members).await?;
-    let puts = Connection::connect(&cluster.url(0)?).await?.calls("/etcdserverpb.KV/Put")?;
+    // The user of the loads exists in one tenant only.
+    let plain = arguments.plain || requests == Requests::PutsBesideQuietTenant;
+    let cluster =
+        Cluster::start_on(product, &Arguments { plain, ..arguments.clone() }, of_members).await?;
+    let access = cluster.access().clone();
+    let puts =
+        Connection::connect(&cluster.url(0)?, &access).await?.calls("/etcdserverpb.KV/Put")?;
     let writer = puts.clone();
     load::fill(64, KEYS, move |_, n| {
         let writer = writer.clone();
@@ -62,7 +68,7 @@ pub async fn run(
     .await?;
     let urls = (0..CONNECTIONS).map(|i| cluster.url(i % cluster.size()));
     let urls = urls.collect::<Result<_, _>>()?;
-    let generator = Generator { requests, urls, processor: of_generator };
+    let generator = Generator { requests, urls, access, processor: of_generator };
     generator.run(Pace::Waiting, DEADLINE).await?;
     let [_, capacity, _] = generator.run(Pace::Waiting, PAUSE).await?;
     let mut figures = vec![("capacity op/s", capacity)];
@@ -80,7 +86,7 @@ pub async fn run(
     }
     if product == Product::Meridian {
         let request = CreateTenantRequest { name: "quiet".into(), ..Default::default() };
-        TenantServiceClient::new(cluster.connect(0).await?).create(request).await?;
+        TenantServiceClient::new(cluster.connect_anonymously(0).await?).create(request).await?;
     }
     let (puts, mut slowest) = (puts.with_header("meridian-tenant", "quiet"), Duration::ZERO);
     tokio::select! {
@@ -122,6 +128,7 @@ enum Pace {
 struct Generator {
     requests: Requests,
     urls: Vec<String>,
+    access: Access,
     processor: usize,
 }
 
@@ -139,7 +146,7 @@ impl Generator {
         process::bind_thread(self.processor)?;
         let method = if self.requests == Requests::Lists { "Range" } else { "Put" };
         let (path, metadata) = (format!("/etcdserverpb.KV/{method}"), [("grpc-timeout", "1S")]);
-        let connect = |url: &String| FrameConnection::connect(url, &path, &metadata);
+        let connect = |url: &String| FrameConnection::connect(url, &self.access, &path, &metadata);
         let mut connections = self.urls.iter().map(connect).collect::<Result<Vec<_>, _>>()?;
         // Calls are named by their connection and stream.
         let (mut open, mut deadlines) = (HashSet::new(), VecDeque::<(Instant, usize, u32)>::new());

@@ -94,7 +94,7 @@ pub async fn backups(product: Product, arguments: &Arguments) -> Result<Figures,
     if product == Product::Etcd {
         return Ok(vec![]);
     }
-    let cluster = Cluster::start(product, arguments).await?;
+    let cluster = Cluster::start_plain(product, arguments).await?;
     let archive = Archive::begin(&cluster).await?;
     let away = cluster.dir().join("away");
     let (mut with, mut without, mut alone) = (0.0, 0.0, 0.0);
@@ -134,7 +134,7 @@ pub async fn majority_lost(product: Product, arguments: &Arguments) -> Result<Fi
     if product == Product::Etcd {
         return Ok(vec![]);
     }
-    let mut cluster = Cluster::start(product, arguments).await?;
+    let mut cluster = Cluster::start_plain(product, arguments).await?;
     memory::fill(&cluster, KEYS).await?;
     for member in 0..cluster.size() {
         cluster.kill(member)?;
@@ -170,7 +170,7 @@ pub async fn all_lost(product: Product, arguments: &Arguments) -> Result<Figures
     if product == Product::Etcd {
         return Ok(vec![]);
     }
-    let mut cluster = Cluster::start(product, arguments).await?;
+    let mut cluster = Cluster::start_plain(product, arguments).await?;
     memory::fill(&cluster, KEYS).await?;
     let archive = Archive::begin(&cluster).await?;
     let mut kv = KvClient::new(cluster.connect(0).await?);
@@ -227,7 +227,7 @@ pub async fn point_in_time(product: Product, arguments: &Arguments) -> Result<Fi
     if product == Product::Etcd {
         return Ok(vec![]);
     }
-    let cluster = Cluster::start(product, arguments).await?;
+    let cluster = Cluster::start_plain(product, arguments).await?;
     let archive = Archive::begin(&cluster).await?;
     // The entries are after the full backup, so all of them are applied again.
     memory::fill(&cluster, KEYS).await?;
@@ -258,7 +258,7 @@ pub async fn tenant_swap(product: Product, arguments: &Arguments) -> Result<Figu
     if product == Product::Etcd {
         return Ok(vec![]);
     }
-    let cluster = Cluster::start(product, arguments).await?;
+    let cluster = Cluster::start_plain(product, arguments).await?;
     for name in ["quiet", "shop"] {
         cluster.command(0, &["tenant", "create", name]).await?;
     }

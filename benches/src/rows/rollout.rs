@@ -48,12 +48,12 @@ fn program(cluster: &Cluster) -> Result<Client, BenchError> {
     client(cluster, options)
 }
 
-/// Sends a request. Returns the time from then until each instance has a value.
-async fn latencies(
+/// The time from a request until the last program has this value.
+async fn propagation(
     programs: &[Live<Limits>],
     max: u32,
     request: impl Future<Output = meridian_client::Result<()>>,
-) -> Result<Vec<Duration>, BenchError> {
+) -> Result<Duration, BenchError> {
     let mut waiting = tokio::task::JoinSet::new();
     for program in programs {
         let program = program.clone();
@@ -68,8 +68,7 @@ async fn latencies(
     request.await?;
     let reached = tokio::time::timeout(Duration::from_secs(60), waiting.join_all()).await;
     let late = |_| BenchError::new("an instance did not get its value within a minute");
-    let reached = reached.map_err(late)?.into_iter();
-    Ok(reached.map(|at| at.saturating_duration_since(begun)).collect())
+    Ok(reached.map_err(late)?.into_iter().max().unwrap_or(begun) - begun)
 }
 
 async fn propose(client: &Client, change: &str, max: u32) -> Result<(), BenchError> {
@@ -100,9 +99,9 @@ pub async fn run(product: Product, arguments: &Arguments) -> Result<Figures, Ben
     if product == Product::Etcd {
         return Ok(vec![]);
     }
-    let mut cluster = Cluster::start(product, arguments).await?;
+    let mut cluster = Cluster::start_plain(product, arguments).await?;
     let leader = cluster.leader().await?;
-    create_tenants(cluster.connect(leader).await?).await?;
+    create_tenants(cluster.connect_anonymously(leader).await?).await?;
     // Its probes are needed: without them, a client does not repeat an abort that was lost with the leader.
     let operator = client(&cluster, Options::default())?;
     commit(&operator, initial_edits(1, 1)).await?;
@@ -118,21 +117,18 @@ pub async fn run(product: Product, arguments: &Arguments) -> Result<Figures, Ben
         let (change, max) = (format!("round-{round}"), round + 2);
         propose(&operator, &change, max).await?;
         let start = operator.rollout_start(to_everyone(&change));
-        let started = latencies(&programs, max, start).await?;
+        let started = propagation(&programs, max, start).await?;
         let is_last = round == ROUNDS + 2;
         if is_last {
             let leader = cluster.leader().await?;
             cluster.kill(leader)?;
         }
-        let aborted = latencies(&programs, 1, operator.rollout_abort(&change)).await?;
+        let aborted = propagation(&programs, 1, operator.rollout_abort(&change)).await?;
         if is_last {
-            without_leader = aborted.into_iter().max().unwrap_or_default();
+            without_leader = aborted;
         } else if round >= 2 {
-            for (histogram, latencies) in [(&mut step_us, started), (&mut abort_us, aborted)] {
-                for latency in latencies {
-                    histogram.saturating_record(latency.as_micros() as u64);
-                }
-            }
+            step_us.saturating_record(started.as_micros() as u64);
+            abort_us.saturating_record(aborted.as_micros() as u64);
         }
     }
     let ms = |histogram: &Histogram<u64>, quantile| {

@@ -17,9 +17,9 @@ pub async fn run(product: Product, arguments: &Arguments) -> Result<Figures, Ben
     if product == Product::Etcd {
         return Ok(vec![]);
     }
-    let cluster = Cluster::start(product, arguments).await?;
+    let cluster = Cluster::start_plain(product, arguments).await?;
     let leader = cluster.leader().await?;
-    create_tenants(cluster.connect(leader).await?).await?;
+    create_tenants(cluster.connect_anonymously(leader).await?).await?;
     commit(&client(cluster.url(leader)?, "shop")?, initial_edits(1, 1)).await?;
     let measured =
         http_load::run(&cluster, Bytes::from_static(REQUEST), CLIENTS, arguments).await?;

@@ -9,6 +9,7 @@ use meridian_proto::etcdserverpb::compare::{CompareResult, CompareTarget, Target
 use meridian_proto::etcdserverpb::request_op::Request;
 
 use crate::Arguments;
+use crate::access::Access;
 use crate::cluster::{Cluster, Product, usage};
 use crate::error::BenchError;
 use crate::figures::Figures;
@@ -91,19 +92,21 @@ pub async fn on_cluster(
         members.into_iter().map(|i| cluster.url(i)).collect::<Result<_, _>>()?;
     let (cpu_us, switches) = (cluster.cpu_clock(), cluster.switch_clock());
     let used = move || Ok([cpu_us()?, switches()?]);
-    load::on_one_thread(move || generate(load, urls, used, seconds)).await
+    let access = cluster.access().clone();
+    load::on_one_thread(move || generate(load, urls, access, used, seconds)).await
 }
 
 /// Runs the load; `used` returns the CPU time of the members so far, in microseconds, and their task switches.
 async fn generate(
     load: Load,
     urls: Vec<String>,
+    access: Access,
     used: impl Fn() -> Result<[u64; 2], BenchError>,
     seconds: Duration,
 ) -> Result<Figures, BenchError> {
     let mut clients = vec![];
     for url in urls {
-        clients.push(Client::connect(&url).await?);
+        clients.push(Client::connect(&url, &access).await?);
     }
     let clients = Arc::new(clients);
     let pick = |clients: &Arc<Vec<Client>>, client: usize| {
@@ -175,8 +178,8 @@ struct Client {
 }
 
 impl Client {
-    async fn connect(url: &str) -> Result<Self, BenchError> {
-        let wire = Connection::connect(url).await?;
+    async fn connect(url: &str, access: &Access) -> Result<Self, BenchError> {
+        let wire = Connection::connect(url, access).await?;
         Ok(Self {
             put: wire.calls("/etcdserverpb.KV/Put")?,
             range: wire.calls("/etcdserverpb.KV/Range")?,

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use meridian_proto::api::v1;
 
 use crate::Arguments;
+use crate::access::Access;
 use crate::cluster::Product;
 use crate::error::BenchError;
 use crate::figures::Figures;
@@ -29,7 +30,7 @@ pub async fn run(product: Product, arguments: &Arguments) -> Result<Figures, Ben
     }
     let (cluster, _key) = encrypted_cluster(product, arguments).await?;
     let leader = cluster.url(cluster.leader().await?)?;
-    let wire = Connection::connect(&leader).await?;
+    let wire = Connection::connect(&leader, &Access::default()).await?;
     let write = wire.calls("/meridian.v1.SecretService/Tokenize")?;
     let read = wire.calls("/meridian.v1.SecretService/Detokenize")?;
     let began = Instant::now();

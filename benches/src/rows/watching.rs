@@ -12,9 +12,9 @@ use meridian_proto::etcdserverpb::watch_request::RequestUnion;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
-use tonic::transport::Channel;
 
 use crate::Arguments;
+use crate::access::Channel;
 use crate::cluster::{Cluster, Product};
 use crate::error::BenchError;
 use crate::figures::Figures;

@@ -5,7 +5,7 @@
 //!
 //! ```text
 //!   open LOST                     all streams are open; so many were lost before, or could not be opened
-//!   change TIME MS:COUNT ..       all streams have the change of this time; how many had it after how many milliseconds
+//!   change TIME MS                all streams have the change of this time, after so many milliseconds
 //! ```
 //!
 //! A stream that is lost behaves as in the Rust client (`client/src/config/group.rs`): it connects to a random member after a random
@@ -15,17 +15,21 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::pin::Pin;
 use std::rc::Rc;
+use std::sync::Arc;
+use std::task::{Poll, ready};
 use std::time::Duration;
 
 use clap::ValueEnum as _;
 use meridian_runtime::clock::unix_time;
-use tokio::io::AsyncWriteExt as _;
-use tokio::net::{TcpSocket, TcpStream};
+use tokio::io::{AsyncRead as _, AsyncWriteExt as _, ReadBuf};
+use tokio::net::TcpSocket;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::protocol::{Frames, PING, Protocol, SETTINGS_ACK};
+use crate::access::{self, Access};
 use crate::error::BenchError;
 
 /// The first argument of the process.
@@ -70,8 +74,11 @@ pub async fn run(words: Vec<String>) -> Result<(), BenchError> {
     let invalid = |text: &str| BenchError::new(format!("{text} is invalid"));
     let protocol = Protocol::from_str(protocol, true).map_err(BenchError::new)?;
     let members = members.iter().map(|text| text.parse().map_err(|_| invalid(text)));
+    let access = Access::from_variables();
     let streams = Rc::new(Streams {
         protocol,
+        tls: access.tls(if protocol == Protocol::Events { "http/1.1" } else { "h2" })?,
+        token: access.token,
         source: source.parse().map_err(|_| invalid(source))?,
         members: members.collect::<Result<_, _>>()?,
         opening: Semaphore::new(OPENING),
@@ -93,6 +100,8 @@ pub async fn run(words: Vec<String>) -> Result<(), BenchError> {
 
 struct Streams {
     protocol: Protocol,
+    tls: Option<Arc<rustls::ClientConfig>>,
+    token: Option<String>,
     source: Ipv4Addr,
     members: Vec<SocketAddr>,
     opening: Semaphore,
@@ -106,15 +115,8 @@ struct Tally {
     count: usize,
     open: usize,
     lost: u64,
-    /// The changes that some streams do not have yet, by their time.
-    changes: BTreeMap<u64, Arrivals>,
-}
-
-#[derive(Default)]
-struct Arrivals {
-    total: usize,
-    /// How many streams had the change after how many milliseconds.
-    by_ms: BTreeMap<u64, usize>,
+    /// How many streams have each change that others still lack, by its time.
+    changes: BTreeMap<u64, usize>,
 }
 
 /// The state of a connection.
@@ -160,9 +162,11 @@ impl Streams {
         let address = *self.members.get(member).ok_or(io::ErrorKind::NotFound)?;
         let socket = TcpSocket::new_v4()?;
         socket.bind((self.source, 0).into())?;
-        let mut stream = timeout(CONNECT_TIMEOUT, socket.connect(address)).await??;
-        stream.set_nodelay(true)?;
-        stream.write_all(&self.protocol.request(&address.to_string())).await?;
+        let socket = timeout(CONNECT_TIMEOUT, socket.connect(address)).await??;
+        let mut stream = access::transport(socket, self.tls.clone()).await?;
+        let request = self.protocol.request(&address.to_string(), self.token.as_deref());
+        stream.write_all(&request).await?;
+
         // Real programs do not start together, and pings that arrive together are cheaper.
         let mut silence = self.protocol.ping_interval().map(|time| time.mul_f64(rand::random()));
         loop {
@@ -173,41 +177,43 @@ impl Streams {
                 Some(_) => FIRST_START_TIMEOUT,
                 None => START_TIMEOUT,
             };
-            match timeout(limit, stream.readable()).await {
-                Ok(readable) => readable?,
+            let mut answer = vec![];
+            let reception = std::future::poll_fn(|context| {
+                let mut buffer = self.received.borrow_mut();
+                let mut buffer = ReadBuf::new(&mut buffer);
+                ready!(Pin::new(&mut stream).poll_read(context, &mut buffer))?;
+                Poll::Ready(io::Result::Ok(self.receive(buffer.filled(), connection, &mut answer)))
+            });
+            match timeout(limit, reception).await {
+                Ok(Ok(true)) => {}
+                Ok(ended) => return ended.map(drop),
                 Err(_) if !is_open => return Err(io::ErrorKind::TimedOut.into()),
                 Err(_) => {
-                    stream.try_write(&PING)?;
+                    answer.extend(PING);
                     silence = self.protocol.ping_interval();
-                    continue;
                 }
             }
-            if !self.receive(&stream, connection)? {
-                return Ok(());
-            }
+
+            stream.write_all(&answer).await?;
             if connection.is_open {
                 *slot = None;
             }
         }
     }
 
-    /// Reads what has arrived. Returns whether the stream is still open.
-    fn receive(&self, stream: &TcpStream, connection: &mut Connection) -> io::Result<bool> {
-        let mut buffer = self.received.borrow_mut();
-        let length = match stream.try_read(&mut buffer) {
-            Ok(0) => return Ok(false),
-            Ok(length) => length,
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(true),
-            Err(error) => return Err(error),
-        };
-        let received = buffer.get(..length).unwrap_or_default();
+    /// Handles what has arrived, and adds to `answer`. Returns whether the stream is still open.
+    fn receive(&self, received: &[u8], connection: &mut Connection, answer: &mut Vec<u8>) -> bool {
+        if received.is_empty() {
+            return false;
+        }
+
         let has_ended = match self.protocol {
             Protocol::Grpc | Protocol::Watch => connection.frames.end_with(received),
             Protocol::Events => received.ends_with(b"\r\n0\r\n\r\n"),
         };
         if self.protocol != Protocol::Events && !connection.is_acknowledged {
             connection.is_acknowledged = true;
-            stream.try_write(&SETTINGS_ACK)?;
+            answer.extend(SETTINGS_ACK);
         }
         connection.rest.extend_from_slice(received);
         if let Some(time) = last_mark(&connection.rest) {
@@ -216,7 +222,7 @@ impl Streams {
                 tally.changed(time);
                 if self.protocol == Protocol::Watch {
                     // grpc-go estimates the bandwidth with it.
-                    stream.try_write(&PING)?;
+                    answer.extend(PING);
                 }
             }
             if !std::mem::replace(&mut connection.is_open, true) {
@@ -226,7 +232,7 @@ impl Streams {
         let passed = connection.rest.len().saturating_sub(MARK_DIGITS + 1);
         connection.rest.drain(..passed);
         connection.rest.shrink_to(MARK_DIGITS + 1);
-        Ok(!has_ended)
+        !has_ended
     }
 }
 
@@ -245,11 +251,9 @@ impl Tally {
 
     fn changed(&mut self, time_us: u64) {
         let arrivals = self.changes.entry(time_us).or_default();
-        arrivals.total += 1;
-        *arrivals.by_ms.entry(now_us().saturating_sub(time_us) / 1000).or_default() += 1;
-        if arrivals.total == self.count {
-            let each = arrivals.by_ms.iter().map(|(ms, count)| format!(" {ms}:{count}"));
-            println!("change {time_us}{}", each.collect::<String>());
+        *arrivals += 1;
+        if *arrivals == self.count {
+            println!("change {time_us} {}", now_us().saturating_sub(time_us) / 1000);
             self.changes.retain(|time, _| *time > time_us);
         }
     }

@@ -4,13 +4,12 @@ use std::net::Ipv4Addr;
 use std::process::Stdio;
 use std::time::Duration;
 
-use hdrhistogram::Histogram;
 use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 
 use super::client;
+use crate::access::Access;
 use crate::error::BenchError;
-use crate::load;
 
 /// How many streams one process holds, below the usual limit of open files.
 const STREAMS_MAX: usize = 15_000;
@@ -28,7 +27,12 @@ struct Holder {
 
 impl Holders {
     /// Opens streams to the members at these addresses.
-    pub fn start(protocol: &str, addresses: &[String], streams: usize) -> Result<Self, BenchError> {
+    pub fn start(
+        protocol: &str,
+        addresses: &[String],
+        access: &Access,
+        streams: usize,
+    ) -> Result<Self, BenchError> {
         let count = streams.div_ceil(STREAMS_MAX);
         let holders = (0..count).map(|n| {
             let source = Ipv4Addr::new(127, 0, 1, n as u8 + 1).to_string();
@@ -36,6 +40,7 @@ impl Holders {
             let mut child = Command::new(std::env::current_exe()?)
                 .args([client::COMMAND, protocol, &source, &share])
                 .args(addresses)
+                .envs(access.variables())
                 .stdin(Stdio::piped())
                 .stdout(Stdio::piped())
                 .kill_on_drop(true)
@@ -56,17 +61,12 @@ impl Holders {
     }
 
     /// Waits until all streams have a change. Returns after how many milliseconds.
-    pub async fn wait_change(&mut self, time_us: u64) -> Result<Histogram<u64>, BenchError> {
-        let mut all = load::histogram();
+    pub async fn wait_change(&mut self, time_us: u64) -> Result<u64, BenchError> {
+        let mut last_ms = 0;
         for line in self.next_lines(&format!("change {time_us} ")).await? {
-            for part in line.split(' ') {
-                let numbers = part.split_once(':');
-                let numbers = numbers.and_then(|(ms, n)| Some((ms.parse().ok()?, n.parse().ok()?)));
-                let (ms, count) = numbers.ok_or_else(|| BenchError::new(part))?;
-                all.saturating_record_n(ms, count);
-            }
+            last_ms = last_ms.max(line.parse().map_err(|_| BenchError::new(&line))?);
         }
-        Ok(all)
+        Ok(last_ms)
     }
 
     /// The rest of the next line with this beginning, of each process.

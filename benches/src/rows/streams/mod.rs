@@ -119,7 +119,8 @@ pub async fn run(
     let rss = total(&learners, Learner::rss_bytes)?;
     let cpu = total(&learners, Learner::cpu_us)?;
     let begun = Instant::now();
-    let mut holders = Holders::start(&arguments.protocol, &addresses, arguments.streams)?;
+    let mut holders =
+        Holders::start(&arguments.protocol, &addresses, cluster.access(), arguments.streams)?;
     let failed = holders.wait_open().await?;
     let open_seconds = begun.elapsed().as_secs_f64();
     let open_cpu = total(&learners, Learner::cpu_us)? - cpu;
@@ -178,7 +179,7 @@ impl Changes {
             if round >= 2 {
                 all.cpu_us += total(learners, Learner::cpu_us)? - before;
                 all.voters_cpu_us += (voters()? - voters_before) as f64;
-                all.latency_ms.add(arrived).map_err(|e| BenchError::new(e.to_string()))?;
+                all.latency_ms.saturating_record(arrived);
             }
             tokio::time::sleep(Duration::from_millis(500)).await;
         }

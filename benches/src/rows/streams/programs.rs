@@ -10,11 +10,12 @@ use meridian_proto::etcdserverpb::kv_client::KvClient;
 use super::client::now_us;
 use super::holder::Holders;
 use super::protocol::KEY;
-use super::{CHANGES, SETTLE, change, client_of, commit, content, initial_edits};
+use super::{CHANGES, SETTLE, change, commit, content, initial_edits};
 use crate::cluster::{Cluster, Product, usage};
 use crate::error::BenchError;
 use crate::figures::Figures;
-use crate::{Arguments, load};
+use crate::rows::configuration::client_with;
+use crate::{Arguments, access, load};
 
 /// The processor time of all members while nothing changes.
 pub const IDLE: &str = "idle CPU ms/s";
@@ -35,15 +36,17 @@ pub async fn run(
     let mut kv = KvClient::new(cluster.connect(0).await?);
     let put =
         |time| PutRequest { key: KEY.into(), value: content(time).into(), ..Default::default() };
+    let root = cluster.root_access().await?;
     let writer =
-        (protocol != "watch").then(|| client_of(cluster.url(0)?, "default")).transpose()?;
+        (protocol != "watch").then(|| client_with(cluster.url(0)?, "default", root)).transpose()?;
     match &writer {
         Some(writer) => _ = commit(writer, initial_edits()).await?,
         None => _ = kv.put(put(0)).await?,
     }
     let addresses =
-        (0..cluster.size()).map(|i| cluster.url(i).map(|url| url.replace("http://", "")));
-    let mut holders = Holders::start(protocol, &addresses.collect::<Result<Vec<_>, _>>()?, count)?;
+        (0..cluster.size()).map(|i| cluster.url(i).map(|url| access::address(&url).into()));
+    let addresses = addresses.collect::<Result<Vec<_>, _>>()?;
+    let mut holders = Holders::start(protocol, &addresses, cluster.access(), count)?;
     holders.wait_open().await?;
     tokio::time::sleep(SETTLE).await;
 
@@ -60,7 +63,7 @@ pub async fn run(
             Some(writer) => change(writer, time).await?,
             None => _ = kv.put(put(time)).await?,
         }
-        latency_ms += holders.wait_change(time).await?;
+        latency_ms.saturating_record(holders.wait_change(time).await?);
     }
     Ok(vec![
         (IDLE, idle_ms),

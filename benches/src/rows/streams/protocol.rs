@@ -13,6 +13,8 @@ use meridian_proto::etcdserverpb::watch_request::RequestUnion;
 use meridian_proto::etcdserverpb::{WatchCreateRequest, WatchRequest};
 use prost::Message as _;
 
+use crate::frames::put_header_text;
+
 /// The document that all streams follow.
 pub const APPLICATION: &str = "shop";
 pub const DOCUMENT: &str = "limits";
@@ -59,25 +61,29 @@ impl Protocol {
     }
 
     /// Everything that a client sends to follow the document.
-    pub fn request(self, authority: &str) -> Vec<u8> {
+    pub fn request(self, authority: &str, token: Option<&str>) -> Vec<u8> {
         match self {
             Self::Grpc => grpc_request(
                 authority,
+                token,
                 "/meridian.v1.ConfigService/WatchDocuments",
                 &documents_request(),
                 END_STREAM,
             ),
             Self::Watch => {
-                grpc_request(authority, "/etcdserverpb.Watch/Watch", &watch_request(), 0)
+                grpc_request(authority, token, "/etcdserverpb.Watch/Watch", &watch_request(), 0)
             }
             Self::Events => {
                 let body = format!(
                     r#"{{"target":{{"environment":"{ENVIRONMENT}"}},"documents":[{{"application":"{APPLICATION}","document":"{DOCUMENT}"}}]}}"#
                 );
                 let length = body.len();
+                let login = token
+                    .map(|token| format!("Authorization: Bearer {token}\r\n"))
+                    .unwrap_or_default();
                 format!(
                     "POST /v1/config/watch HTTP/1.1\r\nHost: {authority}\r\nAccept: text/event-stream\r\n\
-                     Meridian-Heartbeat-Ms: 1000\r\nGrpc-Metadata-Hasleader: true\r\n\
+                     {login}Meridian-Heartbeat-Ms: 1000\r\nGrpc-Metadata-Hasleader: true\r\n\
                      Content-Type: application/json\r\nContent-Length: {length}\r\n\r\n{body}"
                 )
                 .into()
@@ -102,13 +108,19 @@ fn documents_request() -> Vec<u8> {
     WatchDocumentsRequest { target: Some(target), documents: vec![followed] }.encode_to_vec()
 }
 
-fn grpc_request(authority: &str, path: &str, request: &[u8], data_flags: u8) -> Vec<u8> {
+fn grpc_request(
+    authority: &str,
+    token: Option<&str>,
+    path: &str,
+    request: &[u8],
+    data_flags: u8,
+) -> Vec<u8> {
     let mut message = vec![0];
     message.extend((request.len() as u32).to_be_bytes());
     message.extend(request);
 
     let mut block = vec![];
-    for (name, value) in [
+    let headers = [
         (":method", "POST"),
         (":scheme", "http"),
         (":path", path),
@@ -117,12 +129,12 @@ fn grpc_request(authority: &str, path: &str, request: &[u8], data_flags: u8) -> 
         ("te", "trailers"),
         ("hasleader", "true"),
         ("user-agent", "meridian/0.1.0 meridian-client/0.1.0 tonic/0.14"),
-    ] {
-        // A literal without indexing (RFC 7541, section 6.2.2). All texts are shorter than 127 bytes.
+    ];
+    for (name, value) in headers.into_iter().chain(token.map(|token| ("token", token))) {
+        // A literal without indexing (RFC 7541, section 6.2.2).
         block.push(0);
         for text in [name, value] {
-            block.push(text.len() as u8);
-            block.extend(text.as_bytes());
+            put_header_text(&mut block, text);
         }
     }
     let mut sent = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec();
