@@ -34,6 +34,7 @@ pub mod log_store;
 pub mod runtime;
 pub mod snapshot;
 pub mod state_machine;
+pub mod tick;
 pub mod type_config;
 
 pub mod network;

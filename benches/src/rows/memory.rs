@@ -47,10 +47,8 @@ pub async fn release(product: Product, arguments: &Arguments) -> Result<Figures,
     let mut kv = KvClient::new(cluster.root_access().await?.channel(&cluster.url(0)?).await?);
     let all =
         pb::DeleteRangeRequest { key: load::key(0), range_end: load::key(100_000), prev_kv: false };
-    kv.delete_range(all).await?;
-    // A compaction keeps the changes of its own revision.
-    let later = kv.put(pb::PutRequest { key: load::key(0), ..Default::default() }).await?;
-    let revision = later.into_inner().header.map_or(0, |header| header.revision);
+    let revision =
+        kv.delete_range(all).await?.into_inner().header.map_or(0, |header| header.revision);
     kv.compact(pb::CompactionRequest { revision, physical: true }).await?;
 
     tokio::time::sleep(Duration::from_secs(25)).await;

@@ -7,6 +7,7 @@
 //!   compactor   compacts history by number of revisions and age
 //!   space       raises the alarm NOSPACE
 //!   writers     counts the tenants that write (on every member; proposes nothing)
+//!   free_memory returns free memory to the system (on every member)
 //!   checkpoint  signs the heads of audit trails
 //!   retention   prunes the bodies of old audit records
 //!   schedule    applies scheduled configuration changes
@@ -32,6 +33,7 @@ pub mod compactor;
 pub mod departed;
 pub mod encryption;
 pub mod failures;
+mod free_memory;
 pub mod growth;
 pub mod halt;
 pub mod hosts;
@@ -89,6 +91,7 @@ pub fn start(
     spawn(Box::pin(Compactor::new(Arc::clone(pipeline)).run()));
     spawn(Box::pin(space::watch(Arc::clone(pipeline))));
     spawn(Box::pin(writers::count(Arc::clone(pipeline))));
+    spawn(Box::pin(free_memory::release()));
     spawn(Box::pin(level::raise(Arc::clone(pipeline))));
     spawn(Box::pin(upgrade::finish_when_due(Arc::clone(pipeline))));
     spawn(Box::pin(departed::forget(Arc::clone(pipeline))));

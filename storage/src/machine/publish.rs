@@ -129,6 +129,7 @@ impl Machine {
         self.reclaim_bodies(budget);
         self.publish();
         for (tenant, target) in done {
+            tenant.hub().release_compacted(target);
             tenant.set_reclaimed(target);
         }
         !self.unpruned.is_empty() || !self.unpruned_trails.is_empty()

@@ -148,6 +148,17 @@ impl Hub {
         }
     }
 
+    /// Removes the newest commit if it is compacted and exceeds the limits by itself, as the next commit would do. A deletion has all
+    /// previous values, and would keep them in memory for as long as the tenant writes nothing else.
+    pub fn release_compacted(&self, compacted: Revision) {
+        let mut ring = self.ring.write();
+        let (before, (_, bytes_max)) = (ring.bytes(), self.bounds(0));
+        if ring.head() <= compacted && before > bytes_max {
+            ring.empty();
+            self.account(before, 0);
+        }
+    }
+
     /// The newest published revision.
     pub fn revision(&self) -> Revision {
         self.head.load(Ordering::SeqCst)

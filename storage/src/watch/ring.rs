@@ -6,8 +6,8 @@
 //!            ^ cursor
 //! ```
 //!
-//! The revisions in the ring are contiguous. The newest commit is always kept, regardless of its size; when the ring
-//! exceeds its limits, the oldest commits are removed. A gap in the revisions (after installing a snapshot) empties the
+//! The revisions in the ring are contiguous. The newest commit is kept until the next one or a compaction, regardless of its size;
+//! when the ring exceeds its limits, the oldest commits are removed. A gap in the revisions (after installing a snapshot) empties the
 //! ring. The head never decreases.
 
 use std::collections::VecDeque;
@@ -102,7 +102,7 @@ impl Ring {
         into.extend(self.entries.range(skip.min(self.entries.len())..).take(wanted).cloned());
     }
 
-    fn empty(&mut self) {
+    pub(super) fn empty(&mut self) {
         self.entries = VecDeque::new();
         self.bytes = 0;
     }

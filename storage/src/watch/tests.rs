@@ -213,3 +213,16 @@ fn a_watch_from_now_on_omits_events_that_the_client_has_read() {
         assert_eq!(session.synced_revision(), Some(fixture.revision()));
     }
 }
+
+#[test]
+fn a_compaction_releases_the_last_commit_only_if_it_is_too_large() {
+    for (ring_bytes_max, compacted, is_kept) in [(1, 2, false), (1, 1, true), (16 << 20, 2, true)] {
+        let settings = Settings { ring_bytes_max, ..Settings::default() };
+        let hub = Hub::new(1, settings.clone());
+        hub.publish(vec![Arc::new(commit_of(2, b"k"))], 2);
+
+        hub.release_compacted(compacted);
+        assert_eq!(settings.all_rings_bytes.load(Ordering::Relaxed) > 0, is_kept);
+        assert_eq!((hub.oldest(), hub.revision()), (if is_kept { 2 } else { 3 }, 2));
+    }
+}
