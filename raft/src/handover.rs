@@ -17,6 +17,7 @@ use crate::membership::Changes;
 use crate::metrics;
 use crate::runtime::watch;
 use crate::suitability::Suitability;
+use crate::tick::next_tick;
 use crate::wall_clock::{Agreement, DIFFERENCE_MAX};
 
 /// How long a clock must differ before its member hands over leadership: a clock that was set a moment ago is compared
@@ -34,7 +35,7 @@ pub async fn watch(
     let mut clock = ClockWatch::default();
     let mut full_pause = Instant::now();
     loop {
-        tokio::time::sleep(election_timeout / 8).await;
+        next_tick(election_timeout / 8).await;
         let has_wrong_clock = clock.check(&clocks, Instant::now());
         if !leadership.borrow().is_local {
             pressure.end_hand_over();

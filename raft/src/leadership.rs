@@ -22,6 +22,7 @@ use crate::roster::Roster;
 use crate::runtime::watch;
 use crate::state_machine::Raft;
 use crate::status::{Expelled, MemberState};
+use crate::tick::next_tick;
 use crate::type_config;
 
 /// The leader of a term.
@@ -176,7 +177,7 @@ impl StatusPublisher {
                 changed = server.changed() => {
                     ended = changed.is_err();
                 }
-                () = tokio::time::sleep(pause) => {}
+                () = next_tick(pause) => {}
             }
         }
     }

@@ -27,6 +27,7 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use crate::settings::Settings;
 use crate::snapshot::Snapshots;
 use crate::state_machine::Raft;
+use crate::tick::next_tick;
 use crate::type_config::{self, RaftLogId};
 
 /// The interval for checking what can be purged.
@@ -83,7 +84,7 @@ pub async fn run(raft: Raft, retention: Arc<LogRetention>, snapshots: Snapshots)
     let (mut requested, mut removed_before) = (0, 0);
     let (mut previous_snapshot, mut newest_snapshot) = (0, 0);
     loop {
-        tokio::time::sleep(INTERVAL).await;
+        next_tick(INTERVAL).await;
         // Not the position of openraft: the log can keep more for the archive.
         let gone = retention.wal.state().0.map_or(0, |purged| purged.index);
         if std::mem::replace(&mut removed_before, gone) != gone {

@@ -319,6 +319,8 @@ impl Lessor {
                     self.term.send_replace(0);
                     *self.deadlines.lock() = Deadlines::default();
                 }
+                // A sweep that stays overdue would wake a follower fifty times per second.
+                next_sweep = Instant::now() + SWEEP_INTERVAL_MIN;
             } else if lessor_of != term || self.was_activated() {
                 self.take_over(term).await;
                 last_checkpoint = Instant::now();

@@ -11,6 +11,7 @@ use meridian_domain::view::ClusterView;
 use meridian_member::epoch::MUTED_NOTICE;
 use meridian_member::metrics;
 use meridian_member::pipeline::Pipeline;
+use meridian_raft::tick::next_tick;
 
 /// Interval of the checks.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -28,6 +29,6 @@ pub async fn report(pipeline: Arc<Pipeline>) {
             tracing::info!(epoch, "the cluster was activated");
         }
         was_muted = is_muted;
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        next_tick(CHECK_INTERVAL).await;
     }
 }

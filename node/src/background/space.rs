@@ -10,6 +10,7 @@ use meridian_domain::command::AlarmKind;
 use meridian_domain::view::ClusterView;
 use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
+use meridian_raft::tick::next_tick;
 
 const JOB: Job = Job::new(
     "space-alarm",
@@ -28,7 +29,7 @@ pub async fn watch(pipeline: Arc<Pipeline>) {
         return;
     };
     loop {
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        next_tick(CHECK_INTERVAL).await;
         if !pipeline.leadership.borrow().is_leader {
             continue;
         }

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use meridian_domain::name::TenantId;
 use meridian_domain::revision::Revision;
 use meridian_member::pipeline::Pipeline;
+use meridian_raft::tick::next_tick;
 
 /// Interval of the checks.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -20,7 +21,7 @@ const RECENT: Duration = Duration::from_secs(1);
 pub async fn count(pipeline: Arc<Pipeline>) {
     let mut seen = LastWrites::default();
     loop {
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        next_tick(CHECK_INTERVAL).await;
         let tenants = pipeline.store.tenants();
         let revisions = tenants.iter().map(|tenant| (tenant.id(), tenant.hub().revision()));
         let writers = seen.count_writers(revisions, Instant::now());

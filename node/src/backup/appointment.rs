@@ -9,6 +9,7 @@ use std::time::Duration;
 use meridian_domain::backup::Appoint;
 use meridian_domain::intent::Intent;
 use meridian_proto::peer::BackupReport;
+use meridian_raft::tick::next_tick;
 use tokio::time::Instant;
 
 use super::Backups;
@@ -36,7 +37,7 @@ struct Failures {
 pub(super) async fn run(backups: &Backups) {
     let mut failures = Failures::default();
     loop {
-        tokio::time::sleep(INTERVAL).await;
+        next_tick(INTERVAL).await;
         let state = backups.state();
         let is_leader = backups.pipeline.leadership.borrow().is_leader;
         if !is_leader || state.setting.location.is_empty() {

@@ -20,6 +20,7 @@ use meridian_domain::level::OPERATING_RECORDS;
 use meridian_domain::view::ClusterView as _;
 use meridian_member::authn::unix_ms;
 use meridian_proto::peer::BackupProgress;
+use meridian_raft::tick::next_tick;
 use tokio::sync::watch;
 
 use super::error::BackupError;
@@ -37,7 +38,7 @@ const BATCH_BYTES: usize = 8 << 20;
 /// Writes whenever this member is appointed, until the task is aborted.
 pub(super) async fn run(backups: &Backups) {
     loop {
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        next_tick(CHECK_INTERVAL).await;
         let state = backups.state();
         if !backups.is_writer(&state) {
             *backups.own.lock() = None;
@@ -117,7 +118,7 @@ impl Backups {
     async fn until_replaced(&self, state: &BackupState) {
         let mut known = state.archive.clone();
         loop {
-            tokio::time::sleep(CHECK_INTERVAL).await;
+            next_tick(CHECK_INTERVAL).await;
             let now = self.state();
             let is_same = now.setting == state.setting && now.writer == state.writer;
             // Backups were turned off and on again, so the archive may have been deleted.

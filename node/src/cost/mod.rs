@@ -17,6 +17,7 @@ use meridian_domain::cost::BudgetState;
 use meridian_domain::name::TenantId;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::threads::block_in_place;
+use meridian_raft::tick::next_tick;
 
 pub use self::collect::{ASK_STORE, Collector};
 
@@ -34,9 +35,9 @@ const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 pub async fn keep(pipeline: Arc<Pipeline>) {
     let metering = Arc::clone(&pipeline.metering);
     let mut watched = Instant::now();
-    let mut pause = IDLE_INTERVAL;
+    let mut pause = None;
     loop {
-        tokio::time::sleep(pause).await;
+        pause.map_or_else(|| next_tick(IDLE_INTERVAL), tokio::time::sleep).await;
         let elapsed = watched.elapsed();
         if elapsed >= WATCH_INTERVAL {
             watched = Instant::now();
@@ -44,9 +45,8 @@ pub async fn keep(pipeline: Arc<Pipeline>) {
             follow_budgets(&pipeline);
         }
         let saved = if metering.is_changed() { block_in_place(|| metering.save()) } else { None };
-        pause = saved.map_or(IDLE_INTERVAL, |used| {
-            used.saturating_mul(SAVE_SHARE).clamp(SAVE_INTERVAL, WATCH_INTERVAL)
-        });
+        pause =
+            saved.map(|used| used.saturating_mul(SAVE_SHARE).clamp(SAVE_INTERVAL, WATCH_INTERVAL));
     }
 }
 

@@ -261,7 +261,9 @@ pub async fn run(pipeline: Arc<Pipeline>) {
         silence = if before == confirmed_at { silence + checks.period() } else { Duration::ZERO };
         pipeline.check_contact(silence);
 
-        if barrier.is_empty() && pipeline.has_rules() {
+        // The replica usually confirms its state often enough by itself, but not for a short election timeout.
+        let is_due = confirmed_at.is_none() || silence >= election_timeout / 2;
+        if is_due && barrier.is_empty() && pipeline.has_rules() {
             barrier.push(pipeline.replica.read_barrier(Instant::now() + 2 * election_timeout));
         }
     }

@@ -23,6 +23,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use arc_swap::ArcSwap;
 use meridian_raft::network::tls::PeerTls;
+use meridian_raft::tick::next_tick;
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
@@ -233,7 +234,7 @@ impl<T: Send + Sync + 'static> Certificates<T> {
         loop {
             period.check(self.port, &self.files.cert_file);
             let forced = tokio::select! {
-                () = tokio::time::sleep(CHECK_EVERY) => false,
+                () = next_tick(CHECK_EVERY) => false,
                 changed = requested.changed() => match changed {
                     Ok(()) => true,
                     Err(_) => return,

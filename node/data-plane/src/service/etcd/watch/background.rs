@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use meridian_raft::tick::next_tick;
 use meridian_runtime::task;
 use meridian_storage::watch::Hub;
 use parking_lot::Mutex;
@@ -133,7 +134,7 @@ async fn dispatch(hub: Weak<Hub>, notify: Arc<Notify>) {
 async fn check_rules<M: Member>(shared: Weak<Shared<M>>) {
     let mut seen = RulesState::default();
     loop {
-        tokio::time::sleep(RULES_INTERVAL).await;
+        next_tick(RULES_INTERVAL).await;
         let Some(shared) = shared.upgrade() else {
             return;
         };
