@@ -170,7 +170,7 @@ async fn dial_address(
         let name = ServerName::try_from(address.host.clone())
             .map_err(|error| failed("TLS with")(io::Error::other(error)))?;
         let connector = tokio_rustls::TlsConnector::from(tls.load().client.clone());
-        let stream = connector.connect(name, stream).await.map_err(failed("TLS with"))?;
+        let stream = connector.connect(name, buffered(stream)).await.map_err(failed("TLS with"))?;
         split(stream)
     } else {
         let (reader, writer) = stream.into_split();
@@ -214,6 +214,11 @@ where
 pub fn split<S: AsyncRead + AsyncWrite + Send + 'static>(stream: S) -> (Reader, Writer) {
     let (reader, writer) = tokio::io::split(stream);
     (Box::new(reader), Box::new(writer))
+}
+
+/// A socket for TLS. rustls asks for 4 KiB at a time, which would be several system calls for each batch of entries.
+pub fn buffered<S: AsyncRead>(stream: S) -> tokio::io::BufReader<S> {
+    tokio::io::BufReader::with_capacity(READ_BYTES / 2, stream)
 }
 
 /// Decodes frames before the handshake is complete: only short ones are accepted.

@@ -151,7 +151,7 @@ async fn serve_connection(
         let mut certificate = None;
         let (reader, writer): (Reader, Writer) = if let Some(tls) = &core.tls {
             let acceptor = tokio_rustls::TlsAcceptor::from(tls.load().server.clone());
-            let stream = acceptor.accept(stream).await?;
+            let stream = acceptor.accept(dial::buffered(stream)).await?;
             certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first).cloned();
             dial::split(stream)
         } else {

@@ -273,10 +273,10 @@ impl Grpc {
         let span = tracing::debug_span!("call", path = request.uri().path());
         continue_trace(&span, request.headers());
         // Services authenticate callers synchronously, so the keys of JWT issuers must be fetched before.
-        if let Some(PresentedToken::Jwt(text)) = PresentedToken::in_headers(request.headers()) {
+        if let Some(PresentedToken::Jwt(text)) = PresentedToken::find(request.headers()) {
             let named = request.headers().get(TENANT_KEY);
             let named = named.and_then(|name| name.to_str().ok());
-            Box::pin(self.pipeline.authn.fetch_issuer_keys(&text, named)).await;
+            Box::pin(self.pipeline.authn.fetch_issuer_keys(text, named)).await;
         }
         if request.uri().path().starts_with(KV) {
             let Ok(mut response) = self.kv.call(request).instrument(span).await;

@@ -26,7 +26,7 @@ use meridian_domain::name::TenantId;
 use meridian_http::find_header;
 use meridian_member::admission::overload::{End, Overload, Ticket};
 use meridian_member::authn::Requester;
-use meridian_member::authn::credentials::Peer;
+use meridian_member::authn::credentials::{Peer, PresentedToken};
 use meridian_member::context::{TENANT_KEY, is_urgent};
 use meridian_member::metrics;
 use meridian_member::pipeline::Pipeline;
@@ -122,7 +122,10 @@ impl Gate {
         if let Some(name) = find_header(headers, TENANT_KEY) {
             return Some(self.pipeline.store.tenant_named(name.to_str().ok()?)?.id());
         }
-        let home = self.pipeline.authn.home_tenant(&Requester::of_peer(headers, peer));
+        // Most tokens name their tenant, and a refusal must be cheap.
+        let named = PresentedToken::find(headers).and_then(|token| token.claimed_tenant());
+        let home =
+            named.or_else(|| self.pipeline.authn.home_tenant(&Requester::of_peer(headers, peer)));
         Some(home.unwrap_or(TenantId::DEFAULT))
     }
 

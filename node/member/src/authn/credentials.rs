@@ -51,13 +51,13 @@ pub struct Credentials {
 
 /// An unverified token. Its prefix determines the type.
 #[derive(Clone, PartialEq, Eq, Hash)]
-pub enum PresentedToken {
+pub enum PresentedToken<Text = Bytes> {
     /// A session, issued for a password, a JWT or break-glass shares.
-    Session(Bytes),
+    Session(Text),
     /// An API token.
-    Token(Bytes),
+    Token(Text),
     /// A JWT.
-    Jwt(Bytes),
+    Jwt(Text),
     /// Not a token of a supported type.
     Unreadable,
 }
@@ -110,12 +110,19 @@ impl Requester {
     pub fn claimed_tenant(&self) -> Option<TenantId> {
         match self {
             Self::Anonymous | Self::Cluster => None,
-            Self::Unverified(credentials) => match credentials.token.as_ref()? {
-                PresentedToken::Session(text) => session::claimed_tenant(text),
-                PresentedToken::Token(text) => token::read(text).map(|parts| parts.tenant),
-                PresentedToken::Jwt(_) | PresentedToken::Unreadable => None,
-            },
+            Self::Unverified(credentials) => credentials.token.as_ref()?.claimed_tenant(),
             Self::Authenticated(held) => Some(held.identity.tenant),
+        }
+    }
+}
+
+impl<Text: AsRef<[u8]>> PresentedToken<Text> {
+    /// The tenant in a session or an API token. Not verified.
+    pub fn claimed_tenant(&self) -> Option<TenantId> {
+        match self {
+            Self::Session(text) => session::claimed_tenant(text.as_ref()),
+            Self::Token(text) => token::read(text.as_ref()).map(|parts| parts.tenant),
+            Self::Jwt(_) | Self::Unreadable => None,
         }
     }
 }
@@ -123,6 +130,18 @@ impl Requester {
 impl PresentedToken {
     /// Returns the token of a request.
     pub fn in_headers(headers: &HeaderMap) -> Option<Self> {
+        PresentedToken::find(headers).map(PresentedToken::copied)
+    }
+
+    /// Parses the value of a header.
+    pub fn of(value: &[u8]) -> Self {
+        PresentedToken::parse(value).copied()
+    }
+}
+
+impl<'a> PresentedToken<&'a [u8]> {
+    /// Returns the token of a request without copying it.
+    pub fn find(headers: &'a HeaderMap) -> Option<Self> {
         let values = match meridian_http::find_header(headers, TOKEN_KEY) {
             Some(_) => headers.get_all(TOKEN_KEY),
             None => headers.get_all(header::AUTHORIZATION),
@@ -132,24 +151,32 @@ impl PresentedToken {
         if values.next().is_some() {
             return Some(Self::Unreadable);
         }
-        Some(Self::of(token.as_bytes()))
+        Some(Self::parse(token.as_bytes()))
     }
 
-    /// Parses the value of a header.
-    pub fn of(value: &[u8]) -> Self {
+    fn parse(value: &'a [u8]) -> Self {
         const BEARER: &[u8] = b"bearer ";
         let text = match value.split_at_checked(BEARER.len()) {
             Some((scheme, rest)) if scheme.eq_ignore_ascii_case(BEARER) => rest.trim_ascii(),
             _ => value,
         };
         if session::has_prefix(text) {
-            Self::Session(Bytes::copy_from_slice(text))
+            Self::Session(text)
         } else if text.starts_with(token::PREFIX) {
-            Self::Token(Bytes::copy_from_slice(text))
+            Self::Token(text)
         } else if jwt::looks_like_jwt(text) && text.len() <= jwt::BYTES_MAX {
-            Self::Jwt(Bytes::copy_from_slice(text))
+            Self::Jwt(text)
         } else {
             Self::Unreadable
+        }
+    }
+
+    fn copied(self) -> PresentedToken {
+        match self {
+            Self::Session(text) => PresentedToken::Session(Bytes::copy_from_slice(text)),
+            Self::Token(text) => PresentedToken::Token(Bytes::copy_from_slice(text)),
+            Self::Jwt(text) => PresentedToken::Jwt(Bytes::copy_from_slice(text)),
+            Self::Unreadable => PresentedToken::Unreadable,
         }
     }
 }

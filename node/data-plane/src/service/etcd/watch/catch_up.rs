@@ -23,7 +23,7 @@ use super::source::Source;
 /// Approximate maximum size of all slices together, in bytes.
 const ALL_SLICES_BYTES: usize = 32 << 20;
 /// Maximum size of a slice, in bytes.
-const SLICE_BYTES_MAX: usize = 256 << 10;
+const SLICE_BYTES_MAX: usize = 768 << 10;
 /// Minimum size of a slice, in bytes.
 const SLICE_BYTES_MIN: usize = 16 << 10;
 /// Maximum number of revisions in a slice. Other requests may wait while one is read and encoded, and with small values that time depends
