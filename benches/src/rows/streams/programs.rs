@@ -36,9 +36,10 @@ pub async fn run(
     let mut kv = KvClient::new(cluster.connect(0).await?);
     let put =
         |time| PutRequest { key: KEY.into(), value: content(time).into(), ..Default::default() };
-    let root = cluster.root_access().await?;
-    let writer =
-        (protocol != "watch").then(|| client_with(cluster.url(0)?, "default", root)).transpose()?;
+    let access = cluster.access().clone();
+    let writer = (protocol != "watch")
+        .then(|| client_with(cluster.url(0)?, "default", access))
+        .transpose()?;
     match &writer {
         Some(writer) => _ = commit(writer, initial_edits()).await?,
         None => _ = kv.put(put(0)).await?,
