@@ -92,17 +92,21 @@ def _read_profile(path: Path, program: Path) -> Counter[str]:
     return counts
 
 
-def _free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return int(listener.getsockname()[1])
+@contextlib.contextmanager
+def _reserved_port() -> Iterator[int]:
+    """Under callgrind, a member needs many seconds until it listens. No other test may get its port meanwhile."""
+    with socket.socket() as reservation:
+        reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reservation.bind(("127.0.0.1", 0))
+        yield int(reservation.getsockname()[1])
 
 
 @contextlib.contextmanager
 def start(program: Path) -> Iterator[Member]:
     """Runs a member until the block ends."""
     ours, theirs = socket.socketpair()
-    with tempfile.TemporaryDirectory() as name, ours:
-        folder, port = Path(name), _free_port()
+    with tempfile.TemporaryDirectory() as name, ours, _reserved_port() as port:
+        folder = Path(name)
         library, source = folder / "interposer.so", Path(__file__).with_name("interposer.c")
         warnings = ["-Wall", "-Wextra", "-Werror"]
         subprocess.run(["cc", "-O2", "-fno-builtin", "-shared", "-fPIC", *warnings, "-o", library, source], check=True)

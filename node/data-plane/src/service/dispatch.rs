@@ -404,8 +404,10 @@ impl Dispatcher {
         accepted: Accepted,
     ) -> Result<Response<Body>, Refused> {
         let metered = self.metering.begin();
+        // Pinned first, so that the large future is not copied into each one around it.
+        let answer = pin!(self.answer(request, &accepted, &metered));
         let answer = pin!(metered.answer(async {
-            let response = self.answer(request, &accepted, &metered).await;
+            let response = answer.await;
             metered.note_response(&response);
             response
         }));
