@@ -2,7 +2,7 @@
 //!
 //! - `config-plan`: a change that affects [`REACHED`] effective documents, all validated by a schema: the latency of
 //!   the change, and the p99 of another tenant's puts while such changes are made one after the other.
-//! - `config-live`: the time from the response to a change until the live values of [`PROGRAMS`] clients are updated.
+//! - `config-live`: the time from the request of a change until the live values of [`PROGRAMS`] clients are updated.
 //!   Each client has its own connection; the clients are distributed over the members.
 //!
 //! etcd has neither documents nor schemas, so it has no figures here.

@@ -308,7 +308,7 @@ pub const ALL: &[Row] = &[
     },
     Row {
         name: "config-live",
-        description: "from an applied change until the live values of 1,000 clients are updated; no etcd",
+        description: "from the request of a change until the live values of 1,000 clients are updated; no etcd",
         targets: &[("p99 ms", "<= 250 (own)")],
         kind: Kind::ConfigLive,
     },
