@@ -34,6 +34,7 @@ pub enum Warning {
     ManyMoved { units: u64 },
     #[error("{units} users got another variant after their exposure, and count for the first one.")]
     FewMoved { units: u64 },
+
     #[error(
         "An earlier version of Meridian counted {units} users without recording them. They can \
          count twice, and events count without an exposure, so the results are less reliable. {}",
@@ -57,6 +58,7 @@ pub enum Warning {
     Contradicted { exposures: u64 },
     #[error("The experiment has reached its limit of users. Further ones are not counted.")]
     Full,
+
     #[error(
         "The flag is disabled, so no user gets a variant from the rule; see `meridian flag on`."
     )]
@@ -70,6 +72,7 @@ pub enum Warning {
          `meridian flag rule` with `--percent 100` includes the others."
     )]
     Partial { share: String },
+
     #[error("The chosen variant has violated the guardrail {metric}.")]
     HarmfulDecision { metric: Box<str> },
     #[error(
