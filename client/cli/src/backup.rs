@@ -9,6 +9,7 @@ use meridian_client::{
     BackupChange, BackupKeyPeriod, BackupList, BackupPoint, BackupRetention, BackupSetting,
     BackupStatus, Client,
 };
+use meridian_domain::text::counted;
 use serde_json::{Value, json};
 
 use super::backup_keys;
@@ -335,8 +336,12 @@ fn setting_rows(setting: &BackupSetting) -> Vec<(&'static str, String)> {
         (
             "kept",
             format!(
-                "log {} days; full backups of {} days, {} weeks, {} months, {} years",
-                kept.log_days, kept.daily, kept.weekly, kept.monthly, kept.yearly
+                "log {}; full backups of {}, {}, {}, {}",
+                counted(kept.log_days, "day"),
+                counted(kept.daily, "day"),
+                counted(kept.weekly, "week"),
+                counted(kept.monthly, "month"),
+                counted(kept.yearly, "year")
             ),
         ),
     ]

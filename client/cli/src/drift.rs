@@ -10,6 +10,7 @@ use std::process::ExitCode;
 use clap::Args;
 use meridian_client::Client;
 use meridian_client::config::api;
+use meridian_domain::text::counted;
 use serde_json::{Value, json};
 
 use super::config::{difference_json, differences, effective_document_name, time};
@@ -212,7 +213,7 @@ fn print(
         match secrets {
             Some(0) => {}
             Some(1) => eprintln!("1 secret not compared: {SECRETS}"),
-            Some(secrets) => eprintln!("{secrets} secrets not compared: {SECRETS}"),
+            Some(secrets) => eprintln!("{} not compared: {SECRETS}", counted(secrets, "secret")),
             None => eprintln!("secrets were not compared: {SECRETS}"),
         }
         for problem in &report.problems {

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant, SystemTime};
 use clap::{Args, Subcommand, ValueEnum};
 use meridian_client::Client;
 use meridian_client::rotation::{Rotation, RotationPolicy, RotationResolution, ShortLivedAccount};
+use meridian_domain::text::counted;
 use serde_json::{Map, Value, json};
 
 use super::failure::Failure;
@@ -468,7 +469,8 @@ fn show(out: &mut Out, rotation: &Rotation) -> Result<(), Failure> {
         }
         if let Some(problem) = &rotation.problem {
             let (failures, at) = (rotation.failures, rfc3339(problem.time));
-            let text = format!("{failures} failures, last at {at}: {}", problem.explanation);
+            let text =
+                format!("{}, last at {at}: {}", counted(failures, "failure"), problem.explanation);
             let text = out.colour(&text, false);
             out.line(text)?;
         }

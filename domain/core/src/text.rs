@@ -1,7 +1,15 @@
-//! Shortening texts, always at the boundary of a character.
+//! Parts of messages: counts with their nouns, and texts shortened at the boundary of a character.
+
+use std::fmt::Display;
 
 /// Enough to recognise a name. The input of a request can be megabytes long.
 const EXCERPT_CHARS_MAX: usize = 80;
+
+/// `1 flag`, `2 flags`.
+pub fn counted(count: impl Display, noun: &str) -> String {
+    let count = count.to_string();
+    format!("{count} {noun}{}", if count == "1" { "" } else { "s" })
+}
 
 /// The first `chars_max` characters.
 pub fn first_chars(text: &str, chars_max: usize) -> &str {

@@ -5,6 +5,7 @@ use std::path::Path;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use meridian_client::Client;
 use meridian_domain::shell;
+use meridian_domain::text::counted;
 use serde_json::json;
 
 use crate::download::Download;
@@ -45,7 +46,8 @@ pub(super) async fn run(
     let file = path.display().to_string();
     let json = json!({"file": file, "bytes": bytes, "records": records});
     let text = format!(
-        "{records} records saved at {file} ({}); verify them anywhere with `meridian audit verify {}`",
+        "{} saved at {file} ({}); verify them anywhere with `meridian audit verify {}`",
+        counted(records, "record"),
         size(bytes),
         shell::quote(&file)
     );

@@ -8,6 +8,7 @@ use crate::failure::Failure;
 use crate::global_options::GlobalOptions;
 use crate::out::{Out, member_id};
 use meridian_domain::hex::hex;
+use meridian_domain::text::counted;
 
 /// Prints signed checkpoints unchanged, so that the output can be saved and used for verification.
 pub(super) async fn checkpoint(
@@ -95,13 +96,13 @@ pub(super) async fn gaps(
             vec![
                 format!("sink {}", sink.name),
                 sink.before.to_string(),
-                format!("{lag} records waiting"),
+                format!("{} waiting", counted(lag, "record")),
             ]
         });
         let signed = vec![
             "checkpoints".to_owned(),
             gaps.size.saturating_sub(gaps.unsigned).to_string(),
-            format!("{} records waiting", gaps.unsigned),
+            format!("{} waiting", counted(gaps.unsigned, "record")),
         ];
         let rows: Vec<_> = journals.chain(sinks).chain([signed]).collect();
         Ok(out.table(&["SOURCE", "POSITION", "STATE"], rows)?)

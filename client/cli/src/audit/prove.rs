@@ -6,6 +6,7 @@ use meridian_client::audit::verify::signature_is_valid;
 use meridian_client::audit::{Checkpoint, Entry, VerifierKey};
 use meridian_domain::audit::tree::Hash;
 use meridian_domain::audit::verifier_key::signers;
+use meridian_domain::text::counted;
 use serde_json::json;
 
 use super::{show, verify};
@@ -59,7 +60,7 @@ pub(super) async fn run(
     out.show(&json, |out| {
         let mut rows = vec![
             vec!["record".to_owned(), index.to_string()],
-            vec!["tree".into(), format!("{} records", proof.size)],
+            vec!["tree".into(), counted(proof.size, "record")],
             vec!["leaf".into(), hex(proof.leaf)],
         ];
         for (step, hash) in proof.path.iter().enumerate() {

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use clap::Args;
 use meridian_client::Client;
 use meridian_client::compliance::api;
+use meridian_domain::text::counted;
 use serde_json::{Value, json};
 
 use super::changes::change_json;
@@ -294,7 +295,7 @@ impl Gdpr {
         };
         save(file, format!("{found:#}\n").as_bytes()).await?;
         let json = json!({"file": file.display().to_string(), "values": number});
-        out.done(&json, format!("{number} values saved at {}", file.display()))
+        out.done(&json, format!("{} saved at {}", counted(number, "value"), file.display()))
     }
 }
 

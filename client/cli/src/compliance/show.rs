@@ -3,6 +3,7 @@
 use meridian_client::Client;
 use meridian_client::compliance::api;
 use meridian_domain::shell::quote;
+use meridian_domain::text::counted;
 use serde_json::json;
 
 use super::Period;
@@ -127,7 +128,7 @@ fn describe(run: &api::RunControlsResponse, reference: &api::ControlReference) -
             )
         }
         "audit_record" => format!("`meridian audit search --cursor {number} --limit 1`"),
-        "audit_trail" => format!("`meridian audit search`, {number} records"),
+        "audit_trail" => format!("`meridian audit search`, {}", counted(number, "record")),
         "attestation" | "exception" => format!("recorded at {}", rfc3339_ms(number)),
         "principal" => format!("`meridian audit search --actor {name}`"),
         _ if number > 0 => number.to_string(),

@@ -7,6 +7,7 @@ use meridian_client::config::api;
 use meridian_domain::config::format::{Format, json as text};
 use meridian_domain::config::pointer::Pointer;
 use meridian_domain::config::value::Value;
+use meridian_domain::text::counted;
 use serde_json::json;
 
 use super::commands::{is_text, parse_document};
@@ -71,7 +72,7 @@ fn missing(document: &Value, pointer: &Pointer) -> Failure {
             failure.hint(format!("{place} has {}{more}", names.join(", ")))
         }
         Value::List(list) => {
-            failure.hint(format!("{place} is a list with {} elements", list.len()))
+            failure.hint(format!("{place} is a list with {}", counted(list.len(), "element")))
         }
         other => failure.hint(format!("{place} is {}", other.kind())),
     }
@@ -114,7 +115,7 @@ mod tests {
         for (path, hint) in [
             ("/db/hots", "/db has host, port"),
             ("/dbs/host", "the document has db, list"),
-            ("/list/4", "/list is a list with 1 elements"),
+            ("/list/4", "/list is a list with 1 element"),
             ("/db/host/x", "/db/host is a number"),
         ] {
             let pointer = Pointer::parse(path).unwrap_or_default();

@@ -7,6 +7,7 @@ use meridian_domain::experiment::statistics::proportion::{
 };
 use meridian_domain::experiment::statistics::sequential::{TUNING_DEFAULT, likelihood_ratio};
 use meridian_domain::experiment::statistics::{Alternative, Difference, Moments, Scale};
+use meridian_domain::text::counted;
 use serde_json::json;
 
 use crate::failure::Failure;
@@ -117,7 +118,7 @@ impl Power {
         out.show(&json, |out| {
             out.line(format!("{units} users for each variant, {total} altogether"))?;
             if let Some(days) = days {
-                out.line(format!("{days} days"))?;
+                out.line(counted(days, "day"))?;
             }
             Ok(out.line("Looking at the results before the end takes up to twice as many.")?)
         })

@@ -10,6 +10,7 @@ use meridian_client::config::api;
 use meridian_client::{Client, Kind};
 use meridian_domain::hex::hex;
 use meridian_domain::limits::{CHANGE_EDITS_MAX, REASON_BYTES_MAX};
+use meridian_domain::text::counted;
 use serde_json::json;
 
 use super::authors::Authors;
@@ -243,9 +244,9 @@ fn report_no_differences(out: &mut Out, files: &Tree, kept: &[String]) -> Result
         };
         out.line(format!("no differences{more}"))?;
         if secrets > 0 {
-            let s = if secrets == 1 { "" } else { "s" };
+            let secrets = counted(secrets, "secret");
             out.line(format!(
-                "{secrets} secret{s} not compared: a directory contains references, not values"
+                "{secrets} not compared: a directory contains references, not values"
             ))?;
         }
         Ok(())
@@ -406,7 +407,7 @@ impl Apply {
             _ => self.files.generated_name(),
         };
 
-        let more = format!(", {count} edit{}", if count == 1 { "" } else { "s" });
+        let more = format!(", {}", counted(count, "edit"));
         submit_files(client, out, mode, self.change(&name, edits, digests), &more, &files.sources)
             .await
     }

@@ -8,6 +8,7 @@ use std::process::ExitCode;
 use clap::Args;
 use meridian_client::Client;
 use meridian_domain::config::binding::rows::{SchemaRef, URN, parse_urn};
+use meridian_domain::text::counted;
 use serde_json::json;
 
 use super::comparison::{Comparison, Scope};
@@ -104,7 +105,7 @@ impl Export {
         });
 
         out.show(&json, |out| {
-            out.line(format!("{} files in {}", files.count, self.directory.display()))?;
+            out.line(format!("{} in {}", counted(files.count, "file"), self.directory.display()))?;
             for file in &files.updated {
                 out.line(format!("updated {file}"))?;
             }

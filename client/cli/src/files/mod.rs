@@ -38,6 +38,7 @@ use std::process::ExitCode;
 use clap::Args;
 use meridian_client::Client;
 use meridian_client::config::api;
+use meridian_domain::text::counted;
 use serde_json::json;
 
 pub(super) use self::import::{ImportFrom, exported, is_folder};
@@ -125,7 +126,11 @@ impl Validate {
             desired.sources.name_in_violations(&mut violations);
             show_violations(out, &violations)?;
             if violations.is_empty() {
-                out.line(format!("{count} edits, {checked} effective documents: valid"))?;
+                out.line(format!(
+                    "{}, {}: valid",
+                    counted(count, "edit"),
+                    counted(checked, "effective document")
+                ))?;
             }
             Ok(())
         })?;

@@ -10,6 +10,7 @@ use meridian_client::config::api;
 use meridian_domain::flag_import::{self, Options, Source};
 use meridian_domain::flags::{DOCUMENT, Definitions, FlagSet, Hashing, flagd};
 use meridian_domain::limits::{CONFIG_CONTENT_BYTES_MAX, FLAG_LAYER_BYTES_MAX, FLAG_NODES_MAX};
+use meridian_domain::text::counted;
 use serde_json::{Value, json};
 
 use super::divide::{Part, divide};
@@ -118,7 +119,10 @@ impl Check {
         });
         match checked {
             Ok(count) => {
-                out.done(&json!({"valid": true, "flags": count}), format!("valid: {count} flags"))?;
+                out.done(
+                    &json!({"valid": true, "flags": count}),
+                    format!("valid: {}", counted(count, "flag")),
+                )?;
                 Ok(ExitCode::SUCCESS)
             }
             Err(problems) if out.is_json() => {

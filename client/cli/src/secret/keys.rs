@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::Subcommand;
 use meridian_client::Client;
 use meridian_client::secret::SecretKeys;
+use meridian_domain::text::counted;
 use meridian_private_file as private_file;
 use serde_json::{Value, json};
 
@@ -88,7 +89,8 @@ impl KeyVerb {
             Self::Rotate { tokens: false } => {
                 let rotated = client.secret_keys_rotate().await?;
                 let (key, resealed) = (rotated.key, rotated.resealed);
-                let text = format!("key {key} is active; {resealed} values were encrypted again");
+                let values = if resealed == 1 { "value was" } else { "values were" };
+                let text = format!("key {key} is active; {resealed} {values} encrypted again");
                 let destroyed = rotated.destroyed;
                 let answer = json!({"key": key, "resealed": resealed, "destroyed": destroyed});
                 (answer, text)
@@ -156,8 +158,9 @@ async fn destroy_keys(
     }
     let secrets = client.secret_keys_destroy(tenant).await?;
     let text = format!(
-        "the keys are destroyed: {secrets} secrets cannot be read any more. `meridian secret key restore` brings them back for \
-         seven days. Copies of the keys remain in the history until it is compacted, and in backups"
+        "the keys are destroyed: {} cannot be read any more. `meridian secret key restore` brings them back for \
+         seven days. Copies of the keys remain in the history until it is compacted, and in backups",
+        counted(secrets, "secret")
     );
     Ok((json!({"secrets": secrets}), text))
 }
@@ -228,9 +231,14 @@ fn show_keys(out: &mut Out, found: &SecretKeys) -> Result<(), Failure> {
             (_, 0, false) => {
                 "This member cannot open the secrets; see `meridian keys status`.".into()
             }
-            (_, _, true) => format!("Locked with {locks} keys of the tenant; this member has one."),
+            (_, _, true) => {
+                format!("Locked with {} of the tenant; this member has one.", counted(locks, "key"))
+            }
             (_, _, false) => {
-                format!("Locked with {locks} keys of the tenant; this member has none.")
+                format!(
+                    "Locked with {} of the tenant; this member has none.",
+                    counted(locks, "key")
+                )
             }
         })?)
     })

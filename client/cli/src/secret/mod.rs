@@ -317,7 +317,12 @@ fn show_masks(out: &mut Out, masks: &[SecretMask]) -> Result<(), Failure> {
 fn show_cleaned(out: &mut Out, changes: u64, documents: &[String]) -> Result<(), Failure> {
     let json = json!({"changes": changes, "documents": documents});
     out.show(&json, |out| {
-        out.line(format!("{changes} changes in the history refer to the secret now"))?;
+        let refer = if changes == 1 {
+            "change in the history refers"
+        } else {
+            "changes in the history refer"
+        };
+        out.line(format!("{changes} {refer} to the secret now"))?;
         for document in documents {
             out.line(format!("{document} still contains the value"))?;
         }

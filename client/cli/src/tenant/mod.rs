@@ -10,6 +10,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use clap::{Args, Subcommand};
 use meridian_client::{Client, Quota, Retention, Tenant as Record, TenantSizes};
+use meridian_domain::text::counted;
 use serde_json::{Value, json};
 
 use super::config::{ChangeOptions, submit_edits};
@@ -255,9 +256,9 @@ impl Tenant {
                 let last = last.map(|(tenant, history_bytes)| (tenant.usage, history_bytes));
                 if !yes {
                     let keys = last.as_ref().map_err(Clone::clone)?.0.keys;
-                    let s = if keys == 1 { "" } else { "s" };
+                    let keys = counted(keys, "key");
                     let what = format!(
-                        "This deletes the tenant at once, with {keys} key{s}, all configuration and secrets, its access rules and \
+                        "This deletes the tenant at once, with {keys}, all configuration and secrets, its access rules and \
                          its audit trail"
                     );
                     confirm(&what, name)?;
@@ -271,7 +272,10 @@ impl Tenant {
                 out.show(&json, |out| {
                     out.line(format!("tenant {name} deleted"))?;
                     let (bytes, history) = (size(last.bytes), size(history_bytes));
-                    eprintln!("it had {} keys with {bytes}, and {history} of history", last.keys);
+                    eprintln!(
+                        "it had {} with {bytes}, and {history} of history",
+                        counted(last.keys, "key")
+                    );
                     Ok(())
                 })?;
             }

@@ -23,6 +23,7 @@ use meridian_domain::name::TenantName;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::secret::restore::{SecretRow, secret_rows};
 use meridian_domain::subject::{origin, record};
+use meridian_domain::text::counted;
 use meridian_domain::view::View;
 use serde_json::json;
 
@@ -178,8 +179,10 @@ impl RestoreTenant {
             "configuration_edits": edits,
             "warnings": warnings,
         });
+        let (keys, edits) = (counted(keys, "key"), counted(edits, "object"));
+        let omitted = if leased == 1 { "key of a lease was" } else { "keys of leases were" };
         let text = format!(
-            "Restored tenant {} as {name}: {keys} keys, {edits} objects of configuration; {leased} keys of leases were \
+            "Restored tenant {} as {name}: {keys}, {edits} of configuration; {leased} {omitted} \
                  omitted\nCompare them with `meridian tenant diff {} {name}`",
             self.name, self.name
         );

@@ -22,6 +22,7 @@ use clap::{Args, Subcommand};
 use meridian_client::Client;
 use meridian_client::config::api;
 use meridian_domain::secret::{SecretName, VALUE_BYTES_MAX};
+use meridian_domain::text::counted;
 use serde_json::json;
 
 use self::env::EnvFile;
@@ -302,9 +303,13 @@ impl ImportOptions {
             let writes = plan.iter().filter(|(_, _, action)| *action != Action::Keep);
             Ok(out.line(match (writes.count(), self.apply) {
                 (0, _) => "\nnothing to write".into(),
+                (1, true) => "\n1 secret was written".into(),
                 (count, true) => format!("\n{count} secrets were written"),
                 (count, false) => {
-                    format!("\nnothing was written; use --apply to write {count} secrets")
+                    format!(
+                        "\nnothing was written; use --apply to write {}",
+                        counted(count, "secret")
+                    )
                 }
             })?)
         })

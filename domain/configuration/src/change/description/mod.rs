@@ -31,6 +31,8 @@ mod selection;
 mod served;
 mod values;
 
+use meridian_core::text::counted;
+
 pub use self::access::AccessFact;
 pub use self::detail::Detail;
 pub use self::selection::Selection;
@@ -225,11 +227,6 @@ impl Action {
             _ => Self::Changed,
         }
     }
-}
-
-/// `1 flag`, `2 flags`.
-fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 /// The first names, and the number of the others.
