@@ -3,13 +3,15 @@
 import argparse
 import contextlib
 import subprocess
+import sys
+import tempfile
 import time
 from base64 import b64encode
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import network
-from adapter import PATIENCE, ensure, eventually
+from adapter import PATIENCE, Failed, ensure, eventually
 from hosts import Host, Site
 from network import Link
 
@@ -99,3 +101,22 @@ class Continents(Site):
                 return now - began
             time.sleep(0.1)
         return None
+
+
+def run_scenario(
+    parser: argparse.ArgumentParser,
+    run: Callable[[Continents, argparse.Namespace], None],
+    founder: Callable[[argparse.Namespace], Path],
+) -> None:
+    """Parses the options, and runs a scenario in the test bed. `founder` selects the first program of the hosts."""
+    parser.add_argument("--keep", type=Path, help="keep the data and logs in this new folder")
+    options = parser.parse_args()
+    network.enter(options, REGIONS, NEAR)
+
+    # The test bed removes temporary files.
+    folder = (options.keep or Path(tempfile.mkdtemp())).resolve()
+    with contextlib.closing(Continents(folder, founder(options).resolve())) as site:
+        try:
+            run(site, options)
+        except Failed as failure:
+            sys.exit(f"FAILED: {failure}\nRun it again with --keep FOLDER for the logs.")

@@ -5,12 +5,10 @@ A program beside the learners is never restarted, and must follow a change after
 """
 
 import argparse
-import contextlib
 import itertools
 import json
 import shutil
 import sys
-import tempfile
 import time
 from pathlib import Path
 
@@ -176,17 +174,7 @@ def main() -> None:
     parser.add_argument("--rate", type=int, default=30, help="writes per second in fall_behind; default 30")
     parser.add_argument("--value-bytes", type=int, default=32_000, help="their size; default 32000")
     parser.add_argument("--cut-seconds", type=int, default=5, help="the cut in fall_behind; default 5")
-    parser.add_argument("--keep", type=Path, help="keep the data and logs in this new folder")
-    options = parser.parse_args()
-    network.enter(options, continents.REGIONS, continents.NEAR)
-
-    # The test bed removes temporary files.
-    folder = (options.keep or Path(tempfile.mkdtemp())).resolve()
-    with contextlib.closing(Continents(folder, options.program.resolve())) as site:
-        try:
-            run(site, options)
-        except Failed as failure:
-            sys.exit(f"FAILED: {failure}\nRun it again with --keep FOLDER for the logs.")
+    continents.run_scenario(parser, run, founder=lambda options: options.program)
 
 
 if __name__ == "__main__":

@@ -10,7 +10,6 @@ import contextlib
 import itertools
 import json
 import sys
-import tempfile
 import threading
 import time
 from base64 import b64decode, b64encode
@@ -20,9 +19,8 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).resolve().parents[2] / "client/conformance"))
 
 import continents
-import network
 import readers
-from adapter import PATIENCE, Failed, eventually, expect
+from adapter import PATIENCE, eventually, expect
 from continents import Continents
 from hosts import Host
 
@@ -135,17 +133,7 @@ def main() -> None:
     continents.add_options(parser)
     parser.add_argument("--earlier", type=Path, required=True, help="the program of the last release")
     parser.add_argument("--rate", type=int, default=200, help="further writes per second; default 200")
-    parser.add_argument("--keep", type=Path, help="keep the data and logs in this new folder")
-    options = parser.parse_args()
-    network.enter(options, continents.REGIONS, continents.NEAR)
-
-    # The test bed removes temporary files.
-    folder = (options.keep or Path(tempfile.mkdtemp())).resolve()
-    with contextlib.closing(Continents(folder, options.earlier.resolve())) as site:
-        try:
-            run(site, options)
-        except Failed as failure:
-            sys.exit(f"FAILED: {failure}\nRun it again with --keep FOLDER for the logs.")
+    continents.run_scenario(parser, run, founder=lambda options: options.earlier)
 
 
 if __name__ == "__main__":
