@@ -205,8 +205,13 @@ func (r *ranking) rank(at int) rank {
 }
 
 func (r *ranking) survey() {
+	// Each probe costs a TLS handshake, which a cluster without a leader may be too busy for.
+	interval := reviewInterval
+	if slices.ContainsFunc(r.members, func(member rankedMember) bool { return member.health < rankCutOff }) {
+		interval = surveyInterval
+	}
 	for _, at := range r.order {
-		if r.startProbe(at, surveyInterval) && r.members[at].health != rankSilent {
+		if r.startProbe(at, interval) && r.members[at].health != rankSilent {
 			r.members[at].isAwaited, r.decideAt = true, time.Now().Add(memberProbeTimeout)
 		}
 	}

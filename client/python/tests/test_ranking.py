@@ -2,6 +2,7 @@
 
 import unittest
 from collections import Counter
+from unittest import mock
 
 from meridian_config.ranking import Ranking
 from meridian_config.request import Answer
@@ -41,3 +42,14 @@ class Order(unittest.TestCase):
         ranking.settle(0.0)
         ranking.fail(_MEMBERS[0])
         self.assertEqual(probed, [])
+
+    def test_failures_cause_fewer_probes_while_no_member_is_current(self) -> None:
+        for given, rounds in ((answer("us"), 10), (answer("us", "false"), 2), (None, 2)):
+            probed: list[Endpoint] = []
+            ranking = Ranking(_MEMBERS, "us", probed.append)
+            for second in range(10):
+                with mock.patch("meridian_config.ranking.time", monotonic=mock.Mock(return_value=second)):
+                    ranking.fail(_MEMBERS[0])
+                    for member in _MEMBERS:
+                        ranking.record(member, given)
+            self.assertEqual(len(probed), rounds * len(_MEMBERS))

@@ -158,8 +158,10 @@ class Ranking {
   }
 
   #survey() {
+    // Each probe costs a TLS handshake, which a cluster without a leader may be too busy for.
+    const isOutage = this.#members.every((member) => member.health >= Rank.CUT_OFF);
     for (const member of this.#members) {
-      if (!this.#probe(member, SURVEY_MS) || member.health === Rank.SILENT) continue;
+      if (!this.#probe(member, isOutage ? REVIEW_MS : SURVEY_MS) || member.health === Rank.SILENT) continue;
       member.isAwaited = true;
       this.#decideAt = performance.now() + PROBE_MS;
     }

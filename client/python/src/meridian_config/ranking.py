@@ -144,9 +144,12 @@ class Ranking:
         return max(self._standing(member), Rank.FAILED if time.monotonic() < member.failed_until else Rank.NEAR)
 
     def _survey(self) -> None:
+        # Each probe costs a TLS handshake, which a cluster without a leader may be too busy for.
+        is_outage = all(member.health >= Rank.CUT_OFF for member in self._members.values())
+        interval = _REVIEW_SECONDS if is_outage else _SURVEY_SECONDS
         for endpoint in self._order:
             member = self._members[endpoint]
-            if self._probe(endpoint, _SURVEY_SECONDS) and member.health is not Rank.SILENT:
+            if self._probe(endpoint, interval) and member.health is not Rank.SILENT:
                 member.is_awaited = True
                 self._decide_at = time.monotonic() + PROBE_SECONDS
 

@@ -193,8 +193,10 @@ final class Ranking {
   }
 
   private void survey() {
+    // Each probe costs a TLS handshake, which a cluster without a leader may be too busy for.
+    boolean isOutage = members.stream().noneMatch(member -> member.health.isBetterThan(Rank.CUT_OFF));
     for (int at : order) {
-      if (probe(at, SURVEY_MILLIS) && members.get(at).health != Rank.SILENT) {
+      if (probe(at, isOutage ? REVIEW_MILLIS : SURVEY_MILLIS) && members.get(at).health != Rank.SILENT) {
         members.get(at).isAwaited = true;
         decideAt = Deadline.after(PROBE_MILLIS);
       }
