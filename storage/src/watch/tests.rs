@@ -215,6 +215,37 @@ fn a_watch_from_now_on_omits_events_that_the_client_has_read() {
 }
 
 #[test]
+fn a_watch_at_the_compacted_revision_gets_a_released_commit_from_the_history() {
+    for starts_before in [true, false] {
+        let hub = Arc::new(Hub::new(1, Settings { ring_bytes_max: 1, ..Settings::default() }));
+        let (mut session, all) = (Session::open(hub.clone()), watch(0, KeyRange::all(), 2, false));
+        if starts_before {
+            session.add(&all, 0).unwrap();
+        }
+        hub.publish(vec![Arc::new(commit_of(2, b"k"))], 2);
+        hub.release_compacted(2);
+        if !starts_before {
+            session.add(&all, 0).unwrap();
+        }
+
+        session.dispatch_all();
+        session.collect(Waker::noop(), 2);
+        assert!(session.compacted_watches(2).is_empty());
+        assert!(matches!(session.next(1 << 20), Step::ReadHistory { from: 2, to: 2, .. }));
+        assert!(session.add_history(2, vec![commit_of(2, b"k")]));
+
+        hub.publish(vec![Arc::new(commit_of(3, b"k"))], 3);
+        session.dispatch_all();
+        session.collect(Waker::noop(), 2);
+        let mut seen = vec![];
+        while let Step::Batch(batch) = session.next(1 << 20) {
+            seen.extend(batch.events().map(|event| event.revision()));
+        }
+        assert_eq!(seen, [2, 3], "starts before: {starts_before}");
+    }
+}
+
+#[test]
 fn a_compaction_releases_the_last_commit_only_if_it_is_too_large() {
     for (ring_bytes_max, compacted, is_kept) in [(1, 2, false), (1, 1, true), (16 << 20, 2, true)] {
         let settings = Settings { ring_bytes_max, ..Settings::default() };
