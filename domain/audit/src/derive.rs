@@ -86,7 +86,7 @@ fn describe_command(
     Some(match command {
         // Counts of requests and evaluations, which the leader stores regularly.
         Command::Txn(_) if changes.is_some_and(has_only_counts) => return None,
-        Command::Txn(txn) if counts_events(txn) => return None,
+        Command::Txn(txn) if txn.counts_events() => return None,
         Command::Txn(txn) if touches_rules(txn, changes) => {
             (AuditAction::Access, Verb::PolicyWrite, no_object())
         }
@@ -170,17 +170,6 @@ fn has_only_counts(changes: &Changes) -> bool {
         _ => false,
     };
     !rows.is_empty() && rows.iter().all(is_count)
-}
-
-/// Whether a transaction only updates the sums of an experiment. Members do this every few seconds.
-fn counts_events(txn: &Txn) -> bool {
-    let is_sum = |op: &Op| match op {
-        Op::Put(put) => {
-            put.space == Space::EXPERIMENT && put.key.first() == Some(&Space::EXPERIMENT_SUMS)
-        }
-        _ => false,
-    };
-    !txn.success.is_empty() && txn.success.iter().all(is_sum)
 }
 
 /// Whether a transaction changes the access rules. Decided by its changes, or by its operations if it was rejected.

@@ -87,6 +87,11 @@ impl Space {
     /// The first byte of the keys of [`Space::FORECAST`] with states, which allow nothing.
     pub const FORECAST_STATES: u8 = b's';
 
+    /// Whether a key of this space belongs to the sums or the ledger of an experiment.
+    pub fn has_counted_events(self, key: &[u8]) -> bool {
+        self == Self::EXPERIMENT && key.first() == Some(&Self::EXPERIMENT_SUMS)
+    }
+
     /// `None` if this version does not know the space.
     #[must_use]
     pub fn kind(self) -> Option<SpaceKind> {

@@ -250,6 +250,9 @@ features! {
 
     /// The changes of a run can be emergency changes. Older members would ignore the option.
     EMERGENCY_RUNS = 6, "`runbook start --break-glass`";
+
+    /// Counting events creates no revision and keeps no old versions. Older members would do both.
+    EVENTS_WITHOUT_HISTORY = 6, "events of experiments that do not grow the history";
 }
 
 /// The highest level that this program supports.

@@ -6,8 +6,10 @@
 //!   s <application> 0 <name> 0 <start:8> <table> <number:2>     a row of a `Table`
 //! ```
 //!
-//! The sums have kilobytes, and every version stays in the history. Small writes therefore append
+//! The sums have kilobytes, which each write would add to the log. Small writes therefore append
 //! their batches to a journal, which a later write adds to the sums.
+//!
+//! The store keeps no history of the `s` rows, so they must not be read at earlier revisions.
 
 use bytes::Bytes;
 use meridian_configuration::name::Application;
@@ -17,7 +19,7 @@ use meridian_core::key::{KeyRange, Space};
 use meridian_core::kv::KeyValue;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
-use meridian_core::txn::{Compare, Op};
+use meridian_core::txn::{Compare, Op, Operand};
 use meridian_core::view::View;
 
 use crate::collect::{Batch, BatchId, Observation, Part};
@@ -202,7 +204,9 @@ pub(crate) fn read_counts(
     let (run, mut unchanged) = (Run::new(name, experiment), vec![]);
     let mut guarded = |key: Bytes| {
         let row = ROWS.row(view, key.clone())?;
-        unchanged.push(ROWS.unchanged(key, row.as_ref().map_or(0, |row| row.mod_revision)));
+        // Many writes of events have the same revision.
+        let version = Operand::Version(row.as_ref().map_or(0, |row| row.version));
+        unchanged.push(Compare::equal(ROWS, KeyRange::single(key), version));
         Ok::<_, Rejection>(row)
     };
     let mut sums = match guarded(key(SUMS, name))? {

@@ -117,25 +117,49 @@ async fn events_leave_the_rest_of_a_quota_to_other_writes() {
         command_line::run(&member, &format!("tenant quota default {quota}")).await.ok();
 
         let mut refusal = String::new();
-        for user in 0..100 {
-            let exposure = TrackedEvent {
-                flag: "basket".into(),
-                targeting_key: format!("user-{user}"),
-                ..TrackedEvent::default()
-            };
-            let request = TrackEventsRequest {
-                application: "checkout".into(),
-                environment: "prod".into(),
-                events: vec![exposure],
-                ..TrackEventsRequest::default()
-            };
-            if let Err(error) = client.track_events(request).await {
+        for user in 0..300 {
+            if let Err(error) = client.track_events(exposure_of(user)).await {
                 refusal = error.to_string();
                 break;
             }
         }
         assert!(refusal.contains("is almost used up"), "{quota}: {refusal}");
         command_line::run(&member, "kv put key value").await.ok();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn events_do_not_grow_the_history() {
+    let (member, client) = start().await;
+    let history = async |client: &Client| {
+        let (tenant, bytes) = client.tenant_with_history("default").await.unwrap();
+        (tenant.revision, bytes)
+    };
+    let (revision, bytes) = history(&client).await;
+    for user in 0..150 {
+        assert_eq!(client.track_events(exposure_of(user)).await.unwrap().counted, 1);
+    }
+
+    let member = member.restart().await;
+    let client = Client::connect([member.authority()], Options::default()).await.unwrap();
+    assert_eq!(client.track_events(exposure_of(7)).await.unwrap().duplicate, 1);
+    // Background jobs write a little, too.
+    let after = history(&client).await;
+    assert!(after.0 < revision + 10 && after.1 < bytes + 10_000, "{after:?}");
+    member.stop().await;
+}
+
+fn exposure_of(user: u32) -> TrackEventsRequest {
+    let exposure = TrackedEvent {
+        flag: "basket".into(),
+        targeting_key: format!("user-{user}"),
+        ..TrackedEvent::default()
+    };
+    TrackEventsRequest {
+        application: "checkout".into(),
+        environment: "prod".into(),
+        events: vec![exposure],
+        ..TrackEventsRequest::default()
     }
 }
 

@@ -15,6 +15,9 @@
 //!
 //! The same holds for the alerts that the leader raises by itself in a tenant without configuration, whose clients may know only
 //! etcd's API. With configuration, alerts have revisions, by which messages and timelines order them among the changes.
+//!
+//! It also holds for the counted events of experiments. Their rows change several times a second
+//! and are never read at earlier revisions, so replaced versions do not wait for a compaction.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -286,6 +289,21 @@ impl WrittenRows {
                 actor: Arc::clone(actor),
             })
         })
+    }
+
+    /// Removes the versions of counted events that these rows replace, and returns their positions.
+    pub(super) fn forget_replaced_events(&self, keyspace: &mut Keyspace) -> Vec<RowPosition> {
+        let mut forgotten = vec![];
+        for Row { change, prev, .. } in &self.rows {
+            // Each revision keeps its first row, because watchers treat a missing one as damage.
+            if let Some(at) = prev.filter(|at| at.sub > 0)
+                && change.space.has_counted_events(&change.key)
+            {
+                keyspace.forget(change.space, &change.key, at);
+                forgotten.push(at);
+            }
+        }
+        forgotten
     }
 
     /// The rows for watchers.

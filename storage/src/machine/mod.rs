@@ -302,6 +302,7 @@ impl Machine {
         };
         (level >= level::RULES_KEEP_REVISION && txn.writes_rules_only())
             || (level >= level::ALERTS_KEEP_REVISION && is_builtin_alert())
+            || (level >= level::EVENTS_WITHOUT_HISTORY && txn.counts_events())
     }
 
     /// Runs `change`, which writes keys of the entry's tenant, all at the next revision or at the current one, and
@@ -336,6 +337,9 @@ impl Machine {
             self.pending.touch(tenant);
             self.pending.hash_rows(at, tenant, &changed);
             made.extend(changed.versions(stamp, &actor));
+            if keeps_revision {
+                self.pending.drop_versions(tenant, changed.forget_replaced_events(keyspace));
+            }
             let changes = changed.into_changes();
             if !self.settings.is_copy {
                 metrics::count(&changes);

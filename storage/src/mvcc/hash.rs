@@ -4,6 +4,7 @@
 //! checksum of the content. So it stays equal when the tenant is compacted up to this revision, and members agree even if only some
 //! have removed superseded versions.
 
+use meridian_core::level::EVENTS_WITHOUT_HISTORY;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
@@ -24,13 +25,17 @@ pub struct KvHash {
 }
 
 /// Hashes the versions retained at or below `revision`; zero or less means the current revision.
-pub fn hash_kv(keyspace: &Keyspace, revision: Revision) -> Result<KvHash, Rejection> {
+pub fn hash_kv(keyspace: &Keyspace, revision: Revision, level: u32) -> Result<KvHash, Rejection> {
     let compacted = keyspace.compacted();
     let revision =
         super::range::resolve_revision(keyspace, revision)?.unwrap_or(keyspace.revision());
     let mut hash = Xxh3::new();
     for (space, slots) in keyspace.spaces() {
         for slot in slots {
+            // Their state at a revision depends on the progress of the member.
+            if level >= EVENTS_WITHOUT_HISTORY && space.has_counted_events(slot.key()) {
+                continue;
+            }
             let Some(first) = compact::first_retained(slot, revision) else {
                 continue;
             };

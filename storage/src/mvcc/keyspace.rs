@@ -11,7 +11,7 @@ use meridian_core::tenant::{TenantRecord, Usage};
 use super::cell::Cell;
 use super::compact;
 use super::lease::{self, Lease};
-use super::slot::Slot;
+use super::slot::{OlderVersion, Slot};
 use super::tree::{Filter, Tree};
 use crate::mutant;
 use crate::row::RowPosition;
@@ -256,6 +256,17 @@ impl Keyspace {
     /// Removes a lease. The caller deletes its keys.
     pub(crate) fn remove_lease(&mut self, id: LeaseId) {
         self.leases.remove(&lease::sort_key(id));
+    }
+
+    /// Removes an older version of a key without a compaction.
+    pub(crate) fn forget(&mut self, space: Space, key: &[u8], at: RowPosition) {
+        let mut cost = 0;
+        self.space_mut(space).edit(key, |slot| {
+            let slot = slot?;
+            cost = slot.past_at(at).map_or(0, OlderVersion::cost);
+            Some(slot.without(&[at]))
+        });
+        self.subtract_stored_bytes(cost);
     }
 
     /// Replaces a slot with its pruned version, or removes it. Readers cannot observe a difference.

@@ -156,7 +156,12 @@ impl Slot {
 
     /// Whether there is a version at `at`; it may be a tombstone.
     pub fn has(&self, at: RowPosition) -> bool {
-        self.newest.at() == at || self.past.get(&encode_position(at)).is_some()
+        self.newest.at() == at || self.past_at(at).is_some()
+    }
+
+    /// The older version at `at`.
+    pub(super) fn past_at(&self, at: RowPosition) -> Option<&OlderVersion> {
+        self.past.get(&encode_position(at))
     }
 
     /// The older versions before `at`, ascending.

@@ -217,7 +217,8 @@ impl Tenant {
     /// Returns a hash of the retained versions at or below `revision` (zero: the current one), the compacted revision
     /// at that time, and the revision that the hash covers. Reads every key.
     pub fn hash_kv(&self, revision: Revision) -> Result<(u32, Revision, Revision), Rejection> {
-        let KvHash { hash, compacted, revision } = hash::hash_kv(&self.root.load_full(), revision)?;
+        let (root, level) = (self.root.load_full(), self.cluster.load().level);
+        let KvHash { hash, compacted, revision } = hash::hash_kv(&root, revision, level)?;
         Ok((hash, compacted, revision))
     }
 

@@ -89,6 +89,13 @@ impl Txn {
         })
     }
 
+    /// Whether it only updates the sums and the ledger of an experiment.
+    pub fn counts_events(&self) -> bool {
+        let is_count =
+            |op: &Op| matches!(op, Op::Put(put) if put.space.has_counted_events(&put.key));
+        !self.success.is_empty() && self.success.iter().all(is_count)
+    }
+
     /// Whether it only changes alerts, or else is rejected as a conflict ([`Txn::guarded`]).
     pub fn writes_alerts_only(&self) -> bool {
         let is_alert = |op: &Op| match op {

@@ -26,7 +26,7 @@ pub const PENDING_MAX: usize = 1_000_000;
 const PENDING_PER_TENANT_MAX: usize = PENDING_MAX / 4;
 /// The maximum number of entries of a delivery. Their rows always fit into one write.
 pub const DELIVERY_MAX: usize = 1_000;
-/// The sustained interval of the writes of a queue. It limits the growth of the history, and
+/// The sustained interval of the writes of a queue. It limits the growth of the log, and
 /// leaves time for the writes of other members.
 const INTERVAL_MS: u64 = 500;
 /// The interval for a single program with a backlog, which sends one full request at a time.

@@ -1,6 +1,6 @@
 //! The most recent records of a kind, in a fixed number of rows that are overwritten in turn.
 //!
-//! Appending rewrites only the last row, so a record adds little more than its size to the history.
+//! Appending rewrites only the last row, so a record adds little more than its size to the log.
 
 use meridian_core::codec::Encoding;
 use meridian_core::rejection::Rejection;

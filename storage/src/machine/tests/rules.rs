@@ -252,6 +252,52 @@ fn a_loaded_member_continues_with_the_same_state() {
 }
 
 #[test]
+fn counted_events_keep_no_history_from_their_level_on() {
+    let mut rig = Rig::new();
+    let count = || write(Space::EXPERIMENT, b"sums", Bytes::from_static(b"v"));
+    raise(&mut rig, level::EVENTS_WITHOUT_HISTORY - 1);
+    assert_eq!(rig.run(count()).revision, 2);
+    raise(&mut rig, level::EVENTS_WITHOUT_HISTORY);
+    assert_eq!(rig.run(count()).revision, 2);
+    rig.put("k", "1");
+
+    let state = |rig: &Rig| (rig.tenant().root().stored_bytes(), rig.tenant().hash_kv(3));
+    let before = state(&rig);
+    for _ in 1..ROWS_MAX {
+        assert_eq!(rig.apply(&record(&proposal_of(count()))).revision, 3);
+    }
+    rig.machine.publish();
+    assert_eq!(state(&rig), before);
+
+    // A snapshot in progress keeps its versions.
+    let (frozen, pin, expected) = (rig.machine.freeze(), rig.history.pin(), rig.rows());
+    for _ in 0..3 {
+        assert_eq!(rig.run(count()).revision, 4);
+    }
+    rig.history.flush().unwrap();
+    assert_eq!(SnapshotRows::of(&frozen, &rig.history), expected);
+    drop(pin);
+
+    let mut rows = rig.rows();
+    let history = empty_history();
+    history.reset(&mut rows).unwrap();
+    let machine = Machine::load(&mut rows, history.clone(), Settings::default()).unwrap();
+    let mut loaded = Rig { machine, history, at: rig.at };
+    for command in [count(), put("k", "2"), count()] {
+        assert_eq!(rig.run(command.clone()), loaded.run(command));
+    }
+    assert_eq!(rig.machine.digest(), loaded.machine.digest());
+    assert_eq!((rig.rows(), state(&rig)), (loaded.rows(), state(&loaded)));
+
+    // Watchers find every revision.
+    rig.history.flush().unwrap();
+    let commits = rig.history.commits(TenantId::DEFAULT, 2, 9, 9, 9999, true).unwrap();
+    let kept: Vec<_> =
+        commits.iter().map(|it| (it.changes.revision, it.changes.rows.len())).collect();
+    assert_eq!(kept, [(2, 1), (3, 1), (4, 1), (5, 2)]);
+}
+
+#[test]
 fn the_hash_of_a_revision_does_not_change_with_its_compaction() {
     let delete = |key: &'static str| {
         Command::Txn(Txn::single(Op::Delete(Delete {
