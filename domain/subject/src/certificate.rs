@@ -20,6 +20,7 @@ use meridian_audit::signed::erasure::subject_line;
 use meridian_audit::tree::Hash;
 use meridian_core::hex::hex;
 use meridian_core::name::TenantName;
+use meridian_core::text::counted;
 use meridian_core::time::rfc3339;
 
 use crate::record::{Erased, Erasure};
@@ -53,6 +54,9 @@ pub struct Certificate {
     pub copies: Vec<RemainingCopy>,
     /// The members whose files are not all encrypted.
     pub plain: Vec<Box<str>>,
+    /// The number of existing experiments that started before the erasure. The key of a user need
+    /// not be the name of the subject, so an erasure cannot find the subject's entries.
+    pub experiments: usize,
 }
 
 impl Certificate {
@@ -73,6 +77,13 @@ impl Certificate {
             let unit = if deleted.count == 1 { "value" } else { "values" };
             format!("deleted: {}, {} {unit}", line(&deleted.what), deleted.count)
         }));
+        if self.experiments > 0 {
+            let experiments = counted(self.experiments, "experiment");
+            lines.push(format!(
+                "not erased: hashed keys of users with their variants and events in {experiments}, \
+                 until `meridian experiment remove`"
+            ));
+        }
         if let Some((size, root)) = &self.trail {
             lines.push(format!("audit trail: {size} records, root {}", hex(root)));
         }
@@ -136,6 +147,7 @@ mod tests {
             issued_ms: 1_790_000_060_000,
             copies: vec![],
             plain: vec![],
+            experiments: 0,
         }
     }
 
@@ -165,6 +177,13 @@ mod tests {
         assert!(text.contains("overwritten yet, not encrypted on m1, m 2; copies outside"));
         assert!(text.contains("copy: full backup of 2026-09-20, until 2027-01-15T08:00:00Z\n"));
         assert!(text.ends_with("copy: log of member m1, until its next snapshot\n"));
+    }
+
+    #[test]
+    fn the_users_of_experiments_are_declared_as_not_erased() {
+        assert!(!certificate().text().contains("not erased"));
+        let text = Certificate { experiments: 1, ..certificate() }.text();
+        assert!(text.contains("\nnot erased: hashed keys") && text.contains("in 1 experiment,"));
     }
 
     #[test]

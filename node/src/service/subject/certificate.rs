@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use meridian_archive::retention::{full_kept_until, log_kept_until};
 use meridian_domain::audit::note;
+use meridian_domain::experiment;
 use meridian_domain::subject::record::StoredErasure;
 use meridian_domain::subject::{Certificate, ErasureEnd, RemainingCopy, SubjectRejection, Until};
 use meridian_member::authn::unix_ms;
@@ -80,6 +81,10 @@ impl Subjects {
             }
             copies.extend(self.backups(end, stored.erasure.erased_ms).await);
         }
+
+        let mut experiments = experiment::rows::read_all(&tenant.view(), None)?;
+        experiments.retain(|it| (1..=stored.erasure.erased_ms).contains(&it.experiment.started_ms));
+
         let trail = tenant.audit();
         let trail = (trail.size() > 0).then(|| (trail.size(), trail.root()));
         let certificate = Certificate {
@@ -90,6 +95,7 @@ impl Subjects {
             issued_ms: unix_ms(),
             copies,
             plain,
+            experiments: experiments.len(),
         };
         let key = published_key(&self.pipeline).await.map_err(|error| {
             tracing::error!(%error, "cannot sign the certificate of an erasure");
