@@ -95,6 +95,22 @@ async fn a_write_says_what_it_did_and_points_out_mistakes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_secrets_of_a_deleted_environment_are_named() {
+    let secured = start().await;
+    let root = &*secured.root;
+    let steps = [
+        (root, "secret put shop/db --env dev --file build.rs", "ok"),
+        (root, "secret put shop/key --env dev --file build.rs", "ok"),
+        (root, "secret put shop/other --env prod --file build.rs", "ok"),
+        (root, "env delete dev --dry-run", "ok meridian secret delete shop/db --env dev"),
+        (root, "env delete dev", "ok dev leaves 2 secrets to the next environment"),
+        (root, "secret delete shop/db --env dev", "ok"),
+        (root, "env create dev", "ok 1 secret of a deleted environment with this name: shop/key"),
+    ];
+    expect(&secured, &steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_flag_is_described_by_what_its_users_get() {
     let secured = start().await;
     let script = r#"

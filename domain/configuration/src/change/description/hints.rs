@@ -15,6 +15,7 @@ use similar::{Algorithm, ChangeTag, capture_diff_slices};
 use super::served;
 use super::values::{Sides, below, changed_members, differences, member_names, path};
 use super::{Detail, EffectDescription, Hint, HintKind, Selection, counted, listed, rows};
+use crate::change::environment_rows;
 use crate::change::impact::Effect;
 use crate::change::plan_notes::NoteKind;
 use crate::change::protection::Restrictions;
@@ -23,9 +24,9 @@ use crate::change::set::{ChangeSet, Edit};
 use crate::format::{Format, json};
 use crate::key::{self, Key, RowKind};
 use crate::layer::Layer;
-use crate::name::Application;
+use crate::name::{Application, Environment};
 use crate::pointer::Pointer;
-use crate::reader::{RowReader, Rows as _};
+use crate::reader::{Draft, RowReader, Rows as _};
 use crate::row::ChangedRow;
 use crate::source::Content;
 use crate::value::Value;
@@ -87,6 +88,12 @@ impl Selection<'_> {
             Hints { selection: self, view, visibility, effort, found: found.unwrap_or_default() };
         for (key, row, _) in self.rows.iter().take(EXAMINED_MAX) {
             hints.of_row(key, row);
+            // The present secrets say nothing about the past creation of their environment.
+            if let Key::Environment(name) = key
+                && (row.after.is_none() || (row.before.is_none() && !edits.is_empty()))
+            {
+                hints.of_remaining_secrets(name, row.after.is_some());
+            }
         }
         // Most environments share their documents, and would repeat the same hints.
         let mut known = BTreeSet::new();
@@ -141,22 +148,50 @@ impl Hints<'_> {
     fn other_names(&self, prefix: Bytes, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
         let all = Range::of(Space::CONFIG, KeyRange::prefix(prefix));
         let found = self.view.range(&Range { keys_only: true, limit: NAMES_MAX as i64, ..all });
-        let edited: BTreeSet<&Key> = self.selection.rows.iter().map(|(key, ..)| key).collect();
         let keys =
             found.iter().flat_map(|found| &found.kvs).filter_map(|row| Key::decode(&row.key));
-        let keys = keys.filter(|key| {
-            Family::of(key).is_some_and(|it| is_wanted(&it.name))
-                && !edited.contains(key)
-                && Detail::of_row(self.visibility, key).is_some()
-        });
+        let keys = keys.filter(|key| Family::of(key).is_some_and(|it| is_wanted(&it.name)));
+        let names: BTreeSet<String> =
+            self.untouched(keys).iter().filter_map(|key| Some(Family::of(key)?.name)).collect();
+        names.into_iter().collect()
+    }
+
+    /// The visible rows among these that the write leaves alone.
+    fn untouched(&self, keys: impl IntoIterator<Item = Key>) -> Vec<Key> {
+        let edited: BTreeSet<&Key> = self.selection.rows.iter().map(|(key, ..)| key).collect();
         let reader = RowReader::of(self.view);
-        let keys = keys.filter(|key| {
+        let keys = keys.into_iter().filter(|key| {
             // A deleted secret keeps its row for some days.
             let versions = || reader.state::<Versions>(key).ok().flatten();
-            !matches!(key, Key::Secret(_)) || versions().is_some_and(|it| !it.is_deleted())
+            !edited.contains(key)
+                && Detail::of_row(self.visibility, key).is_some()
+                && (!matches!(key, Key::Secret(_)) || versions().is_some_and(|it| !it.is_deleted()))
         });
-        let names: BTreeSet<String> = keys.filter_map(|key| Some(Family::of(&key)?.name)).collect();
-        names.into_iter().collect()
+        keys.collect()
+    }
+
+    /// Secrets outlive their environment, so that its deletion can be reverted.
+    fn of_remaining_secrets(&mut self, environment: &Environment, is_new: bool) {
+        let reader = RowReader::of(self.view);
+        let keys = environment_rows::keys(&Draft::over(&reader), RowKind::Secret, environment);
+        let names: Vec<_> = (self.untouched(keys.unwrap_or_default()).iter())
+            .filter_map(|key| match key {
+                Key::Secret(name) => Some(name.at(None)),
+                _ => None,
+            })
+            .collect();
+        let Some(first) = names.first() else { return };
+
+        let (secrets, names) = (counted(names.len(), "secret"), listed(&names));
+        let text = if is_new {
+            format!("{environment} gets {secrets} of a deleted environment with this name: {names}")
+        } else {
+            format!(
+                "{environment} leaves {secrets} to the next environment with this name: {names}"
+            )
+        };
+        let command = format!("meridian secret delete {first} --env {environment}");
+        self.push(Hint { kind: HintKind::SecretsStay, text, command });
     }
 
     fn of_row(&mut self, key: &Key, row: &ChangedRow) {
