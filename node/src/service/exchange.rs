@@ -15,6 +15,8 @@ use meridian_member::status::RequestError;
 use meridian_member::threads::at_low_priority;
 use meridian_storage::store::Tenant;
 
+use super::subject::origins;
+
 /// Rejects the exchange of a tenant that is protected against its deletion: the other tenant could be deleted with its data.
 pub fn check_unprotected(tenants: [&Arc<Tenant>; 2]) -> Result<(), Rejection> {
     for tenant in tenants {
@@ -53,6 +55,8 @@ pub async fn with_configuration(
         let record = RecordExchange { other, change, author, at_ms, reason, step };
         records.push((own.record().name.clone(), needs_exception, record));
     }
+
+    origins::exchange(pipeline, [first, second]).await?;
     for (tenant, _, record) in records.iter().filter(|(_, needs_exception, _)| *needs_exception) {
         let before = RecordExchange { step: ExchangeStep::Before, ..record.clone() };
         write(pipeline, tenant, before).await?;

@@ -196,6 +196,7 @@ impl Tenants {
             )
             .await;
         }
+        origins::exchange(&self.pipeline, [&first, &second]).await?;
         self.pipeline.write(ctx, intent).await.map(drop)
     }
 
@@ -323,22 +324,11 @@ impl TenantService for Tenants {
             let tenant = self.tenant_named(&TenantName::new(name)?)?;
             Ok(self.tenant_message(&tenant.record(), tenant.view().usage()))
         };
-        let response = SwapTenantsResponse {
+        Ok(Response::new(SwapTenantsResponse {
             tenant: Some(shown(&request.name)?),
             other: Some(shown(&request.other)?),
             next_key,
             revision: self.pipeline.applied_revision(&ctx),
-        };
-
-        // The response keeps the revisions of the exchange. An error would let the caller repeat the
-        // exchange, and thereby undo it.
-        if !request.only_compare
-            && let [Some(first), Some(second)] =
-                names.map(|name| self.pipeline.store.tenant_named(name))
-            && let Err(error) = origins::exchange(&self.pipeline, [&first, &second]).await
-        {
-            tracing::error!(?names, %error, "certificates will not list these tenants as copies");
-        }
-        Ok(Response::new(response))
+        }))
     }
 }

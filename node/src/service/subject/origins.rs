@@ -22,7 +22,8 @@ pub async fn add(
     pipeline.write(&ctx, Intent::feature(AddOrigins(origins))).await.map(drop)
 }
 
-/// Gives each of two exchanged tenants the origins of the other.
+/// Gives each of two tenants the origins of the other. It precedes their exchange: after a failure
+/// in between, certificates list a tenant too many instead of omitting a copy.
 pub async fn exchange(
     pipeline: &Pipeline,
     [first, second]: [&Arc<Tenant>; 2],
