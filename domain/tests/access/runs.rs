@@ -2,7 +2,9 @@
 
 use meridian_domain::change::ChangeOperation;
 use meridian_domain::change::set::Edit;
+use meridian_domain::command::Command;
 use meridian_domain::config::format::json;
+use meridian_domain::config::key::RowKind;
 use meridian_domain::config::layer::{Layer, Place};
 use meridian_domain::config::name::{Application, ChangeId, Document, Environment};
 use meridian_domain::config::pointer::Pointer;
@@ -13,6 +15,7 @@ use meridian_domain::incident::run::request::{
 };
 use meridian_domain::incident::run::{Kind, Next, next};
 use meridian_domain::level;
+use meridian_domain::plan::plan;
 use meridian_domain::rejection::Rejection;
 
 use super::standing::{Shop, unassign};
@@ -25,6 +28,13 @@ const MAY_FAIL: &str = r#"{"id":"b","action":"run-command","command":"c","onFail
 impl Shop {
     /// Ann starts a runbook with these steps.
     fn running(environment: &str, steps: &[&str]) -> Self {
+        let (mut shop, start) = Self::with_runbook(environment, steps);
+        assert!(shop.tenant.write("ann", start).unwrap());
+        shop
+    }
+
+    /// Also returns the request that starts the runbook.
+    fn with_runbook(environment: &str, steps: &[&str]) -> (Self, Intent) {
         let mut shop = Self::open();
         shop.tenant.level = level::NEWEST;
         let layer = Layer {
@@ -43,8 +53,7 @@ impl Shop {
         let mut source: Source = "shop/recovery".parse().unwrap();
         source.environment = Some(Environment::new(environment).unwrap());
         let start = StartRun { kind: Kind::Runbook, source, name: "p".into(), incident: None };
-        assert!(shop.tenant.write("ann", Intent::feature(start)).unwrap());
-        shop
+        (shop, Intent::feature(start))
     }
 
     fn by_ann(&mut self, operation: ChangeOperation) {
@@ -153,6 +162,34 @@ fn a_rollback_needs_approvals_unless_its_author_may_bypass_them() {
     shop.tenant.change("root", AccessChange::Assign { subject, assignment }).unwrap();
     assert_eq!(shop.lead(), None);
     assert_eq!(shop.applied(), [change, ("run-1-3".to_owned(), true)]);
+}
+
+#[test]
+fn the_rollback_of_an_emergency_change_fails_without_its_record() {
+    let repeated = CHANGE.replace(r#""id":"a""#, r#""id":"again""#);
+    for has_record in [true, false] {
+        let (mut shop, start) = Shop::with_runbook("prod", &[CHANGE, &repeated, MAY_FAIL]);
+        let (subject, assignment) =
+            (Subject::User("ann".into()), Assignment::of("meridian:on-call"));
+        shop.tenant.change("root", AccessChange::Assign { subject, assignment }).unwrap();
+        let ann = shop.tenant.principal("ann").unwrap();
+        let mut call = shop.tenant.call(&ann);
+        (call.guard.break_glass, call.guard.reason) = (true, "outage");
+        let Command::Txn(txn) = plan(call, start).unwrap().command else { panic!("a transaction") };
+        assert!(shop.tenant.apply(&txn));
+        assert_eq!(shop.lead(), None);
+
+        if !has_record {
+            let history = KeyRange::prefix(RowKind::History.prefix());
+            assert!(shop.tenant.apply(&Txn::single(Op::delete(Space::CONFIG, history))));
+        }
+        shop.confirm("ann", Confirmation::Failed).unwrap();
+        assert_eq!(shop.lead().is_none(), has_record);
+
+        // The repeated step has changed nothing, so its rollback needs no record.
+        assert_eq!(shop.run().run.current(), (!has_record).then_some(4));
+        assert_eq!(shop.applied().contains(&("run-1-5".to_owned(), true)), has_record);
+    }
 }
 
 #[test]

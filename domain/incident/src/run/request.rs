@@ -213,6 +213,24 @@ impl StoredRun {
         }
     }
 
+    /// Whether the change of a step has taken effect. The record in the history can expire, so it
+    /// only decides about a failed step, whose change a person may have applied.
+    fn has_changed(&self, view: &dyn View, at: u32) -> Result<bool, Rejection> {
+        let step = self.run.steps.get(at as usize);
+        let Some((step, set)) = step.zip(self.run.change(self.number, at)?) else {
+            return Ok(false);
+        };
+        if step.state.phase == Phase::Done {
+            return Ok(step.state.is_proposed || !set.break_glass);
+        }
+
+        let found = history::find_unloaded(&RowReader::of(view), &set.id);
+        match found.as_ref().err().and_then(Rejection::feature) {
+            Some(ConfigRejection::NotFound { .. }) => Ok(false),
+            _ => found.map(|_| true),
+        }
+    }
+
     /// The name of the change of a step, once it has begun; empty if it has none.
     pub fn change_of(&self, at: usize) -> String {
         let step = self.run.steps.get(at);
@@ -685,13 +703,7 @@ impl AdvanceRun {
                 let Some(undone) = undone else {
                     return unchanged();
                 };
-                let state = run.steps.get(undone as usize).map(|step| step.state.phase);
-                // An emergency change has no record if its values were set already.
-                if let Some(set) = run.change(self.run, undone)?
-                    && (state != Some(Phase::Done) || set.break_glass)
-                    && history::find_unloaded(&RowReader::of(view), &set.id).is_err()
-                {
-                    // It never took effect.
+                if !stored.has_changed(view, undone)? {
                     return unchanged();
                 }
                 let Some(set) = run.change(self.run, *step)? else {
@@ -771,6 +783,10 @@ impl LeaderWrite for AdvanceRun {
         }
         let (change, transition) = self.change(call, &stored)?;
         let mut next = stored.run.after(&transition, call.now_ms);
+        // An emergency change is proposed and applied at once, unless its values were set already.
+        if matches!(self.transition, Transition::Propose { .. }) && change != Txn::default() {
+            next = next.after(&self.transition, call.now_ms);
+        }
         if view.cluster().level() < level::RUN_VIOLATIONS {
             // Older members could not read the row. They have one time for all conditions.
             next.forget_violations();

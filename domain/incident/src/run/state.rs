@@ -172,7 +172,8 @@ pub struct StepState {
     pub failures: u32,
     /// When the leader continues.
     pub next_ms: u64,
-    /// Whether the change waits for approvals or the end of a freeze window.
+    /// Whether its change was submitted. In an active step, it waits for approvals or the end of a
+    /// freeze window.
     pub is_proposed: bool,
     /// Since when it waits for something, or conditions are violated.
     pub troubled_ms: u64,
