@@ -100,6 +100,13 @@ func (f *cacheFile) exists() bool {
 	return err == nil
 }
 
+func (f *cacheFile) remove() error {
+	if err := os.Remove(f.path()); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
 func (f *cacheFile) fail(err error) error { return fmt.Errorf("%s: %w", f.path(), err) }
 
 // read returns [errNotCached] if there is no file.
@@ -401,7 +408,8 @@ type cacheWriter struct {
 }
 
 type cacheJob struct {
-	file    *cacheFile
+	file *cacheFile
+	// content is nil to remove the file.
 	content *content
 	written func(error)
 }
@@ -432,6 +440,10 @@ func (w *cacheWriter) run() {
 		w.mu.Unlock()
 		_, cluster := w.client.members.epoch.current()
 		for _, job := range jobs {
+			if job.content == nil {
+				job.written(job.file.remove())
+				continue
+			}
 			job.written(job.file.write(&cacheEntry{cluster: cluster, content: job.content}))
 		}
 	}

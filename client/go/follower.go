@@ -43,6 +43,8 @@ type follower struct {
 	used, rejected [sha256.Size]byte
 	// hasContent is false while the value is the default.
 	hasContent bool
+	// isUncached is true from a deletion until the next write to the cache.
+	isUncached bool
 	// newest is the last accepted content, and shown that of the value.
 	newest, shown contentID
 	callbacks     callbackState
@@ -195,7 +197,8 @@ func (f *follower) accept(found *content, restores uint64) bool {
 	}
 	f.settle()
 	// A program that starts without a member must not use the values of an aborted rollout.
-	if f.file != nil && found.rollout == "" && !found.masked && (!isSame || wasRollout || !f.file.exists()) {
+	if f.file != nil && found.rollout == "" && !found.masked && (!isSame || wasRollout || f.isUncached || !f.file.exists()) {
+		f.isUncached = false
 		f.client.caches.add(cacheJob{file: f.file, content: found, written: f.setCacheTrouble})
 	}
 	return !isSame
@@ -234,6 +237,11 @@ func (f *follower) prepare(found *content) {
 	f.client.reports.changed()
 }
 
+// mustUncache reports whether the document was deleted. A start during an outage must not bring it back.
+func (f *follower) mustUncache(why *Error) bool {
+	return f.file != nil && (why.Code == "CONFIG_NOT_FOUND" || why.Code == "SECRET_NOT_FOUND")
+}
+
 // missing records that there is no document.
 func (f *follower) missing(why *Error, readRevision int64, restores uint64) {
 	f.mu.Lock()
@@ -242,6 +250,10 @@ func (f *follower) missing(why *Error, readRevision int64, restores uint64) {
 	f.setState(Connected)
 	f.status.Trouble = why
 	f.restores, f.readRevision = restores, readRevision
+	if f.mustUncache(why) {
+		f.isUncached = true
+		f.client.caches.add(cacheJob{file: f.file, written: f.setCacheTrouble})
+	}
 	if isNew {
 		f.status.Rejected = &Rejected{Revision: readRevision, Reason: why.Message, why: &InvalidDocument{Reason: why.Message, isPublic: true}}
 		f.log().Warn("meridian: a document does not exist; the last value stays", "document", f.document.String(), "error", why)

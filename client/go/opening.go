@@ -32,6 +32,11 @@ func (f *follower) open(ctx context.Context, hasDefault bool) error {
 
 // substitute lets the value start without a valid document. It returns an error if that is not possible.
 func (f *follower) substitute(ctx context.Context, problem *Error, hasDefault, hasCached bool) error {
+	if f.mustUncache(problem) {
+		// Not in the background, because a program without its value is about to end.
+		f.setCacheTrouble(f.file.remove())
+	}
+
 	isInvalid := problem.Code == CodeInvalidDocument
 	switch {
 	case errors.Is(ctx.Err(), context.Canceled) || problem.isOwn():

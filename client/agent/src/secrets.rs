@@ -119,12 +119,12 @@ impl Secrets {
         let request: SecretRequest = serde_json::from_slice(&body)
             .map_err(|error| invalid(format!("invalid JSON: {error}")))?;
         check_served(settings, &request.name)?;
-        let name = format!("secret {}", request.name);
+        let name = PrivateCache::name_of_secret(&request.name);
         // Only the current version can be used without a member.
         let is_current = request.version.is_none() && request.label.is_none() && !request.masked;
         let last =
             if is_current { self.last(&name, feeds.secret(&request.name)).await } else { None };
-        let asking = Arc::clone(self).ask(body, is_current.then(|| name.clone()));
+        let asking = Arc::clone(self).ask(body, is_current.then_some(request.name));
         let answered = if last.is_some() || self.refusal.current().is_some() {
             self.wait_briefly(asking, feeds.are_members_away()).await
         } else {
@@ -155,7 +155,7 @@ impl Secrets {
         (!value.is_empty()).then_some((StatusCode::OK, value, source))
     }
 
-    /// Asks a member, and keeps its answer under a name.
+    /// Asks a member, and keeps its answer as the current value of the secret `kept_as`.
     async fn ask(self: Arc<Self>, body: Bytes, kept_as: Option<String>) -> Result<Answer, Error> {
         let answered = self.client.http_request(Method::POST, "/v1/secrets/get", body).await;
         self.refusal.note(answered.as_ref().map(drop));
@@ -164,9 +164,12 @@ impl Secrets {
         // A member that is cut off has the same mark as an agent without members.
         let is_stale = response.headers().get("meridian-source").is_some_and(|it| it != "member");
         let (status, body) = (response.status(), response.into_body());
-        if let Some(name) = kept_as {
-            self.keep(name, if status == StatusCode::OK { body.clone() } else { Bytes::new() })
-                .await;
+        if let Some(secret) = kept_as {
+            let value = if status == StatusCode::OK { body.clone() } else { Bytes::new() };
+            self.keep(PrivateCache::name_of_secret(&secret), value).await;
+            if status == StatusCode::NOT_FOUND && !is_stale {
+                self.remove_cached(secret).await;
+            }
         }
         Ok((status, body, if is_stale { "memory" } else { "member" }))
     }
@@ -232,6 +235,15 @@ impl Secrets {
             if let Ok(Err(reason)) = task::spawn_blocking(write).await {
                 tracing::warn!(%reason, "cannot write a secret to the encrypted cache");
             }
+        }
+    }
+
+    async fn remove_cached(&self, secret: String) {
+        if let Some(cache) = self.cache.clone()
+            && let Ok(Err(reason)) =
+                task::spawn_blocking(move || cache.remove_secret(&secret)).await
+        {
+            tracing::warn!(%reason, "cannot remove a deleted secret from the cache");
         }
     }
 

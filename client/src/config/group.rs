@@ -455,7 +455,8 @@ impl Shared {
                     continue;
                 }
                 let has_body = document.is_some_and(|document| document.body.is_some());
-                if rollout.is_none() && has_body || event.denied {
+                let is_deleted = document.is_some_and(|it| super::is_deleted(&it.problem));
+                if rollout.is_none() && (has_body || is_deleted) || event.denied {
                     written.push((Arc::clone(name), Arc::clone(&event)));
                 }
                 let document = GroupedDocument {
@@ -551,7 +552,12 @@ impl Shared {
         let Some((file, state)) = self.cache_file(name).zip(event.state.as_ref()) else {
             return Ok(());
         };
-        if event.denied {
+        if event.denied || state.body.is_none() {
+            if event.application == SECRETS
+                && let Some(folder) = &self.options.cache
+            {
+                self.client.private_cache(folder).remove_secret(&event.document)?;
+            }
             return file.remove();
         }
         file.write(&CacheEntry {
@@ -937,6 +943,18 @@ impl PrivateCache {
         let (application, document) = (String::new(), name.to_owned());
         let address = Address { application, document, instance: Instance::default() };
         CacheFile::of(&self.folder, self.tenant.as_deref(), &address)
+    }
+
+    /// The name for the answer to a single read of a secret.
+    pub fn name_of_secret(secret: &str) -> String {
+        format!("secret {secret}")
+    }
+
+    /// Removes both copies of a secret: that of a single read, and the followed one. Blocks.
+    pub fn remove_secret(&self, secret: &str) -> Result<(), String> {
+        self.file(&Self::name_of_secret(secret)).remove()?;
+        let names = [SECRETS.into(), secret.into(), String::new()];
+        CacheFile::named(&self.folder, self.tenant.as_deref(), names).remove()
     }
 
     /// Reads content. `None` if there is none. Blocks.

@@ -44,6 +44,12 @@ pub fn missing_document(problem: &str) -> String {
     }
 }
 
+/// Whether this code of a response says that the document or secret does not exist. It then leaves
+/// the cache, or a start during an outage would bring it back.
+fn is_deleted(problem: &str) -> bool {
+    matches!(problem, "CONFIG_NOT_FOUND" | "SECRET_NOT_FOUND")
+}
+
 /// The former name of [`LiveGuard`].
 #[deprecated(note = "renamed to `LiveGuard`")]
 pub type Seen<T> = LiveGuard<T>;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::connect::Client;
+use crate::error::{Error, Kind};
 
 /// How long a starting program waits for a member if it can go on without one.
 pub(crate) const START_PATIENCE: Duration = Duration::from_secs(2);
@@ -16,6 +17,16 @@ const UNREACHABLE_FOR: Duration = Duration::from_secs(5);
 pub(crate) struct Unreachable(Mutex<Option<Instant>>);
 
 impl Unreachable {
+    /// The error after waiting in vain. Callers do not wait at all during a known outage.
+    pub(crate) fn error(operation: &'static str, waited: Duration) -> Error {
+        let text = if waited.is_zero() {
+            "no member has answered recently".to_owned()
+        } else {
+            format!("no member answered within {waited:?}")
+        };
+        Error::of(Kind::Unavailable, operation, text)
+    }
+
     pub(crate) fn of(client: &Client) -> Arc<Self> {
         client.shared(|_| Self::default())
     }

@@ -5,7 +5,7 @@
 /** @typedef {import('./follower.js').Follower<any>} AnyFollower */
 
 class CacheWriter {
-  /** @type {Map<AnyFollower, Content>} */
+  /** @type {Map<AnyFollower, Content | undefined>} */
   #unwritten = new Map();
   /** @type {Promise<void> | undefined} */
   #writing;
@@ -13,7 +13,7 @@ class CacheWriter {
   /**
    * Of several contents of a value that wait, only the last one is written.
    * @param {AnyFollower} follower
-   * @param {Content} content
+   * @param {Content | undefined} content undefined removes the file
    */
   keep(follower, content) {
     if (!follower.bound.cacheFile) return;
@@ -27,11 +27,12 @@ class CacheWriter {
 
   async #writeAll() {
     await undefined;
-    for (const [follower, { text, revision, readRevision, binary }] of this.#unwritten) {
+    for (const [follower, content] of this.#unwritten) {
       this.#unwritten.delete(follower);
       const { cacheFile, session } = follower.bound;
       try {
-        await cacheFile?.write({ text, revision, readRevision, binary, cluster: session.members.cluster.id });
+        if (content) await cacheFile?.write({ ...content, cluster: session.members.cluster.id });
+        else await cacheFile?.remove();
         follower.update({ cacheTrouble: undefined });
       } catch (error) {
         const { message } = /** @type {Error} */ (error);

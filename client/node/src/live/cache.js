@@ -89,6 +89,16 @@ class CacheFile {
     }
   }
 
+  /** Removes the file, if there is one. */
+  async remove() {
+    try {
+      await this.#chooseFolder(false);
+      await rm(this.#path);
+    } catch (error) {
+      if (codeOf(error) !== 'ENOENT') throw this.#error(error);
+    }
+  }
+
   /**
    * Writes an unfinished file. If its name exists, another version of this package in the same process may be using it.
    * @param {Buffer} content

@@ -269,11 +269,22 @@ class Follower {
   }
 
   /**
+   * Removes a deleted value from the cache, or a start during an outage would bring it back.
+   * @param {MeridianError} error
+   */
+  uncacheIfDeleted({ code }) {
+    if (code !== 'CONFIG_NOT_FOUND' && code !== 'SECRET_NOT_FOUND') return;
+    this.#isCached = false;
+    this.binding?.session.cacheWriter.keep(this, undefined);
+  }
+
+  /**
    * The document does not exist.
    * @param {number} revision
    * @param {MeridianError} error
    */
   missing(revision, error) {
+    this.uncacheIfDeleted(error);
     this.#rejectedText = undefined;
     if (!this.accepted) {
       if (this.absence?.code !== error.code) this.#logger?.warn(`${this.name}: ${error.message}; the default stays`);

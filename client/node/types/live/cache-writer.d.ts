@@ -6,9 +6,9 @@ export class CacheWriter {
     /**
      * Of several contents of a value that wait, only the last one is written.
      * @param {AnyFollower} follower
-     * @param {Content} content
+     * @param {Content | undefined} content undefined removes the file
      */
-    keep(follower: AnyFollower, content: Content): void;
+    keep(follower: AnyFollower, content: Content | undefined): void;
     flush(): Promise<void>;
     #private;
 }

@@ -16,5 +16,7 @@ export class CacheFile {
      * @param {Entry} entry
      */
     write(entry: Entry): Promise<void>;
+    /** Removes the file, if there is one. */
+    remove(): Promise<void>;
     #private;
 }

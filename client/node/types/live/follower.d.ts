@@ -233,6 +233,11 @@ export class Follower<T> {
      */
     prepare(content: Content, { error }: Verdict<T>): void;
     /**
+     * Removes a deleted value from the cache, or a start during an outage would bring it back.
+     * @param {MeridianError} error
+     */
+    uncacheIfDeleted({ code }: MeridianError): void;
+    /**
      * The document does not exist.
      * @param {number} revision
      * @param {MeridianError} error

@@ -16,7 +16,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from .address import Address, Content, Kind
-from .cache import CacheFile
+from .cache import CacheError, CacheFile
 from .callback import Callback
 from .errors import InvalidDocument, MeridianError, Unavailable
 from .pulse import ANSWER_SECONDS, Pulse, checked
@@ -27,6 +27,8 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 log = logging.getLogger("meridian")
+
+_DELETED = ("CONFIG_NOT_FOUND", "SECRET_NOT_FOUND")
 
 SLOW_SECONDS = 10.0
 
@@ -233,6 +235,16 @@ class Binding(Generic[T]):
         if self.source is not None:
             self.source.session.keep(self, content)
 
+    def uncache_if_deleted(self, error: MeridianError) -> None:
+        """Removes a deleted value from the cache, or a start during an outage would bring it back. Blocks."""
+        if self.source is None or self.source.cache_file is None or error.code not in _DELETED:
+            return
+        try:
+            self.source.cache_file.remove()
+        except CacheError as problem:
+            log.warning("%s: the deleted value stays in the cache: %s", self.name, problem)
+            self.set_status(cache_trouble=str(problem))
+
     def reject(self, revision: int, error: InvalidDocument) -> None:
         log.warning("%s: %s; the last valid value stays", self.name, error.of(f"revision {revision}"))
         with self._changed:
@@ -258,6 +270,9 @@ class Binding(Generic[T]):
     def missing(self, revision: int, error: MeridianError) -> None:
         """The document does not exist."""
         self._rejected_text = None
+        if self.source is not None and self.source.cache_file is not None and error.code in _DELETED:
+            self._is_cached = False
+            self.source.session.disk.submit(self, partial(self.uncache_if_deleted, error))
         if self.newest.content is None:
             self.set_status(rejected=None)
             self._troubled(error, None)

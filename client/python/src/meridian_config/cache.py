@@ -113,6 +113,16 @@ class CacheFile:
         except (OSError, CacheError) as error:
             raise CacheError(f"{self._path}: {error}") from None
 
+    def remove(self) -> None:
+        """Removes the file, if there is one."""
+        try:
+            self._choose_folder(creates=False)
+            self._path.unlink()
+        except FileNotFoundError:
+            pass
+        except (OSError, CacheError) as error:
+            raise CacheError(f"{self._path}: {error}") from None
+
     def _write(self, entry: Entry, has_secrets: bool) -> None:
         content = _encode(entry, self._identity)
         if len(content) > _FILE_BYTES_MAX:

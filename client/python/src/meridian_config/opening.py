@@ -96,7 +96,9 @@ class Opening(Generic[T]):
                 self._session.members.is_away = True
                 self._fall_back(error)
             elif binding.held.content is None and not self._has_default:
-                raise copy.copy(binding.trouble or self._nobody())
+                error = binding.trouble or self._nobody()
+                binding.uncache_if_deleted(error)
+                raise copy.copy(error)
             elif binding.held.content is None and not isinstance(binding.trouble, NotFound):
                 self._use_cache()
         except BaseException:
@@ -129,6 +131,7 @@ class Opening(Generic[T]):
 
     def _fall_back(self, error: MeridianError) -> None:
         """Uses the cache or the default, or raises the error."""
+        self._binding.uncache_if_deleted(error)
         if (isinstance(error, NotFound) or not self._use_cache()) and not self._has_default:
             # No live value asks the members now, so the next attempt has to wait for them again.
             self._session.members.is_away = False

@@ -27,7 +27,7 @@
 //! A new file is written beside the old one, flushed, and renamed over it; then the folder is flushed. So there is
 //! always a complete old or new file. Only the owner can access it (mode 0600), and only the owner may have write
 //! access to the folder (`cache_folder.rs`). A file that is damaged, or belongs to another document, instance or cluster, is rejected with
-//! a message. It is never deleted, only replaced.
+//! a message. It stays until it is replaced, or its document is deleted.
 //!
 //! Files of version 1 are read and replaced by encrypted ones.
 //!
@@ -357,6 +357,18 @@ impl CacheFile {
             used.push(file.file);
         }
         self.write(entry)?;
+        self.remove_keys_except(&used);
+        Ok(())
+    }
+
+    /// Like [`Self::remove`], with the compiled form and the stored keys.
+    pub(super) fn remove_with_keys(&self) -> Result<(), String> {
+        self.remove()?;
+        self.remove_keys_except(&[]);
+        self.compiled.as_ref().map_or(Ok(()), |file| file.remove())
+    }
+
+    fn remove_keys_except(&self, used: &[PathBuf]) {
         let prefix = self.keys_prefix();
         for found in fs::read_dir(&self.folder).into_iter().flatten().flatten() {
             let name = found.file_name();
@@ -367,7 +379,6 @@ impl CacheFile {
                 let _ = fs::remove_file(found.path());
             }
         }
-        Ok(())
     }
 }
 
@@ -383,8 +394,34 @@ pub(super) struct CacheWriter {
 
 #[derive(Default)]
 struct Slot {
-    next: Option<EffectiveDocument>,
+    next: Option<Update>,
     is_writing: bool,
+}
+
+enum Update {
+    Write(EffectiveDocument),
+    Remove,
+}
+
+impl Update {
+    async fn apply(self, cache_file: CacheFile, client: &Client) -> Result<(), String> {
+        let outcome = match self {
+            Self::Write(document) => {
+                let entry = CacheEntry {
+                    cluster: client.cluster_id(CLUSTER_WAIT).await.unwrap_or(0),
+                    revision: document.revision,
+                    read_revision: document.read_revision,
+                    written_ms: unix_ms(),
+                    body: document.body,
+                    binary: document.binary,
+                };
+                let keys = LoadedKeys::of(client);
+                task::spawn_blocking(move || cache_file.write_with_keys(&entry, &keys)).await
+            }
+            Self::Remove => task::spawn_blocking(move || cache_file.remove_with_keys()).await,
+        };
+        outcome.unwrap_or_else(|_| Err("writing was cancelled".into()))
+    }
 }
 
 impl CacheWriter {
@@ -403,19 +440,24 @@ impl CacheWriter {
         }
     }
 
-    /// As [`Self::write`], unless the value is not committed: a program that starts without a connection must not use the values
+    /// Starts to write a value, unless it is not committed: a program that starts without a connection must not use the values
     /// of an aborted rollout.
     pub(super) fn write_committed(&self, document: &EffectiveDocument) {
         if document.rollout.is_none() {
-            self.write(document);
+            self.start(Update::Write(document.clone()));
         }
     }
 
-    /// Starts to write a value and returns immediately. If several values are waiting, only the last one is written.
-    fn write(&self, document: &EffectiveDocument) {
+    /// Starts to remove the value, after a write that is in progress.
+    pub(super) fn remove(&self) {
+        self.start(Update::Remove);
+    }
+
+    /// Returns immediately. If several updates are waiting, only the last one is made.
+    fn start(&self, update: Update) {
         {
             let mut slot = self.slot.lock().unwrap_or_else(PoisonError::into_inner);
-            slot.next = Some(document.clone());
+            slot.next = Some(update);
             if std::mem::replace(&mut slot.is_writing, true) {
                 return;
             }
@@ -425,28 +467,16 @@ impl CacheWriter {
         let done = Arc::clone(&self.done);
         task::spawn(async move {
             loop {
-                let document = {
+                let update = {
                     let mut slot = slot.lock().unwrap_or_else(PoisonError::into_inner);
-                    let Some(document) = slot.next.take() else {
+                    let Some(update) = slot.next.take() else {
                         slot.is_writing = false;
                         done.notify_waiters();
                         return;
                     };
-                    document
+                    update
                 };
-                let cluster = client.cluster_id(CLUSTER_WAIT).await;
-                let entry = CacheEntry {
-                    cluster: cluster.unwrap_or(0),
-                    revision: document.revision,
-                    read_revision: document.read_revision,
-                    written_ms: unix_ms(),
-                    body: document.body,
-                    binary: document.binary,
-                };
-                let (cache_file, keys) = (cache_file.clone(), LoadedKeys::of(&client));
-                let write = move || cache_file.write_with_keys(&entry, &keys);
-                let written = task::spawn_blocking(write).await;
-                on_written(written.unwrap_or_else(|_| Err("writing was cancelled".into())).err());
+                on_written(update.apply(cache_file.clone(), &client).await.err());
             }
         });
     }

@@ -513,15 +513,30 @@ impl<T: Send + Sync + 'static> Shared<T> {
         if let Some(report) = &self.report {
             report.rejected(revision, pointer);
         }
+        // The reason may contain a value, so only the place is logged.
+        tracing::warn!(document = self.name, revision, path = %pointer, "a new value of a document was rejected; the last valid value stays");
         let text = format!("revision {revision} of the document was rejected at {pointer:?}");
         self.reject(invalid, revision, Error::of(Kind::NotAccepted, "config live", text));
+    }
+
+    fn note_missing(&self, why: &Error, revision: i64) {
+        tracing::warn!(
+            document = self.name,
+            revision,
+            reason = why.message(),
+            "the source of a live value is missing; the last valid value stays"
+        );
+        if let Some(writer) = &self.cache_writer
+            && why.code().is_some_and(super::is_deleted)
+        {
+            writer.remove();
+        }
+        self.reject(InvalidDocument::whole(why.message()), revision, why.clone());
     }
 
     /// `trouble` is the reason without values.
     fn reject(&self, invalid: InvalidDocument, revision: i64, trouble: Error) {
         let InvalidDocument { path, pointer, reason } = invalid;
-        // The reason may contain a value, so only the place is logged.
-        tracing::warn!(document = self.name, revision, path = %pointer, "a new value of a document was rejected; the last valid value stays");
         let rejected = Rejected { revision, path, why: reason };
         self.status_cell.rejected(rejected.clone(), pointer, trouble);
         self.notices.add(Notice::Rejected(rejected));
@@ -582,7 +597,7 @@ impl<T: Send + Sync + 'static> Follower for Shared<T> {
                         ..LastResponse::default()
                     };
                 });
-                self.reject(InvalidDocument::whole(why.message()), *read_revision, why.clone());
+                self.note_missing(why, *read_revision);
             }
             FeedEvent::Connected => {
                 self.connected();
@@ -631,7 +646,12 @@ impl<T: Send + Sync + 'static> Shared<T> {
             return;
         };
         if let Some(writer) = &self.cache_writer {
-            writer.write_committed(&document);
+            // Another thread may have received the deletion of the document meanwhile.
+            self.with_last_response(|last| {
+                if !last.body.is_empty() {
+                    writer.write_committed(&document);
+                }
+            });
         }
         if !is_same {
             self.version.store(current.number, Ordering::Release);

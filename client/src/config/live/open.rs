@@ -273,6 +273,15 @@ impl<T: Send + Sync + 'static> Search<'_, T> {
         Ok((start, value))
     }
 
+    /// Waits for the removal, because a program without its value is about to end.
+    async fn remove_cached(&self) {
+        if let Some(file) = self.cache_file.cloned()
+            && let Ok(Err(reason)) = task::spawn_blocking(move || file.remove_with_keys()).await
+        {
+            tracing::warn!(%reason, "cannot remove a deleted value from the cache");
+        }
+    }
+
     /// Waits for a member, and then reads the cache. `notes_outage`: whether other documents learn that no member has answered.
     async fn attempt(&self, patience: Duration, notes_outage: bool) -> Result<Outcome<T>> {
         let response = first_response(self.feed, patience).await;
@@ -280,6 +289,12 @@ impl<T: Send + Sync + 'static> Search<'_, T> {
         if is_away && notes_outage {
             Unreachable::of(self.client).set(true);
         }
+        if let Ok(FeedEvent::Missing { why, .. }) = &response
+            && why.code().is_some_and(crate::config::is_deleted)
+        {
+            self.remove_cached().await;
+        }
+
         let mut start = Start { is_away, ..Start::default() };
         let mut value = start.read_response(response, self.has_fallback, self.read)?;
         if value.is_none() && start.rejected.is_some() && start.last_response.rollout.is_some() {
@@ -413,10 +428,7 @@ async fn first_response(feed: &Feed, patience: Duration) -> Result<FeedEvent> {
     match tokio::time::timeout(patience, response).await {
         Ok(Ok(FeedEvent::Lost(error)) | Err(error)) => Err(error),
         Ok(Ok(event)) => Ok(event),
-        Err(_) => Err(feed.lost().unwrap_or_else(|| {
-            let text = format!("no member answered within {patience:?}");
-            Error::of(Kind::Unavailable, OPERATION, text)
-        })),
+        Err(_) => Err(feed.lost().unwrap_or_else(|| Unreachable::error(OPERATION, patience))),
     }
 }
 

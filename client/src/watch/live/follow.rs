@@ -35,10 +35,9 @@ impl Source {
         // A member that is cut off may have older keys than the map.
         let client = if is_first { self.client.allowing_stale() } else { self.client.clone() };
         let mut pages = client.pages(self.keys.clone());
-        let mut page = tokio::time::timeout(patience, pages.next()).await.map_err(|_| {
-            let text = format!("no member answered within {patience:?}");
-            Error::of(Kind::Unavailable, OPERATION, text)
-        })??;
+        let mut page = tokio::time::timeout(patience, pages.next())
+            .await
+            .map_err(|_| Unreachable::error(OPERATION, patience))??;
         Unreachable::of(&self.client).set(false);
         // The first page determines the revision, and so the history.
         let history = self.history();

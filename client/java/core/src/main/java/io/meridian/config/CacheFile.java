@@ -90,6 +90,10 @@ final class CacheFile {
     return CacheFolder.of(named).path().resolve(name);
   }
 
+  void remove() throws IOException {
+    Files.deleteIfExists(path());
+  }
+
   /** Also true for a file that is ignored because others can write to its folder, so that reading says why. */
   boolean exists() {
     return Files.exists(path(), LinkOption.NOFOLLOW_LINKS) || Files.exists(named.resolve(name), LinkOption.NOFOLLOW_LINKS);

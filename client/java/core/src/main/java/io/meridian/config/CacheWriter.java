@@ -30,13 +30,22 @@ final class CacheWriter {
     worker.add(() -> writeNext(path));
   }
 
+  /** Removes the file, after a write that is in progress. */
+  void remove(CacheFile file, Consumer<String> removed) {
+    write(file, null, removed);
+  }
+
   private void writeNext(Path path) {
     Job job;
     synchronized (waiting) {
       job = waiting.remove(path);
     }
     try {
-      job.file().write(new CacheFile.Entry(members.epoch.cluster(), job.content().get()));
+      if (job.content() == null) {
+        job.file().remove();
+      } else {
+        job.file().write(new CacheFile.Entry(members.epoch.cluster(), job.content().get()));
+      }
       job.written().accept(null);
     } catch (IOException | RuntimeException error) {
       job.written().accept(error.toString());

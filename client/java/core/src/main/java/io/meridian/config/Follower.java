@@ -41,6 +41,9 @@ final class Follower<T> {
   /** The read revision of the cached value in use, until a member replaces it. */
   private long cachedRevision;
 
+  /** True from a deletion until the next write to the cache. */
+  private boolean isUncached;
+
   /** The sums of the content in use, and of the last rejected one. */
   private String used = "";
 
@@ -207,6 +210,22 @@ final class Follower<T> {
     live.show();
   }
 
+  /** Whether the document was deleted. A start during an outage must not bring it back. */
+  private boolean mustUncache(MeridianException why) {
+    return file != null && (why.code().equals("CONFIG_NOT_FOUND") || why.code().equals("SECRET_NOT_FOUND"));
+  }
+
+  /** Does not work in the background, because a program without its value is about to end. */
+  void uncacheIfDeleted(MeridianException why) {
+    try {
+      if (mustUncache(why)) {
+        file.remove();
+      }
+    } catch (IOException error) {
+      setCacheProblem(error.toString());
+    }
+  }
+
   private synchronized void setCacheProblem(String problem) {
     condition.setCacheProblem(problem);
   }
@@ -257,7 +276,9 @@ final class Follower<T> {
     condition.accepted(found);
     reportIfChanged();
     // A program that starts without a member must not use the values of an aborted rollout.
-    if (file != null && found.rollout().isEmpty() && !found.isMasked() && (!isSame || isFirst || wasRollout || !file.exists())) {
+    boolean differsFromCache = !isSame || isFirst || wasRollout || isUncached;
+    if (file != null && found.rollout().isEmpty() && !found.isMasked() && (differsFromCache || !file.exists())) {
+      isUncached = false;
       client.cache().write(file, () -> found, this::setCacheProblem);
     }
     return !isSame;
@@ -287,6 +308,10 @@ final class Follower<T> {
     restores = foundRestores;
     readRevision = foundReadRevision;
     condition.missing(why, foundReadRevision);
+    if (mustUncache(why)) {
+      isUncached = true;
+      client.cache().remove(file, this::setCacheProblem);
+    }
     answered();
   }
 

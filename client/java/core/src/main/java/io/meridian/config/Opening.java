@@ -56,6 +56,7 @@ final class Opening {
     if (error.status() == 404 && hasDefault) {
       follower.missing(error, 0, 0, null);
     } else if (error.isOwn() || error.isLasting()) {
+      follower.uncacheIfDeleted(error);
       throw error;
     } else if (hasCached && follower.useCached() || hasDefault) {
       if (!isInvalid) {
@@ -79,6 +80,7 @@ final class Opening {
       problem = follower.awaitAnswer(Members.REQUEST_MILLIS);
     }
     if (problem != null && !hasDefault) {
+      follower.uncacheIfDeleted(problem);
       follower.close();
       throw problem.again();
     }
