@@ -420,3 +420,18 @@ fn invalid_answers_write_nothing() {
         assert!(!site.dir.path().join("meridian-setup").exists(), "{options}");
     }
 }
+
+#[test]
+fn the_setup_works_however_certificates_identify_clients() {
+    for identity in ["cn", "dns"] {
+        Site::new().run(&format!(
+            r#"meridian init --member m1.example --backups /mnt/backups
+            sed -i '/^.client.$/a cert-identity = "{identity}"' meridian-setup/m1/node.toml
+            meridian init; ssh m1.example sudo sh < meridian-setup/m1/install.sh
+            grep cert-identity m1/etc/meridian/node.toml
+            meridian init finish | grep 'is set up'
+            on m1 stop; on m1 start
+            meridian init finish | grep 'was set up already'"#
+        ));
+    }
+}

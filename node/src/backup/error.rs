@@ -28,7 +28,10 @@ pub enum BackupError {
     )]
     Shorter { found: u64, expected: u64 },
     /// Another member has older entries.
-    #[error("the log of this member begins with entry {first}, the archive continues with {next}")]
+    #[error(
+        "the members are comparing their logs to continue the archive: it needs entry {next}, and \
+         the log of this member begins with {first}"
+    )]
     LogBeginsLater { first: u64, next: u64 },
     /// A restored copy has another state than the cluster had.
     #[error(

@@ -7,13 +7,12 @@
 use std::time::Duration;
 
 use meridian_member::settings::Settings;
+use meridian_member::settings::naming::SETUP_ID;
 use meridian_member::status::EtcdError;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// The name in the certificate of `meridian init finish`.
-const SETUP_ID: &str = "spiffe://meridian/init";
-/// How long its call permits the founding. The command repeats the call while it waits.
+/// How long a call of `meridian init finish` permits the founding. The command repeats the call while it waits.
 const PERMISSION_TIME: Duration = Duration::from_secs(30);
 
 /// Whether `meridian init` has written these settings.

@@ -14,6 +14,7 @@
 use meridian_domain::access::principal::Subject;
 
 use super::check::parse_address;
+use super::naming::SETUP_ID;
 use super::{Settings, SettingsError};
 
 /// For development and isolated networks.
@@ -103,6 +104,7 @@ pub(super) fn check(settings: &Settings) -> Result<(), SettingsError> {
     };
     if let Some(wanted) = wanted
         && wanted != client.cert_identity
+        && admin != SETUP_ID
     {
         let identity = &client.cert_identity;
         return invalid(format!(

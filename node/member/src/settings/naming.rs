@@ -1,5 +1,9 @@
 //! Which part of a client certificate contains the name of the caller.
 
+/// The name in the certificate of `meridian init finish`. It counts with every [`NameSource`], so
+/// that the setup does not depend on how other clients are identified.
+pub const SETUP_ID: &str = "spiffe://meridian/init";
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum NameSource {
     /// The SPIFFE id.

@@ -15,7 +15,7 @@ use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::FromDer;
 use x509_parser::x509::X509Version;
 
-use crate::settings::naming::NameSource;
+use crate::settings::naming::{NameSource, SETUP_ID};
 
 /// A certificate and its name.
 #[derive(Clone, Debug)]
@@ -35,6 +35,9 @@ impl NamedCertificate {
             return Self { naming, name: Err("the certificate cannot be parsed"), not_after_ms: 0 };
         };
         let not_after = certificate.validity().not_after.timestamp();
+        let is_setup = spiffe(&certificate).is_ok_and(|id| &*id == SETUP_ID);
+        let naming = if is_setup { NameSource::Spiffe } else { naming };
+
         let usage = match naming {
             NameSource::CommonName if is_ca(&certificate) => {
                 check_extended_usage(&certificate, Side::Client)
