@@ -15,6 +15,8 @@
 
 use meridian_core::time::HOUR_MS;
 
+use crate::attendance::Attendance;
+
 /// The longest time that an instance has to use the new values after a restart if its step is shorter, in milliseconds. Restarts
 /// after a longer time can have any reason.
 pub const PROOF_MS_MAX: u64 = HOUR_MS;
@@ -82,7 +84,7 @@ pub struct InstanceCounts {
     pub waiting: u64,
     /// Those that have restarted with the new values, and not used them for long enough since then.
     pub restarted: u64,
-    /// Those that have restarted at least twice in this stage.
+    /// Those that have restarted at least twice in this stage, or whose command has failed.
     pub crashing: u64,
     /// Those that keep the new values ready for a synchronised switch, or use them already.
     pub prepared: u64,
@@ -97,6 +99,8 @@ pub struct InstanceCounts {
     /// Other instances that have restarted in this stage, and at least twice.
     pub others_restarted: u64,
     pub others_crashing: u64,
+    /// The instances of this stage that members still know, whether they run or not.
+    pub known: Attendance,
 }
 
 impl InstanceCounts {

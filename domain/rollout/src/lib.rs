@@ -17,6 +17,7 @@
 //!
 //! Deliberately absent: clocks, the queries to metrics systems, and the reports of instances. They are passed in.
 
+pub mod attendance;
 pub mod audience;
 pub mod condition;
 pub mod evidence;

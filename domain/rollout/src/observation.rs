@@ -27,6 +27,7 @@ use meridian_drift::candidate::{Candidates, Content};
 use meridian_drift::report::{InstanceReport, ReportedDocument, ReportedStatus};
 use meridian_drift::state::{REPORT_INTERVAL_MS, SILENT_AFTER_MS};
 
+use crate::attendance::{self, Attendance};
 use crate::audience::place;
 pub use crate::endurance::RecentReport;
 use crate::endurance::{is_restart, is_same_start, required_ms};
@@ -35,6 +36,11 @@ use crate::rejection::RolloutRejection;
 use crate::rows::{StoredRollout, find_active};
 use crate::standing::lapse;
 use crate::state::{Delivery, Stage};
+
+/// The `place` in the last report of `meridian run` after its command has failed.
+const EXITED_PLACE: &str = "command exited";
+/// The maximum number of names in [`RolloutObservation::exited`].
+const EXITED_MAX: usize = 100;
 
 /// Observes an active rollout. Only for the cluster itself.
 #[derive(Clone, Debug)]
@@ -59,6 +65,8 @@ pub enum Group {
 pub struct RolloutObservation {
     pub stored: StoredRollout,
     pub instances: InstanceCounts,
+    /// Selected instances whose command has failed in this stage.
+    pub exited: BTreeSet<Box<str>>,
     /// The first instance that a larger weight would add.
     pub next_instance: Option<Box<str>>,
     /// For each report, the values that the instance uses.
@@ -89,6 +97,7 @@ impl Read for ObserveRollout<'_> {
             obstacle,
             slowed: slowed(view, &stored)?,
             instances: InstanceCounts::default(),
+            exited: BTreeSet::new(),
             next_instance: None,
             groups: vec![],
             stored,
@@ -98,6 +107,9 @@ impl Read for ObserveRollout<'_> {
         }
         let draft = draft::of_waiting(&reader, &self.change)?;
         observation.count(&mut Candidates::new(&reader, &draft), &self.reports, call.now_ms)?;
+        if view.cluster().level() < attendance::LEVEL {
+            observation.instances.known = Attendance::default();
+        }
         Ok(observation)
     }
 
@@ -189,19 +201,31 @@ impl RolloutObservation {
         let mut next: Option<(u16, Box<str>)> = None;
         for recent in reports {
             let seen_ms = now_ms.saturating_sub(recent.age_ms);
-            let is_silent = recent.age_ms > SILENT_AFTER_MS;
+            let has_exited = recent.report.documents.iter().any(|it| &*it.place == EXITED_PLACE);
+            let is_silent = has_exited || recent.age_ms > SILENT_AFTER_MS;
             // An instance that disappeared before this stage says nothing about it. One that disappeared at its begin may have sent
             // its last report an interval earlier.
             let since_ms = self.stored.rollout.since_ms;
-            let is_gone = is_silent && seen_ms.saturating_add(REPORT_INTERVAL_MS) < since_ms;
+            let unseen_ms = if has_exited { 0 } else { REPORT_INTERVAL_MS };
+            let is_of_stage = seen_ms.saturating_add(unseen_ms) >= since_ms;
+            let is_gone = is_silent && !is_of_stage;
             let usage = self.usage(candidates, recent.report)?;
             let Some(usage) = usage.filter(|_| !is_gone) else {
                 self.groups.push(Group::Unaffected);
                 continue;
             };
+
             let counts = &mut self.instances;
+            if usage.delivery == Delivery::Committed {
+                counts.known.others += u64::from(is_of_stage);
+            } else {
+                counts.known.selected += u64::from(is_of_stage);
+            }
             match (usage.delivery, is_silent) {
-                (Delivery::Committed, true) => counts.others_lost += 1,
+                (Delivery::Committed, true) => {
+                    counts.others_lost += 1;
+                    counts.others_crashing += u64::from(has_exited);
+                }
                 (Delivery::Committed, false) => {
                     counts.others += 1;
                     let began_ms = recent.began_ms(&self.stored, now_ms);
@@ -215,6 +239,10 @@ impl RolloutObservation {
                     counts.selected += 1;
                     counts.lost += 1;
                     counts.rejected += u64::from(usage.is_rejected);
+                    counts.crashing += u64::from(has_exited);
+                    if has_exited && self.exited.len() < EXITED_MAX {
+                        self.exited.insert(recent.report.instance.as_str().into());
+                    }
                 }
                 (_, false) => {
                     let has_failed = usage.is_failing && !recent.seen.was_failing;
@@ -228,6 +256,7 @@ impl RolloutObservation {
                     }
                 }
             }
+
             self.groups.push(match usage.delivery {
                 _ if is_silent => Group::Unaffected,
                 Delivery::Use { .. } if usage.is_applied => Group::Audience,

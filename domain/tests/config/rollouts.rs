@@ -5,6 +5,7 @@ use meridian_domain::command::AlarmKind;
 use meridian_domain::config::name::FreezeName;
 use meridian_domain::drift::{InstanceReport, ReportedStatus};
 use meridian_domain::level;
+use meridian_domain::rollout::attendance::Attendance;
 use meridian_domain::rollout::endurance::{RecentReport, Seen};
 use meridian_domain::rollout::observation::{Group, ObserveRollout, RolloutObservation};
 use meridian_domain::rollout::request::{
@@ -12,7 +13,7 @@ use meridian_domain::rollout::request::{
     StartRollout,
 };
 use meridian_domain::rollout::{
-    AbortReason, Audience, Gate, Obstacle, Plan, Rollout, Stage, Status, Step,
+    AbortReason, Audience, Evidence, Gate, Obstacle, Plan, Rollout, Stage, Status, Step,
 };
 use meridian_domain::time::MINUTE_MS;
 
@@ -271,4 +272,39 @@ fn only_instances_that_take_part_are_waited_for() {
     let counts = found.instances;
     assert_eq!((counts.selected, counts.others), (0, 1));
     assert_eq!((found.next_instance, group), (None, Group::Others));
+}
+
+#[test]
+fn a_step_misses_instances_that_all_members_have_forgotten() {
+    let evidence = |(selected, others)| {
+        let mut evidence = Evidence::default();
+        let counts = &mut evidence.instances;
+        (counts.selected, counts.applied, counts.steady) = (selected, selected, selected);
+        (counts.others, counts.known) = (others, Attendance { selected, others });
+        Evidence { next_instance: Some("web-9".into()), ..evidence }
+    };
+    for (before, after, passes) in [
+        ((3, 17), (3, 17), true),
+        ((3, 17), (2, 17), false),
+        ((1, 17), (0, 17), false),
+        ((20, 0), (6, 0), false),
+        ((100, 100), (99, 100), true),
+        // The whole service is scaled down.
+        ((4, 16), (2, 8), true),
+    ] {
+        let mut fixture = started();
+        assert!(change(&mut fixture, Operation::Abort).unwrap());
+        assert!(start_with(&mut fixture, MINUTE_MS).unwrap());
+        let (read, now_ms) = (ReadRollout(change_id("sale")), fixture.tenant.now_ms);
+        let stored = fixture.read(&read).unwrap();
+        let next = stored.rollout.advance(&evidence(before), now_ms);
+        assert!(!next.differs_only_in_counts(&stored.rollout), "it is stored at once");
+        let advance = AdvanceRollout { change: stored.change, revision: stored.revision, next };
+        assert!(fixture.tenant.write("system", Intent::feature(advance)).unwrap());
+
+        let stored = fixture.read(&read).unwrap();
+        let next = stored.rollout.advance(&evidence(after), now_ms + MINUTE_MS);
+        assert_eq!(next.status != Status::Running, passes, "{before:?} {after:?}");
+        assert_eq!((next.waits_for.is_empty(), next.pinned), (passes, None));
+    }
 }

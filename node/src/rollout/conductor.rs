@@ -49,6 +49,8 @@ const SETTLING_TIME: Duration = Duration::from_secs(20);
 /// How long an instance counts that no member knows any more. The member to which it reported may have failed; then it reports
 /// to another one within a minute.
 const MISSING_FOR: Duration = Duration::from_secs(90);
+/// An instance that the last observation before a stage knew may have ended because of that stage.
+const ENDED_BEFORE: Duration = PAUSE_MIN;
 /// How often the numbers of requests and errors are stored if nothing else changes. Each write wakes the tenant's instances.
 const SAVE_INTERVAL: Duration = Duration::from_secs(30);
 
@@ -152,7 +154,7 @@ impl Conductor {
             return Ok(true);
         }
         self.counted = Some((stored.revision, before.counting(&evidence)));
-        if self.must_settle(&before, &next) {
+        if self.must_settle(&before, &next, &evidence) {
             return Ok(true);
         }
         if next.differs_only_in_counts(&stored.rollout) && self.saved.elapsed() < SAVE_INTERVAL {
@@ -162,10 +164,12 @@ impl Conductor {
     }
 
     /// Whether the next stage has to wait until all instances can have reported to this leader.
-    fn must_settle(&self, before: &Rollout, next: &Rollout) -> bool {
+    fn must_settle(&self, before: &Rollout, next: &Rollout, evidence: &Evidence) -> bool {
         let continues = next.selects_more_than(before) || next.status == Status::Completed;
-        let is_new =
-            before.since_ms < self.leader_since_ms && self.leader_since.elapsed() < SETTLING_TIME;
+        // Healthy instances that have not reported again yet would excuse the loss of selected ones.
+        let is_incomplete = before.attendance.exceeds(evidence.instances.known);
+        let wait = if is_incomplete { MISSING_FOR } else { SETTLING_TIME };
+        let is_new = before.since_ms < self.leader_since_ms && self.leader_since.elapsed() < wait;
         let mut unheard = self.unheard.values();
         continues && (is_new || unheard.any(|since| since.elapsed() < SETTLING_TIME))
     }
@@ -190,7 +194,15 @@ impl Conductor {
             };
             self.reports.insert(instance.key, last);
         }
-        self.reports.retain(|_, last| last.known.elapsed() <= MISSING_FOR);
+
+        // An instance that ended before this stage must not be counted in it, and then be missed.
+        let stage_age = Duration::from_millis(unix_ms().saturating_sub(stored.rollout.since_ms));
+        let kept = if self.unheard.is_empty() {
+            MISSING_FOR.min(stage_age + ENDED_BEFORE)
+        } else {
+            MISSING_FOR
+        };
+        self.reports.retain(|_, last| known.duration_since(last.known) <= kept);
         Ok(())
     }
 

@@ -52,6 +52,7 @@ use crate::service::description::describe;
 use crate::service::flag_usage::effect::add_reassigned_users;
 use crate::service::object_pages;
 use crate::service::protections::broken_protections;
+use crate::service::rollout::aborts::Aborts;
 use crate::service::segment::difference::add_replaced_keys;
 use crate::service::shifts::add_on_call_changes;
 use crate::service_level::preview::measurements;
@@ -203,6 +204,7 @@ impl ChangeApi {
         let halts = self.pipeline.read(&system, &ReadHalts, Consistency::Serializable);
         let halts = halts.await?.content;
         let mut paused = self.paused_rollouts(ctx).await?;
+        let aborts = Aborts::read(&self.pipeline, ctx).await;
         let mut hashes = self.hashes(ctx, None).await;
         let changes = all.iter().map(|waiting| {
             let mut problems = problems.remove(&waiting.set.id).unwrap_or_default();
@@ -210,6 +212,7 @@ impl ChangeApi {
                 problems.push(MISSED.to_owned());
             }
             problems.extend(paused.remove(&waiting.set.id));
+            problems.extend(aborts.warning(waiting));
             let listed = wire::write_waiting_change(waiting);
             let hash = hashes.remove(&waiting.set.id).unwrap_or(listed.hash);
             v1::WaitingChange { hash, problems, ..listed }
@@ -308,6 +311,9 @@ impl ChangeService for ChangeApi {
         add_on_call_changes(&self.pipeline, &ctx, &planned, &mut answer).await?;
         answer.aborts_rollouts = self.overtaken_rollouts(&ctx, &planned).await?;
         answer.problems.extend(self.paused_rollouts(&ctx).await?.remove(&planned.set.id));
+        if let Some(waiting) = &planned.waiting {
+            answer.warnings.extend(Aborts::read(&self.pipeline, &ctx).await.warning(waiting));
+        }
         answer.problems.extend(broken_protections(&self.pipeline, &ctx, &planned).await?);
         answer.warnings.extend(Box::pin(measurements(&self.pipeline, &ctx, &planned)).await?);
         Ok(Response::new(answer))
@@ -379,7 +385,8 @@ impl ChangeService for ChangeApi {
         let mut ctx = self.pipeline.context(&request)?;
         let change = parse_id(&request.into_inner().id)?;
         let tenant = self.pipeline.tenant(&ctx).await?;
-        if let Ok(waiting) = read_waiting(&RowReader::of(&tenant.view()), &change) {
+        let waiting = read_waiting(&RowReader::of(&tenant.view()), &change);
+        if let Ok(waiting) = &waiting {
             ctx = ctx.for_change(&waiting.set);
             if waiting.set.not_before_ms != 0 {
                 // The clock of this member may be wrong. Too early is worse than too late.
@@ -388,7 +395,17 @@ impl ChangeService for ChangeApi {
         }
         let revision =
             self.write(ctx.clone(), ChangeOperation::Apply { change: change.clone() }).await?;
-        let description = describe(&self.pipeline, &ctx, Written::Applied(&change, &[])).await;
+
+        let mut description = describe(&self.pipeline, &ctx, Written::Applied(&change, &[])).await;
+        let aborts = Aborts::read(&self.pipeline, &ctx).await;
+        if let Some(warning) = waiting.ok().and_then(|waiting| aborts.warning(&waiting)) {
+            let hint = v1::EffectHint {
+                text: format!("the change is applied although {warning}"),
+                kind: "note".into(),
+                command: format!("meridian change revert {change}"),
+            };
+            description.get_or_insert_default().hints.insert(0, hint);
+        }
         Ok(Response::new(ApplyChangeResponse { revision, description }))
     }
 

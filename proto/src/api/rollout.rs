@@ -239,7 +239,7 @@ pub fn instances(
     unheard: Vec<String>,
 ) -> v1::RolloutInstances {
     v1::RolloutInstances {
-        selected: counts.selected,
+        selected: counts.selected + stored.rollout.attendance.without(counts.known).selected,
         applied: counts.applied,
         prepared: counts.prepared,
         rejected: counts.rejected,

@@ -141,11 +141,12 @@ impl Rollouts {
                 }
                 // Resuming does not need the permission to read the rollout.
                 let after = client.rollout(&name.change).await;
-                let is_at_gate = after.is_ok_and(|after| after.reason == "approval");
-                let state = if is_at_gate {
-                    "now waits for `meridian rollout approve`"
-                } else {
-                    "continues"
+                let state = match after {
+                    Ok(after) if after.reason == "approval" => {
+                        "now waits for `meridian rollout approve`"
+                    }
+                    Ok(after) if show::repeats_step(&after) => "continues; its step begins again",
+                    _ => "continues",
                 };
                 format!("the rollout of {} {state}", name.change)
             }

@@ -51,6 +51,12 @@ fn status(rollout: &Rollout) -> String {
     }
 }
 
+/// Whether the last transition has begun the time of the same step again.
+pub(super) fn repeats_step(rollout: &Rollout) -> bool {
+    let [.., before, last] = rollout.transitions.as_slice() else { return false };
+    before.step == last.step && last.unix_ms == rollout.since_unix_ms
+}
+
 /// How many instances use the new values.
 fn instances(rollout: &Rollout) -> Option<String> {
     let counts = rollout.instances.as_ref()?;

@@ -117,14 +117,20 @@ impl Run {
 
         let mut supervisor = Supervisor::new()?;
         supervisor.start(command)?;
-        let ended = if self.restart_on_change {
-            let restarter = Restarter { run: self, overrides: &overrides, sources, environment };
-            restarter.supervise(&mut supervisor).await
+        let (ended, sources) = if self.restart_on_change {
+            let mut restarter =
+                Restarter { run: self, overrides: &overrides, sources, environment };
+            (restarter.supervise(&mut supervisor).await, Some(restarter.sources))
         } else {
             drop(sources);
-            Ok(supervisor.wait().await)
+            (Ok(supervisor.wait().await), None)
         };
         let stopped = supervisor.stop(self.grace).await;
+
+        let has_failed = !matches!(ended, Ok(0)) && !supervisor.is_ending();
+        if let Some(sources) = sources.filter(|_| has_failed) {
+            sources.report_exit();
+        }
         send_last_reports(client).await;
         stopped.and(ended).map(ExitCode::from)
     }

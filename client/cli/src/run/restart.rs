@@ -30,7 +30,7 @@ pub(super) struct Restarter<'r> {
 
 impl Restarter<'_> {
     /// Returns the exit code of the command when it has ended for good.
-    pub(super) async fn supervise(mut self, supervisor: &mut Supervisor) -> Result<u8, Failure> {
+    pub(super) async fn supervise(&mut self, supervisor: &mut Supervisor) -> Result<u8, Failure> {
         self.sources.report_applied(&self.environment.numbers);
         loop {
             let changed = tokio::select! {

@@ -174,6 +174,16 @@ impl<'s> Sources<'s> {
         }
     }
 
+    /// Makes the failure of the command the last report of this process.
+    pub(super) fn report_exit(self) {
+        for (_, live) in self.documents {
+            // Rollouts recognise this place.
+            live.report(Usage::Failed, "command exited");
+            // Dropping the value would remove the report, as after a planned end.
+            std::mem::forget(live);
+        }
+    }
+
     pub(super) fn report_failed(&self) {
         for (_, live) in &self.documents {
             live.report(Usage::Failed, "");

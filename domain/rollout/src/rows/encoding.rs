@@ -5,6 +5,7 @@ use meridian_core::codec::{Encoding, Reader, Writer, big_endian};
 use meridian_core::encoding;
 
 use super::{DocumentPlace, StoredRollout, Transition};
+use crate::attendance::Attendance;
 use crate::audience::Audience;
 use crate::evidence::ErrorTest;
 use crate::plan::{Analysis, Gate, Plan, Source, Step};
@@ -14,8 +15,10 @@ encoding! {
     struct DocumentPlace { application, document, environment }
     struct Transition { at_ms, by, stage, status }
     struct Rollout {
-        plan, stage, status, since_ms, switch_ms, pinned, crashed, waits_for, test, requests, errors; name
+        plan, stage, status, since_ms, switch_ms, pinned, crashed, waits_for, test, requests, errors;
+        name, attendance
     }
+    struct Attendance { selected, others }
     struct Plan {
         steps, is_synchronised, bake_ms, deadline_ms, false_alarms as big_endian, requests_min, errors_min, analyses
     }
@@ -36,6 +39,9 @@ impl Encoding for StoredRollout {
         self.documents.write(row);
         self.rollout.write(row);
         self.transitions.write(row);
+        if self.rollout.attendance != Attendance::default() {
+            self.rollout.attendance.write(row);
+        }
     }
 
     fn read(row: &mut Reader<'_>) -> Option<Self> {
@@ -55,6 +61,10 @@ impl Encoding for StoredRollout {
             revision: 0,
         };
         stored.rollout.name = stored.change.as_str().into();
+        if !row.is_at_end() {
+            stored.rollout.attendance =
+                Attendance::read(row).filter(|it| *it != Attendance::default())?;
+        }
         Some(stored)
     }
 }
@@ -249,6 +259,15 @@ mod tests {
         let condition = Condition::read(&mut Reader::unversioned(frozen)).unwrap();
         assert_eq!(condition.delay_ms(), Some(300_000));
         assert_eq!(Condition::parse("< 1").unwrap().after("5m"), Ok(condition));
+    }
+
+    /// Rows of this format exist in clusters: the sample must never change.
+    #[test]
+    fn the_attendance_follows_the_transitions() {
+        let mut stored = stored();
+        stored.rollout.attendance = Attendance { selected: 3, others: 17 };
+        assert_eq!(hex(&stored.encode()), format!("{FROZEN}0311"));
+        assert_eq!(StoredRollout::decode(&stored.encode()), Ok(stored));
     }
 
     const FROZEN: &str = "01630303616e6e0102010473686f70066c696d697473010470726f6401640102657503613d3101017705020106073fe00000\

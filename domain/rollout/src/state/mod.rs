@@ -17,6 +17,7 @@ use std::collections::BTreeSet;
 use meridian_configuration::layer::Target;
 
 pub use self::reason::{AbortReason, PauseReason};
+use crate::attendance::Attendance;
 use crate::audience::Audience;
 use crate::evidence::{Cohort, ErrorTest, Evidence, Finding, Obstacle, PROOF_MS_MAX};
 use crate::plan::{Gate, Plan, Step};
@@ -81,6 +82,8 @@ pub struct Rollout {
     /// The requests of the audience and the errors of all instances in this stage.
     pub requests: u64,
     pub errors: u64,
+    /// The highest numbers of instances in this stage.
+    pub attendance: Attendance,
 }
 
 impl Rollout {
@@ -100,6 +103,7 @@ impl Rollout {
             test: ErrorTest::default(),
             requests: 0,
             errors: 0,
+            attendance: Attendance::default(),
         })
     }
 
@@ -162,15 +166,16 @@ impl Rollout {
         self.plan.is_synchronised && self.switch_ms == 0 && !self.has_ended()
     }
 
-    /// Whether another state differs only in the counts of requests and errors.
+    /// Whether another state differs only in counts that need not be stored at once.
     pub fn differs_only_in_counts(&self, other: &Self) -> bool {
         let with_other_counts = Self {
             test: other.test,
             requests: other.requests,
             errors: other.errors,
+            attendance: other.attendance,
             ..self.clone()
         };
-        with_other_counts == *other
+        with_other_counts == *other && !self.attendance.exceeds(other.attendance)
     }
 
     /// The same state with the requests and errors since the last observation. The next observation continues from it if
@@ -246,8 +251,11 @@ impl Rollout {
         }
     }
 
-    /// Adds the requests and errors since the last observation.
+    /// Adds the instances, requests and errors since the last observation.
     fn count(&mut self, evidence: &Evidence) {
+        if self.status == Status::Running {
+            self.attendance = self.attendance.highest(evidence.instances.known);
+        }
         if let Some(comparison) = &evidence.comparison {
             self.test.add(comparison);
         }
@@ -291,7 +299,8 @@ impl Rollout {
     /// Adds an instance if the share of the step is too small to select one.
     fn pin(&mut self, evidence: &Evidence) -> bool {
         let is_step = matches!(self.stage, Stage::Step(_));
-        if is_step && evidence.instances.selected == 0 && self.pinned.is_none() {
+        let is_empty = evidence.instances.selected == 0 && self.attendance.selected == 0;
+        if is_step && is_empty && self.pinned.is_none() {
             self.pinned.clone_from(&evidence.next_instance);
             return self.pinned.is_some();
         }
@@ -322,11 +331,14 @@ impl Rollout {
             return;
         }
         match self.missing(evidence) {
-            None => match self.gate() {
-                Gate::Open => self.enter_next_stage(now_ms),
-                Gate::Resume => self.status = Status::Paused(PauseReason::Confirmation),
-                Gate::Approval => self.status = Status::Paused(PauseReason::Approval),
-            },
+            None => {
+                self.waits_for = "".into();
+                match self.gate() {
+                    Gate::Open => self.enter_next_stage(now_ms),
+                    Gate::Resume => self.status = Status::Paused(PauseReason::Confirmation),
+                    Gate::Approval => self.status = Status::Paused(PauseReason::Approval),
+                }
+            }
             // The last reports of the step are under way.
             Some(_) if late_ms < LAST_REPORTS_MS && evidence.instances.waiting > 0 => {}
             Some(missing) => {
@@ -361,6 +373,8 @@ impl Rollout {
         // Without a running instance in the audience, nobody has tried the new values.
         if counts.selected == counts.lost {
             Some("no selected instance reports that it is running".into())
+        } else if self.attendance.has_dropped_to(counts.known) {
+            Some("selected instances have ended or disappeared during this step".into())
         } else if counts.applied + counts.lost < counts.selected {
             Some("not all selected instances use the new values".into())
         } else if counts.are_restarting() {
@@ -397,6 +411,7 @@ impl Rollout {
         self.since_ms = now_ms;
         self.waits_for = "".into();
         (self.requests, self.errors) = (0, 0);
+        self.attendance = Attendance::default();
     }
 
     /// Continues a paused rollout: with the next stage if a person had to decide about it, otherwise with the same one.

@@ -1,9 +1,11 @@
 //! The rollout service. [`crate::rollout`] advances the rollouts.
 
+pub mod aborts;
 pub mod reports;
 pub mod timeline;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use meridian_data_plane::service::Answer;
 use meridian_domain::config::layer::Target;
@@ -20,9 +22,12 @@ use meridian_domain::rollout::request::{
 };
 use meridian_domain::rollout::{RolloutRejection, Source, StoredRollout};
 use meridian_domain::text::excerpt;
+use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::request::RequestContext;
 use meridian_member::status::RequestError;
+use meridian_notifier::Client;
+use meridian_notifier::prometheus::{NoAnswer, query};
 use meridian_notifier::settings::{Kind, find};
 use meridian_proto::api::rollout as wire;
 use meridian_proto::api::v1::rollout_service_server::RolloutService;
@@ -34,6 +39,9 @@ use meridian_proto::api::v1::{
     StartRolloutResponse,
 };
 use tonic::{Request, Response};
+
+/// How long a start waits for Prometheus to check the queries.
+const QUERY_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub struct Rollouts {
     pipeline: Arc<Pipeline>,
@@ -128,6 +136,28 @@ impl Rollouts {
         Ok(())
     }
 
+    /// Rejects a query that Prometheus cannot parse. Other failures can end during the rollout.
+    async fn check_queries(&self, tenant: &str, plan: &Plan) -> Result<(), RequestError> {
+        let client = &Client::new(QUERY_CHECK_TIMEOUT);
+        let checks = plan.analyses.iter().map(|analysis| async move {
+            let Source::Prometheus { endpoint, query: text, .. } = &analysis.source else {
+                return None;
+            };
+            let endpoint = find(&self.pipeline.settings.endpoints, tenant, endpoint)?;
+            let at_ms = unix_ms().saturating_sub(analysis.lag_ms());
+            match query(client, endpoint, text, at_ms).await {
+                Err(NoAnswer::Refused { status: 400, text }) => {
+                    Some(format!("the query of the analysis {}: {text}", analysis.name))
+                }
+                _ => None,
+            }
+        });
+        match futures::future::join_all(checks).await.into_iter().flatten().next() {
+            Some(what) => Err(RolloutRejection::Invalid { what }.into()),
+            None => Ok(()),
+        }
+    }
+
     /// The number of instances that use the new values. The caller may see the rollout.
     async fn count_instances(
         &self,
@@ -152,8 +182,9 @@ impl Rollouts {
         match observation.await {
             Ok(answer) => {
                 let observation = answer.content;
-                let counts =
+                let mut counts =
                     wire::instances(&observation.stored, &observation.instances, found.unheard);
+                counts.crashed.extend(observation.exited.into_iter().map(String::from));
                 Ok(Some(counts))
             }
             // It has ended meanwhile.
@@ -181,6 +212,7 @@ impl RolloutService for Rollouts {
         let action = meridian_domain::access::Action::Write(&intent);
         self.pipeline.permit(&ctx, &tenant, action).await?;
         self.check_endpoints(ctx.tenant.as_str(), &start)?;
+        self.check_queries(ctx.tenant.as_str(), &start.plan).await?;
         let written = self.pipeline.write(&ctx, intent).await?;
         let revision = written.revision;
         Ok(Response::new(StartRolloutResponse { revision }))

@@ -1,0 +1,29 @@
+//! Warnings about waiting changes whose rollout was aborted. Such a change keeps its approvals, so
+//! it would otherwise look ready to be applied.
+
+use meridian_domain::change::WaitingChange;
+use meridian_domain::rollout::request::ListRollouts;
+use meridian_domain::rollout::{Status, StoredRollout};
+use meridian_member::pipeline::{Consistency, Pipeline};
+use meridian_member::request::RequestContext;
+
+/// The rollouts of a tenant; for each change, the latest one is first.
+pub struct Aborts(Vec<StoredRollout>);
+
+impl Aborts {
+    /// A warning must not make its request fail, so errors give an empty list.
+    pub async fn read(pipeline: &Pipeline, ctx: &RequestContext) -> Self {
+        let system = pipeline.system_context(ctx.tenant.clone());
+        let list = ListRollouts { with_ended: true, at: 0 };
+        let found = pipeline.read(&system, &list, Consistency::Serializable).await;
+        Self(found.map(|found| found.content).unwrap_or_default())
+    }
+
+    pub fn warning(&self, waiting: &WaitingChange) -> Option<String> {
+        let last = self.0.iter().find(|stored| stored.change == waiting.set.id)?;
+        let Status::Aborted(reason) = &last.rollout.status else { return None };
+        // A later proposal with the same name is another change.
+        (waiting.at_ms <= last.ended_ms)
+            .then(|| format!("its rollout was aborted: {}", reason.explanation()))
+    }
+}
