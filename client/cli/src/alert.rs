@@ -245,6 +245,13 @@ fn alert_json(alert: &Alert) -> Value {
     })
 }
 
+fn state(alert: &Alert) -> String {
+    match alert.annotations.get("inhibited_by") {
+        Some(cause) => format!("{} (inhibited by {cause})", alert.state),
+        None => alert.state.clone(),
+    }
+}
+
 fn summary(alert: &Alert) -> &str {
     alert.annotations.get("summary").map_or("", String::as_str)
 }
@@ -255,11 +262,11 @@ fn show_alerts(out: &mut Out, found: &AlertList) -> Result<(), Failure> {
     let lines = found
         .alerts
         .iter()
-        .map(|alert| plain(&format!("{}, {}, {}", alert.id, alert.name, alert.state)));
+        .map(|alert| plain(&format!("{}, {}, {}", alert.id, alert.name, state(alert))));
     let rows = found.alerts.iter().map(|alert| {
         vec![
             short(&alert.id),
-            alert.state.clone(),
+            state(alert),
             alert.severity.clone(),
             alert.name.clone(),
             place(&alert.application, &alert.environment),
@@ -296,7 +303,7 @@ fn show_alert(out: &mut Out, found: &AlertDetails) -> Result<(), Failure> {
         let lines = [
             ("id", alert.id.clone()),
             ("name", alert.name.clone()),
-            ("state", alert.state.clone()),
+            ("state", state(alert)),
             ("application", place(&alert.application, &alert.environment)),
             ("labels", pairs(&alert.labels)),
             ("value", alert.value.clone()),

@@ -156,7 +156,14 @@ impl Verb {
             }
             Self::Show { run } => {
                 let request = api::GetRunRequest { number: *run };
-                show(out, &client.run_get(request).await?.run.unwrap_or_default())?;
+                let run = client.run_get(request).await?.run.unwrap_or_default();
+                show(out, &run)?;
+                if run.state == "running"
+                    && let Ok(halts) = client.halts(api::GetHaltsRequest {}).await
+                    && (halts.cluster.is_some() || halts.tenant.is_some())
+                {
+                    eprintln!("meridian: automation is halted; steps wait for `meridian resume`");
+                }
             }
             Self::Approve { step } => step.confirm("approve", client, out).await?,
             Self::Done { step } => step.confirm("done", client, out).await?,

@@ -43,6 +43,7 @@ use meridian_core::view::View;
 use crate::halt::{self, Scope};
 use crate::request::{ReadIncident, StoredIncident};
 use crate::run::request::all_at;
+use crate::run::{Run, Work};
 
 /// How long before the start of the incident the timeline begins: the cause is often a change.
 pub const BEFORE_MS: u64 = HOUR_MS;
@@ -242,7 +243,11 @@ fn changes(
         let sentences = visible.describe().sentences(NAMED_MAX);
         let effect =
             if sentences.is_empty() { "nothing changed".into() } else { sentences.join("; ") };
-        let text = format!("{change}: {effect}{reason}");
+        let bypassed = match record.bypassed.as_slice() {
+            [] => String::new(),
+            rules => format!("; bypassed {}", rules.join(", ")),
+        };
+        let text = format!("{change}: {effect}{reason}{bypassed}");
         events.push(Event {
             revision: row.mod_revision,
             ..Event::new(EventSource::Change, at_ms, &record.author, text)
@@ -279,6 +284,7 @@ fn runs(view: &dyn View, incident: &StoredIncident) -> Result<Vec<Event>, Reject
             let text = format!("started {name}");
             events.push(Event::new(EventSource::Run, run.started_ms, &run.author, text));
         }
+        events.extend(decisions(run, &name));
         for step in run.steps.iter().filter(|step| step.state.ended_ms > 0) {
             let state = &step.state;
             let text = match &*state.note {
@@ -293,6 +299,34 @@ fn runs(view: &dyn View, incident: &StoredIncident) -> Result<Vec<Event>, Reject
         }
     }
     Ok(events)
+}
+
+/// The use of break-glass, the approvals and the stop of a run. Rows have no times for the last two,
+/// so they get the time at which they took effect.
+fn decisions(run: &Run, name: &str) -> Vec<Event> {
+    let event = |at_ms, by: &str, text: String| {
+        Event::new(EventSource::Run, at_ms, by, format!("{name}: {text}"))
+    };
+    let emergency = run.steps.iter().find_map(|step| match &step.work {
+        Work::Change(set) if set.break_glass => Some(format!("break-glass ({})", set.reason)),
+        _ => None,
+    });
+    let mut events = Vec::from_iter(emergency.map(|text| event(run.started_ms, &run.author, text)));
+
+    let times = run.steps.iter().map(|step| step.state.began_ms.max(step.state.ended_ms));
+    let latest_ms = times.fold(run.started_ms.max(run.ended_ms), u64::max);
+    for step in &run.steps {
+        let at_ms = if step.state.began_ms > 0 { step.state.began_ms } else { latest_ms };
+        for approver in &step.state.approved_by {
+            events.push(event(at_ms, approver, format!("{} approved", step.id)));
+        }
+    }
+
+    if !run.stopped.is_empty() {
+        let text = format!("stopped ({})", run.stopped.trim_end_matches(": "));
+        events.push(event(latest_ms, Principal::System.name(), text));
+    }
+    events
 }
 
 impl Timeline {

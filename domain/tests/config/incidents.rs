@@ -429,6 +429,28 @@ fn an_experiment_does_not_start_while_the_system_is_not_steady() {
 }
 
 #[test]
+fn a_query_judges_only_samples_from_after_the_change() {
+    for (query, wait_ms) in [("up", 30_000), ("rate(a[1m]) > rate(a[1d])", 90_000)] {
+        for (answer, expected, timeout_ms) in
+            [(Answer::Result, Phase::Done, 0), (Answer::NoResult, Phase::Failed, 3_000)]
+        {
+            let text = r#"{"procedures":[{"id":"p","steps":[
+                {"id":"a","changes":[{"application":"shop","document":"limits","path":"/max","value":5}]},
+                {"id":"b","query":"QUERY","timeout":"3s"}]}]}"#;
+            let mut fixture =
+                ConfigFixture::with_document("recovery", &text.replace("QUERY", query));
+            fixture.start(Kind::Runbook, "recovery", "p").unwrap();
+            fixture.lead(answer);
+            fixture.lead(answer);
+
+            let steps = fixture.stored_run().run.steps;
+            let after_ms = steps[1].state.ended_ms - steps[0].state.ended_ms;
+            assert_eq!((steps[1].state.phase, after_ms), (expected, wait_ms + timeout_ms));
+        }
+    }
+}
+
+#[test]
 fn a_step_waits_for_people_and_a_rollback_restores_what_was_there() {
     let text = r#"{"procedures":[{"id":"p","steps":[
         {"id":"change","approval":true,

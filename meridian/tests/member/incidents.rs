@@ -175,6 +175,10 @@ async fn the_leader_executes_runbooks_and_ends_faults_at_once() {
         if cause == "halt" {
             let reason = json!({"cluster": true, "reason": "it is over"});
             api.send("POST /v1/halt/resume", &reason).await;
+            // The last check would wait for new samples.
+            api.until(number, |run| state(run, "after") == "active").await;
+            let done = json!({"step": "after", "confirmation": "done"});
+            api.send("POST /v1/runs/2/confirm", &done).await;
             api.until(number, |run| run["state"] == "stopped").await;
         }
     }

@@ -24,6 +24,7 @@ mod forecast;
 mod metrics;
 mod ownership;
 mod rollout;
+mod run;
 mod service_level;
 mod signal;
 mod tenant;

@@ -37,7 +37,7 @@ use meridian_proto::api::v1::MemberOverview;
 use prometheus::proto::MetricFamily;
 
 use super::evaluation::UNANSWERED;
-use super::{Shared, budget, control, drift, forecast, ownership, rollout, service_level};
+use super::{Shared, budget, control, drift, forecast, ownership, rollout, run, service_level};
 use crate::background::growth;
 use crate::service::cluster::LocalStatus;
 use crate::service::overview;
@@ -64,6 +64,7 @@ const DRIFT: Id = Id(*b"drift...........");
 const FORECASTS: Id = Id(*b"forecasts.......");
 const OWNERS: Id = Id(*b"owners..........");
 const ROLLOUTS: Id = Id(*b"rollouts........");
+const RUNS: Id = Id(*b"runs............");
 const SERVICE_LEVELS: Id = Id(*b"service-levels..");
 const MEASUREMENTS: Id = Id(*b"measurements....");
 
@@ -224,6 +225,7 @@ impl Signals {
             FORECASTS,
             OWNERS,
             ROLLOUTS,
+            RUNS,
             SERVICE_LEVELS,
             MEASUREMENTS,
             UNANSWERED,
@@ -310,6 +312,13 @@ pub async fn watch(shared: Arc<Shared>, status: Arc<LocalStatus>) {
                     Some(vec![])
                 };
                 observations.extend(forecasts.map(|found| observation(FORECASTS, 0, found)));
+                let runs = if is_configured {
+                    run::conditions(&shared.pipeline, &name, now_ms).await
+                } else {
+                    Some(vec![])
+                };
+                observations.extend(runs.map(|found| observation(RUNS, 0, found)));
+
                 let (rollouts, levels) = if is_configured {
                     let rollouts = rollout::conditions(&shared.pipeline, &name, now_ms).await;
                     (rollouts, service_level::conditions(&shared.pipeline, &name).await)

@@ -51,8 +51,6 @@ const STEPS_MAX: usize = 32;
 const REPEAT_PAUSE: Duration = Duration::from_secs(2);
 /// The time limit of a request to an endpoint.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-/// Prometheus needs some time until it has stored the newest samples.
-const QUERY_DELAY_MS: u64 = 15 * 1_000;
 
 /// A run, as a key.
 type Name = (TenantName, u32);
@@ -289,7 +287,7 @@ impl Leader {
         let sources = endpoints.filter(|endpoint| endpoint.kind == Kind::Prometheus);
         // The permission to start the run was for the default one.
         let source = sources.min_by_key(|endpoint| endpoint.name != DEFAULT_ENDPOINT);
-        let at_ms = unix_ms().saturating_sub(QUERY_DELAY_MS);
+        let at_ms = unix_ms();
         let answers = conditions.iter().map(|condition| async move {
             let Some(source) = source else {
                 return Answer::Unknown;

@@ -4,10 +4,14 @@ use std::sync::Arc;
 
 use meridian_data_plane::service::Answer;
 use meridian_domain::config::query::DryRun;
+use meridian_domain::incident::request::ReadIncident;
 use meridian_domain::incident::run::request::{
-    ConfirmStep, ListRuns, ReadProcedures, ReadRun, StartRun, StopRun,
+    ConfirmStep, ListRuns, ReadProcedures, ReadRun, StartRun, StopRun, StoredRun,
 };
+use meridian_domain::incident::run::{Kind, Work};
 use meridian_member::pipeline::{Consistency, Pipeline};
+use meridian_member::request::RequestContext;
+use meridian_member::status::RequestError;
 use meridian_proto::api::v1::run_service_server::RunService;
 use meridian_proto::api::v1::{
     ConfirmStepRequest, ConfirmStepResponse, GetRunRequest, GetRunResponse, ListProceduresRequest,
@@ -17,6 +21,9 @@ use meridian_proto::api::v1::{
 use meridian_proto::api::{change, incident, run as wire};
 use tonic::{Request, Response};
 
+/// The maximum number of changes of a run that its start plans.
+const PLANNED_MAX: usize = 10;
+
 pub struct Runs {
     pipeline: Arc<Pipeline>,
 }
@@ -24,6 +31,25 @@ pub struct Runs {
 impl Runs {
     pub fn new(pipeline: Arc<Pipeline>) -> Self {
         Self { pipeline }
+    }
+
+    /// The notes in the plans of a run's changes, for example that an environment hides a value.
+    async fn notes(&self, ctx: &RequestContext, stored: &StoredRun) -> Vec<String> {
+        let mut notes = vec![];
+        let steps = stored.run.steps.iter().filter(|step| matches!(step.work, Work::Change(_)));
+        for step in steps.take(PLANNED_MAX).collect::<Vec<_>>() {
+            // A change can depend on earlier steps, so only its execution decides about errors.
+            let Ok(set) = stored.planned_change(&step.id) else { continue };
+            let Ok(plan) =
+                self.pipeline.read(ctx, &DryRun { set }, Consistency::Serializable).await
+            else {
+                continue;
+            };
+            let hints = plan.content.description.hints.into_iter();
+            let hints = hints.filter(|hint| hint.kind.name() == "note");
+            notes.extend(hints.map(|hint| format!("step {}: {}", step.id, hint.text)));
+        }
+        notes
     }
 }
 
@@ -47,7 +73,19 @@ impl RunService for Runs {
         let ctx = self.pipeline.context(&request)?;
         let message = request.into_inner();
         let kind = wire::kind(&message.kind)?;
-        let source = incident::source(&message.document, &message.environment)?;
+        let mut source = incident::source(&message.document, &message.environment)?;
+        let system = self.pipeline.system_context(ctx.tenant.clone());
+        // A repair belongs to the environment of its incident. A fault needs an explicit one.
+        if kind == Kind::Runbook && message.incident > 0 && source.environment.is_none() {
+            let read = ReadIncident { number: message.incident, at: 0 };
+            match self.pipeline.read(&system, &read, Consistency::Linearizable).await {
+                Ok(found) => source.environment = found.content.incident.environment,
+                // The write reports a missing incident, after it has checked the permissions.
+                Err(RequestError::Rejection(_)) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+
         // Whoever may start it may read its document.
         let document = ReadProcedures { kind, source: source.clone() };
         let start = StartRun {
@@ -57,12 +95,13 @@ impl RunService for Runs {
             incident: (message.incident > 0).then_some(message.incident),
         };
         let started = self.pipeline.write_answered(&ctx, start).await?;
-        let ctx = self.pipeline.system_context(ctx.tenant);
-        let found = self.pipeline.read(&ctx, &document, Consistency::Serializable).await;
+
+        let notes = self.notes(&ctx, &started.content).await;
+        let found = self.pipeline.read(&system, &document, Consistency::Serializable).await;
         let problems = found.map(|found| found.content.problems).unwrap_or_default();
         Ok(Response::new(StartRunResponse {
             run: Some(wire::run(&started.content)),
-            problems: problems.iter().map(ToString::to_string).collect(),
+            problems: problems.iter().map(ToString::to_string).chain(notes).collect(),
             revision: started.revision,
         }))
     }

@@ -19,7 +19,7 @@ use crate::label::{CRITICAL, Id, SEVERITY};
 use crate::notification::Notification;
 use crate::rejection::AlertRejection;
 use crate::silence::Silence;
-use crate::step::stored_turns;
+use crate::step::{Suppression, stored_turns};
 use crate::table::{Table, Tables};
 
 /// The shortest beginning of an id.
@@ -42,10 +42,24 @@ pub struct ListedAlert {
 }
 
 impl ListedAlert {
-    fn new(id: Id, alert: &Alert, tables: &Tables, now_ms: u64) -> Self {
+    fn new(
+        id: Id,
+        alert: &Alert,
+        tables: &Tables,
+        suppression: &Suppression<'_>,
+        now_ms: u64,
+    ) -> Self {
+        // Clients know a fixed set of states, but show every annotation.
+        let mut shown = alert.clone();
+        if alert.is_firing()
+            && let Some(cause) = suppression.inhibitor(alert)
+        {
+            let name = cause.get("alertname").map_or("another alert", |name| &**name);
+            shown.annotations.insert("inhibited_by".into(), name.into());
+        }
         Self {
             id,
-            alert: alert.clone(),
+            alert: shown,
             silence: tables.silence_of(alert, now_ms),
             is_acknowledged: alert.is_acknowledged(now_ms),
         }
@@ -209,12 +223,14 @@ impl Read for ListAlerts {
             let only = self.application.as_deref();
             only.is_none_or(|only| only == application) && sees(call.principal, application)
         };
+        let documents = documents(call.view, &tables)?;
+        let suppression = Suppression::new(&tables, &documents, call.now_ms);
         let alerts = tables.alerts.iter();
         let alerts = alerts.filter(|(_, alert)| is_wanted(&alert.scope.application));
-        let alerts = alerts.map(|(id, alert)| ListedAlert::new(id, alert, &tables, call.now_ms));
+        let alerts = alerts
+            .map(|(id, alert)| ListedAlert::new(id, alert, &tables, &suppression, call.now_ms));
         let mut alerts: Vec<ListedAlert> = alerts.collect();
         alerts.sort_by_cached_key(ListedAlert::urgency);
-        let documents = documents(call.view, &tables)?;
         let unnotified = unnotified(&tables, &documents);
         let mut unusable = documents.unusable_credentials(call.view, call.now_ms);
         unusable.extend(documents.notices());
@@ -242,7 +258,8 @@ impl Read for ShowAlert {
             let id = self.id.chars().take(32).collect();
             return Err(AlertRejection::NotFound { what: "alert", id }.into());
         }
-        let documents = Documents::read(call.view, [alert.scope.clone()])?;
+        let documents = documents(call.view, &tables)?;
+        let suppression = Suppression::new(&tables, &documents, call.now_ms);
         let channels = documents.channels(&alert.scope);
         let receivers = channels.into_iter().flat_map(|channels| {
             let found = channels.receivers_of(&alert.labels, call.now_ms);
@@ -258,7 +275,7 @@ impl Read for ShowAlert {
         Ok(AlertDetails {
             undelivered: undelivered.collect(),
             receivers: receivers.into_iter().collect(),
-            alert: ListedAlert::new(id, alert, &tables, call.now_ms),
+            alert: ListedAlert::new(id, alert, &tables, &suppression, call.now_ms),
         })
     }
 

@@ -24,6 +24,7 @@ pub use self::escalate::escalate;
 pub use self::incident::{IncidentEvent, follow_incident};
 pub use self::notify::{WAITING_MAX, complete, notify};
 pub use self::observe::{ALERTS_MAX, Observation, annotate, observations, observe};
+pub(crate) use self::suppression::Suppression;
 pub use self::tidy::tidy;
 pub use self::turns::keep_turns;
 pub(crate) use self::turns::stored as stored_turns;

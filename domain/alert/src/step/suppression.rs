@@ -9,7 +9,7 @@ use crate::documents::{Documents, Scope};
 use crate::label::LabelSet;
 use crate::table::Tables;
 
-pub(super) struct Suppression<'t> {
+pub(crate) struct Suppression<'t> {
     tables: &'t Tables,
     documents: &'t Documents,
     now_ms: u64,
@@ -23,19 +23,22 @@ impl<'t> Suppression<'t> {
     }
 
     pub fn applies_to(&self, alert: &Alert) -> bool {
-        self.tables.silence_of(alert, self.now_ms).is_some() || self.is_inhibited(alert)
+        self.tables.silence_of(alert, self.now_ms).is_some() || self.inhibitor(alert).is_some()
     }
 
-    fn is_inhibited(&self, alert: &Alert) -> bool {
-        self.documents.channels(&alert.scope).is_some_and(|channels| {
-            let explaining = self.explaining.get_or_init(|| self.explaining());
-            let own = explaining.get(&alert.scope).into_iter();
-            // Alerts of other programs often have the environment only in some of their labels.
-            let everywhere = Scope { environment: "".into(), ..alert.scope.clone() };
-            let shared = explaining.get(&everywhere).filter(|_| everywhere != alert.scope);
-            let others: Vec<&LabelSet> = own.chain(shared).flatten().copied().collect();
-            channels.is_inhibited(&alert.labels, &others)
-        })
+    /// The labels of a firing alert that explains this one.
+    pub fn inhibitor(&self, alert: &Alert) -> Option<&'t LabelSet> {
+        let channels = self.documents.channels(&alert.scope)?;
+        let explaining = self.explaining.get_or_init(|| self.explaining());
+        let own = explaining.get(&alert.scope).into_iter();
+        // Alerts of other programs often have the environment only in some of their labels.
+        let everywhere = Scope { environment: "".into(), ..alert.scope.clone() };
+        let shared = explaining.get(&everywhere).filter(|_| everywhere != alert.scope);
+        let others: Vec<&LabelSet> = own.chain(shared).flatten().copied().collect();
+        if !channels.is_inhibited(&alert.labels, &others) {
+            return None;
+        }
+        others.into_iter().find(|other| channels.is_inhibited(&alert.labels, &[other]))
     }
 
     fn explaining(&self) -> BTreeMap<&'t Scope, Vec<&'t LabelSet>> {

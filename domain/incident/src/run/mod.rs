@@ -26,6 +26,7 @@ pub mod names;
 mod next;
 pub mod request;
 pub mod runbook;
+mod samples;
 mod state;
 mod transition;
 

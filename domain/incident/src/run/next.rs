@@ -115,7 +115,7 @@ pub fn judge(at: u32, step: &Step, answers: &[Answer], now_ms: u64) -> Option<Tr
     };
     let why = shortened(&why);
     let has_failed = if *hold_ms == 0 {
-        now_ms >= state.began_ms.saturating_add(step.timeout_ms)
+        now_ms >= state.began_ms.max(state.next_ms).saturating_add(step.timeout_ms)
     } else {
         now_ms >= fails_ms
     };

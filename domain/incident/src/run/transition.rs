@@ -3,8 +3,10 @@
 use meridian_configuration::change::set::{ChangeSet, Edit, Scope};
 use meridian_core::rejection::Rejection;
 use meridian_core::text::first_bytes;
+use meridian_core::time::rfc3339;
 
 use crate::run::names::change_of;
+use crate::run::samples::fresh_from_ms;
 use crate::run::state::{OnFailure, Phase, Run, Step, StepState, TRIES_UNLIMITED, Work};
 
 /// The first and the longest pause after a failure.
@@ -12,6 +14,8 @@ const PAUSE_MS_MIN: u64 = 1_000;
 const PAUSE_MS_MAX: u64 = 30 * 1_000;
 /// How often the leader tries to revert a change. Later attempts would find the same conflict.
 const REVERTS_MAX: u32 = 10;
+/// The same in a rollback, in which the reverts of earlier changes wait meanwhile.
+const ROLLBACK_RETRIES: u32 = 1;
 /// The longest note of the leader, in bytes.
 const NOTE_BYTES_MAX: usize = 400;
 
@@ -169,6 +173,7 @@ impl Run {
             Transition::Failed { step, why } => return self.fail(*step, why, now_ms),
             _ => {}
         }
+        let fresh_ms = transition.step().and_then(|step| fresh_from_ms(self, step));
         let Some(state) = transition.step().and_then(|step| self.state(step)) else {
             return;
         };
@@ -176,6 +181,11 @@ impl Run {
             Transition::Begin { .. } => {
                 state.phase = Phase::Active;
                 state.began_ms = now_ms;
+                if let Some(fresh_ms) = fresh_ms.filter(|ms| *ms > now_ms) {
+                    let until = rfc3339(fresh_ms);
+                    state.next_ms = fresh_ms;
+                    state.note = format!("it waits for new samples until {until}").into();
+                }
             }
             Transition::Skip { .. } => state.phase = Phase::Skipped,
             Transition::Propose { .. } => state.is_proposed = true,
@@ -281,7 +291,9 @@ impl Run {
         let changed = steps.filter(|(_, step)| {
             matches!(step.work, Work::Change(_)) && step.state.phase == Phase::Done
         });
-        let reverts: Vec<Step> = changed.map(|(at, step)| revert(&step.id, at as u32)).collect();
+        let reverts: Vec<Step> = changed
+            .map(|(at, step)| Step { retries: ROLLBACK_RETRIES, ..revert(&step.id, at as u32) })
+            .collect();
         self.steps.extend(reverts.into_iter().rev());
     }
 }

@@ -171,6 +171,58 @@ fn files_follow_documents_and_a_template_that_fails_keeps_the_old_one() {
 }
 
 #[test]
+fn a_command_that_fails_with_new_values_stops_their_rollout() {
+    let member = shop();
+    let mut command = member.command();
+    command.args("run shop/limits --env prod --instance web-1 --restart-on-change --".split(' '));
+    command.args(["sh", "-c", "test $RATE != 13 && exec sleep 600"]);
+    let _run = Running(command.spawn().unwrap());
+    let instances = || member.run_ok("instances list shop");
+    wait_until("the command runs", || instances().contains("current"));
+
+    member.run_ok("change create bad --set shop/limits@environment/prod#/rate=13");
+    member.run_ok("rollout start bad --step 100%:10m");
+    wait_until("the rollout names the instance", || {
+        let shown = member.run_ok("rollout show bad");
+        shown.contains("paused (crash)") && shown.contains("web-1")
+    });
+    assert!(instances().contains("failed"));
+
+    member.run_ok("rollout abort bad");
+    for line in ["change list", "change plan bad", "change apply bad"] {
+        let shown = member.run_ok(&format!("{line} -o json"));
+        assert!(shown.contains("its rollout was aborted"), "{line}: {shown}");
+    }
+}
+
+#[test]
+fn a_runbook_repairs_the_environment_of_its_incident_and_reverts_all_that_it_can() {
+    let member = shop();
+    let runbook = r#"{"procedures": [{"id": "p", "steps": [
+        {"id": "a", "approval": true,
+         "changes": [{"application": "shop", "document": "limits", "path": "/first", "value": 1}]},
+        {"id": "b",
+         "changes": [{"application": "shop", "document": "limits", "path": "/second", "value": 2}]},
+        {"id": "c", "onFailure": "rollback"}]}]}"#;
+    member.set("shop/recovery", "prod", runbook);
+    member.run_ok("incident open slow --severity 2 --env prod");
+    member.run_ok("runbook start shop/recovery p --incident 1 --break-glass -m urgent --as ann");
+    member.run_ok("runbook approve 1 a --as bob");
+    let limits = || member.run_ok("config get shop/limits --env prod");
+    wait_until("both changes are applied", || limits().contains("second"));
+
+    member.run_ok("config set shop/limits /second 77 --env prod");
+    wait_until("the last step fails", || member.run("runbook failed 1 c").0);
+    wait_until("the first change is reverted", || !limits().contains("first"));
+    assert!(limits().contains("77"));
+
+    let timeline = member.run_ok("incident timeline 1 -o json");
+    for part in ["break-glass (urgent)", "a approved", "bob", "revert-b failed", "stopped (the"] {
+        assert!(timeline.contains(part), "{part}: {timeline}");
+    }
+}
+
+#[test]
 fn a_reload_that_fails_with_new_values_aborts_their_rollout() {
     let member = shop();
     let (plan, file) =
