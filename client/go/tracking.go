@@ -98,8 +98,9 @@ func (t *tracking) sendWithProgress(ctx context.Context, afterBatch func()) erro
 		}
 		call := jsonRequest(http.MethodPost, t.config.ofrepPath("track"), map[string]any{"events": events[:count]})
 		call.expects = "counted"
-		if _, err := t.config.client.members.do(ctx, call); err == nil {
+		if answer, err := t.config.client.members.do(ctx, call); err == nil {
 			t.isWarned.Store(false)
+			t.logInvalid(answer.body)
 		} else if asError(err).isLasting() {
 			t.warn(err.Error())
 		} else {
@@ -124,6 +125,16 @@ func (t *tracking) close(ctx context.Context, afterBatch func()) {
 		lost := len(t.waiting)
 		t.mu.Unlock()
 		t.logLoss(lost, "no member has answered before Close ended; call Flush earlier")
+	}
+}
+
+func (t *tracking) logInvalid(body []byte) {
+	var outcomes struct {
+		Invalid      int    `json:"invalid"`
+		ErrorDetails string `json:"errorDetails"`
+	}
+	if json.Unmarshal(body, &outcomes) == nil {
+		t.logLoss(outcomes.Invalid, outcomes.ErrorDetails)
 	}
 }
 

@@ -73,6 +73,9 @@ def flush(run: Run) -> None:
     adapter = run.adapter(relay.url)
     evaluate(run, adapter)
     sell(run, adapter, "first")
+    # An invalid value must not affect the rest of its batch.
+    place = {"application": run.application, "environment": "prod"}
+    adapter.do("track", **place, flag="basket", name="purchase", amount=2e12, users=["first-0"])
     adapter.do("flush")
 
     if run.is_thorough:

@@ -42,6 +42,8 @@ const SENDERS_MAX: usize = 8;
 const BACKLOG_INTERVAL: Duration = Duration::from_millis(100);
 /// The maximum size of an event, in bytes.
 const EVENT_BYTES_MAX: usize = 64 * 1024;
+/// The greatest magnitude of a value that members count.
+const VALUE_MAX: f64 = 1e12;
 /// How long events wait for others.
 const LINGER: Duration = Duration::from_secs(1);
 /// The maximum number of exposures that are remembered, and for how long. An experiment that starts later gets the next one.
@@ -387,13 +389,26 @@ impl Delivery {
         self.unconfirmed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// The response does not distinguish these events from those without an experiment.
+    fn note_invalid(&self, events: &[TrackedEvent]) {
+        let values = events.iter().filter_map(|event| event.value);
+        let count = values.filter(|value| !(-VALUE_MAX..=VALUE_MAX).contains(value)).count() as u64;
+        if count > 0 {
+            tracing::warn!(count, "events were rejected: a value must be between -1e12 and 1e12");
+            self.dropped.fetch_add(count, Ordering::Relaxed);
+        }
+    }
+
     /// Sends a batch until a member has counted it.
     async fn deliver(self: Arc<Self>, sender: Sender, request: TrackEventsRequest) -> Sender {
         let count = request.events.len() as u64;
         let (mut pause, longest) = RETRY_PAUSE;
         loop {
             match self.client.track_events(request.clone()).await {
-                Ok(_) => break,
+                Ok(_) => {
+                    self.note_invalid(&request.events);
+                    break;
+                }
                 Err(error) if error.is_retryable() => {
                     tracing::debug!(%error, "events wait to be counted");
                     tokio::time::sleep(pause).await;

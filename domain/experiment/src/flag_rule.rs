@@ -163,6 +163,15 @@ impl<'a> FlagRule<'a> {
         xxh3_64(json!([seed, self.flag.hashing.unwrap_or_default(), bounds]).to_string().as_bytes())
     }
 
+    /// The hash of the values of the variants that take part. It is stored, so it must not change.
+    pub fn values(&self, experiment: &Experiment) -> u64 {
+        let values: Vec<_> =
+            experiment.arms.iter().map(|arm| self.flag.variants.get(&*arm.variant)).collect();
+        let mut values = json!(values);
+        values.sort_all_objects();
+        xxh3_64(values.to_string().as_bytes())
+    }
+
     /// The reasons why users who meet the rule's condition get no variant from it.
     pub fn obstacles(&self) -> Vec<Warning> {
         let Some(rule) = self.rule() else { return vec![] };

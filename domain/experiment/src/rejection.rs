@@ -33,6 +33,7 @@ rejections! {
                 "running" => "stop it first",
                 "a draft" => "start it first",
                 "superseded" => "a later experiment has decided its rule; --keep-rule only records the decision",
+                "decided" => "`meridian flag rule` changes what its rule serves; to measure again, give the rule a split and create another experiment",
                 _ => "create another experiment to measure again",
             });
         #[error("meridian: the experiment {name} has no variant {variant:?}")]

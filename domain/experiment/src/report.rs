@@ -110,6 +110,9 @@ impl Report {
         if report.mismatch_p_value.is_some_and(|p_value| p_value < mismatch::ALARM) {
             report.warnings.insert(0, Warning::Shares);
         }
+        for (at, metric) in experiment.definition.metrics.iter().enumerate() {
+            report.warnings.extend(metric_warnings(experiment, sums, at, metric));
+        }
         report.correct(experiment);
 
         // Guardrails act despite all other warnings, but must not undo somebody's change of the split.
@@ -226,6 +229,52 @@ fn sample(metric: &Metric, arm: &ArmSums, sums: &MetricSums) -> Option<Sample> {
         }
     };
     Some(Sample { moments, paired, units: units.iter().sum() })
+}
+
+/// The reasons why a metric does not measure what its author has probably meant.
+fn metric_warnings(
+    experiment: &Experiment,
+    sums: &Sums,
+    at: usize,
+    metric: &Metric,
+) -> Vec<Warning> {
+    let (name, mut found) = (|| metric.name.clone(), vec![]);
+    let is_upper_quantile = matches!(metric.kind, MetricKind::Quantile { thousandths: 500.. });
+    if metric.is_guardrail && is_upper_quantile && metric.goal == Goal::Increase {
+        found.push(Warning::RisingQuantile { metric: name() });
+    }
+    if sums.arms.iter().all(|arm| arm.units.total() < UNITS_MIN) {
+        return found;
+    }
+
+    let all = || sums.arms.iter().filter_map(|arm| arm.metrics.get(at));
+    if let Some(attribute) = &metric.covariate
+        && all().all(|own| own.earlier.0.is_empty())
+    {
+        found.push(Warning::NoCovariate { metric: name(), attribute: attribute.clone() });
+    }
+
+    // A sum without events is a valid zero, once another variant shows that they are reported.
+    let has_events = all().any(|own| !own.total.0.is_empty() || own.values.count() > 0);
+    let has_value = |arm: &ArmSums| {
+        has_events && arm.metrics.get(at).and_then(|own| sample(metric, arm, own)).is_some()
+    };
+    let lacking = experiment.arms.iter().zip(&sums.arms).filter(|(_, arm)| !has_value(arm));
+    let variants = lacking.map(|(arm, _)| &*arm.variant).collect::<Vec<_>>().join(", ");
+    if variants.is_empty() {
+        return found;
+    }
+
+    let events = match &metric.kind {
+        MetricKind::Ratio { denominator } => format!("{:?} or {denominator:?}", metric.event),
+        _ => format!("{:?}", metric.event),
+    };
+    found.push(if metric.is_guardrail {
+        Warning::BlindGuardrail { metric: name(), events, variants }
+    } else {
+        Warning::Unmeasured { metric: name(), events, variants }
+    });
+    found
 }
 
 fn metric_report(experiment: &Experiment, sums: &Sums, at: usize, metric: &Metric) -> MetricReport {

@@ -261,8 +261,8 @@ encoding! {
     struct ArmSums { units, metrics }
     struct MetricSums { total, denominator, earlier, values }
 
-    struct Assignment { fingerprint, has_ended_reassigned }
-    struct Tally { journal_rows, units, assumed, moved, moved_in_sums, ids, held, released, anonymous, contradicted }
+    struct Assignment { fingerprint, has_ended_reassigned, values, has_ended_with_other_values }
+    struct Tally { journal_rows, units, assumed, moved, moved_in_sums, ids, held, released, anonymous, contradicted, invalid }
     struct Batch { id, observations }
     struct Observation { arm, group, part, value as little_endian }
 }

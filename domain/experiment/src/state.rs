@@ -32,6 +32,9 @@ pub struct Assignment {
     pub fingerprint: u64,
     /// Whether the rule had the same shares with another fingerprint when the experiment ended.
     pub has_ended_reassigned: bool,
+    /// The hash of the values of the variants.
+    pub values: u64,
+    pub has_ended_with_other_values: bool,
 }
 
 /// A variant that takes part.

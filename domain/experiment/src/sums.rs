@@ -93,6 +93,7 @@ pub struct Tally {
     pub released: u64,
     pub anonymous: u64,
     pub contradicted: u64,
+    pub invalid: u64,
 }
 
 impl Tally {

@@ -28,6 +28,11 @@ pub enum Warning {
     )]
     Reassigned,
     #[error(
+        "The value of a variant differs from that at the start, so there is no verdict. {}",
+        MEASURE_AGAIN
+    )]
+    ChangedValues,
+    #[error(
         "{units} users got another variant after their exposure, so there is no verdict. {}",
         MEASURE_AGAIN
     )]
@@ -42,8 +47,9 @@ pub enum Warning {
     )]
     Unrecorded { units: u64 },
     #[error(
-        "{events} events are not counted, because their users had no exposure to the rule. An \
-         exposure needs the context with which the flag was evaluated."
+        "{events} events are not counted, because their users had no exposure to the rule. That is \
+         expected for users outside its condition or percentage. For the others, report an exposure \
+         with the context of the evaluation."
     )]
     Unexposed { events: u64 },
     #[error(
@@ -56,8 +62,33 @@ pub enum Warning {
          outdated definitions."
     )]
     Contradicted { exposures: u64 },
+    #[error(
+        "Invalid events are not counted ({events} so far), such as those whose value is no number \
+         between -1e12 and 1e12. The log of the program has the reason."
+    )]
+    Invalid { events: u64 },
     #[error("The experiment has reached its limit of users. Further ones are not counted.")]
     Full,
+
+    #[error(
+        "The guardrail {metric} cannot judge {variants}: no or too few events {events} have \
+         arrived. Check that the program reports them under this name."
+    )]
+    BlindGuardrail { metric: Box<str>, events: String, variants: String },
+    #[error(
+        "The metric {metric} has no or too few events {events} for {variants}. Check that the \
+         program reports them under this name."
+    )]
+    Unmeasured { metric: Box<str>, events: String, variants: String },
+    #[error(
+        "The metric {metric} is not adjusted, because no exposure had a number in {attribute:?}."
+    )]
+    NoCovariate { metric: Box<str>, attribute: Box<str> },
+    #[error(
+        "The guardrail {metric} stops only variants with lower values. If less is better, as for \
+         a latency, create the experiment again with `:decrease`."
+    )]
+    RisingQuantile { metric: Box<str> },
 
     #[error(
         "The flag is disabled, so no user gets a variant from the rule; see `meridian flag on`."
@@ -87,7 +118,11 @@ impl Warning {
     pub fn prevents_verdict(&self) -> bool {
         matches!(
             self,
-            Self::Shares | Self::ChangedSplit | Self::Reassigned | Self::ManyMoved { .. }
+            Self::Shares
+                | Self::ChangedSplit
+                | Self::Reassigned
+                | Self::ChangedValues
+                | Self::ManyMoved { .. }
         )
     }
 
@@ -110,6 +145,7 @@ impl Warning {
             (anonymous > 0, Self::Anonymous { events: anonymous, unit: experiment.unit.clone() }),
             (contradicted > 0, Self::Contradicted { exposures: contradicted }),
             (unexposed > 0, Self::Unexposed { events: unexposed }),
+            (tally.invalid > 0, Self::Invalid { events: tally.invalid }),
             (tally.is_full(), Self::Full),
         ];
         all.into_iter().filter_map(|(applies, warning)| applies.then_some(warning)).collect()

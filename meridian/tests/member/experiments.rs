@@ -149,6 +149,64 @@ async fn events_do_not_grow_the_history() {
     member.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn an_invalid_event_is_reported_and_the_rest_of_its_batch_counts() {
+    let (member, client) = start().await;
+    let faults = [
+        r#""details":{"value":"19.99"}"#,
+        r#""details":{"value":2e12}"#,
+        r#""details":{"value":1e999}"#,
+        r#""context":{"name":"\ud83d"}"#,
+        r#""timestamp":-1"#,
+    ];
+    for (user, fault) in faults.iter().enumerate() {
+        let exposure = json!({"flag": "basket", "context": {"targetingKey": user.to_string()}});
+        let body = format!(r#"{{"events":[{{"name":"error",{fault}}},{exposure}]}}"#);
+        let path = "POST /flags/checkout/prod/ofrep/v1/track";
+        let answer = send_request(&member.authority(), path, &[], &body).await.json();
+        assert!(answer["counted"] == 1 && answer["invalid"] == 1, "{fault}: {answer}");
+        assert!(answer["errorDetails"].is_string(), "{answer}");
+    }
+
+    let (events, user) = (client.events("checkout", "prod"), Context::new("ann"));
+    events.track("error", &user, f64::NAN);
+    events.exposure("basket", &user);
+    events.flush().await;
+    let (_, report) = client.experiment("checkout/basket").await.unwrap();
+    let users: f64 = report.units.iter().map(|of| of.units).sum();
+    assert_eq!((users, events.dropped()), (6.0, 1));
+    assert!(report.warnings.concat().contains("(6 so far)"), "{report:?}");
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_status_names_metrics_without_data_and_changed_values() {
+    let (member, client) = start().await;
+    let run = async |line: &str| command_line::run(&member, line).await.ok().to_owned();
+    run("experiment stop checkout/basket").await;
+    run("experiment create checkout/next --flag basket --env prod --rule test --control off \
+         --metric revenue=sum(purchase,spnt) --guardrail p95=quantile(lod,0.95)")
+    .await;
+    run("experiment start checkout/next").await;
+    let events = (0..400).flat_map(|user| exposure_of(user).events).collect();
+    client.track_events(TrackEventsRequest { events, ..exposure_of(0) }).await.unwrap();
+    run("config set checkout/flags /flags/basket/variants/on false --env prod").await;
+
+    let running = run("experiment status checkout/next").await;
+    run("experiment stop checkout/next").await;
+    let stopped = run("experiment status checkout/next").await;
+    for warning in [
+        "guardrail p95 cannot judge off, on",
+        "guardrail p95 stops only variants with lower values",
+        "metric revenue has no or too few events",
+        "metric revenue is not adjusted",
+        "value of a variant differs",
+    ] {
+        assert!(running.contains(warning) && stopped.contains(warning), "{running}{stopped}");
+    }
+    member.stop().await;
+}
+
 fn exposure_of(user: u32) -> TrackEventsRequest {
     let exposure = TrackedEvent {
         flag: "basket".into(),

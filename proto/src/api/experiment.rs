@@ -186,7 +186,12 @@ fn comparison(found: &Comparison) -> v1::ExperimentComparison {
 }
 
 /// Converts an event from its message.
-pub fn event(event: v1::TrackedEvent) -> Result<Event, ExperimentRejection> {
+pub fn event(event: v1::TrackedEvent) -> Event {
+    let name = if event.flag.is_empty() { event.event.clone() } else { event.flag.clone() };
+    readable_event(event).unwrap_or_else(|rejection| Event::invalid(&name, rejection))
+}
+
+fn readable_event(event: v1::TrackedEvent) -> Result<Event, ExperimentRejection> {
     let kind = match (event.flag.is_empty(), event.event.is_empty()) {
         (false, true) => {
             EventKind::Exposure { flag: event.flag.into(), variant: event.variant.map(Into::into) }
@@ -214,7 +219,7 @@ pub fn outcomes(outcomes: &[Outcome]) -> v1::TrackEventsResponse {
             Outcome::Late => &mut counts.late,
             Outcome::Future => &mut counts.future,
             Outcome::Finished => &mut counts.finished,
-            Outcome::Unassigned => &mut counts.unassigned,
+            Outcome::Unassigned | Outcome::Invalid => &mut counts.unassigned,
         } += 1;
     }
     counts

@@ -34,9 +34,9 @@ Metrics measure the events that the application reports:
     revenue=sum(purchase)               the sum of the values of a user
     revenue=sum(purchase, spent)        the same; the attribute `spent` has the sum before the experiment
     clicks=ratio(click, view)           the sum of the values of `click` in relation to `view`
-    latency=quantile(load, 0.95)        the value below which 95 % of the events are
+    p95=quantile(load, 0.95):decrease   the value below which 95 % of the events are
 
-With `:decrease`, less is better. A guardrail stops the experiment as soon as a variant is worse than the control:
+More is better, or less with `:decrease`. A guardrail stops the experiment as soon as a variant is worse than the control:
 
     meridian experiment create checkout/new-basket --env prod --rule test --control off \\
         --metric purchase --metric 'revenue=sum(purchase)' --guardrail 'errors=sum(error):decrease'";
@@ -189,6 +189,13 @@ impl Experiments {
             Verb::Create(create) => {
                 let name = &create.name.name;
                 client.experiment_create(name, create.definition()).await?;
+                for guardrail in create.guardrails.iter().filter(|metric| !metric.decrease) {
+                    eprintln!(
+                        "meridian: the guardrail {} stops variants with lower values; if less is \
+                         better, remove the experiment and create it with `:decrease`",
+                        guardrail.name
+                    );
+                }
                 format!("{name} was created; `meridian experiment start {name}` starts it")
             }
             Verb::Start { name } => {

@@ -3,15 +3,22 @@
 
 const { randomUUID } = require('node:crypto');
 
+const { jsonOf } = require('../connection/answer.js');
 const { asMeridianError } = require('../errors.js');
 const { after } = require('../time.js');
-const { jsonContext } = require('./context.js');
+const { jsonContext, plain } = require('./context.js');
 
 const DELAY_MS = 1_000;
 const TIMEOUT_MS = 2_000;
 const WAITING_BYTES_MAX = 64 << 20;
 // Members accept requests of 1 MiB.
 const BATCH_BYTES_MAX = 256 << 10;
+
+/**
+ * JSON would make it null, which counts as 1.
+ * @param {{ value?: unknown } | undefined} details
+ */
+const hasNonFiniteValue = (details) => details?.value !== null && plain(details?.value) === null;
 
 class Tracking {
   #session;
@@ -41,6 +48,7 @@ class Tracking {
     const event = jsonContext({ ...given, context, id: randomUUID(), timestamp: Date.now() });
     const bytes = Buffer.byteLength(JSON.stringify(event));
     if (this.#path === undefined) this.#warn('they need the option `environment` of `config`');
+    else if (hasNonFiniteValue(given.details)) this.#warn('the value is not a finite number');
     else if (this.#session.isClosed) this.#warn('the client is closed');
     else if (this.#bytes + bytes > WAITING_BYTES_MAX) this.#dropped += 1;
     else {
@@ -107,7 +115,8 @@ class Tracking {
    */
   async #send(events) {
     try {
-      await this.#session.members.request(this.#call(events));
+      const outcomes = jsonOf((await this.#session.members.request(this.#call(events))).text);
+      if (outcomes?.invalid > 0) this.#logLoss(outcomes.invalid, outcomes.errorDetails);
       this.#isWarned = false;
     } catch (caught) {
       const error = asMeridianError(caught);

@@ -47,6 +47,8 @@ pub enum EventKind {
     },
     /// Something that metrics can measure.
     Tracked { name: Box<str>, value: f64 },
+    /// An unreadable event, with its name or flag if that is known.
+    Invalid { name: Box<str>, rejection: ExperimentRejection },
 }
 
 /// What happened to an event.
@@ -63,16 +65,19 @@ pub enum Outcome {
     Finished,
     /// No experiment measures it, the user has no exposure, or the split of the rule has changed since the start.
     Unassigned,
+    /// It has failed [`Event::check`].
+    Invalid,
 }
 
 impl Outcome {
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 7] = [
         Self::Counted,
         Self::Duplicate,
         Self::Late,
         Self::Future,
         Self::Finished,
         Self::Unassigned,
+        Self::Invalid,
     ];
 
     pub fn name(self) -> &'static str {
@@ -83,6 +88,7 @@ impl Outcome {
             Self::Future => "future",
             Self::Finished => "finished",
             Self::Unassigned => "unassigned",
+            Self::Invalid => "invalid",
         }
     }
 }
@@ -102,6 +108,8 @@ pub enum Entry {
     Anonymous,
     /// An exposure for which the program did not use the variant of the rule.
     Contradicted,
+    /// An exposure or a measured event that has failed [`Event::check`].
+    Invalid,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -180,8 +188,15 @@ pub fn context(
 }
 
 impl Event {
+    /// Takes the place of an unreadable event, so that the others of its request still count.
+    pub fn invalid(name: &str, rejection: ExperimentRejection) -> Self {
+        let kind = EventKind::Invalid { name: name.into(), rejection };
+        Self { id: "".into(), kind, at_ms: 0, context: Context::new("") }
+    }
+
     pub fn check(&self) -> Result<(), ExperimentRejection> {
         let name = match &self.kind {
+            EventKind::Invalid { rejection, .. } => return Err(rejection.clone()),
             EventKind::Exposure { flag, .. } => flag,
             EventKind::Tracked { name, value } => {
                 if !value.is_finite() || value.abs() > VALUE_MAX {
@@ -206,7 +221,8 @@ impl Event {
         let definition = &experiment.definition;
         match &self.kind {
             EventKind::Exposure { flag, .. } => definition.flag == *flag,
-            EventKind::Tracked { name, .. } => {
+            EventKind::Invalid { name, .. } if definition.flag == *name => true,
+            EventKind::Tracked { name, .. } | EventKind::Invalid { name, .. } => {
                 definition.metrics.iter().any(|metric| metric.uses(name))
             }
         }
@@ -230,6 +246,9 @@ impl Event {
         // A client whose clock is slow may report the first events with a time before the start.
         if at_ms + AGE_MAX_MS < now_ms || at_ms + AHEAD_MAX_MS < experiment.started_ms {
             return Err(Outcome::Late);
+        }
+        if self.check().is_err() {
+            return Ok(Entry::Invalid);
         }
 
         // While the flag is disabled, no user has the variant of the exposure.

@@ -179,6 +179,7 @@ impl Ledger<'_> {
         let &Entry::Identified { unit: hash, arm, at_s, ref fact } = entry else {
             tally.anonymous += u64::from(*entry == Entry::Anonymous);
             tally.contradicted += u64::from(*entry == Entry::Contradicted);
+            tally.invalid += u64::from(*entry == Entry::Invalid);
             return Ok(Outcome::Unassigned);
         };
         if let Fact::Acted { id: Some(id), .. } = fact {

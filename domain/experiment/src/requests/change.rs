@@ -75,7 +75,7 @@ fn with_experiment(
 }
 
 /// Records at the end of a running experiment that it has counted events with another assignment
-/// than at its start. Afterwards, the rule no longer shows that.
+/// or other values than at its start. Afterwards, the rule no longer shows that.
 fn note_reassignment(view: &dyn View, stored: &StoredExperiment) -> Option<Op> {
     // An unreadable rule must not prevent a stop.
     let StoredExperiment { name, experiment, .. } = stored;
@@ -83,9 +83,12 @@ fn note_reassignment(view: &dyn View, stored: &StoredExperiment) -> Option<Op> {
     let start: Assignment = Table::Assignment.get(view, stored.run(), 0).ok()??;
 
     let is_counting = experiment.phase == Phase::Running && rule.has_split(experiment);
-    let ended = Assignment { has_ended_reassigned: true, ..start };
-    (is_counting && rule.fingerprint() != start.fingerprint)
-        .then(|| Table::Assignment.put(stored.run(), 0, &ended))
+    let ended = Assignment {
+        has_ended_reassigned: rule.fingerprint() != start.fingerprint,
+        has_ended_with_other_values: rule.values(experiment) != start.values,
+        ..start
+    };
+    (is_counting && ended != start).then(|| Table::Assignment.put(stored.run(), 0, &ended))
 }
 
 fn guardrails<'w>(name: &'w ExperimentName, definition: &'w Definition) -> Work<'w> {
@@ -177,8 +180,12 @@ impl ChangeExperiment {
         // The split may have changed since the experiment was created.
         (experiment.arms, experiment.unit) = rule.arms()?;
         let reason = format!("start of the experiment {name}");
-        let assignment =
-            Assignment { fingerprint: rule.fingerprint(), has_ended_reassigned: false };
+        let assignment = Assignment {
+            fingerprint: rule.fingerprint(),
+            has_ended_reassigned: false,
+            values: rule.values(&experiment),
+            has_ended_with_other_values: false,
+        };
         let mut txn = rule.change(call, RuleChange::Enable, self.context(&reason))?;
         txn.success.push(Table::Assignment.put(Run::new(name, &experiment), 0, &assignment));
         Ok(with_experiment(txn, name, before.revision, &experiment))

@@ -71,6 +71,9 @@ fn report(
     if start.is_some_and(|start| start.has_ended_reassigned) {
         warnings.push(Warning::Reassigned);
     }
+    if start.is_some_and(|start| start.has_ended_with_other_values) {
+        warnings.push(Warning::ChangedValues);
+    }
 
     let rule = || FlagRule::find(view, &name.application, definition);
     match experiment.phase {
@@ -78,6 +81,9 @@ fn report(
             Some(rule) => {
                 if start.is_some_and(|start| start.fingerprint != rule.fingerprint()) {
                     warnings.push(Warning::Reassigned);
+                }
+                if start.is_some_and(|start| start.values != rule.values(experiment)) {
+                    warnings.push(Warning::ChangedValues);
                 }
                 warnings.extend(rule.obstacles());
             }
@@ -95,9 +101,13 @@ fn report(
     }
     warnings.extend(Warning::of_counts(experiment, &counts.sums, &counts.tally));
 
+    let units = |it: Assignment| (it.fingerprint, it.has_ended_reassigned);
     for other in rows::read_others_of_rule(view, name, definition)? {
         let is_earlier = other.experiment.started_ms < experiment.started_ms;
-        if is_earlier && start.is_some() && start == Table::Assignment.get(view, other.run(), 0)? {
+        if is_earlier
+            && start.is_some()
+            && start.map(units) == Table::Assignment.get(view, other.run(), 0)?.map(units)
+        {
             warnings.push(Warning::SameAssignment { earlier: other.name.to_string() });
             break;
         }

@@ -115,11 +115,32 @@ impl Collection {
         }
     }
 
-    /// Counts events. Returns the outcome of each one when all are committed.
+    /// Counts events. Returns the outcome of each one when all are committed. Invalid events fail
+    /// the request only if it has no others: SDKs batch the events of many users.
     pub async fn count(
         &self,
         ctx: &RequestContext,
-        report: Report,
+        report: &Report,
+    ) -> Result<Vec<Outcome>, RequestError> {
+        let mut outcomes = self.enter(ctx, report).await?;
+        for (event, outcome) in report.events.iter().zip(&mut outcomes) {
+            if event.check().is_err() {
+                *outcome = Outcome::Invalid;
+            }
+        }
+        metrics::count(&outcomes);
+
+        if outcomes.iter().all(|outcome| *outcome == Outcome::Invalid) {
+            report.events.iter().try_for_each(Event::check)?;
+        }
+        Ok(outcomes)
+    }
+
+    /// Enters the events into the ledgers of their experiments.
+    async fn enter(
+        &self,
+        ctx: &RequestContext,
+        report: &Report,
     ) -> Result<Vec<Outcome>, RequestError> {
         let read = TrackedExperiments {
             application: report.application.clone(),
@@ -130,16 +151,14 @@ impl Collection {
         let experiments = experiments.await?.content;
         check(&report.events)?;
         if experiments.is_empty() {
-            let outcomes = vec![Outcome::Unassigned; report.events.len()];
-            metrics::count(&outcomes);
-            return Ok(outcomes);
+            return Ok(vec![Outcome::Unassigned; report.events.len()]);
         }
-        let flags = self.flags(ctx, &report).await?;
+        let flags = self.flags(ctx, report).await?;
         let steps = check_steps(&report.events, &experiments, flags.set())?;
         let tenant = self.pipeline.tenant(ctx).await?.id();
 
         let work = report.events.len().max((steps / STEPS_PER_EVENT) as usize);
-        let observe = || observe(&report, tenant, &experiments, flags.set(), unix_ms());
+        let observe = || observe(report, tenant, &experiments, flags.set(), unix_ms());
         let (mut outcomes, parts) = if work > LIGHT_EVENTS_MAX {
             self.pipeline.at_low_priority(ctx, LongWork::Reads, observe).await?
         } else {
@@ -172,7 +191,6 @@ impl Collection {
                 Err(_) => return Err(ctx.unavailable(Unavailable::TimedOut(Delay::Plain))),
             }
         }
-        metrics::count(&outcomes);
         Ok(outcomes)
     }
 
@@ -298,9 +316,6 @@ fn check(events: &[Event]) -> Result<(), Rejection> {
     if events.len() > EVENTS_MAX {
         let what = format!("a request can have at most {EVENTS_MAX} events");
         return Err(ExperimentRejection::Invalid { what }.into());
-    }
-    for event in events {
-        event.check()?;
     }
     Ok(())
 }

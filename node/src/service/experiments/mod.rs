@@ -189,19 +189,16 @@ impl ExperimentService for Experiments {
         let message = request.into_inner();
         let (application, environment) = place(&message.application, &message.environment)?;
         let events = message.events;
-        let events = work_on(events.len(), || {
-            let events = events.into_iter().map(wire::event);
-            events.collect::<Result<Vec<_>, ExperimentRejection>>()
-        });
+        let events = work_on(events.len(), || events.into_iter().map(wire::event).collect());
         let report = Report {
             placement: Placement::default(),
             application,
             environment,
-            events: events?,
+            events,
             batch: (message.sender != 0)
                 .then_some(BatchId { sender: message.sender, number: message.number }),
         };
-        let outcomes = self.events.count(&ctx, report).await?;
+        let outcomes = self.events.count(&ctx, &report).await?;
         Ok(Response::new(wire::outcomes(&outcomes)))
     }
 }

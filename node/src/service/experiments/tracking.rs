@@ -24,6 +24,7 @@ use meridian_domain::experiment::collect::{BatchId, Event, EventKind, Outcome};
 use meridian_domain::flags::Context;
 use meridian_member::status::problem::Problem;
 use serde::Deserialize;
+use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
 use super::collection::{Collection, Report, work_on};
@@ -49,12 +50,25 @@ pub fn router(events: &Arc<Collection>, callers: &HttpCallers) -> Router {
 
 /// The body of a request: an event, or only a list of them.
 #[derive(Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct TrackedEvent {
-    events: Option<Vec<TrackedEvent>>,
+#[serde(default)]
+struct Envelope {
+    /// Parsed one by one, so that an invalid event does not affect the others.
+    events: Option<Vec<Box<RawValue>>>,
     /// With `number`, identifies a request that may be repeated: a text or a number.
     sender: Option<Value>,
     number: Option<u64>,
+}
+
+/// The fields that assign an invalid event to its experiments.
+#[derive(Debug, Default, Deserialize)]
+struct Names {
+    name: Option<String>,
+    flag: Option<String>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct TrackedEvent {
     id: String,
     /// The name of the event.
     name: String,
@@ -81,13 +95,7 @@ async fn track(
     request: Request<Body>,
 ) -> Response<Body> {
     match tracking.count(&application, &environment, request).await {
-        Ok(outcomes) => {
-            let counts = Outcome::ALL.map(|outcome| {
-                let count = outcomes.iter().filter(|found| **found == outcome).count();
-                (outcome.name().to_owned(), Value::from(count))
-            });
-            answer(StatusCode::ACCEPTED, &counts.into_iter().collect())
-        }
+        Ok(counts) => answer(StatusCode::ACCEPTED, &counts),
         Err(problem) => {
             let details = match &problem.hint {
                 Some(hint) => format!("{}; {hint}", problem.message),
@@ -112,9 +120,9 @@ fn answer(status: StatusCode, body: &Value) -> Response<Body> {
     response
 }
 
-fn invalid(what: impl std::fmt::Display) -> Problem {
+fn invalid(what: impl std::fmt::Display) -> ExperimentRejection {
     let what = format!("the events are invalid: {what}");
-    ExperimentRejection::Invalid { what }.into()
+    ExperimentRejection::Invalid { what }
 }
 
 impl Tracking {
@@ -123,7 +131,7 @@ impl Tracking {
         application: &str,
         environment: &str,
         request: Request<Body>,
-    ) -> Result<Vec<Outcome>, Problem> {
+    ) -> Result<Value, Problem> {
         let (head, body) = request.into_parts();
         // Also read if the request is rejected: otherwise, its connection would be closed, and the next request would fail.
         let body = read_body_up_to(body, REQUEST_BYTES_MAX).await;
@@ -138,31 +146,51 @@ impl Tracking {
             events,
             batch,
         };
-        let counted = self.events.count(&ctx, report).await;
+        let counted = self.events.count(&ctx, &report).await;
         let counted = counted.map_err(Problem::from);
         self.callers.forget_rejected(&login, &counted);
-        counted
+        let outcomes = counted?;
+
+        let counts = Outcome::ALL.map(|outcome| {
+            let count = outcomes.iter().filter(|found| **found == outcome).count();
+            (outcome.name(), Value::from(count))
+        });
+        let rejection = report.events.iter().find_map(|event| event.check().err());
+        let details = rejection.map(|first| {
+            ("errorDetails", Value::from(first.to_string().trim_start_matches("meridian: ")))
+        });
+        Ok(counts.into_iter().chain(details).collect())
     }
 }
 
 fn read_events(body: &[u8]) -> Result<(Vec<Event>, Option<BatchId>), Problem> {
-    let mut body: TrackedEvent = serde_json::from_slice(body).map_err(invalid)?;
-    let batch = match (&body.sender, body.number) {
+    let envelope: Envelope = serde_json::from_slice(body).map_err(invalid)?;
+    let batch = match (&envelope.sender, envelope.number) {
         (None, None) => None,
         (Some(Value::String(sender)), Some(number)) => Some(BatchId::named(sender, number)),
         (Some(Value::Number(sender)), Some(number)) => {
             Some(BatchId::named(&sender.to_string(), number))
         }
-        _ => return Err(invalid("a numbered request needs a `sender` and a `number`")),
+        _ => return Err(invalid("a numbered request needs a `sender` and a `number`").into()),
     };
 
-    let events = body.events.take().unwrap_or_else(|| vec![body]);
-    let events = events.into_iter().map(read_event).collect::<Result<_, _>>()?;
+    let events = match envelope.events {
+        Some(all) => all.iter().map(|event| read_event(event.get().as_bytes())).collect(),
+        None => vec![read_event(body)],
+    };
     // As in gRPC, the sender zero does not number its requests.
     Ok((events, batch.filter(|batch| batch.sender != 0)))
 }
 
-fn read_event(event: TrackedEvent) -> Result<Event, Problem> {
+fn read_event(text: &[u8]) -> Event {
+    readable_event(text).unwrap_or_else(|rejection| {
+        let Names { name, flag } = serde_json::from_slice(text).unwrap_or_default();
+        Event::invalid(&name.or(flag).unwrap_or_default(), rejection)
+    })
+}
+
+fn readable_event(text: &[u8]) -> Result<Event, ExperimentRejection> {
+    let event: TrackedEvent = serde_json::from_slice(text).map_err(invalid)?;
     let kind = match (event.flag.is_empty(), event.name.is_empty()) {
         (false, true) => EventKind::Exposure { flag: event.flag.into(), variant: event.variant },
         (true, false) => EventKind::Tracked {

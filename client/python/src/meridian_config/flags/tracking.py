@@ -49,8 +49,15 @@ class Tracking:
         self._sending = threading.Lock()
 
     def add_named(self, name: str, context: object, value: float | None) -> None:
-        has_value = value is not None and math.isfinite(value)
-        self.add({"name": name} | ({"details": {"value": to_json(value)}} if has_value else {}), context)
+        try:
+            details = {} if value is None else {"details": {"value": to_json(value)}}
+            is_valid = value is None or math.isfinite(value)
+        except (InvalidContext, TypeError, ValueError, OverflowError):
+            is_valid = False
+        if is_valid:
+            self.add({"name": name} | details, context)
+        else:
+            self._warn("the value is not a finite number")
 
     def add(self, event: dict[str, Any], context: object) -> None:
         fork.notice()
@@ -112,7 +119,8 @@ class Tracking:
             body = b'{"events":[%b]}' % b",".join(batch)
             request = Request("POST", ofrep_path(self._address, "track"), body, expects="counted")
             try:
-                self._session.request(request, seconds_left())
+                outcomes = self._session.request(request, seconds_left()).fields() or {}
+                self._log_loss(outcomes.get("invalid", 0), outcomes.get("errorDetails", ""))
             except Unavailable:
                 return False
             except MeridianError as error:

@@ -216,7 +216,7 @@ public final class Flags {
    * @param details may have a number with the name {@code value}
    */
   public void track(String name, Map<String, ?> context, Map<String, ?> details) {
-    tracking.add(Map.of("name", name, "details", Contexts.attributes(details)), context);
+    tracking.addNamed(name, context, details);
   }
 
   /**

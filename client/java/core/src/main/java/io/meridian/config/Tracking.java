@@ -1,7 +1,9 @@
 package io.meridian.config;
 
 import java.lang.System.Logger.Level;
+import java.nio.charset.StandardCharsets;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
@@ -13,6 +15,8 @@ import java.util.function.Supplier;
 final class Tracking {
   private static final int WAITING_MAX = 200_000;
   private static final int BATCH_MAX = 500;
+  // Members accept requests of 1 MiB.
+  private static final int BATCH_BYTES_MAX = 256 << 10;
   private static final long DELAY_MILLIS = 1_000;
 
   private final MeridianClient client;
@@ -28,6 +32,16 @@ final class Tracking {
   Tracking(MeridianClient client, String path) {
     this.client = client;
     this.path = path;
+  }
+
+  void addNamed(String name, Map<String, ?> context, Map<String, ?> details) {
+    Map<String, Object> sent = Contexts.attributes(details);
+    // Without its value, the event would count as 1.
+    if (details.get("value") != null && sent.get("value") == null) {
+      logLoss("the value is not a finite number");
+    } else {
+      add(Map.of("name", name, "details", sent), context);
+    }
   }
 
   void add(Map<String, ?> fields, Map<String, ?> context) {
@@ -65,8 +79,10 @@ final class Tracking {
   /** Sends the events that are waiting now. Returns false if no member has answered in time. */
   boolean send(Supplier<Deadline> batchDeadline) {
     logDropped();
-    for (int left = size(); left > 0; left -= BATCH_MAX) {
-      List<Map<String, Object>> batch = next();
+    int left = size();
+    while (left > 0) {
+      List<Map<String, Object>> batch = fitting(next());
+      left -= batch.size();
       Deadline deadline = batchDeadline.get();
       if (batch.isEmpty() || deadline.leftMillis() <= 0) {
         return batch.isEmpty();
@@ -74,7 +90,8 @@ final class Tracking {
 
       MeridianException refusal = null;
       try {
-        client.members().send(Request.json("POST", path, Map.of("events", batch)).expecting(""), deadline.leftMillis());
+        Request request = Request.json("POST", path, Map.of("events", batch)).expecting("");
+        logInvalid(Json.membersOrNone(client.members().send(request, deadline.leftMillis()).body()));
       } catch (MeridianException error) {
         if (!error.isLasting()) {
           return false;
@@ -93,6 +110,26 @@ final class Tracking {
 
   private synchronized List<Map<String, Object>> next() {
     return waiting.stream().limit(BATCH_MAX).toList();
+  }
+
+  /** The first events that fit into a request. An oversized one is sent alone, so that no others are rejected with it. */
+  private static List<Map<String, Object>> fitting(List<Map<String, Object>> events) {
+    List<Map<String, Object>> batch = new ArrayList<>();
+    long bytes = 0;
+    for (Map<String, Object> event : events) {
+      bytes += Json.write(event).getBytes(StandardCharsets.UTF_8).length;
+      if (bytes > BATCH_BYTES_MAX && !batch.isEmpty()) {
+        break;
+      }
+      batch.add(event);
+    }
+    return batch;
+  }
+
+  private static void logInvalid(Map<String, String> outcomes) {
+    if (outcomes.containsKey("errorDetails")) {
+      Log.write(Level.WARNING, outcomes.get("invalid") + " events of experiments are dropped: " + Json.text(outcomes.get("errorDetails")));
+    }
   }
 
   private synchronized void finish(List<Map<String, Object>> batch, MeridianException refusal) {
@@ -116,7 +153,7 @@ final class Tracking {
     }
   }
 
-  private void logLoss(String reason) {
+  private synchronized void logLoss(String reason) {
     if (!isLogged) {
       isLogged = true;
       Log.write(Level.WARNING, "events of experiments are dropped: " + reason);
