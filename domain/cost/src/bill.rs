@@ -374,8 +374,13 @@ fn weights(
     }
 }
 
+/// Whether a text names a tenant: `NAME`, or `NAME#ID` for one of several with that name.
+pub fn selects(text: &str, id: u32, name: &str) -> bool {
+    text.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest == format!("#{id}"))
+}
+
 /// The tenant with a name: the newest, if the name was used again.
-pub fn id_of(names: &BTreeMap<u32, Box<str>>, name: &str) -> Option<u32> {
+fn id_of(names: &BTreeMap<u32, Box<str>>, name: &str) -> Option<u32> {
     names.iter().rev().find(|(_, known)| &***known == name).map(|(id, _)| *id)
 }
 

@@ -29,6 +29,9 @@ rejections! {
         #[error("meridian: the tenant {name:?} has no usage in {month}")]
         TenantNotFound { name: String, month: String } => NotFound "COST_TENANT_NOT_FOUND",
             "`meridian cost report --month {month}` lists the tenants";
+        #[error("meridian: several tenants have had the name {name}")]
+        AmbiguousTenant { name: String, choices: String } => Invalid "COST_TENANT_AMBIGUOUS",
+            "name one of them, here from the oldest to the newest: {choices}";
         /// The month is too long ago.
         #[error("meridian: the costs of {month} are not known: no bill is stored for it, and usage before {day} has expired")]
         Expired { month: String, day: String } => Precondition "COST_MONTH_EXPIRED",

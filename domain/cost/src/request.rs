@@ -24,7 +24,7 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use crate::batch::TenantUsage;
-use crate::bill::{Bill, Input, calculate, id_of};
+use crate::bill::{Bill, Input, TenantBill, calculate, selects};
 use crate::budget::BudgetState;
 use crate::closed::{Closed, StoreBill};
 use crate::money::{Money, minor_digits};
@@ -176,6 +176,28 @@ impl Report {
             present: present.map(|(it, _)| (it.id.0, it.name.as_str().into())).collect(),
             notes,
         })
+    }
+
+    /// Notes about budgets and fixed shares that have passed to a new tenant with the same name.
+    pub fn inherited_budgets(&self) -> Vec<String> {
+        let Some(allocation) = self.allocation.as_ref().filter(|_| !self.is_complete) else {
+            return vec![];
+        };
+        let is_listed = |name: &str| {
+            allocation.budgets.iter().any(|budget| *budget.tenant == *name)
+                || allocation.shared.fixed_percent.contains_key(name)
+        };
+
+        let namesakes = self.bill.tenants.chunk_by(|a, b| a.name == b.name);
+        let heirs = namesakes.filter_map(|all| all.last().filter(|_| all.len() > 1));
+        heirs
+            .filter(|heir| self.present.contains_key(&heir.id) && is_listed(&heir.name))
+            .map(|TenantBill { name, id, .. }| {
+                format!(
+                    "the name {name} was reused: its budget or share now applies to {name}#{id}"
+                )
+            })
+            .collect()
     }
 
     /// A note about budgets and fixed shares of tenants that do not exist. It is not for the users of a tenant.
@@ -357,6 +379,33 @@ pub struct Correct {
     pub reason: Box<str>,
 }
 
+impl Correct {
+    /// `billed` are the tenants in the bill of a month that has ended.
+    fn corrected_tenant(&self, view: &dyn View, billed: &[TenantBill]) -> Result<u32, Rejection> {
+        let is_meant = |id: u32, name: &str| id != CLUSTER.0 && selects(&self.tenant, id, name);
+        let mut ids: BTreeSet<u32> =
+            billed.iter().filter(|it| is_meant(it.id, &it.name)).map(|it| it.id).collect();
+        if ids.is_empty() {
+            let known = names(view)?.into_iter().filter(|(id, name)| is_meant(*id, name));
+            ids.extend(known.map(|(id, _)| id));
+
+            // The name of a new tenant is stored only with its first usage.
+            let present = view.cluster().tenants().into_iter();
+            let present = present.filter(|(it, _)| is_meant(it.id.0, it.name.as_str()));
+            if !ids.is_empty() {
+                ids.extend(present.map(|(it, _)| it.id.0));
+            }
+        }
+
+        let (name, month) = (self.tenant.to_string(), self.month.to_string());
+        if ids.len() > 1 {
+            let choices: Vec<String> = ids.iter().map(|id| format!("{name}#{id}")).collect();
+            return Err(CostRejection::AmbiguousTenant { name, choices: choices.join(", ") }.into());
+        }
+        ids.pop_first().ok_or_else(|| CostRejection::TenantNotFound { name, month }.into())
+    }
+}
+
 impl FeatureWrite for Correct {
     fn describe(&self) -> Description {
         let Self { tenant, month, amount, reason, .. } = self;
@@ -398,11 +447,7 @@ impl FeatureWrite for Correct {
             );
             return Err(invalid(what).into());
         }
-        let name = self.tenant.to_string();
-        let billed = billed.iter().rfind(|tenant| tenant.name == self.tenant).map(|it| it.id);
-        let tenant = billed.or(id_of(&names(view)?, &name)).filter(|tenant| *tenant != CLUSTER.0);
-        let tenant =
-            tenant.ok_or_else(|| CostRejection::TenantNotFound { name, month: month.clone() })?;
+        let tenant = self.corrected_tenant(view, &billed)?;
         let number = corrections(view, self.month)?.len();
         if number >= CORRECTIONS_MAX {
             return Err(CostRejection::TooManyCorrections { month, limit: CORRECTIONS_MAX }.into());

@@ -107,7 +107,24 @@ async fn requests_at_all_interfaces_become_a_bill_that_adds_up() {
     assert_eq!((&shop["deleted"], &last["total"]), (&true.into(), &shop["total"]));
     let export = run(&member, "cost export shop --format csv").await;
     assert!(export.ok().contains("Correction: =outage,,,,-0.50,EUR"), "{}", export.ok());
+
+    check_reused_name(&member).await;
     member.stop().await;
+}
+
+/// After the deletion of `shop`, another customer gets its name.
+async fn check_reused_name(member: &TestMember) {
+    let mut kv = member.kv().await;
+    run(member, "tenant create shop").await.ok();
+    kv.put(under("shop", put("k", "value"))).await.unwrap();
+    let notes = report(member, "").await["notes"].to_string();
+    assert!(notes.contains("the name shop was reused"), "{notes}");
+    let refused = run(member, "cost correct shop -1 --reason refund").await;
+    let old = refused.err.split([' ', ',']).find(|word| word.starts_with("shop#")).unwrap();
+    run(member, &format!("cost correct {old} -1 --reason refund")).await.ok();
+    let export = run(member, &format!("cost export {old} --format csv")).await;
+    assert!(export.ok().contains("=outage") && export.ok().contains("refund"), "{export:?}");
+    assert!(export.ok().trim_end().ends_with(&old.replace("shop#", ",")), "{export:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -176,9 +176,8 @@ impl CostService for Costs {
         } else {
             Arc::new(self.read(&ctx, month, Duration::ZERO).await?)
         };
-        let mut billed = report.bill.tenants.iter().map(|known| &known.name);
         let is_known = is_own
-            || billed.any(|name| **name == *tenant)
+            || report.bill.tenants.iter().any(|billed| selection.includes(billed))
             || report.present.values().any(|name| **name == *tenant);
         if !tenant.is_empty() && !is_known {
             return Err(Rejection::TenantNotFound { name: tenant }.into());

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use meridian_domain::cost::batch::TenantUsage;
-use meridian_domain::cost::bill::{Line, Quantity, TenantBill};
+use meridian_domain::cost::bill::{Line, Quantity, TenantBill, selects};
 use meridian_domain::cost::budget::used_percent;
 use meridian_domain::cost::money::{Money, minor_digits, text};
 use meridian_domain::cost::{Correct, CostRejection, Month, Report, Usage};
@@ -46,7 +46,7 @@ pub fn correction(request: &v1::CorrectCostRequest, now_ms: u64) -> Result<Corre
 #[derive(Clone, Copy, Debug)]
 pub enum Selection<'s> {
     All,
-    /// All tenants that had this name.
+    /// All tenants that had this name, or one as `NAME#ID`.
     Named(&'s str),
     /// One tenant. Another one may have had its name before.
     Only(u32),
@@ -56,7 +56,7 @@ impl Selection<'_> {
     pub fn includes(self, tenant: &TenantBill) -> bool {
         match self {
             Self::All => true,
-            Self::Named(name) => *tenant.name == *name,
+            Self::Named(name) => selects(name, tenant.id, &tenant.name),
             Self::Only(id) => tenant.id == id,
         }
     }
@@ -69,7 +69,12 @@ pub fn report(report: &Report, selection: Selection<'_>, cluster: u64) -> v1::Co
     let tenants = bill.tenants.iter().filter(|tenant| selection.includes(tenant));
     let total = tenants.clone().map(|tenant| tenant.total).sum();
     let (start_unix_ms, end_unix_ms) = report.month.span_ms();
-    let unknown = matches!(selection, Selection::All).then(|| report.unknown_tenants()).flatten();
+    let mut notes = report.notes.clone();
+    if matches!(selection, Selection::All) {
+        notes.extend(report.unknown_tenants());
+        notes.extend(report.inherited_budgets());
+    }
+
     v1::CostReportResponse {
         month: report.month.to_string(),
         start_unix_ms,
@@ -79,7 +84,7 @@ pub fn report(report: &Report, selection: Selection<'_>, cluster: u64) -> v1::Co
         prices_revision: report.prices_revision,
         total: if bill.currency.is_empty() { String::new() } else { amount(total, digits) },
         tenants: tenants.map(|tenant| tenant_costs(report, tenant, digits)).collect(),
-        notes: report.notes.iter().cloned().chain(unknown).collect(),
+        notes,
         counted_unix_ms: report.counted_ms,
         cluster: format!("{cluster:x}"),
         content: String::new(),

@@ -42,7 +42,7 @@ enum Verb {
     },
     /// Add a correction to the costs of a month; it becomes a line of its own
     Correct {
-        /// The tenant, which may be deleted
+        /// The tenant, which may be deleted; NAME#ID if the name was reused
         #[arg(id = "corrected", value_name = "TENANT")]
         tenant: String,
         /// The amount; negative for a credit
@@ -60,7 +60,7 @@ enum Verb {
 /// What a report contains.
 #[derive(Debug, Args)]
 struct Selection {
-    /// Only this tenant
+    /// Only this tenant: NAME, or NAME#ID if the name was reused
     #[arg(value_name = "TENANT", default_value = "", hide_default_value = true)]
     only: String,
     /// The month in UTC, such as 2026-12; by default the present one
@@ -194,8 +194,11 @@ fn table(out: &mut Out, report: &Report) -> Result<(), Failure> {
 /// The line of a tenant.
 fn cells(report: &Report, tenant: &TenantCosts) -> Vec<String> {
     let usage = tenant.usage.unwrap_or_default();
-    let name =
-        if tenant.deleted { format!("{} (deleted)", tenant.name) } else { tenant.name.clone() };
+    let name = if tenant.deleted {
+        format!("{}#{} (deleted)", tenant.name, tenant.number)
+    } else {
+        tenant.name.clone()
+    };
     let costs = match report.currency.as_str() {
         "" => String::new(),
         currency => format!("{} {currency}", tenant.total),

@@ -54,7 +54,7 @@ fn report(currency: &str) -> Report {
 #[test]
 fn a_report_names_deleted_tenants_and_the_total() {
     let text = printed(OutputFormat::Table, |out| show(out, &report("EUR")));
-    assert!(text.contains("old (deleted)") && text.contains("Total: -1.50 EUR"), "{text}");
+    assert!(text.contains("old#3 (deleted)") && text.contains("Total: -1.50 EUR"), "{text}");
     let text = printed(OutputFormat::Json, |out| show(out, &report("")));
     let value: serde_json::Value = serde_json::from_str(&text).unwrap();
     assert_eq!(

@@ -11,7 +11,7 @@ use meridian_domain::time::{DAY_MS, rfc3339};
 
 use crate::csv::{line, text};
 
-const COSTS: [&str; 12] = [
+const COSTS: [&str; 13] = [
     "month",
     "tenant",
     "item",
@@ -24,8 +24,9 @@ const COSTS: [&str; 12] = [
     "currency",
     "start",
     "end",
+    "tenant_id",
 ];
-const USAGE: [&str; 10] = [
+const USAGE: [&str; 11] = [
     "month",
     "tenant",
     "reads",
@@ -36,6 +37,7 @@ const USAGE: [&str; 10] = [
     "gib_hours",
     "key_hours",
     "work_units",
+    "tenant_id",
 ];
 
 const GIB: f64 = (1_u64 << 30) as f64;
@@ -111,6 +113,7 @@ fn usage(file: &CostFile<'_>, tenant: &TenantBill) -> String {
         rounded(tenant.usage.byte_seconds as f64 / GIB / HOUR_SECONDS).into(),
         rounded(tenant.usage.key_seconds as f64 / HOUR_SECONDS).into(),
         tenant.usage.work_units().to_string().into(),
+        tenant.id.to_string().into(),
     ])
 }
 
@@ -129,6 +132,7 @@ fn cost(file: &CostFile<'_>, tenant: &TenantBill, of: &Line) -> String {
         Cow::from(&*file.report.bill.currency),
         day(of.days.start).into(),
         day(of.days.end).into(),
+        tenant.id.to_string().into(),
     ])
 }
 

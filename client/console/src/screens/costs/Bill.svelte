@@ -80,5 +80,5 @@
 {/if}
 
 {#if router.get('do') === 'correct'}
-  <Correct month={costs.month} tenant={tenant.name} currency={costs.currency} onclose={() => router.change({ do: undefined })} />
+  <Correct month={costs.month} tenant={tenant.name} number={tenant.number} currency={costs.currency} onclose={() => router.change({ do: undefined })} />
 {/if}

@@ -7,10 +7,14 @@
   interface Props {
     month: string;
     tenant: string;
+    number: number;
     currency: string;
     onclose: () => void;
   }
-  const { month, tenant, currency, onclose }: Props = $props();
+  const { month, tenant, number, currency, onclose }: Props = $props();
+
+  // An earlier tenant can have had the same name.
+  const selector = $derived(`${tenant}#${number}`);
 
   const form = new Fields((() => `correction ${month} ${tenant}`)(), { amount: '', reason: '' });
   const fields = $derived(form.values);
@@ -21,8 +25,8 @@
   title="Correct the costs of {tenant} in {month}"
   action="Add the correction"
   path="/v1/costs/corrections"
-  body={isAmount && fields.reason.trim() ? { month, tenant, amount: fields.amount.trim(), reason: fields.reason.trim() } : undefined}
-  commands={[clusterCommand('cost', 'correct', tenant, fields.amount.trim() || '-12.50', '--month', month, '--reason', fields.reason.trim() || 'outage of the 3rd')]}
+  body={isAmount && fields.reason.trim() ? { month, tenant: selector, amount: fields.amount.trim(), reason: fields.reason.trim() } : undefined}
+  commands={[clusterCommand('cost', 'correct', selector, fields.amount.trim() || '-12.50', '--month', month, '--reason', fields.reason.trim() || 'outage of the 3rd')]}
   {form}
   {onclose}
 >

@@ -14,7 +14,7 @@
   import When from '../../parts/When.svelte';
   import { DEFAULT_TENANT, router } from '../../router.svelte';
   import Bill from './Bill.svelte';
-  import { money, PRICES, readCosts, requestsOf, shareOf } from './cost';
+  import { money, PRICES, readCosts, requestsOf, selectorOf, shareOf } from './cost';
 
   /** Usage is stored for 62 days. */
   const MONTHS = 3;
@@ -61,7 +61,7 @@
           <p class="muted">{#if data.counted_unix_ms > 0}Counted until <When unixMs={data.counted_unix_ms} />.{:else}Nothing was counted yet.{/if}</p>
         </section>
 
-        {#if of && data.tenants[0]}
+        {#if of && data.tenants.length === 1 && data.tenants[0]}
           <Bill tenant={data.tenants[0]} costs={data} {prices} />
         {:else}
           <Table>
@@ -77,7 +77,7 @@
                 {#each tenants.slice(0, shown) as one (one.number)}
                   {@const share = data.currency ? shareOf(one.total, data.total) : requestsOf(one) / Math.max(requests, 1)}
                   <tr>
-                    <td class="data"><a class="strong" href={router.with({ of: one.name })}>{one.name}</a>{#if one.deleted}<span class="muted"> deleted</span>{/if}</td>
+                    <td class="data"><a class="strong" href={router.with({ of: selectorOf(one, data) })}>{one.name}</a>{#if one.deleted}<span class="muted"> deleted</span>{/if}</td>
                     {#if data.currency}<td class="number">{money(one.total, data.currency)}</td>{/if}
                     <td class="share"><Gauge {share} />{Math.round(100 * share)} %</td>
                     {#if data.currency}

@@ -39,3 +39,9 @@ export function usageRows({ reads, writes, received_bytes, sent_bytes, watch_hou
     ['Work', `${count(work_units)} units`],
   ];
 }
+
+/** The name of a tenant in requests: with its number if another tenant has or can get that name. */
+export function selectorOf(tenant: Costs['tenants'][number], costs: Costs): string {
+  const isShared = tenant.deleted || costs.tenants.some((other) => other.name === tenant.name && other.number !== tenant.number);
+  return isShared ? `${tenant.name}#${tenant.number}` : tenant.name;
+}
