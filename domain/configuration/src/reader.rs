@@ -128,6 +128,12 @@ pub trait Rows {
     /// The [level](meridian_core::level) of the cluster.
     fn level(&self) -> u32;
 
+    /// Whether the documents only describe the past, and reach no program. Their references to
+    /// missing secrets then stay text, because the history does not keep deleted secrets.
+    fn is_descriptive(&self) -> bool {
+        false
+    }
+
     /// See [`View::spend`].
     fn spend(&self, bytes: usize) -> Result<(), Rejection>;
 
@@ -149,6 +155,7 @@ pub fn state<S: RowState>(held: Option<&Arc<DecodedRow>>) -> Result<Option<S>, R
 pub struct RowReader<'v> {
     view: &'v dyn View,
     at: Revision,
+    is_descriptive: bool,
     read: RefCell<ReadLog>,
 }
 
@@ -231,7 +238,12 @@ impl<'v> RowReader<'v> {
 
     /// Reads a view at an older revision; zero means the present state.
     pub fn at(view: &'v dyn View, at: Revision) -> Self {
-        Self { view, at, read: RefCell::default() }
+        Self { view, at, is_descriptive: false, read: RefCell::default() }
+    }
+
+    /// See [`Rows::is_descriptive`].
+    pub(crate) fn descriptive(self) -> Self {
+        Self { is_descriptive: true, ..self }
     }
 
     pub fn view(&self) -> &'v dyn View {
@@ -389,6 +401,10 @@ impl<'v> RowReader<'v> {
 }
 
 impl Rows for RowReader<'_> {
+    fn is_descriptive(&self) -> bool {
+        self.is_descriptive
+    }
+
     fn level(&self) -> u32 {
         self.view.cluster().level()
     }
@@ -564,6 +580,10 @@ impl<'s, 'v> Draft<'s, 'v> {
 }
 
 impl Rows for Draft<'_, '_> {
+    fn is_descriptive(&self) -> bool {
+        self.stored().is_descriptive()
+    }
+
     fn level(&self) -> u32 {
         self.stored.level()
     }

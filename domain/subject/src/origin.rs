@@ -29,7 +29,7 @@ use crate::rejection::SubjectRejection;
 
 const KEY: &str = "origins";
 
-/// Each has the form `ID.CREATED/GENERATION`.
+/// Each has the form `ID.CREATED/GENERATION`. A restore repeats that of its source with ` NAME`.
 pub type Origins = BTreeSet<Box<str>>;
 
 #[derive(Debug, Default)]
@@ -78,6 +78,20 @@ pub fn of_erasure(view: &dyn View, number: u64) -> Result<Origins, Rejection> {
 /// The origins of the present data.
 pub fn present(view: &dyn View) -> Result<Origins, Rejection> {
     of_erasure(view, u64::MAX)
+}
+
+/// The origins of a restored copy. They include the name, which a later tenant can reuse.
+pub fn of_copy(view: &dyn View) -> Result<Origins, Rejection> {
+    let (mut origins, generation) = (present(view)?, generation_before(view, u64::MAX)?);
+    origins.insert(format!("{}/{generation} {}", identity(view), view.tenant().name).into());
+    Ok(origins)
+}
+
+/// Whether `source` has restored data of an earlier holder of the name of `receiver`.
+pub fn has_predecessor(source: &dyn View, receiver: &dyn View) -> Result<bool, Rejection> {
+    let (offered, own) = (present(source)?, present(receiver)?);
+    let mut named = offered.iter().filter_map(|origin| origin.split_once(' '));
+    Ok(named.any(|(origin, name)| name == receiver.tenant().name.as_str() && !own.contains(origin)))
 }
 
 /// The tenants in the origins of all generations, including this one. It reads only one row, so it

@@ -26,6 +26,11 @@ rejections! {
         #[error("meridian: the tenant {tenant} is protected, and an exchange would move its data into a tenant that can be deleted")]
         ExchangeProtected { tenant: Box<str> } => Precondition "TENANT_PROTECTED",
             "an administrator of the tenant removes the protection with `meridian tenant protect NAME --off`";
+        /// The name may belong to another customer now.
+        #[error("meridian: {other} has data of an earlier tenant named {tenant}, which was deleted or shredded, or is in another cluster")]
+        Predecessor { tenant: String, other: String } => Precondition "TENANT_SWAP_PREDECESSOR",
+            "the present {tenant} could read that data even after an undo; if both have the same owner, its administrator runs \
+             `meridian tenant allow-swap {tenant} {other}`";
         /// The request to delete everything does not name the tenant.
         #[error("meridian: confirm the deletion with the name of the tenant")]
         NotConfirmed => Invalid Request "ERASURE_NOT_CONFIRMED";

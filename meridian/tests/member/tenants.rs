@@ -177,6 +177,34 @@ async fn diff_and_swap_name_the_secrets_that_differ() {
     assert_eq!(run(&member, "tenant diff a a").await.ok(), "no differences\n");
     let swap = run(&member, "tenant swap a b").await;
     assert!(swap.err.contains("these differ: shop/a, shop/db, shop/b"), "{swap:?}");
+
+    // Tenants with different keys do not get each other's secrets.
+    run(&member, "--tenant a app create shop").await.ok();
+    run(&member, "--tenant a config set shop/db /password ${secret:shop/a}").await.ok();
+    for line in ["tenant swap a b", "tenant swap b a --configuration"] {
+        let refused = run(&member, line).await;
+        assert!(refused.err.contains("which it lacks: shop/a"), "{refused:?}");
+    }
+    run_with_input(&member, "--tenant b secret put shop/a", "own").await.ok();
+    run(&member, "tenant swap a b").await.ok();
+
+    // The history still describes a document whose secret is gone.
+    let in_b = async |line: &str| run(&member, &format!("--tenant b {line}")).await.ok().to_owned();
+    let written = in_b("config set shop/db /password none").await;
+    in_b("secret delete shop/a --yes --permanently").await;
+    let revision = member
+        .kv()
+        .await
+        .put(under("b", put("k", "v")))
+        .await
+        .unwrap()
+        .into_inner()
+        .header
+        .unwrap()
+        .revision;
+    in_b(&format!("kv compact {revision}")).await;
+    let shown = in_b(&format!("change show {}", written.split_whitespace().last().unwrap())).await;
+    assert!(shown.contains("~ /password") && !shown.contains("new document"), "{shown}");
     member.stop().await;
 }
 

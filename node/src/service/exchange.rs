@@ -6,11 +6,12 @@ use meridian_domain::change::guard::exchange::{self, ExchangeStep, RecordExchang
 use meridian_domain::intent::Intent;
 use meridian_domain::name::TenantName;
 use meridian_domain::rejection::Rejection;
-use meridian_domain::subject::SubjectRejection;
 use meridian_domain::subject::protection::is_protected;
+use meridian_domain::subject::{SubjectRejection, origin};
 use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::request::RequestContext;
+use meridian_member::secrets::Secrets;
 use meridian_member::status::RequestError;
 use meridian_member::threads::at_low_priority;
 use meridian_storage::store::Tenant;
@@ -28,6 +29,21 @@ pub fn check_unprotected(tenants: [&Arc<Tenant>; 2]) -> Result<(), Rejection> {
     Ok(())
 }
 
+/// Rejects an exchange that gives a tenant the data of an earlier one with its name, unless it has
+/// agreed. Backups are selected by name, so the operator may have taken one for the other.
+pub fn check_predecessors([first, second]: [&Arc<Tenant>; 2]) -> Result<(), Rejection> {
+    for (own, other) in [(first, second), (second, first)] {
+        let (view, other_name) = (own.view(), other.record().name.clone());
+        if origin::has_predecessor(&other.view(), &view)?
+            && !exchange::is_agreed(&view, &other_name, unix_ms())?
+        {
+            let (tenant, other) = (own.record().name.to_string(), other_name.to_string());
+            return Err(SubjectRejection::Predecessor { tenant, other }.into());
+        }
+    }
+    Ok(())
+}
+
 /// Runs an exchange that includes the configuration. The caller has its permission.
 pub async fn with_configuration(
     pipeline: &Pipeline,
@@ -39,11 +55,14 @@ pub async fn with_configuration(
     let principal = pipeline.authn.principal(&rules, &ctx.requester)?;
     let author = meridian_domain::change::plan::author(ctx.call(&rules, &principal))?;
     let (change, at_ms) = (ctx.generated_change_id()?, unix_ms());
-    let mut records = vec![];
+    let (mut records, mut secrets) = (vec![], vec![]);
     // Neither tenant gets a record unless both may be exchanged.
     for (own, other) in [(first, second), (second, first)] {
         let (view, other_view, other) = (own.view(), other.view(), other.record().name.clone());
         let bypassed = exchange::check(&view, &other, at_ms)?.bypassed;
+        let lacking = at_low_priority(|| Secrets::new(pipeline).for_exchange(&other_view, own))?;
+        secrets.push((pipeline.system_context(own.record().name.clone()), lacking));
+
         let rows = at_low_priority(|| exchange::changed_rows(&view, &other_view))?;
         let (change, author, reason) = (change.clone(), author.clone(), ctx.reason.clone());
         let needs_exception = !bypassed.is_empty();
@@ -61,6 +80,12 @@ pub async fn with_configuration(
         let before = RecordExchange { step: ExchangeStep::Before, ..record.clone() };
         write(pipeline, tenant, before).await?;
     }
+    for (receiver, lacking) in secrets {
+        for secret in lacking {
+            pipeline.write(&receiver, Intent::feature(secret)).await?;
+        }
+    }
+
     pipeline.write(ctx, swap).await?;
     for (tenant, _, record) in records {
         // The tenants are exchanged. An error would let the caller repeat the request, and thereby undo it.

@@ -185,6 +185,7 @@ impl Tenants {
         let first = self.tenant_named(&TenantName::new(&request.name)?)?;
         let second = self.tenant_named(&TenantName::new(&request.other)?)?;
         super::exchange::check_unprotected([&first, &second])?;
+        super::exchange::check_predecessors([&first, &second])?;
         let has_configuration =
             wire::swap_ranges(request).iter().any(|(space, _)| *space != Space::RAW);
         if has_configuration && first.id() != second.id() {

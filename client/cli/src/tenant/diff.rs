@@ -76,6 +76,17 @@ pub(super) async fn run(first: &Client, second: &Client, out: &mut Out) -> Resul
     Ok(())
 }
 
+/// Operators of the cluster have no access to a tenant, which a denial does not tell them.
+pub(super) fn name_role(failure: Failure) -> Failure {
+    if failure.error_code() != Some("PERMISSION_DENIED") {
+        return failure;
+    }
+    failure.hint(
+        "a comparison needs the role meridian:reader in both tenants, also for administrators of \
+         the cluster; a tenant's administrator grants it with `meridian access bind add`",
+    )
+}
+
 /// The secrets whose current versions differ. A restore keeps versions, so no value is revealed.
 pub(super) async fn secrets(
     first: &Client,

@@ -77,6 +77,9 @@ enum Verb {
     /// Secrets, access rules, tokens, quotas, revisions, audit trails, keys of leases, labels, freeze windows and the
     /// history of changes stay. Clients stay connected and see ordinary changes.
     ///
+    /// A tenant and its restored copy get the secrets that they lack for their new documents. Without these secrets, nothing is
+    /// exchanged.
+    ///
     /// Tenants that differ in more than 10,000 keys are exchanged in parts: first the configuration, then one part of the keys
     /// after the other. Readers see each part at once, but some parts before others.
     Swap(SwapTenants),
@@ -194,7 +197,7 @@ impl Tenant {
             Verb::Diff { first, second } => {
                 let (first, second) =
                     (global.client_for_tenant(first)?, global.client_for_tenant(second)?);
-                diff::run(&first, &second, out).await?;
+                diff::run(&first, &second, out).await.map_err(diff::name_role)?;
             }
             Verb::Swap(swap) => swap.run(global, out).await?,
             Verb::Shred(shred) => shred.run(global, out).await?,

@@ -11,7 +11,7 @@
 use std::cell::RefCell;
 use std::fmt;
 use std::path::PathBuf;
-use std::time::Instant;
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use meridian_client::config::api;
@@ -80,6 +80,8 @@ impl fmt::Debug for ReadTenant<'_> {
 
 /// What is restored of a tenant.
 struct Content {
+    /// The id and the time of creation, which distinguish tenants with the same name.
+    identity: (u32, SystemTime),
     configuration: Tree,
     keys: Vec<KeyValue>,
     /// The secrets, sealed, with the encrypted keys of the tenant.
@@ -101,10 +103,12 @@ impl Content {
         let all = raw.kvs.len();
         let keys = raw.kvs.into_iter().filter(|kv| kv.lease == 0);
         let keys: Vec<KeyValue> = keys.collect();
+        let created = UNIX_EPOCH + Duration::from_millis(view.tenant().created.unix_ms);
         Ok(Self {
+            identity: (view.tenant().id.0, created),
             configuration: Tree::of_view(view)?,
             secrets: secret_rows(view)?,
-            origins: origin::present(view)?.into_iter().map(String::from).collect(),
+            origins: origin::of_copy(view)?.into_iter().map(String::from).collect(),
             last_erasure_ms: record::newest(view, 1)?.first().map_or(0, |it| it.erasure.erased_ms),
             leased: all - keys.len(),
             has_access_rules: has_access_rules(view)?,
@@ -166,10 +170,10 @@ impl RestoreTenant {
         let restored = global.client_for_tenant(&self.new_name)?;
         let written = self.write(&client, &restored, &content).await;
         let name = &self.new_name;
-        let (edits, warnings) = written.map_err(|failure| { name_roles(failure).add_hint(format!(
-                "the tenant is not complete: run `meridian tenant delete {name}` before you try again"
-            ))
-        })?;
+        let (edits, warnings) = match written {
+            Ok(written) => written,
+            Err(failure) => return Err(self.discard(&client, name_roles(failure)).await),
+        };
 
         let (keys, leased) = (content.keys.len(), content.leased);
         let json = json!({
@@ -187,6 +191,30 @@ impl RestoreTenant {
             self.name, self.name
         );
         out.done(&json, text)
+    }
+
+    /// Deletes the incomplete tenant, which may already hold secrets.
+    async fn discard(&self, client: &Client, failure: Failure) -> Failure {
+        let name = &self.new_name;
+        failure.add_hint(match client.tenant_delete(name).await {
+Ok(()) => format!("the incomplete tenant {name} was deleted"),
+Err(_) => format!("the tenant is not complete: run `meridian tenant delete {name}` before you try again"),
+})
+    }
+
+    /// A warning if the original tenant is gone, and with it the records of its erasures.
+    async fn check_original(&self, client: &Client, content: &Content) -> Option<String> {
+        let name = &self.name;
+        let successor = match client.tenant_show(name).await {
+            Ok(present) if (present.id, present.created) == content.identity => return None,
+            Ok(_) if *name != self.new_name => ", and another tenant has its name",
+            Err(error) if error.code() != Some("TENANT_NOT_FOUND") => return None,
+            _ => "",
+        };
+        Some(format!(
+            "tenant {name} of the backup was deleted or belongs to another cluster{successor}; \
+             the copy may contain data that was erased later"
+        ))
     }
 
     /// Fails before the archive is read, which can take long.
@@ -238,7 +266,8 @@ impl RestoreTenant {
         restored: &Client,
         content: &Content,
     ) -> Result<(usize, Vec<String>), Failure> {
-        let warnings = self.record_origins(client, content).await?;
+        let mut warnings = self.record_origins(client, content).await?;
+        warnings.extend(self.check_original(client, content).await);
         for warning in &warnings {
             eprintln!("meridian: {warning}");
         }
@@ -270,6 +299,12 @@ impl RestoreTenant {
 
 /// A denial names only the permission of one step, so this adds those of the whole command.
 fn name_roles(failure: Failure) -> Failure {
+    if failure.error_code() == Some("AUTH_FAILED") {
+        return failure.hint(
+            "passwords and tokens are not valid in the new tenant: run the restore with --cert and \
+             --key, and give the identity of that certificate as --admin",
+        );
+    }
     if failure.error_code() != Some(DENIED) {
         return failure;
     }

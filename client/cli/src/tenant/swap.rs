@@ -77,7 +77,7 @@ impl SwapTenants {
                 "could not be compared: a reader of both can run `meridian tenant diff`".into()
             }
         };
-        eprintln!("meridian: secrets are not exchanged, and {detail}");
+        eprintln!("meridian: existing secrets keep their values, and {detail}");
         eprintln!("meridian: `meridian secret rollback` or `secret put` brings back a value");
     }
 

@@ -8,7 +8,7 @@ use meridian_secret_value::reference::{self, Encoding, Piece};
 
 use super::referenced::SecretReference;
 use super::resolve::{candidates, nearest};
-use super::{SecretName, SecretRejection};
+use super::{Label, SecretName, SecretRejection};
 use crate::key::{Key, RowKind};
 use crate::layer::{Layer, Place};
 use crate::name::Environment;
@@ -109,6 +109,25 @@ pub fn all_referenced(rows: &dyn Rows) -> Result<BTreeSet<SecretName>, Rejection
         if std::str::from_utf8(split_content(&held.row.state).0).is_ok_and(reference::has_reference)
         {
             found.extend(referenced_secrets(&*held.content()?));
+        }
+    }
+    Ok(found)
+}
+
+/// The secrets of `source` that its documents would lack in the tenant `receiver`.
+pub fn lacking(source: &dyn Rows, receiver: &dyn Rows) -> Result<Vec<SecretName>, Rejection> {
+    let mut found = vec![];
+    for referenced in all_referenced(source)? {
+        let present = candidates(receiver, &referenced)?;
+        for (name, versions, _) in candidates(source, &referenced)? {
+            // The environments move with the documents.
+            let environments =
+                name.environment.as_ref().map(|leaf| lineage(source, leaf)).transpose()?;
+            let is_served = versions.labelled(Label::Current).is_some()
+                && !environments.as_ref().is_some_and(Vec::is_empty);
+            if is_served && nearest(&present, &environments.unwrap_or_default()).is_none() {
+                found.push(name);
+            }
         }
     }
     Ok(found)

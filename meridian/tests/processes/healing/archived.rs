@@ -422,6 +422,48 @@ async fn a_tenant_is_restored_beside_the_running_one() {
     assert!(roles.contains("reader"), "{roles}");
 }
 
+#[test]
+fn an_exchange_returns_secrets_to_their_tenant_but_nothing_to_its_successor() {
+    let mut cluster = Processes::prepare(1, "http");
+    let dir = cluster.dir.path().display().to_string();
+    cluster.flags(0, &[("encryption-key-file", &format!("{dir}/key"))]);
+    cluster.start_all();
+    let attempt = |line: &str| cluster.try_meridian(0, &line.split(' ').collect::<Vec<_>>());
+    let run = |line: &str| attempt(line).unwrap();
+
+    std::fs::write(format!("{dir}/password"), "hunter2").unwrap();
+    run("tenant create shop");
+    run("--tenant shop app create web");
+    run(&format!("--tenant shop secret put web/db --file {dir}/password"));
+    run("--tenant shop config set web/db /password ${secret:web/db}");
+
+    std::fs::create_dir(format!("{dir}/backups")).unwrap();
+    let key: Value =
+        serde_json::from_str(&run(&format!("-o json backup keygen {dir}/identity"))).unwrap();
+    let recipient = key["public_key"].as_str().unwrap();
+    run(&format!("backup set --location {dir}/backups --recipient {recipient}"));
+    run("backup now --timeout 2m");
+    run("backup pause");
+    let from = format!("--from {dir}/backups --identity {dir}/identity --scratch {dir}/scratch");
+    let restore = |name: &str| run(&format!("-o json tenant restore shop {name} {from}"));
+
+    restore("copy");
+    run("--tenant shop app delete web --yes");
+    run("--tenant shop secret delete web/db --yes --permanently");
+    run("tenant swap shop copy");
+    assert!(run("--tenant shop run web -- printenv").contains("hunter2"));
+
+    run("tenant delete shop --yes");
+    run("tenant create shop");
+    assert!(restore("late").contains("another tenant has its name"));
+    for tenants in ["shop late", "late shop", "shop copy --key-prefix k"] {
+        let refusal = attempt(&format!("tenant swap {tenants}")).unwrap_err();
+        assert!(refusal.contains("an earlier tenant named shop"), "{refusal}");
+    }
+    run("tenant allow-swap shop late");
+    run("tenant swap shop late --key-prefix k");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn certificates_list_restored_tenants_until_they_are_erased_too() {
     let mut cluster = Processes::start(1);

@@ -21,6 +21,7 @@
 
 pub mod document;
 pub mod erasures;
+mod exchange;
 pub mod flags;
 pub mod history;
 pub mod keys;

@@ -39,18 +39,22 @@ pub const AGREEMENT_MS: u64 = HOUR_MS;
 /// The maximum size of the rows in the record of an exchange. A larger record would not fit into a request.
 const RECORDED_BYTES_MAX: usize = 512 << 10;
 
+/// Whether the tenant has recently agreed to an exchange with `other`.
+pub fn is_agreed(view: &dyn View, other: &TenantName, now_ms: u64) -> Result<bool, Rejection> {
+    let agreed: Option<ExchangeState> = RowReader::of(view).state(&Key::Exchange)?;
+    Ok(agreed.is_some_and(|it| *it.tenant == *other.as_str() && now_ms < it.until_ms))
+}
+
 /// Checks that the configuration of a tenant may be exchanged with that of `other`.
 pub fn check(view: &dyn View, other: &TenantName, now_ms: u64) -> Result<Passage, Rejection> {
     let reader = RowReader::of(view);
-    let agreed: Option<ExchangeState> = reader.state(&Key::Exchange)?;
-    let is_agreed = agreed.is_some_and(|it| *it.tenant == *other.as_str() && now_ms < it.until_ms);
     let mut draft = Draft::over(&reader);
     draft.add_setting(item(other));
     let exception = Some(Exception::TenantExchange);
     let claim =
         Claim { mandate: None, principal: &Principal::System, waiting: None, exception, now_ms };
     let passage = decide(&draft, &Impact::without_documents(&draft)?, &claim)?;
-    if passage.exception.is_some() && !is_agreed {
+    if passage.exception.is_some() && !is_agreed(view, other, now_ms)? {
         let (tenant, other) = (view.tenant().name.to_string(), other.to_string());
         return Err(ConfigRejection::ExchangeNotAgreed { tenant, other }.into());
     }
