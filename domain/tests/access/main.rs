@@ -12,6 +12,7 @@ mod guard;
 mod holders;
 mod identity;
 mod limits;
+mod models;
 mod operating;
 mod oracle;
 mod people;

@@ -14,6 +14,7 @@ mod company;
 mod concurrent;
 mod costs;
 mod drift;
+mod effect_models;
 mod endurance;
 mod erasure;
 mod experiments;
