@@ -6,6 +6,7 @@
 mod append;
 mod crash;
 mod damage;
+mod detection;
 mod frozen;
 mod headers;
 mod model;
