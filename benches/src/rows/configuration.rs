@@ -231,6 +231,6 @@ pub async fn live(product: Product, arguments: &Arguments) -> Result<Figures, Be
     }
     Ok(vec![
         ("p50 ms", latency_us.value_at_quantile(0.5) as f64 / 1000.0),
-        ("p99 ms", latency_us.value_at_quantile(0.99) as f64 / 1000.0),
+        ("max ms", latency_us.max() as f64 / 1000.0),
     ])
 }

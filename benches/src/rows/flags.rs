@@ -204,7 +204,7 @@ pub async fn off(product: Product, arguments: &Arguments) -> Result<Figures, Ben
     }
     Ok(vec![
         ("p50 ms", latency_us.value_at_quantile(0.5) as f64 / 1000.0),
-        ("p99 ms", latency_us.value_at_quantile(0.99) as f64 / 1000.0),
+        ("max ms", latency_us.max() as f64 / 1000.0),
     ])
 }
 

@@ -231,7 +231,7 @@ pub const ALL: &[Row] = &[
     Row {
         name: "fan-out",
         description: "10,000 watchers on one key over 100 connections, until the last event",
-        targets: &[("p99 ms", "<= 0.33")],
+        targets: &[("max ms", "<= 0.33")],
         kind: Kind::FanOut,
     },
     Row {
@@ -309,7 +309,7 @@ pub const ALL: &[Row] = &[
     Row {
         name: "config-live",
         description: "from the request of a change until the live values of 1,000 clients are updated; no etcd",
-        targets: &[("p99 ms", "<= 250 (own)")],
+        targets: &[("max ms", "<= 250 (own)")],
         kind: Kind::ConfigLive,
     },
     Row {
@@ -322,8 +322,8 @@ pub const ALL: &[Row] = &[
         name: "rollout",
         description: "from the start or abort of a rollout until 1,000 instances have their values; no etcd",
         targets: &[
-            ("step p99 ms", "<= 1000 (own)"),
-            ("abort p99 ms", "<= 2000 (own)"),
+            ("step max ms", "<= 1000 (own)"),
+            ("abort max ms", "<= 2000 (own)"),
             ("abort ms without leader", "<= 5000 (own)"),
         ],
         kind: Kind::Rollout,
@@ -365,7 +365,7 @@ pub const ALL: &[Row] = &[
     Row {
         name: "flags-off",
         description: "from the start of a kill switch until 1,000 connected programs have it; no etcd",
-        targets: &[("p99 ms", "<= 250 (own)")],
+        targets: &[("max ms", "<= 250 (own)")],
         kind: Kind::FlagsOff,
     },
     Row {
@@ -424,7 +424,7 @@ pub const ALL: &[Row] = &[
     Row {
         name: "streams",
         description: "agents with a document stream each, on learners; no etcd",
-        targets: &[("KB per stream", "<= 3 (own)"), ("p99 ms", "<= 2000 (own)")],
+        targets: &[("KB per stream", "<= 3 (own)"), ("max ms", "<= 2000 (own)")],
         kind: Kind::Streams(false),
     },
     Row {

@@ -69,8 +69,7 @@ pub async fn run(
     let urls = (0..CONNECTIONS).map(|i| cluster.url(i % cluster.size()));
     let urls = urls.collect::<Result<_, _>>()?;
     let generator = Generator { requests, urls, access, processor: of_generator };
-    generator.run(Pace::Waiting, DEADLINE).await?;
-    let [_, capacity, _] = generator.run(Pace::Waiting, PAUSE).await?;
+    let capacity = generator.capacity().await?;
     let mut figures = vec![("capacity op/s", capacity)];
     let loads = async {
         for (multiple, names) in LOADS {
@@ -133,6 +132,16 @@ struct Generator {
 }
 
 impl Generator {
+    /// The best of three measurements. After one that was disturbed, the loads would be no overload.
+    async fn capacity(&self) -> Result<f64, BenchError> {
+        let mut best = 0.0;
+        for _ in 0..3 {
+            let [_, answered, _] = self.run(Pace::Waiting, PAUSE).await?;
+            best = answered.max(best);
+        }
+        Ok(best)
+    }
+
     /// Sends requests for some time. Returns how many per second were offered, answered in time, and refused.
     async fn run(&self, pace: Pace, time: Duration) -> Result<[f64; 3], BenchError> {
         let (generator, (done, counts)) = (self.clone(), tokio::sync::oneshot::channel());

@@ -136,9 +136,9 @@ pub async fn run(product: Product, arguments: &Arguments) -> Result<Figures, Ben
     };
     Ok(vec![
         ("step p50 ms", ms(&step_us, 0.5)),
-        ("step p99 ms", ms(&step_us, 0.99)),
+        ("step max ms", ms(&step_us, 1.0)),
         ("abort p50 ms", ms(&abort_us, 0.5)),
-        ("abort p99 ms", ms(&abort_us, 0.99)),
+        ("abort max ms", ms(&abort_us, 1.0)),
         ("abort ms without leader", without_leader.as_secs_f64() * 1000.0),
     ])
 }

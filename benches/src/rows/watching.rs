@@ -179,7 +179,7 @@ pub async fn fan_out(product: Product, arguments: &Arguments) -> Result<Figures,
     }
     Ok(vec![
         ("p50 ms", last_us.value_at_quantile(0.5) as f64 / 1000.0),
-        ("p99 ms", last_us.value_at_quantile(0.99) as f64 / 1000.0),
+        ("max ms", last_us.max() as f64 / 1000.0),
     ])
 }
 

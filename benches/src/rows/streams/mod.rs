@@ -145,7 +145,7 @@ pub async fn run(
         ("open s", open_seconds),
         ("failed attempts", failed as f64),
         ("p50 ms", changes.latency_ms.value_at_quantile(0.5) as f64),
-        ("p99 ms", changes.latency_ms.value_at_quantile(0.99) as f64),
+        ("max ms", changes.latency_ms.max() as f64),
         ("max ms", changes.latency_ms.max() as f64),
     ];
     if loses_learner {

@@ -70,6 +70,6 @@ pub async fn run(
         (IDLE, idle_ms),
         (usage::CPU, (cpu_us()? - before) as f64 / (changes * count) as f64),
         ("p50 ms", latency_ms.value_at_quantile(0.5) as f64),
-        ("p99 ms", latency_ms.value_at_quantile(0.99) as f64),
+        ("max ms", latency_ms.max() as f64),
     ])
 }
