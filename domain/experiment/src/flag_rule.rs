@@ -43,6 +43,19 @@ pub enum RuleChange<'a> {
     Serve(&'a str),
 }
 
+impl RuleChange<'_> {
+    /// The command that makes the same change, and has the options for approvals and emergencies.
+    pub(crate) fn command(self, application: &Application, definition: &Definition) -> String {
+        let Definition { flag, rule, environment, .. } = definition;
+        let options = match self {
+            Self::Enable => "--enable".into(),
+            Self::Disable => "--disable".into(),
+            Self::Serve(variant) => format!("--enable --serve {variant}"),
+        };
+        format!("meridian flag rule {application}/{flag} {rule} --env {environment} {options}")
+    }
+}
+
 /// The id, reason and urgency of a change of configuration.
 #[derive(Clone, Copy, Debug)]
 pub struct ChangeContext<'a> {
@@ -197,6 +210,17 @@ impl<'a> FlagRule<'a> {
         found
     }
 
+    /// The warning if the rule is enabled, and does not serve only the chosen variant.
+    pub fn unserved(&self, chosen: &str) -> Option<Warning> {
+        let rule = self.rule().filter(|rule| rule.enabled != Some(false))?;
+        let is_served = match &rule.split {
+            Some(parts) => parts.iter().all(|part| part.weight == 0 || part.name == chosen),
+            None => rule.serve.as_deref() == Some(chosen),
+        };
+        let command = RuleChange::Serve(chosen).command(self.application, self.definition);
+        (!is_served).then_some(Warning::Unserved { command })
+    }
+
     /// The variants of the split with their weights, the control first, and the attribute that identifies a unit.
     pub fn arms(&self) -> Result<(Vec<Arm>, Box<str>), Rejection> {
         let definition = self.definition;
@@ -269,13 +293,32 @@ impl<'a> FlagRule<'a> {
         let planned = if by.bypasses_approval {
             meridian_configuration::change::plan::stop_experiment(call.view, call.now_ms, &set)?
         } else {
-            ConfigIntent { operation: ChangeOperation::Commit(set) }.plan(call)?
+            let command = change.command(self.application, self.definition);
+            let commit = ConfigIntent { operation: ChangeOperation::Commit(set) };
+            commit.plan(call).map_err(|rejection| with_command(rejection, &command))?
         };
         if planned == Txn::default() {
             return Ok(Txn::guarded(vec![], vec![]));
         }
         Ok(planned)
     }
+}
+
+/// Names the command to which the guard's advice applies. The commands that change an experiment
+/// can neither propose a change nor break the glass.
+fn with_command(rejection: Rejection, command: &str) -> Rejection {
+    let Some(mut refusal) = rejection.feature::<ConfigRejection>().cloned() else {
+        return rejection;
+    };
+    if let ConfigRejection::ApprovalNeeded { next, .. } | ConfigRejection::Frozen { next, .. } =
+        &mut refusal
+    {
+        let advice = rejection.hint().unwrap_or_default();
+        *next = Some(format!(
+            "change the rule with `{command}`, then repeat this command. For that change: {advice}"
+        ));
+    }
+    refusal.into()
 }
 
 /// The share of the units to which a rule applies, after the last step of its ramp.

@@ -89,6 +89,16 @@ pub enum Warning {
          a latency, create the experiment again with `:decrease`."
     )]
     RisingQuantile { metric: Box<str> },
+    #[error(
+        "Guardrails cannot stop this experiment while its environment needs approvals or is \
+         frozen. To allow that, create the experiment with --break-glass."
+    )]
+    BlockedGuardrails,
+    #[error(
+        "The variant {variant} violates the guardrail {metric}, but the experiment has not been \
+         stopped yet; `{command}` disables its rule."
+    )]
+    NotStopped { metric: Box<str>, variant: Box<str>, command: String },
 
     #[error(
         "The flag is disabled, so no user gets a variant from the rule; see `meridian flag on`."
@@ -104,6 +114,8 @@ pub enum Warning {
     )]
     Partial { share: String },
 
+    #[error("The rule does not serve the chosen variant to all its users; `{command}` changes it.")]
+    Unserved { command: String },
     #[error("The chosen variant has violated the guardrail {metric}.")]
     HarmfulDecision { metric: Box<str> },
     #[error(

@@ -207,6 +207,60 @@ async fn the_status_names_metrics_without_data_and_changed_values() {
     member.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restricted_environment_shows_blocked_guardrails_and_commands_that_work() {
+    for restriction in
+        ["env change prod --approvals 1", "freeze set sale --env prod --for 1h -m sale"]
+    {
+        let (member, client) = start().await;
+        let run = async |line: &str| command_line::run(&member, line).await;
+        let status = async || run("experiment status checkout/basket").await.ok().to_owned();
+        let follow = async |advice: &str| {
+            let command = advice.split('`').find_map(|it| it.strip_prefix("meridian flag rule "));
+            run(&format!("flag rule {} --break-glass -m harm", command.expect(advice))).await.ok();
+        };
+        assert!(!status().await.contains("cannot stop"));
+        run(restriction).await.ok();
+        assert!(status().await.contains("Guardrails cannot stop"), "{restriction}");
+
+        let flags = client.config("checkout").environment("prod").flags();
+        let flags = flags.or_default().await.unwrap();
+        let events = client.events("checkout", "prod");
+        for number in 0..600 {
+            let user = Context::new(&format!("user-{number}"));
+            events.exposure("basket", &user);
+            if flags.boolean("basket", &user, false) || number % 10 == 0 {
+                events.track("error", &user, 1.0);
+            }
+        }
+        events.flush().await;
+        assert!(status().await.contains("on violates the guardrail error"));
+
+        follow(&run("experiment stop checkout/basket").await.err).await;
+        follow(&run("experiment decide checkout/basket off").await.err).await;
+        run("experiment decide checkout/basket off").await.ok();
+        assert!(!status().await.contains("does not serve"));
+        member.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_decision_warns_until_the_rule_serves_it() {
+    let (member, _) = start().await;
+    let run = async |line: &str| command_line::run(&member, line).await;
+    let decided = run("experiment decide checkout/basket off --keep-rule").await;
+    assert!(decided.err.contains("does not serve the chosen variant"), "{}", decided.err);
+
+    for (rule, warns) in
+        [("--serve on", true), ("--split off=100,on=0", false), ("--serve off", false)]
+    {
+        run(&format!("flag rule checkout/basket test --env prod {rule}")).await.ok();
+        let status = run("experiment status checkout/basket").await;
+        assert_eq!(status.ok().contains("does not serve"), warns, "{rule}");
+    }
+    member.stop().await;
+}
+
 fn exposure_of(user: u32) -> TrackEventsRequest {
     let exposure = TrackedEvent {
         flag: "basket".into(),
@@ -316,6 +370,8 @@ async fn a_violated_guardrail_disables_the_rule() {
     let counted: f64 = report.units.iter().map(|of| of.units).sum();
     assert_eq!((counted, events.dropped()), (11_000.0, 0));
 
+    // The leader first sees harmless results. After that, only events change the tenant.
+    tokio::time::sleep(Duration::from_secs(3)).await;
     for user in &users[..1_000] {
         if flags.boolean("basket", user, false) {
             events.track("error", user, 1.0);

@@ -13,7 +13,8 @@ mod read;
 pub use self::change::{ChangeExperiment, HaltExperiment, Operation, orphans};
 pub use self::count::CountEvents;
 pub use self::read::{
-    ListExperiments, ReadExperiment, ReportedExperiment, TrackedExperiments, Violation, Violations,
+    GuardedExperiments, ListExperiments, ReadExperiment, ReportedExperiment, TrackedExperiments,
+    Violation, Violations,
 };
 
 use meridian_configuration::layer::Target;

@@ -1,13 +1,17 @@
 //! Reads of experiments.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use meridian_access::principal::Caller;
 use meridian_access::request::{Call, Read, Required};
+use meridian_configuration::change::protection::open_freezes;
 use meridian_configuration::key::Key;
 use meridian_configuration::layer::{Layer, Place};
 use meridian_configuration::name::{Application, Environment};
 use meridian_configuration::paths::any_key;
+use meridian_configuration::reader::{Draft, RowReader};
+use meridian_configuration::resolve::Resolver;
 use meridian_configuration::visibility::Visibility;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::{Requirements, system_only};
@@ -16,7 +20,7 @@ use meridian_core::view::View;
 
 use super::{existing, on_experiment, on_flags};
 use crate::definition::ExperimentName;
-use crate::flag_rule::{FlagRule, document};
+use crate::flag_rule::{FlagRule, RuleChange, document};
 use crate::report::Report;
 use crate::rows::{self, Counts, Run, StoredExperiment, Table};
 use crate::state::{Assignment, Cause, Experiment, Phase};
@@ -45,6 +49,10 @@ pub struct TrackedExperiments {
     pub application: Application,
     pub environment: Environment,
 }
+
+/// The running experiments with a guardrail. Only for the cluster itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct GuardedExperiments;
 
 /// The running experiments with a violated guardrail. Only for the cluster itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,7 +98,12 @@ fn report(
             None => warnings.push(Warning::ChangedSplit),
         },
         // The results stay readable whatever happens to the flags later.
-        Phase::Decided => warnings.extend(rule().iter().flatten().flat_map(FlagRule::obstacles)),
+        Phase::Decided => {
+            if let Ok(Some(rule)) = rule() {
+                warnings.extend(rule.obstacles());
+                warnings.extend(experiment.decision.as_deref().and_then(|it| rule.unserved(it)));
+            }
+        }
         Phase::Draft | Phase::Stopped => {}
     }
 
@@ -115,6 +128,46 @@ fn report(
     Ok(Report::with_warnings(experiment, &counts.sums, warnings))
 }
 
+fn is_guarded(experiment: &Experiment) -> bool {
+    let metrics = &experiment.definition.metrics;
+    experiment.phase == Phase::Running && metrics.iter().any(|metric| metric.is_guardrail)
+}
+
+/// Whether changes of an environment need approvals, or are frozen now.
+fn is_restricted(call: Call<'_>, environment: &Environment) -> Result<bool, Rejection> {
+    let reader = RowReader::of(call.view);
+    let resolver = Resolver::new(&reader);
+    let lineage = resolver.lineage_if_exists(Some(environment))?.unwrap_or_default();
+    let all = resolver.environments()?;
+    let is_protected = all.iter().any(|(name, it)| it.approvals > 0 && lineage.contains(name));
+
+    let affected = BTreeSet::from([Some(environment.clone())]);
+    let freezes = open_freezes(&Draft::over(&reader), &affected, call.now_ms)?;
+    Ok(is_protected || !freezes.is_empty())
+}
+
+/// The warnings about guardrails that cannot stop a running experiment, or have not stopped it.
+fn guardrail_warnings(
+    call: Call<'_>,
+    stored: &StoredExperiment,
+    report: &Report,
+) -> Result<Vec<Warning>, Rejection> {
+    let StoredExperiment { name, experiment, .. } = stored;
+    let (definition, mut found) = (&experiment.definition, vec![]);
+    if !is_guarded(experiment) {
+        return Ok(found);
+    }
+
+    if let Some((metric, variant)) = report.violation(experiment) {
+        let command = RuleChange::Disable.command(&name.application, definition);
+        found.push(Warning::NotStopped { metric, variant, command });
+    }
+    if !definition.bypasses_approval && is_restricted(call, &definition.environment)? {
+        found.push(Warning::BlockedGuardrails);
+    }
+    Ok(found)
+}
+
 impl Read for ReadExperiment {
     type Answer = ReportedExperiment;
 
@@ -127,7 +180,9 @@ impl Read for ReadExperiment {
         let view = call.view;
         let stored = existing(view, &self.0)?;
         let counts = rows::read_counts(view, &self.0, &stored.experiment)?;
-        let report = report(view, &self.0, &stored.experiment, &counts)?;
+        let mut report = report(view, &self.0, &stored.experiment, &counts)?;
+        let warnings = guardrail_warnings(call, &stored, &report)?;
+        report.warnings.extend(warnings);
         Ok(ReportedExperiment { stored, report })
     }
 }
@@ -179,6 +234,24 @@ impl Read for TrackedExperiments {
     }
 }
 
+impl Read for GuardedExperiments {
+    type Answer = Vec<StoredExperiment>;
+
+    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
+        Ok(system_only(Verb::Read))
+    }
+
+    fn answer(&self, call: Call<'_>) -> Result<Vec<StoredExperiment>, Rejection> {
+        let mut found = rows::read_all(call.view, None)?;
+        found.retain(|stored| is_guarded(&stored.experiment));
+        Ok(found)
+    }
+
+    fn is_heavy(&self, view: &dyn View) -> bool {
+        Violations.is_heavy(view)
+    }
+}
+
 impl Read for Violations {
     type Answer = Vec<Violation>;
 
@@ -189,11 +262,7 @@ impl Read for Violations {
     fn answer(&self, call: Call<'_>) -> Result<Vec<Violation>, Rejection> {
         let view = call.view;
         let mut found = vec![];
-        for StoredExperiment { name, experiment, .. } in rows::read_all(view, None)? {
-            let metrics = &experiment.definition.metrics;
-            if experiment.phase != Phase::Running || !metrics.iter().any(|it| it.is_guardrail) {
-                continue;
-            }
+        for StoredExperiment { name, experiment, .. } in GuardedExperiments.answer(call)? {
             // A damaged row must not protect the others from their guardrails.
             let Ok(counts) = rows::read_counts(view, &name, &experiment) else {
                 continue;

@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use meridian_domain::experiment::requests::Violation;
+use meridian_domain::experiment::requests::{GuardedExperiments, Violation};
 use meridian_domain::experiment::{
     ExperimentName, ExperimentRejection, HaltExperiment, Violations,
 };
@@ -26,7 +26,7 @@ use crate::leader::{self, IdleTenants, LeaderWork};
 const JOB: Job = Job::new(
     "guardrails",
     "an experiment violates a guardrail, but was not stopped",
-    "stop it with `meridian experiment stop`",
+    "disable its rule; `meridian experiment status` shows the command",
 )
 .of_leader()
 .about_tenants()
@@ -42,7 +42,7 @@ struct Guardrails {
     pipeline: Arc<Pipeline>,
     /// Rejected attempts with the time of the next one.
     rejected: HashMap<(TenantName, ExperimentName), Instant>,
-    /// The tenants without violated guardrails.
+    /// The tenants without a running experiment that has a guardrail.
     idle: IdleTenants,
 }
 
@@ -61,9 +61,13 @@ impl LeaderWork for Guardrails {
         let pipeline = &self.pipeline;
         let mut waiting = HashMap::new();
         for tenant in pipeline.store.tenants() {
-            let violations = self.idle.due(pipeline, &tenant, &Violations).await;
+            if self.idle.due(pipeline, &tenant, &GuardedExperiments).await.is_empty() {
+                continue;
+            }
+
+            // Events do not raise the tenant's revision, so the results are read in every round.
             let tenant = tenant.record().name.clone();
-            for violation in violations {
+            for violation in leader::due(pipeline, &tenant, &Violations).await {
                 let key = (tenant.clone(), violation.name.clone());
                 if let Some(retry_at) = self.rejected.get(&key)
                     && *retry_at > Instant::now()
