@@ -141,6 +141,29 @@ impl SegmentKeys {
         self.send(present, requests, |_| {}).await
     }
 
+    /// Stores keys of another tenant or of a backup. They keep their checksum, so definitions that
+    /// refer to them stay valid.
+    pub async fn restore(&self, keys: &HashedKeys) -> Result<()> {
+        // The checksum covers the division into chunks, which stays when a set shrinks.
+        let is_divided_alike =
+            |size: &usize| HashedKeys::empty(keys.salt(), *size).head().len() == keys.head().len();
+        let expected = (0..usize::BITS).map(|bits| 1_usize << bits).find(is_divided_alike);
+
+        // An empty set needs a request, too.
+        let count = keys.len().div_ceil(HASHES_PER_REQUEST).max(1);
+        let hashes: Vec<u64> = keys.hashes().collect();
+        let requests = (0..count).map(|number| {
+            let part = hashes.chunks(HASHES_PER_REQUEST).nth(number).unwrap_or_default();
+            api::EditSegmentKeysRequest {
+                add_hashes: part.iter().flat_map(|hash| hash.to_be_bytes()).collect(),
+                salt: keys.salt().to_vec().into(),
+                expected: expected.unwrap_or_default() as u64,
+                ..api::EditSegmentKeysRequest::default()
+            }
+        });
+        self.send(None, requests, |_| {}).await.map(drop)
+    }
+
     /// Returns which keys are stored. `when` is the time at which the definitions referred to the stored keys; by default now.
     pub async fn contains(
         &self,

@@ -193,11 +193,26 @@ fn base<'a>(source: &'a Source, target: &Target) -> Result<&'a Full, Failure> {
     let catalog = &source.catalog;
     let found = match target {
         Target::Revision(TenantRevision { tenant, revision }) => {
-            catalog.base_of_revision(source.archive.keys(), tenant, *revision)
+            let found = catalog.base_of_revision(source.archive.keys(), tenant, *revision);
+            found.or_else(|error| before_creation(source, tenant)?.ok_or(error))
         }
         _ => catalog.base(target.until()),
     };
     found.map_err(|error| failure(&error))
+}
+
+/// The last full backup before a tenant was created. The tenant's first revisions are only in the
+/// log after it.
+fn before_creation<'a>(source: &'a Source, tenant: &str) -> Result<Option<&'a Full>, ArchiveError> {
+    let mut before = None;
+    for full in &source.catalog.fulls {
+        let contents = full.contents(source.archive.keys())?;
+        if contents.tenants.iter().any(|found| found.name == tenant) {
+            break;
+        }
+        before = Some(full);
+    }
+    Ok(before)
 }
 
 /// Downloads the full backup with which a restore begins. If it is damaged, an older one takes its place.

@@ -1,6 +1,7 @@
 //! `meridian tenant`: manages tenants with their quotas and retention, restores them from backups, and compares them.
 
 mod diff;
+mod omissions;
 mod restore;
 mod shred;
 mod swap;

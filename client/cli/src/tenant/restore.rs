@@ -17,16 +17,24 @@ use clap::Args;
 use meridian_client::config::api;
 use meridian_client::{Client, KeyValue, Put, Quota, Retention};
 use meridian_domain::access::document::auth_state;
+use meridian_domain::config::key::{Key, RowKind};
+use meridian_domain::config::reader::{RowReader, Rows as _};
+use meridian_domain::config::segment::stored_keys;
+use meridian_domain::flags::{DOCUMENT, HashedKeys};
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::kv::Range;
 use meridian_domain::name::TenantName;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::secret::restore::{SecretRow, secret_rows};
+use meridian_domain::segment;
 use meridian_domain::subject::{origin, record};
 use meridian_domain::text::counted;
 use meridian_domain::view::View;
+use meridian_proto::api::change::write_layer;
+use meridian_proto::api::v1::ConfigLayer;
 use serde_json::json;
 
+use super::omissions::omissions;
 use crate::archive::{ArchiveAccess, ArchiveLocation, PointOptions};
 use crate::config::ChangeOptions;
 use crate::failure::Failure;
@@ -83,6 +91,8 @@ struct Content {
     /// The id and the time of creation, which distinguish tenants with the same name.
     identity: (u32, SystemTime),
     configuration: Tree,
+    segments: Vec<(ConfigLayer, HashedKeys)>,
+    omissions: Vec<String>,
     keys: Vec<KeyValue>,
     /// The secrets, sealed, with the encrypted keys of the tenant.
     secrets: Vec<SecretRow>,
@@ -98,7 +108,7 @@ struct Content {
 }
 
 impl Content {
-    fn read(view: &dyn View) -> Result<Self, Rejection> {
+    fn read(view: &dyn View, new_name: &str) -> Result<Self, Rejection> {
         let raw = view.range(&Range::of(Space::RAW, KeyRange::all()))?;
         let all = raw.kvs.len();
         let keys = raw.kvs.into_iter().filter(|kv| kv.lease == 0);
@@ -107,6 +117,8 @@ impl Content {
         Ok(Self {
             identity: (view.tenant().id.0, created),
             configuration: Tree::of_view(view)?,
+            segments: segments(view)?,
+            omissions: omissions(view, new_name)?,
             secrets: secret_rows(view)?,
             origins: origin::of_copy(view)?.into_iter().map(String::from).collect(),
             last_erasure_ms: record::newest(view, 1)?.first().map_or(0, |it| it.erasure.erased_ms),
@@ -117,6 +129,24 @@ impl Content {
             retention: view.tenant().retention,
         })
     }
+}
+
+/// The stored keys of segments, with the layers that refer to them.
+fn segments(view: &dyn View) -> Result<Vec<(ConfigLayer, HashedKeys)>, Rejection> {
+    let reader = RowReader::of(view);
+    let mut found = vec![];
+    for (key, row) in reader.peek(&RowKind::Content.prefix(), false)? {
+        if let Key::Content(layer) = key
+            && layer.document.as_str() == DOCUMENT
+        {
+            let content = row.content()?;
+            for (_, stored) in stored_keys(&content) {
+                let keys = segment::read(view, &stored, 0)?;
+                found.extend(keys.map(|keys| (write_layer(&layer), keys)));
+            }
+        }
+    }
+    Ok(found)
 }
 
 /// Whether access to the tenant is restricted. The rules revision does not show it: it also counts schemas, protected
@@ -145,8 +175,8 @@ impl RestoreTenant {
         self.check_new_name(&client).await?;
         let content = RefCell::new(None);
         let read = |view: &dyn View| {
-            let found =
-                Content::read(view).map_err(|rejection| Failure::general(rejection.to_string()))?;
+            let found = Content::read(view, &self.new_name)
+                .map_err(|rejection| Failure::general(rejection.to_string()))?;
             content.replace(Some(found));
             Ok(())
         };
@@ -175,6 +205,9 @@ impl RestoreTenant {
             Err(failure) => return Err(self.discard(&client, name_roles(failure)).await),
         };
 
+        for omission in &content.omissions {
+            eprintln!("meridian: not restored: {omission}");
+        }
         let (keys, leased) = (content.keys.len(), content.leased);
         let json = json!({
             "tenant": name,
@@ -182,13 +215,19 @@ impl RestoreTenant {
             "leased_keys_omitted": leased,
             "configuration_edits": edits,
             "warnings": warnings,
+            "not_restored": content.omissions,
         });
         let (keys, edits) = (counted(keys, "key"), counted(edits, "object"));
         let omitted = if leased == 1 { "key of a lease was" } else { "keys of leases were" };
+        let next = if *name == self.name {
+            String::new()
+        } else {
+            format!("\nCompare them with `meridian tenant diff {} {name}`", self.name)
+        };
         let text = format!(
             "Restored tenant {} as {name}: {keys}, {edits} of configuration; {leased} {omitted} \
-                 omitted\nCompare them with `meridian tenant diff {} {name}`",
-            self.name, self.name
+                 omitted{next}",
+            self.name
         );
         out.done(&json, text)
     }
@@ -276,6 +315,10 @@ Err(_) => format!("the tenant is not complete: run `meridian tenant delete {name
         for rows in batches(&content.secrets, |row| row.key.len() + row.value.len()) {
             client.secrets_restore(&self.new_name, rows.to_vec()).await?;
         }
+        for (layer, keys) in &content.segments {
+            restored.segment_keys(&layer.application, &layer.place).restore(keys).await?;
+        }
+
         let edits = edits_for_empty_tenant(&content.configuration);
         let count = edits.len();
         if count > 0 {

@@ -423,6 +423,62 @@ async fn a_tenant_is_restored_beside_the_running_one() {
 }
 
 #[test]
+fn a_deleted_tenant_returns_with_its_segments_and_names_its_rotations() {
+    let mut cluster = Processes::prepare(1, "http");
+    let dir = cluster.dir.path().display().to_string();
+    cluster.flags(0, &[("encryption-key-file", &format!("{dir}/key"))]);
+    cluster.start_all();
+    let run = |line: &str| cluster.meridian(0, &line.split(' ').collect::<Vec<_>>());
+    let json =
+        |line: &str| -> Value { serde_json::from_str(&run(&format!("-o json {line}"))).unwrap() };
+
+    std::fs::create_dir(format!("{dir}/backups")).unwrap();
+    let key = json(&format!("backup keygen {dir}/identity"));
+    let recipient = key["public_key"].as_str().unwrap();
+    run(&format!("backup set --location {dir}/backups --recipient {recipient}"));
+    run("backup now --timeout 2m");
+
+    run("tenant create shop");
+    run("--tenant shop app create web");
+    run("--tenant shop env create prod");
+    run("--tenant shop rotation set web/key --env prod --every 2d --at 03:07 --length 50");
+    for (segment, count) in [("large", 40_000), ("shrunk", 4_097), ("empty", 1)] {
+        let keys: Vec<String> = (0..count).map(|number| format!("u{number}")).collect();
+        std::fs::write(format!("{dir}/keys"), keys.join("\n")).unwrap();
+        run(&format!("--tenant shop flag segment import web/{segment} --file {dir}/keys"));
+        run(&format!("--tenant shop flag segment remove web/{segment} u0"));
+        run(&format!("--tenant shop flag create web/{segment}"));
+        run(&format!("--tenant shop flag rule web/{segment} r --segment {segment} --serve on"));
+    }
+
+    // No full backup has the tenant at this revision or an earlier one.
+    let revision = json("--tenant shop kv put k good")["revision"].clone();
+    run("--tenant shop kv put k bad");
+    run("backup now --timeout 2m");
+    run("tenant delete shop --yes");
+    let from = format!("--from {dir}/backups --identity {dir}/identity --scratch {dir}/scratch");
+    let restored = json(&format!("tenant restore shop shop --revision shop@{revision} {from}"));
+
+    assert_eq!(run("--tenant shop kv get k --print-value-only").trim(), "good");
+    for (flag, user, expected) in [
+        ("large", "u39999", "true"),
+        ("large", "u0", "false"),
+        ("shrunk", "u1", "true"),
+        ("empty", "u0", "false"),
+    ] {
+        let line =
+            format!("--tenant shop flag evaluate web/{flag} --env prod --targeting-key {user}");
+        assert_eq!(run(&line).trim(), expected, "{line}");
+    }
+
+    let command = restored["not_restored"][0].as_str().unwrap().split('`').nth(1).unwrap();
+    assert!(command.contains("--length 50"), "{command}");
+    run(command.strip_prefix("meridian ").unwrap());
+    let shown = run("--tenant shop rotation show web/key --env prod");
+    assert!(shown.contains("2days") && shown.contains("03:07"), "{shown}");
+}
+
+#[test]
 fn an_exchange_returns_secrets_to_their_tenant_but_nothing_to_its_successor() {
     let mut cluster = Processes::prepare(1, "http");
     let dir = cluster.dir.path().display().to_string();
