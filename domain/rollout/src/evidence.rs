@@ -151,6 +151,8 @@ pub struct Evidence {
     pub comparison: Option<Comparison>,
     /// The number of instances that have more errors with the new values than with the old ones.
     pub failing: u64,
+    /// Whether the error rate of the audience has risen, and other instances do not explain it.
+    pub has_unexplained_errors: bool,
     pub checks: Vec<Check>,
     /// From when on all analyses can measure the end of the stage, in milliseconds since 1970-01-01T00:00:00Z.
     pub measurable_ms: u64,

@@ -246,6 +246,7 @@ impl Conductor {
             others: increase.others,
             comparison: increase.comparison,
             failing: increase.failing,
+            has_unexplained_errors: increase.has_unexplained_errors,
             checks: self.analyses.results(rollout, observation.stored.started_ms),
             measurable_ms: measurable_ms(rollout, observation.stored.started_ms),
             obstacle: observation.obstacle.clone(),

@@ -22,6 +22,9 @@
 //!
 //! `z` is the quantile of the normal distribution for the permitted false alarms. It covers what a short history does not show:
 //! without any history, only a large difference is evidence.
+//!
+//! The control group may not report during a short step, and the bake has none. So the audience is
+//! also compared with its history. A rise may have another cause, so it only holds the stage.
 
 use std::collections::BTreeMap;
 
@@ -31,6 +34,9 @@ use crate::observation::Group;
 /// The maximum number of errors that one instance adds in an observation: retries to one broken host must not look like many
 /// errors.
 const ERRORS_MAX: u64 = 1_000;
+
+/// The factor by which an error rate may rise without holding the stage.
+const RISE_MAX: f64 = 1.5;
 
 /// The totals of one instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,6 +56,8 @@ pub struct Increase {
     pub comparison: Option<Comparison>,
     /// The number of instances that have more errors with the new values than with the old ones.
     pub failing: u64,
+    /// Whether the error rate of the audience has risen, and other instances do not explain it.
+    pub has_unexplained_errors: bool,
 }
 
 struct Known {
@@ -64,7 +72,11 @@ struct Known {
 
 /// What the leader knows of all instances. The next leader begins anew.
 #[derive(Default)]
-pub struct Counters(BTreeMap<String, Known>);
+pub struct Counters {
+    instances: BTreeMap<String, Known>,
+    /// The counts of the control group since the first observation.
+    control: Cohort,
+}
 
 impl Cohort {
     fn add(&mut self, other: Self) {
@@ -83,14 +95,14 @@ impl Cohort {
 impl Counters {
     /// Adds an observation of all instances, each with its key.
     pub fn add(&mut self, seen: &BTreeMap<String, Totals>, false_alarms: f64) -> Increase {
-        self.0.retain(|key, _| seen.contains_key(key));
+        self.instances.retain(|key, _| seen.contains_key(key));
         let mut increase = Increase::default();
         let mut usual = Cohort::default();
         for now in seen.values().filter(|now| now.group != Group::Audience) {
             usual.add(Cohort { requests: now.requests, errors: now.errors });
         }
         for (key, now) in seen {
-            let Some(known) = self.0.get_mut(key) else {
+            let Some(known) = self.instances.get_mut(key) else {
                 let totals = Cohort { requests: now.requests, errors: now.errors };
                 let is_new = now.group == Group::Audience;
                 // The first instances usually have the new values before the leader looks. Their totals are still their history,
@@ -102,7 +114,7 @@ impl Counters {
                     with_new: Cohort::default(),
                     pending: Cohort::default(),
                 };
-                self.0.insert(key.clone(), known);
+                self.instances.insert(key.clone(), known);
                 if is_new && now.requests > 0 {
                     increase.audience.get_or_insert_default();
                 }
@@ -119,23 +131,47 @@ impl Counters {
         }
         increase.comparison = self.compare(false_alarms);
         let mean = self.mean_rate();
-        let failing = self.0.values().filter(|known| known.is_failing(mean));
+        let failing = self.instances.values().filter(|known| known.is_failing(mean));
         increase.failing = failing.count() as u64;
+
+        self.control.add(increase.others);
+        increase.has_unexplained_errors = self.has_unexplained_errors(mean, false_alarms);
         increase
+    }
+
+    /// Whether the audience has clearly more errors than its history and the control group predict.
+    fn has_unexplained_errors(&self, mean: f64, false_alarms: f64) -> bool {
+        let (mut expected, mut counted) = (Expected::default(), Cohort::default());
+        for known in self.instances.values().filter(|it| it.totals.group == Group::Audience) {
+            expected = expected.with(known, known.with_new, mean);
+            counted.add(known.with_new);
+        }
+        if counted.errors == 0 {
+            return false;
+        }
+
+        let z = quantile(false_alarms);
+        let by_history = expected.errors * (z * expected.deviation()).exp();
+        let control_rate = self.control.errors as f64 / self.control.requests.max(1) as f64;
+        let limit = RISE_MAX * by_history.max(control_rate * counted.requests as f64);
+
+        // The square root of a Poisson count has a deviation of about 1/2. One more error covers
+        // small counts.
+        (counted.errors as f64).sqrt() > (limit + 1.0).sqrt() + z / 2.0
     }
 
     /// The errors for each request with the old values, over all instances. It is never zero.
     fn mean_rate(&self) -> f64 {
         let mut all = Cohort::default();
-        self.0.values().for_each(|known| all.add(known.history));
+        self.instances.values().for_each(|known| all.add(known.history));
         (all.errors as f64 + 1.0) / (all.requests as f64 + 1.0)
     }
 
     fn compare(&mut self, false_alarms: f64) -> Option<Comparison> {
         let mean = self.mean_rate();
         let of = |group| {
-            let known = self.0.values().filter(move |known| known.totals.group == group);
-            known.fold(Expected::default(), |sum, known| sum.with(known, mean))
+            let known = self.instances.values().filter(move |known| known.totals.group == group);
+            known.fold(Expected::default(), |sum, known| sum.with(known, known.pending, mean))
         };
         let (audience, others) = (of(Group::Audience), of(Group::Others));
         if audience.errors <= 0.0 || others.errors <= 0.0 {
@@ -144,7 +180,7 @@ impl Counters {
         let deviation = (audience.deviation().powi(2) + others.deviation().powi(2)).sqrt();
         let margin = (quantile(false_alarms) * deviation).exp();
         let ratio = audience.errors / others.errors * margin;
-        for known in self.0.values_mut() {
+        for known in self.instances.values_mut() {
             let pending = std::mem::take(&mut known.pending);
             if known.totals.group == Group::Others {
                 // Only now: the expectation must not depend on the errors that it is compared with.
@@ -200,7 +236,7 @@ impl Known {
     }
 }
 
-/// The errors of a group since the last comparison.
+/// The expected and the counted errors of a group.
 #[derive(Clone, Copy, Default)]
 struct Expected {
     errors: f64,
@@ -209,12 +245,12 @@ struct Expected {
 }
 
 impl Expected {
-    fn with(self, known: &Known, mean: f64) -> Self {
-        let errors = known.pending.requests as f64 * known.rate(mean);
+    fn with(self, known: &Known, counted: Cohort, mean: f64) -> Self {
+        let errors = counted.requests as f64 * known.rate(mean);
         Self {
             errors: self.errors + errors,
             variance: self.variance + errors * errors / (known.history.errors as f64 + 1.0),
-            found: self.found.saturating_add(known.pending.errors),
+            found: self.found.saturating_add(counted.errors),
         }
     }
 

@@ -385,6 +385,8 @@ impl Rollout {
             Some("not all analyses have been measured".into())
         } else if let Some(unanswered) = unanswered {
             Some(unanswered.into())
+        } else if evidence.has_unexplained_errors {
+            Some("the error rate is higher with the new values than before".into())
         } else if !has_counts {
             Some(format!("fewer than {requests_min} requests were counted").into())
         } else {

@@ -1,0 +1,64 @@
+//! A rising error rate holds a rollout, also without reports of instances with the old values.
+
+use meridian_domain::rollout::audience::Audience;
+use meridian_domain::rollout::counters::{Counters, Totals};
+use meridian_domain::rollout::evidence::{Evidence, InstanceCounts};
+use meridian_domain::rollout::observation::Group;
+use meridian_domain::rollout::plan::{Gate, Plan, Step};
+use meridian_domain::rollout::{PauseReason, Rollout, Stage, Status};
+
+/// Whether the errors of 20 instances are unexplained. Errors are per 20,000 requests of each;
+/// `others` is `None` if the instances with the old values do not report again.
+fn is_unexplained(selected: u32, before: u64, after: u64, others: Option<u64>) -> bool {
+    let mut counters = Counters::default();
+    let mut observe = |audience, control| {
+        let of = |n: u32| (n.to_string(), if n < selected { audience } else { control });
+        counters.add(&(0..20).map(of).collect(), 0.01)
+    };
+    let old = Totals { group: Group::Others, requests: 20_000, errors: before };
+    observe(old, old);
+    observe(Totals { group: Group::Audience, ..old }, old);
+
+    let later = |group, errors: u64| Totals { group, requests: 40_000, errors: before + errors };
+    let control = others.map_or(old, |errors| later(Group::Others, errors));
+    observe(later(Group::Audience, after), control).has_unexplained_errors
+}
+
+#[test]
+fn a_rise_is_noticed_without_reports_of_other_instances() {
+    for selected in [4, 10, 20] {
+        for (before, after) in [(200, 400), (20, 80), (0, 20)] {
+            assert!(is_unexplained(selected, before, after, None), "{selected}: {after}");
+        }
+    }
+}
+
+#[test]
+fn noise_and_common_outages_are_explained() {
+    for (before, after) in [(200, 240), (200, 0), (0, 0), (0, 1), (2, 4)] {
+        assert!(!is_unexplained(4, before, after, None), "{before}, then {after}");
+    }
+    assert!(!is_unexplained(4, 200, 800, Some(800)));
+    assert!(is_unexplained(4, 200, 800, Some(200)));
+}
+
+#[test]
+fn unexplained_errors_hold_a_stage_until_a_person_decides() {
+    let step = Step { audience: Audience::everyone(), hold_ms: 1_000, gate: Gate::Open };
+    let started = Rollout::start("sale", Plan::new(vec![step]), 0).unwrap();
+    let instances =
+        InstanceCounts { selected: 4, applied: 4, steady: 4, ..InstanceCounts::default() };
+    let good = Evidence { instances, ..Evidence::default() };
+    let bad = Evidence { has_unexplained_errors: true, ..good.clone() };
+    let baking = started.advance(&good, 1_000);
+    assert_eq!(baking.stage, Stage::Bake);
+
+    for rollout in [started, baking] {
+        let held = rollout.advance(&bad, rollout.due_ms());
+        assert_eq!((held.stage, &held.status), (rollout.stage, &Status::Running));
+        assert!(held.waits_for.contains("error rate"), "{}", held.waits_for);
+
+        let late = held.advance(&bad, held.due_ms() + held.plan.deadline_ms);
+        assert_eq!(late.status, Status::Paused(PauseReason::Inconclusive));
+    }
+}
