@@ -19,6 +19,9 @@ use crate::label::{ALERT_NAME, CRITICAL, Id, LabelSet, SEVERITY};
 /// How long a resolved alert is shown, in milliseconds.
 pub const RESOLVED_KEPT_MS: u64 = HOUR_MS;
 
+/// An alert that returns within this time after its end is flapping, and continues its escalation.
+const FLAPPING_MS: u64 = 5 * 60_000;
+
 /// The largest labels and annotations of an alert, in bytes.
 pub const TEXT_BYTES_MAX: usize = 16 << 10;
 
@@ -81,6 +84,26 @@ pub struct Escalated {
     pub next_ms: u64,
     /// The receivers that were notified, each with the number of its last step.
     pub receivers: Vec<(Box<str>, u32)>,
+}
+
+impl Escalated {
+    /// The escalation of an alert that becomes active. `before` is its previous row.
+    ///
+    /// If each return began with the first step, a flapping alert would never reach the second one.
+    pub(crate) fn resumed(before: Option<&Alert>, now_ms: u64) -> Self {
+        let resumed = before.and_then(|alert| {
+            let pause_ms = now_ms.saturating_sub(alert.resolved_ms()?);
+            let escalation = &alert.escalation;
+            let is_under_way = escalation.steps > 0
+                && escalation.next_ms != u64::MAX
+                && alert.acknowledgement.is_none();
+            (is_under_way && pause_ms < FLAPPING_MS).then(|| Self {
+                next_ms: escalation.next_ms.saturating_add(pause_ms),
+                ..escalation.clone()
+            })
+        });
+        resumed.unwrap_or_default()
+    }
 }
 
 impl Alert {
@@ -204,7 +227,7 @@ pub fn after_true(
         active_ms: now_ms,
         state: State::Pending,
         acknowledgement: None,
-        escalation: Escalated::default(),
+        escalation: Escalated::resumed(before, now_ms),
     });
     alert.source = source;
     match &mut alert.state {

@@ -191,11 +191,13 @@ impl Read for ReadTimeline {
         let mut events = changes(call, &incident, &environments)?;
         events.extend(halts(view, incident.revision)?);
         events.extend(runs(view, &incident)?);
+        events.retain(|event| (from_ms..until_ms).contains(&event.at_ms));
+
+        // The log has no end: findings and changes of severity often follow the resolution.
         events.extend(incident.log.iter().map(|entry| {
             let text = entry.text.clone();
             Event::new(EventSource::Incident, entry.at_ms, &entry.author, text)
         }));
-        events.retain(|event| (from_ms..until_ms).contains(&event.at_ms));
         let mut timeline =
             Timeline { incident, events, omitted: 0, is_audited: false, environments };
         timeline.sort();

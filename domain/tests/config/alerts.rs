@@ -1,7 +1,7 @@
 //! Documents of alerts, silences and on-call schedules, as requests see them.
 
 use meridian_domain::alert::request::parse;
-use meridian_domain::alert::step::{keep_turns, notify};
+use meridian_domain::alert::step::{escalate, keep_turns, notify};
 use meridian_domain::alert::{
     AdvanceAlerts, Attempt, CreateSilence, Event, ListAlerts, ListSilences, OnCall, ReadForLeader,
     ReceiveAlerts, ResendNotification, Scope, Tables,
@@ -292,4 +292,32 @@ fn a_notification_that_is_out_of_date_is_not_sent_again() {
     fixture.notify(Event::Test);
     // It would close the incident of an alert that fires.
     assert_eq!(code(fixture.resend(Event::Resolved)), "ALERT_NOTIFICATION_OUTDATED");
+}
+
+#[test]
+fn a_flapping_alert_continues_its_escalation() {
+    let step = r#"{"escalation_delay_in_minutes": 5, "targets": [{"type": "user_reference", "id": "team"}]}"#;
+    let escalation = format!(r#"{{"name": "shop", "escalation_rules": [{step}, {step}]}}"#);
+    let labels = r#""application": "shop", "severity": "critical""#;
+    for (pause_ms, expected) in [(10_000, [1, 1, 1, 2]), (240_000, [1, 1, 1, 2]), (300_000, [1; 4])]
+    {
+        let mut fixture = ConfigFixture::with_alerts();
+        fixture.set_document("shop/notification-channels@defaults", CHANNELS);
+        fixture.set_document("shop/escalation@defaults", &escalation);
+
+        for steps in expected {
+            fixture.receive(labels, false);
+            let mut read = fixture.read(&ReadForLeader::default()).unwrap();
+            escalate(&mut read.tables, &read.documents.documents, fixture.tenant.now_ms);
+            let (id, alert) = read.tables.alerts.iter().next().unwrap();
+            assert_eq!(alert.escalation.steps, steps, "with pauses of {pause_ms} ms");
+
+            fixture.tenant.now_ms += 120_000;
+            let ended = alert.resolved(fixture.tenant.now_ms);
+            read.tables.alerts.set(id, Some(ended));
+            let advance = AdvanceAlerts { changes: read.tables.changes() };
+            assert!(fixture.tenant.write("system", Intent::feature(advance)).unwrap());
+            fixture.tenant.now_ms += pause_ms;
+        }
+    }
 }

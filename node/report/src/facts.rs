@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use meridian_domain::incident::state::Incident;
+use meridian_domain::incident::state::{EntryKind, Incident, LogEntry, Status};
 use meridian_domain::incident::timeline::{Event, EventSource, Timeline};
 use meridian_domain::time::rfc3339;
 use serde_json::{Value, json};
@@ -41,14 +41,22 @@ fn event(event: &Event) -> Value {
     })
 }
 
+/// The time of the first response. Reopening removes it from the incident, but not from the log.
+fn first_acknowledged_ms(log: &[LogEntry]) -> Option<u64> {
+    let mut changes = log.iter().filter(|entry| entry.kind == EntryKind::Status);
+    let first = changes.find(|entry| Status::named(&entry.text) >= Some(Status::Acknowledged));
+    first.map(|entry| entry.at_ms)
+}
+
 /// The facts about an incident.
 pub(crate) fn incident(timeline: &Timeline) -> Value {
     let stored = &timeline.incident;
     let incident = &stored.incident;
     let targets = incident.targets;
+    let acknowledged_ms = first_acknowledged_ms(&stored.log).or(incident.acknowledged_ms);
     let measures = [
         measure("opened", incident, Some(incident.opened_ms), None),
-        measure("acknowledged", incident, incident.acknowledged_ms, targets.acknowledge_ms),
+        measure("acknowledged", incident, acknowledged_ms, targets.acknowledge_ms),
         measure("mitigated", incident, incident.mitigated_ms, targets.mitigate_ms),
         measure("resolved", incident, incident.resolved_ms, None),
     ];

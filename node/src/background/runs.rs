@@ -302,7 +302,10 @@ impl Leader {
                 Err(error) => {
                     let (tenant, run) = (&self.tenant, self.run);
                     tracing::warn!(%tenant, run, %error, "a condition has no answer");
-                    Answer::Unknown
+                    match error {
+                        prometheus::NoAnswer::Refused { status: 400, .. } => Answer::Invalid,
+                        _ => Answer::Unknown,
+                    }
                 }
             }
         });

@@ -308,7 +308,7 @@ impl ReceivedAlert {
                 active_ms: self.starts_ms.unwrap_or(now_ms).min(now_ms),
                 state: State::Firing { at_ms: now_ms, quiet_ms: None },
                 acknowledgement: None,
-                escalation: Escalated::default(),
+                escalation: Escalated::resumed(before, now_ms),
             });
         };
         let mut alert = known.clone();

@@ -26,6 +26,8 @@ pub enum Answer {
     NoResult,
     /// The query failed, or its result is incomplete.
     Unknown,
+    /// Prometheus rejects the query itself.
+    Invalid,
 }
 
 /// Decides what to do with a run.
@@ -77,6 +79,9 @@ pub fn next(run: &Run, is_halted: bool, now_ms: u64) -> Next {
 fn violation(condition: &Condition, answer: Answer) -> Option<(u64, String)> {
     let (what, limit_ms) = match answer {
         Answer::Unknown => ("there is no answer to", condition.for_ms.max(NO_ANSWER_MS)),
+        Answer::Invalid => {
+            ("Prometheus rejects this query as invalid", condition.for_ms.max(NO_ANSWER_MS))
+        }
         Answer::Result if condition.expects_result => return None,
         Answer::NoResult if !condition.expects_result => return None,
         Answer::Result => ("this has a result", condition.for_ms),

@@ -198,3 +198,24 @@ async fn a_timeline_has_the_alerts_that_its_reader_may_see() {
     assert!(test.run(timeline).await.contains("it was compacted"));
     test.secured.member.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_report_keeps_the_first_response_and_entries_after_the_end() {
+    let test = Test::start().await;
+    let ada = &*test.on_call().await;
+    let steps = [
+        (ada, "incident open slow -s 1 -e prod", "ok"),
+        (ada, "incident note 1 acknowledged", "ok"),
+        (ada, "incident report 1", "ok | acknowledged | not yet"),
+        (ada, "incident update 1 --status resolved", "ok"),
+        (ada, "incident update 1 -s 3", "ok"),
+        (ada, "incident note 1 afterthought", "ok"),
+        (ada, "incident report 1", "ok SEV1 became SEV3"),
+        (ada, "incident report 1", "ok afterthought"),
+        (ada, "incident update 1 --status open", "ok"),
+        (ada, "incident report 1", "ok | acknowledged | 20"),
+        (ada, "incident report 1", "ok | mitigated | not yet"),
+    ];
+    expect(&test.secured, &steps).await;
+    test.secured.member.stop().await;
+}
