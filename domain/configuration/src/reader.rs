@@ -128,12 +128,6 @@ pub trait Rows {
     /// The [level](meridian_core::level) of the cluster.
     fn level(&self) -> u32;
 
-    /// Whether the documents only describe the past, and reach no program. Their references to
-    /// missing secrets then stay text, because the history does not keep deleted secrets.
-    fn is_descriptive(&self) -> bool {
-        false
-    }
-
     /// See [`View::spend`].
     fn spend(&self, bytes: usize) -> Result<(), Rejection>;
 
@@ -155,7 +149,6 @@ pub fn state<S: RowState>(held: Option<&Arc<DecodedRow>>) -> Result<Option<S>, R
 pub struct RowReader<'v> {
     view: &'v dyn View,
     at: Revision,
-    is_descriptive: bool,
     read: RefCell<ReadLog>,
 }
 
@@ -238,12 +231,7 @@ impl<'v> RowReader<'v> {
 
     /// Reads a view at an older revision; zero means the present state.
     pub fn at(view: &'v dyn View, at: Revision) -> Self {
-        Self { view, at, is_descriptive: false, read: RefCell::default() }
-    }
-
-    /// See [`Rows::is_descriptive`].
-    pub(crate) fn descriptive(self) -> Self {
-        Self { is_descriptive: true, ..self }
+        Self { view, at, read: RefCell::default() }
     }
 
     pub fn view(&self) -> &'v dyn View {
@@ -401,10 +389,6 @@ impl<'v> RowReader<'v> {
 }
 
 impl Rows for RowReader<'_> {
-    fn is_descriptive(&self) -> bool {
-        self.is_descriptive
-    }
-
     fn level(&self) -> u32 {
         self.view.cluster().level()
     }
@@ -580,10 +564,6 @@ impl<'s, 'v> Draft<'s, 'v> {
 }
 
 impl Rows for Draft<'_, '_> {
-    fn is_descriptive(&self) -> bool {
-        self.stored().is_descriptive()
-    }
-
     fn level(&self) -> u32 {
         self.stored.level()
     }

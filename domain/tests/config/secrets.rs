@@ -236,18 +236,15 @@ fn documents_contain_the_version_that_applies_and_show_a_mask() {
 }
 
 #[test]
-fn a_reference_to_a_missing_secret_is_an_error_until_the_secret_exists() {
-    let mut fixture = ConfigFixture::with_keys();
+fn a_placeholder_from_before_there_were_secrets_stays_text() {
+    let (mut fixture, text) = (ConfigFixture::with_keys(), r#"{"a":"${secret:shop/db}"}"#);
     fixture.put_secret("shop/db", 1).unwrap();
-    let edit = content("shop/database@defaults", r#"{"a":"${secret:shop/db}"}"#);
-    fixture.commit("ann", vec![edit]).unwrap();
+    fixture.commit("ann", vec![content("shop/database@defaults", text)]).unwrap();
 
-    // An exchange of tenants by an earlier version can have left this state.
+    // Only the first release accepts the document without the secret.
     let ops = rows::delete_ops(&"shop/db".parse().unwrap());
     assert!(fixture.tenant.apply(&meridian_domain::txn::Txn::guarded(vec![], ops)));
-    assert_eq!(fixture.revealed("prod").unwrap_err().code(), "CONFIG_REFERENCE");
-    fixture.put_secret("shop/db", 2).unwrap();
-    assert_eq!(fixture.revealed("prod").unwrap(), r#"{"a":"<shop/db 1>"}"#);
+    assert_eq!(fixture.get("shop/database", "prod").unwrap(), text);
 }
 
 #[test]

@@ -73,7 +73,7 @@ fn compute(
         }
     }
 
-    let reader = rows.reader().descriptive();
+    let reader = rows.reader();
     let mut draft = Draft::over(&reader);
     draft.at_ms = past.at_ms;
     for (key, item) in &items {

@@ -9,9 +9,8 @@
 //! secret. The member that serves the document replaces the masks that the reader may see ([`DocumentSecrets::reveal`]).
 //!
 //! The value of the nearest environment applies: that of the target, of its parents, and then that for all environments.
-//! A reference without a value is an error, because a program would take its text for the secret.
-//! Texts like `${secret:..}` without a valid name do not change: documents from before there were
-//! secrets can contain such placeholders of other tools. New ones are rejected ([`super::usage`]).
+//! Texts like `${secret:..}` that name no existing secret do not change: documents from before there were secrets can contain
+//! such placeholders of other tools. New ones are rejected when the document is written ([`super::usage`]).
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -281,7 +280,7 @@ impl MaskedDocument<'_> {
         Ok(Value::text(&masked))
     }
 
-    /// The index of the secret and the encoding of its value; `None` if the text stays as it is.
+    /// The index of the secret and the encoding of its value; `None` if there is no such secret in any environment.
     fn secret(
         &mut self,
         at: &Pointer,
@@ -305,11 +304,10 @@ impl MaskedDocument<'_> {
         name: SecretName,
     ) -> Result<Option<usize>, ReferenceError<Rejection>> {
         let candidates = candidates(self.rows, &name).map_err(ReferenceError::Lookup)?;
-        if candidates.is_empty() && self.rows.is_descriptive() {
+        if candidates.is_empty() {
             self.known.insert(name, None);
             return Ok(None);
         }
-
         let current = Selector::Label(Label::Current);
         let found = nearest(&candidates, self.environments);
         let found = found.and_then(|(name, versions, revision)| {
@@ -318,15 +316,10 @@ impl MaskedDocument<'_> {
             Some((AppliedSecret { name, version }, *revision))
         });
         let Some((secret, revision)) = found else {
-            let why = if candidates.is_empty() {
-                "refers to a secret that does not exist"
-            } else {
-                "refers to a secret that has no value for this environment"
-            };
             return Err(ReferenceError::Reference {
                 at: at.clone(),
                 reference: format!("secret:{text}"),
-                why: why.into(),
+                why: "refers to a secret that has no value for this environment".into(),
             });
         };
         self.revision = self.revision.max(revision);
