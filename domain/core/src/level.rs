@@ -253,6 +253,9 @@ features! {
 
     /// Counting events creates no revision and keeps no old versions. Older members would do both.
     EVENTS_WITHOUT_HISTORY = 6, "events of experiments that do not grow the history";
+
+    /// Rollouts store the numbers of instances of a step. Older members could not read the rows.
+    ROLLOUT_ATTENDANCE = 6, "rollouts that remember a dead instance after a restart of members";
 }
 
 /// The highest level that this program supports.

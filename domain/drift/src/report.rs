@@ -9,6 +9,9 @@ pub use meridian_instance::{
 
 use crate::rejection::DriftRejection;
 
+/// The `place` in the last report of `meridian run` after its command has failed.
+pub const EXITED_PLACE: &str = "command exited";
+
 /// The state of a document, as an instance reports it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ReportedStatus {

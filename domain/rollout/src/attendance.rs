@@ -4,9 +4,6 @@
 //! restart, the survivors would seem to be all instances. So the rollout stores the highest numbers
 //! of each stage. Numbers have a fixed size, and let a new instance replace an old one.
 
-/// The cluster level from which rows have these numbers. Older members could not read them.
-pub(crate) const LEVEL: u32 = 6;
-
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Attendance {
     pub selected: u64,

@@ -18,16 +18,17 @@ use meridian_configuration::change::plan::read_waiting;
 use meridian_configuration::change::{draft, protection, review};
 use meridian_configuration::name::ChangeId;
 use meridian_configuration::reader::RowReader;
+use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::system_only;
 use meridian_core::revision::Revision;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 use meridian_drift::candidate::{Candidates, Content};
-use meridian_drift::report::{InstanceReport, ReportedDocument, ReportedStatus};
+use meridian_drift::report::{EXITED_PLACE, InstanceReport, ReportedDocument, ReportedStatus};
 use meridian_drift::state::{REPORT_INTERVAL_MS, SILENT_AFTER_MS};
 
-use crate::attendance::{self, Attendance};
+use crate::attendance::Attendance;
 use crate::audience::place;
 pub use crate::endurance::RecentReport;
 use crate::endurance::{is_restart, is_same_start, required_ms};
@@ -37,8 +38,6 @@ use crate::rows::{StoredRollout, find_active};
 use crate::standing::lapse;
 use crate::state::{Delivery, Stage};
 
-/// The `place` in the last report of `meridian run` after its command has failed.
-const EXITED_PLACE: &str = "command exited";
 /// The maximum number of names in [`RolloutObservation::exited`].
 const EXITED_MAX: usize = 100;
 
@@ -107,7 +106,7 @@ impl Read for ObserveRollout<'_> {
         }
         let draft = draft::of_waiting(&reader, &self.change)?;
         observation.count(&mut Candidates::new(&reader, &draft), &self.reports, call.now_ms)?;
-        if view.cluster().level() < attendance::LEVEL {
+        if view.cluster().level() < level::ROLLOUT_ATTENDANCE {
             observation.instances.known = Attendance::default();
         }
         Ok(observation)

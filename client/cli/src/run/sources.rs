@@ -11,6 +11,7 @@ use meridian_client::Kind;
 use meridian_client::config::live::{Content, Usage};
 use meridian_client::config::{Live, api};
 use meridian_domain::config::format::Format;
+use meridian_domain::drift::report::EXITED_PLACE;
 use meridian_domain::flags;
 use serde::Deserialize;
 
@@ -177,8 +178,7 @@ impl<'s> Sources<'s> {
     /// Makes the failure of the command the last report of this process.
     pub(super) fn report_exit(self) {
         for (_, live) in self.documents {
-            // Rollouts recognise this place.
-            live.report(Usage::Failed, "command exited");
+            live.report(Usage::Failed, EXITED_PLACE);
             // Dropping the value would remove the report, as after a planned end.
             std::mem::forget(live);
         }

@@ -236,9 +236,12 @@ impl RestoreTenant {
     async fn discard(&self, client: &Client, failure: Failure) -> Failure {
         let name = &self.new_name;
         failure.add_hint(match client.tenant_delete(name).await {
-Ok(()) => format!("the incomplete tenant {name} was deleted"),
-Err(_) => format!("the tenant is not complete: run `meridian tenant delete {name}` before you try again"),
-})
+            Ok(()) => format!("the incomplete tenant {name} was deleted"),
+            Err(_) => format!(
+                "the tenant is not complete: run `meridian tenant delete {name}` before you try \
+                 again"
+            ),
+        })
     }
 
     /// A warning if the original tenant is gone, and with it the records of its erasures.
