@@ -27,7 +27,7 @@ fn is_unexplained(selected: u32, before: u64, after: u64, others: Option<u64>) -
 #[test]
 fn a_rise_is_noticed_without_reports_of_other_instances() {
     for selected in [4, 10, 20] {
-        for (before, after) in [(200, 400), (20, 80), (0, 20)] {
+        for (before, after) in [(200, 400), (20, 80), (0, 20), (2_000, 5_000)] {
             assert!(is_unexplained(selected, before, after, None), "{selected}: {after}");
         }
     }
@@ -35,7 +35,7 @@ fn a_rise_is_noticed_without_reports_of_other_instances() {
 
 #[test]
 fn noise_and_common_outages_are_explained() {
-    for (before, after) in [(200, 240), (200, 0), (0, 0), (0, 1), (2, 4)] {
+    for (before, after) in [(200, 240), (200, 0), (0, 0), (0, 1), (2, 4), (5_000, 5_000)] {
         assert!(!is_unexplained(4, before, after, None), "{before}, then {after}");
     }
     assert!(!is_unexplained(4, 200, 800, Some(800)));

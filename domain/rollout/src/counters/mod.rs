@@ -79,6 +79,15 @@ pub struct Counters {
 }
 
 impl Cohort {
+    /// At most [`ERRORS_MAX`] errors, at the same rate: a rise must also show on a busy instance.
+    fn limited(self) -> Self {
+        if self.errors <= ERRORS_MAX {
+            return self;
+        }
+        let requests = self.requests.saturating_mul(ERRORS_MAX) / self.errors;
+        Self { requests, errors: ERRORS_MAX }
+    }
+
     fn add(&mut self, other: Self) {
         self.requests = self.requests.saturating_add(other.requests);
         self.errors = self.errors.saturating_add(other.errors);
@@ -203,8 +212,7 @@ impl Known {
         let is_restarted = now.requests < before.requests || now.errors < before.errors;
         let since = if is_restarted { (0, 0) } else { (before.requests, before.errors) };
         let requests = now.requests - since.0;
-        let errors = (now.errors - since.1).min(requests).min(ERRORS_MAX);
-        let added = Cohort { requests, errors };
+        let added = Cohort { requests, errors: (now.errors - since.1).min(requests) }.limited();
         if now.group != before.group {
             if before.group == Group::Others {
                 self.history.add(self.pending);

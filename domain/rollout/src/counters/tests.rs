@@ -30,7 +30,7 @@ fn only_increases_with_the_same_values_count() {
     assert_eq!(compared, Some((2, 1)), "those of the second observation count, too");
     assert_eq!(third.failing, 0, "half of its requests failed before");
     let storm = add(&[("a", Audience, 50_007, 50_002), ("b", Others, 31, 1)]);
-    assert_eq!(storm.audience, Some(cohort(50_000, ERRORS_MAX)));
+    assert_eq!(storm.audience, Some(cohort(ERRORS_MAX, ERRORS_MAX)));
 }
 
 #[test]
