@@ -258,6 +258,12 @@ async fn a_decision_warns_until_the_rule_serves_it() {
         let status = run("experiment status checkout/basket").await;
         assert_eq!(status.ok().contains("does not serve"), warns, "{rule}");
     }
+
+    run("flag rule checkout/basket test --env prod --split off=50,on=50").await.ok();
+    let next = "checkout/next --flag basket --env prod --rule test --control off --metric purchase";
+    run(&format!("experiment create {next}")).await.ok();
+    run("experiment start checkout/next").await.ok();
+    assert!(!run("experiment status checkout/basket").await.ok().contains("does not serve"));
     member.stop().await;
 }
 

@@ -101,7 +101,13 @@ fn report(
         Phase::Decided => {
             if let Ok(Some(rule)) = rule() {
                 warnings.extend(rule.obstacles());
-                warnings.extend(experiment.decision.as_deref().and_then(|it| rule.unserved(it)));
+
+                // The advice would replace the split or the decision of a successor.
+                let others = rows::read_others_of_rule(view, name, definition)?;
+                let is_last =
+                    others.iter().all(|it| it.experiment.started_ms < experiment.started_ms);
+                let chosen = experiment.decision.as_deref().filter(|_| is_last);
+                warnings.extend(chosen.and_then(|it| rule.unserved(it)));
             }
         }
         Phase::Draft | Phase::Stopped => {}
