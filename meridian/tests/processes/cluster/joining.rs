@@ -44,7 +44,7 @@ async fn client(cluster: &Cluster, of: &[usize]) -> Client {
     Client::connect(&urls, Options::default()).await.unwrap()
 }
 
-async fn members(cluster: &Cluster, asked: usize) -> Membership {
+pub async fn members(cluster: &Cluster, asked: usize) -> Membership {
     client(cluster, &[asked]).await.members().await.unwrap()
 }
 

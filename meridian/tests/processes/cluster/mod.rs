@@ -1,5 +1,6 @@
 //! Clusters of real processes, tested with etcdctl if it is installed, and over gRPC.
 
+mod admission;
 mod alerts;
 mod compaction;
 mod connections;
