@@ -1,11 +1,13 @@
 //! The leader's decisions about requests for admission, for all combinations of their fields.
 
+use std::time::Instant;
+
 use meridian_domain::level;
 use meridian_proto::peer::{EmptyMember, JoinReply, JoinRequest};
 use meridian_raft::join::{PeerAnswer, ask, request_admission};
 
-use crate::cluster::joining::{join, logs, members, meridian};
-use crate::cluster::members::Cluster;
+use crate::cluster::joining::{join, logs, lose_disk, members, meridian};
+use crate::cluster::members::{Cluster, until};
 
 /// A leader, and an empty process that does not know it. The test makes the requests of the process.
 async fn leader_and_newcomer() -> (Cluster, EmptyMember) {
@@ -73,5 +75,51 @@ async fn a_process_gets_the_id_of_an_added_member_only_with_its_urls_and_without
         let fits = has_all_urls && (is_added_as_learner || !learner);
         assert_eq!(before.contains(&reply.member_id), fits, "{bits:03b}: {reply:?}");
         assert!(!fits || reply.learner == Some(is_added_as_learner), "{bits:03b}: {reply:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lost_member_is_replaced_unless_a_process_with_its_name_waits_at_its_url() {
+    let (mut cluster, newcomer) = leader_and_newcomer().await;
+    let (absent, lost) = (2, cluster.add_member());
+    cluster.members[lost].name.clone_from(&newcomer.name);
+    join(&mut cluster, lost, &[0], &["--join-as-learner"]);
+    assert!(cluster.ready(lost).await);
+    let id = cluster.id(lost).await;
+
+    for (name, is_replaced) in [(newcomer.name.as_str(), false), ("another", true)] {
+        lose_disk(&mut cluster, lost);
+        cluster.members[lost].name = name.into();
+        join(&mut cluster, lost, &[lost, absent], &[]);
+        until("the empty process answers", || async {
+            let answer = ask(&cluster.members[lost].peer_url, None).await;
+            matches!(answer, PeerAnswer::Empty(_)).then_some(())
+        })
+        .await;
+
+        // The leader needs some time to notice that the member is silent.
+        let began = Instant::now();
+        until("the decision of the leader", || async {
+            let reply = request(&cluster, newcomer.clone(), level::NEWEST).await;
+            assert!(is_replaced || reply.refusal.contains("is running"), "{reply:?}");
+            (reply.member_id != 0 || (!is_replaced && began.elapsed().as_secs() >= 3)).then_some(())
+        })
+        .await;
+        assert_eq!(ids(&cluster).await.contains(&id), !is_replaced);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_member_keeps_a_permission_to_found_a_cluster() {
+    let mut cluster = Cluster::prepare(3);
+    for (i, flags) in [&[][..], &[], &["--join-as-learner"]].into_iter().enumerate() {
+        let permission = cluster.members[i].data.join("found-cluster");
+        std::fs::create_dir_all(&cluster.members[i].data).unwrap();
+        std::fs::write(&permission, "").unwrap();
+
+        join(&mut cluster, i, &[0], flags);
+        assert!(cluster.ready(i).await);
+        assert!(!permission.exists(), "member {i}");
+        assert_eq!(ids(&cluster).await.len(), i + 1);
     }
 }
