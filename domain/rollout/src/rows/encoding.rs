@@ -266,7 +266,7 @@ mod tests {
     fn the_attendance_follows_the_transitions() {
         let mut stored = stored();
         stored.rollout.attendance = Attendance { selected: 3, others: 17 };
-        assert_eq!(hex(&stored.encode()), format!("{FROZEN}0311"));
+        assert_eq!(hex(stored.encode()), format!("{FROZEN}0311"));
         assert_eq!(StoredRollout::decode(&stored.encode()), Ok(stored));
     }
 
