@@ -9,7 +9,7 @@ from typing import Any
 from sample import Mutant
 from suite import Test, tests_of
 
-SWITCH = Path(__file__).with_name("switch.rs").read_text()
+SWITCH = Path(__file__).with_name("switch.rs").read_text().partition("\n")[2]
 # `--tests` alone would leave out the long scenarios.
 TARGETS = (["--bins", "--examples", "--tests"], ["--test=*"])
 

@@ -1,3 +1,5 @@
+//! The switch of mutants. `build.py` appends this file, without its header, to each mutated crate.
+
 /// Whether `MUTANTS` enables this mutant. If so, a file in the folder `REACHED_MUTANTS` records that the test has reached it.
 #[allow(dead_code)]
 fn mutant_is_enabled(id: &str) -> bool {
