@@ -644,6 +644,6 @@ mod tests {
     #[test]
     fn ids_of_signals_are_unique() {
         let known = Signals::default().of(&TenantName::new("a").unwrap()).known;
-        assert_eq!(known.len(), METRICS.len() + 14);
+        assert_eq!(known.len(), METRICS.len() + 15);
     }
 }

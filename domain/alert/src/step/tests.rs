@@ -415,7 +415,8 @@ fn who_is_on_call_learns_that_an_alert_fires_again() {
     }
     assert_eq!(leader.take_sent().len(), 2);
     leader.wait(290 * SECOND);
-    assert_eq!(leader.take_sent(), [to("ada", Event::Firing, 1)]);
+    // It has fired for five minutes in all, so the second step is due as well.
+    assert_eq!(leader.take_sent(), [to("boss", Event::Firing, 1), to("ada", Event::Firing, 1)]);
 }
 
 #[test]
