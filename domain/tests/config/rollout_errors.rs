@@ -42,8 +42,8 @@ fn noise_and_common_outages_are_explained() {
     assert!(is_unexplained(4, 200, 800, Some(200)));
 }
 
-#[test]
-fn unexplained_errors_hold_a_stage_until_a_person_decides() {
+/// A rollout in its step and in its bake, and evidence without and with a risen error rate.
+fn stages() -> ([Rollout; 2], Evidence, Evidence) {
     let step = Step { audience: Audience::everyone(), hold_ms: 1_000, gate: Gate::Open };
     let started = Rollout::start("sale", Plan::new(vec![step]), 0).unwrap();
     let instances =
@@ -52,8 +52,39 @@ fn unexplained_errors_hold_a_stage_until_a_person_decides() {
     let bad = Evidence { has_unexplained_errors: true, ..good.clone() };
     let baking = started.advance(&good, 1_000);
     assert_eq!(baking.stage, Stage::Bake);
+    ([started, baking], good, bad)
+}
 
-    for rollout in [started, baking] {
+#[test]
+fn a_rise_ends_only_for_the_leader_that_knows_the_earlier_rate() {
+    let (stages, good, bad) = stages();
+    for rollout in stages {
+        let due_ms = rollout.due_ms();
+        for found_ms in [rollout.since_ms + 1, due_ms] {
+            let mut held = rollout.advance(&bad, found_ms);
+            assert!(!held.differs_only_in_counts(&rollout), "the rise is stored at once");
+            assert_eq!(held.advance(&good, due_ms), rollout.advance(&good, due_ms));
+
+            // The next leader may also have other reasons to wait for a while.
+            let anew = Evidence { counted_since_ms: found_ms, ..good.clone() };
+            let unheard = Evidence { instances: InstanceCounts::default(), ..anew.clone() };
+            let slowed = Evidence { slowed: Some("a budget".into()), ..anew.clone() };
+            for evidence in [&unheard, &slowed, &anew] {
+                held = held.advance(evidence, found_ms).advance(evidence, due_ms);
+                assert_eq!((held.stage, &held.status), (rollout.stage, &Status::Running));
+            }
+
+            let late = held.advance(&anew, due_ms + held.plan.deadline_ms);
+            assert_eq!(late.status, Status::Paused(PauseReason::Inconclusive));
+            assert_eq!(rollout.advance(&anew, due_ms), rollout.advance(&good, due_ms));
+        }
+    }
+}
+
+#[test]
+fn unexplained_errors_hold_a_stage_until_a_person_decides() {
+    let (stages, _, bad) = stages();
+    for rollout in stages {
         let held = rollout.advance(&bad, rollout.due_ms());
         assert_eq!((held.stage, &held.status), (rollout.stage, &Status::Running));
         assert!(held.waits_for.contains("error rate"), "{}", held.waits_for);

@@ -29,6 +29,8 @@ pub const SWITCH_LEAD_MS: u64 = 2_000;
 
 /// How long the reports from the end of a step may need, in milliseconds: instances report every ten seconds during a rollout.
 const LAST_REPORTS_MS: u64 = 12_000;
+/// A new leader recognises this text in [`Rollout::waits_for`], so it is part of the stored format.
+const RISEN_ERRORS: &str = "the error rate is higher with the new values than before";
 
 /// The position in the plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -75,7 +77,8 @@ pub struct Rollout {
     pub pinned: Option<Box<str>>,
     /// The instances that crashed repeatedly with the new values. They use the committed ones.
     pub crashed: BTreeSet<Box<str>>,
-    /// What is missing after the time of the stage is over. Empty if nothing is.
+    /// What is missing after the time of the stage is over, or a risen error rate at any time.
+    /// Empty otherwise.
     pub waits_for: Box<str>,
     /// The comparison of errors, over all steps.
     pub test: ErrorTest,
@@ -321,15 +324,26 @@ impl Rollout {
 
     /// Enters the next stage if the time of this one is over and there is enough evidence. Asks a person after the deadline.
     fn continue_if_proven(&mut self, evidence: &Evidence, now_ms: u64) {
+        // The rise is stored at once, because the next leader does not know the earlier rate.
+        let has_risen_errors = self.has_risen_errors(evidence);
+        if has_risen_errors {
+            self.waits_for = RISEN_ERRORS.into();
+        } else if *self.waits_for == *RISEN_ERRORS {
+            self.waits_for = "".into();
+        }
+
         let Some(late_ms) = now_ms.checked_sub(self.due_ms()) else {
             return;
         };
         if let Some(why) = &evidence.slowed
             && late_ms < self.due_ms().saturating_sub(self.since_ms)
         {
-            self.waits_for.clone_from(why);
+            if !has_risen_errors {
+                self.waits_for.clone_from(why);
+            }
             return;
         }
+
         match self.missing(evidence) {
             None => {
                 self.waits_for = "".into();
@@ -353,6 +367,12 @@ impl Rollout {
         }
     }
 
+    /// Only a leader that has counted the whole stage can find that a rise is over.
+    fn has_risen_errors(&self, evidence: &Evidence) -> bool {
+        let is_inherited = self.since_ms < evidence.counted_since_ms;
+        evidence.has_unexplained_errors || (is_inherited && *self.waits_for == *RISEN_ERRORS)
+    }
+
     /// What is missing for the next stage. The text has no numbers that change all the time, because it is stored.
     fn missing(&self, evidence: &Evidence) -> Option<Box<str>> {
         let Plan { requests_min, errors_min, .. } = self.plan;
@@ -370,8 +390,12 @@ impl Rollout {
                 Finding::Passed | Finding::Failed(_) => None,
             }
         });
-        // Without a running instance in the audience, nobody has tried the new values.
-        if counts.selected == counts.lost {
+
+        // The rise comes first, so that no other text replaces the stored one.
+        if self.has_risen_errors(evidence) {
+            Some(RISEN_ERRORS.into())
+        } else if counts.selected == counts.lost {
+            // Without a running instance in the audience, nobody has tried the new values.
             Some("no selected instance reports that it is running".into())
         } else if self.attendance.has_dropped_to(counts.known) {
             Some("selected instances have ended or disappeared during this step".into())
@@ -385,8 +409,6 @@ impl Rollout {
             Some("not all analyses have been measured".into())
         } else if let Some(unanswered) = unanswered {
             Some(unanswered.into())
-        } else if evidence.has_unexplained_errors {
-            Some("the error rate is higher with the new values than before".into())
         } else if !has_counts {
             Some(format!("fewer than {requests_min} requests were counted").into())
         } else {
