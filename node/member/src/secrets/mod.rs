@@ -121,18 +121,31 @@ impl<'a> Secrets<'a> {
     /// of a member, or when a member that was cut off returns after a rotation of the root key.
     async fn until_keys_are_ready(self) {
         let limit = Instant::now() + KEYS_WAIT;
-        let is_starting = || self.pipeline.keyring().locked() == Some(Locked::Starting);
+        let keyring = self.pipeline.keyring();
+        // The missing slot may just have been added through another member.
+        let is_adopting = keyring.locked() == Some(Locked::NotRecoverable)
+            && Box::pin(self.pipeline.replica.read_barrier(limit)).await.is_ok()
+            && self.newest_root_key().is_some();
+
+        let is_starting = || match keyring.locked() {
+            Some(Locked::NotRecoverable) => is_adopting,
+            locked => locked == Some(Locked::Starting),
+        };
         while (is_starting() || self.has_old_root_key()) && Instant::now() < limit {
             tokio::time::sleep(KEYS_POLL).await;
         }
     }
 
+    /// The number of the root key in the slots of the cluster, if it has any.
+    fn newest_root_key(self) -> Option<u32> {
+        let cluster = self.pipeline.store.tenant(TenantId::DEFAULT);
+        cluster.and_then(|tenant| root_key(&tenant.view()).ok()?)
+    }
+
     /// Whether this member has received a new root key and does not use it yet.
     fn has_old_root_key(self) -> bool {
         let own = self.pipeline.keyring().with(|keyring| keyring.table().root().0);
-        let cluster = self.pipeline.store.tenant(TenantId::DEFAULT);
-        let newest = cluster.and_then(|tenant| root_key(&tenant.view()).ok()?);
-        own.is_ok_and(|own| newest.is_some_and(|newest| own < newest))
+        own.is_ok_and(|own| self.newest_root_key().is_some_and(|newest| own < newest))
     }
 
     /// The open keys of a tenant, from the same view as the values.
