@@ -5,6 +5,7 @@ than a kubelet and restarts containers sooner, so that the controllers act faste
 """
 
 import itertools
+import ssl
 import subprocess
 import threading
 import time
@@ -86,8 +87,12 @@ class Pod(threading.Thread):
             return True
         probe = self._main["readinessProbe"]
         port = next(one["containerPort"] for one in self._main["ports"] if one["name"] == probe["httpGet"]["port"])
+        url = f"{probe['httpGet']['scheme'].lower()}://{self.sandbox.address}:{local_port(port)}{probe['httpGet']['path']}"
+        # A kubelet does not verify certificates either.
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         try:
-            urllib.request.urlopen(f"http://{self.sandbox.address}:{local_port(port)}{probe['httpGet']['path']}", timeout=5).close()
+            urllib.request.urlopen(url, timeout=5, context=context).close()
             self._failed_probes = 0
         except OSError:
             self._failed_probes += 1

@@ -9,6 +9,7 @@ import argparse
 import base64
 import json
 import os
+import re
 import ssl
 import subprocess
 import sys
@@ -18,6 +19,7 @@ import time
 import traceback
 import urllib.request
 from collections.abc import Callable
+from functools import partial, update_wrapper
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
@@ -25,11 +27,13 @@ import yaml
 from control_plane import Api, Json, control_plane, until
 from key_service import key_service
 from kubelet import Kubelet
-from release import CHART, Release, expect, expect_in, parent_chart
+from release import ADMINISTRATOR, CHART, Release, expect, expect_in, parent_chart
 from sandbox import Node, local_port
 
 # The last commit whose chart declared the members itself.
 EARLIER_COMMIT = "26ec1243"
+RELEASED_COMMITS = ("7d9a1c9", "62b21235", "26ec1243", "fd9253b3", "d11b05a8")
+VERSION = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
 SLACK_PORT = 24291
 PROXY_LOGIN = "members:hidden"
 ISOLATED = "CHART_SCENARIOS_ISOLATED"
@@ -292,17 +296,38 @@ def earlier(release: Release) -> None:
     release.cluster_id(voters=4)
 
 
+def manifest(commit: str, release: Release) -> None:
+    """The plain manifest of a release installs the present program. Only the names of the image, the Secrets and the administrator change."""
+    release.create_secrets()
+    text = release.run("git", "-C", CHART, "show", f"{commit}:node/deploy/kubernetes/meridian.yaml")
+    names = {
+        r"image: \S+": f"image: meridian:{VERSION}",
+        "meridian-tls": "tls",
+        "meridian-encryption": "key",
+        r"spiffe://\S+/sa/admin": ADMINISTRATOR,
+    }
+    for pattern, name in names.items():
+        text = re.sub(pattern, name, text)
+
+    release.kubectl("apply", "--filename", "-", text=text)
+    release.settle()
+    with release.writing("restarting all members"):
+        release.kubectl("rollout", "restart", "statefulset", "meridian")
+        release.settle()
+    expect(len(release.json("member", "list")["members"]), 3, "members")
+
+
 SCENARIOS: dict[str, Callable[[Release], None]] = {
     scenario.__name__.replace("_", "-"): scenario for scenario in (first_day, scale, volumes, upgrade, settings, subchart, restore, earlier)
 }
+SCENARIOS |= {f"manifest-{commit}": update_wrapper(partial(manifest, commit), manifest) for commit in RELEASED_COMMITS}
 
 
 def run(name: str, api: Api, scratch: Path, program: Path, earlier_program: Path) -> bool:
     """Runs a scenario in a namespace of its own, and prints the logs of its pods if it fails."""
     print(f"{name}: {SCENARIOS[name].__doc__}", flush=True)
     started = time.monotonic()
-    version = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
-    node = Node(api, name, scratch / name, scratch / "hosts", {version: program, "earlier": earlier_program})
+    node = Node(api, name, scratch / name, scratch / "hosts", {VERSION: program, "earlier": earlier_program})
     node.folder.mkdir()
     api.send("POST", "/api/v1/namespaces", {"metadata": {"name": name, "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}})
     kubelet = Kubelet(node)
