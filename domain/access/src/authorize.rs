@@ -57,7 +57,7 @@ pub fn authorize<'a>(
                 return Err(Rejection::AuthOld);
             }
             let required = request.required_permissions(view, Some(caller))?;
-            match decide(rights, &required, |lease| view.lease_keys(lease)) {
+            match decide(rights, &required, Some(view)) {
                 Decision::Allowed { by } => Ok(by),
                 Decision::Denied { why: DenialReason::SystemOnly, .. } => {
                     Err(Rejection::PermissionDenied)

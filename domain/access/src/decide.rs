@@ -8,9 +8,9 @@
 
 use bytes::Bytes;
 use meridian_core::key::{KeyRange, Space};
-use meridian_core::kv::LeaseId;
 use meridian_core::requirement::{Requirement, Target};
 use meridian_core::verb::Verb;
+use meridian_core::view::View;
 
 use crate::compile::{CompiledRights, GrantId, Table};
 use crate::scope::{CLUSTER_WIDE, Interval, TENANT_WIDE};
@@ -78,18 +78,18 @@ impl std::fmt::Display for Decision<'_> {
 
 /// Whether every requirement is met; none of them is about the keys of a lease.
 pub fn is_allowed(rights: &CompiledRights, required: &[Requirement]) -> bool {
-    decide(rights, required, |_| vec![]).is_allowed()
+    decide(rights, required, None).is_allowed()
 }
 
-/// Decides whether every requirement is met. `attached` returns the keys that are attached to a lease.
+/// Decides whether every requirement is met. Without `leases`, no lease has any keys.
 pub fn decide<'a>(
     rights: &'a CompiledRights,
     required: &[Requirement],
-    attached: impl Fn(LeaseId) -> Vec<Bytes>,
+    leases: Option<&dyn View>,
 ) -> Decision<'a> {
     let mut first_grant = None;
     for requirement in required {
-        match check_requirement(rights, requirement, &attached) {
+        match check_requirement(rights, requirement, leases) {
             Ok(by) => first_grant = first_grant.or(by),
             Err(why) => {
                 let required = requirement.clone();
@@ -103,7 +103,7 @@ pub fn decide<'a>(
 fn check_requirement<'a>(
     rights: &'a CompiledRights,
     required: &Requirement,
-    attached: impl Fn(LeaseId) -> Vec<Bytes>,
+    leases: Option<&dyn View>,
 ) -> Result<Option<u32>, DenialReason<'a>> {
     let verb = required.verb;
     match &required.target {
@@ -113,7 +113,14 @@ fn check_requirement<'a>(
         Target::Everything => check_everything(rights, verb),
         Target::AnyKey { space } => check_any_key(rights, verb, *space),
         Target::LeaseKeys { lease } => {
-            let attached_keys = attached(*lease);
+            // Every put with the lease comes here, so checking each key would take quadratic time.
+            if let Some(range) = leases.and_then(|view| view.lease_range(*lease))
+                && let Ok(by) = check_keys(rights, verb, Space::RAW, &range)
+            {
+                return Ok(by);
+            }
+
+            let attached_keys = leases.map_or(vec![], |view| view.lease_keys(*lease));
             if attached_keys.is_empty() {
                 return check_any_key(rights, verb, Space::RAW);
             }

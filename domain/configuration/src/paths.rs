@@ -153,7 +153,7 @@ pub fn any_key(verb: Verb) -> Requirement {
 pub fn read_or_evaluate(caller: Option<&Caller>, read: Requirement) -> Requirement {
     let evaluate = Requirement { verb: Verb::Evaluate, target: read.target.clone() };
     let may_evaluate = caller.is_some_and(|caller| {
-        let decision = decide(&caller.rights, std::slice::from_ref(&evaluate), |_| vec![]);
+        let decision = decide(&caller.rights, std::slice::from_ref(&evaluate), None);
         matches!(decision, Decision::Allowed { .. })
     });
     if may_evaluate { evaluate } else { read }

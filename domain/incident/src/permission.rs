@@ -14,7 +14,7 @@ use meridian_core::verb::Verb;
 pub(crate) fn on_call(caller: Option<&Caller>, at: &str) -> Requirements {
     let write = path(Verb::Write, at.into());
     let may_write = caller.is_some_and(|caller| {
-        decide(&caller.rights, std::slice::from_ref(&write), |_| vec![]).is_allowed()
+        decide(&caller.rights, std::slice::from_ref(&write), None).is_allowed()
     });
     let required = if may_write { write } else { path(Verb::Apply, at.into()) };
     Requirements::from_iter([required])

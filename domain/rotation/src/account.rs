@@ -257,7 +257,7 @@ impl Read for ListAccounts {
             Principal::Anonymous | Principal::System => true,
             Principal::Caller(caller) => {
                 let required = [on_target(Verb::Reveal, &account.target)];
-                decide(&caller.rights, &required, |_| vec![]).is_allowed()
+                decide(&caller.rights, &required, None).is_allowed()
             }
         };
         let mut accounts: Vec<Account> =

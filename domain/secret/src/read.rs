@@ -128,7 +128,7 @@ impl Read for ReadMasked {
     fn required_permissions(&self, _: &dyn View, caller: Option<&Caller>) -> Required {
         // Who may see the whole value may also see a part of it.
         let whole = [reveal_permission(&self.0.name)];
-        if caller.is_some_and(|caller| decide(&caller.rights, &whole, |_| vec![]).is_allowed()) {
+        if caller.is_some_and(|caller| decide(&caller.rights, &whole, None).is_allowed()) {
             return Ok(Requirements::from_iter(whole));
         }
         let needed = path(Verb::ReadMasked, secret_path(&self.0.name));

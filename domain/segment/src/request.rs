@@ -66,9 +66,8 @@ impl Read for ReadKeys {
 /// Callers who may propose a change may store the keys for it.
 fn author(layer: &Layer, caller: Option<&Caller>) -> Requirements {
     let on = |verb| path(verb, layer_path(layer));
-    let may_propose = caller.is_some_and(|caller| {
-        decide(&caller.rights, &[on(Verb::Propose)], |_| vec![]).is_allowed()
-    });
+    let may_propose = caller
+        .is_some_and(|caller| decide(&caller.rights, &[on(Verb::Propose)], None).is_allowed());
     let verb = if may_propose { Verb::Propose } else { Verb::Write };
     Requirements::from_iter([on(verb)])
 }

@@ -66,8 +66,8 @@ fn shred() -> Requirements {
 /// The permission of those who may shred the tenant, or another one for administrators who may not.
 pub(crate) fn shred_or(other: Requirement, caller: Option<&Caller>) -> Requirements {
     let shred = Requirement::new(Verb::KeysShred, Target::Tenant);
-    let may_shred = caller
-        .is_some_and(|caller| decide(&caller.rights, from_ref(&shred), |_| vec![]).is_allowed());
+    let may_shred =
+        caller.is_some_and(|caller| decide(&caller.rights, from_ref(&shred), None).is_allowed());
     let required = if may_shred { shred } else { other };
     Requirements::from_iter([required])
 }

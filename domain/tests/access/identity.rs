@@ -52,7 +52,7 @@ fn now() -> AccessContext {
 fn reads(tenant: &TestTenant, rights: &CompiledRights, key: &'static str) -> bool {
     let query = query::Range(range(key));
     let required = required_permissions(tenant, None, Action::Read(&query)).unwrap();
-    decide(rights, &required, |_| vec![]).is_allowed()
+    decide(rights, &required, None).is_allowed()
 }
 
 fn change(tenant: &mut TestTenant, change: AccessChange) {
@@ -351,7 +351,7 @@ fn break_glass_grants_full_access_regardless_of_the_policy() {
     let rights = compile(&tenant, &holder, &at(NOW_MS, ELSEWHERE)).unwrap();
     assert!(reads(&tenant, &rights, "\0.."));
     let operate = required_permissions(&tenant, None, Action::Operate(Operation::MemberChange));
-    assert!(decide(&rights, &operate.unwrap(), |_| vec![]).is_allowed());
+    assert!(decide(&rights, &operate.unwrap(), None).is_allowed());
 }
 
 #[test]

@@ -165,7 +165,7 @@ proptest! {
             verb: Verb::Read,
             target: Target::Keys { space: Space::RAW, range: asked.clone() },
         }];
-        let decision = decide(&rights, &required, |_| vec![]);
+        let decision = decide(&rights, &required, None);
         let inside = |key: &Vec<u8>| asked.contains(key) || (asked.is_empty() && *key == asked.start);
         let single = asked.is_single() || asked.is_empty();
         let judge = if single { allows } else { allows_without_patterns };
@@ -228,7 +228,7 @@ proptest! {
             verb: Verb::Read,
             target: Target::Keys { space: Space::RAW, range: KeyRange::single(key.clone()) },
         }];
-        let decision = decide(&rights, &required, |_| vec![]);
+        let decision = decide(&rights, &required, None);
         if let meridian_domain::access::decide::Decision::Allowed { by: Some(by) } = decision {
             // The accepted grants are numbered from one.
             let taken = rules.iter().filter(|(_, scope)| !scope.regions().is_empty());

@@ -2,14 +2,15 @@
 //!
 //! Only the leader knows when a lease expires; the replicated state only receives the revocation.
 
+use std::ops::Bound::{Excluded, Included};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_core::key::Space;
+use meridian_core::key::{KeyRange, RangeEnd, Space};
 use meridian_core::kv::LeaseId;
 use meridian_core::view::LeaseView;
 
-use super::tree::{Entry, Tree, Weight};
+use super::tree::{Entry, Filter, Tree, Weight};
 
 /// One lease.
 #[derive(Clone, Debug)]
@@ -109,6 +110,17 @@ impl Lease {
             .filter(|(of, _)| *of == space)
             .map(|(_, key)| Bytes::copy_from_slice(key))
             .collect()
+    }
+
+    /// The smallest range with all attached keys of one space, if there are any.
+    pub fn range_in_space(&self, space: Space) -> Option<KeyRange> {
+        let (lower, upper) = ([space.0], [space.0.checked_add(1)?]);
+        let (lower, upper) = (Included(lower.as_slice()), Excluded(upper.as_slice()));
+        let first = self.keys.ascend(lower, upper, Filter::All).next()?.0.get(1..)?;
+        let last = self.keys.descend(lower, upper, Filter::All).next()?.0.get(1..)?;
+
+        let end = RangeEnd::Before([last, &[0]].concat().into());
+        Some(KeyRange { start: Bytes::copy_from_slice(first), end })
     }
 
     /// Attaches a key.

@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use meridian_core::key::Space;
+use meridian_core::key::{KeyRange, Space};
 use meridian_core::kv::{KeyValue, LeaseId, Range, RangeReply};
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
@@ -131,6 +131,10 @@ impl View for TenantView {
     /// Only keys of the space `raw`: keys that other layers attach are internal.
     fn lease_keys(&self, id: LeaseId) -> Vec<Bytes> {
         self.root.lease(id).map_or(vec![], |lease| lease.keys_in_space(Space::RAW))
+    }
+
+    fn lease_range(&self, id: LeaseId) -> Option<KeyRange> {
+        self.root.lease(id)?.range_in_space(Space::RAW)
     }
 
     fn cluster(&self) -> &dyn ClusterView {

@@ -39,9 +39,7 @@ pub fn explain(view: &dyn View, question: &query::Explain) -> Result<Explanation
         }
         Err(error) => return Err(error),
     };
-    let decide_on = |target| {
-        decide(&rights, &[Requirement { verb: *verb, target }], |lease| view.lease_keys(lease))
-    };
+    let decide_on = |target| decide(&rights, &[Requirement { verb: *verb, target }], Some(view));
     let decision = match on {
         Target::Keys { space, range } if *somewhere => {
             match allowed_part(&rights, *verb, *space, range) {

@@ -113,7 +113,7 @@ impl Search<'_> {
                     let others = self.question.revealed_at.iter().filter(|_| *verb == Verb::Reveal);
                     let by = [&self.question.on].into_iter().chain(others).find_map(|target| {
                         let required = [Requirement::new(*verb, target.clone())];
-                        match decide(&rights, &required, |lease| self.view.lease_keys(lease)) {
+                        match decide(&rights, &required, Some(self.view)) {
                             Decision::Allowed { by } => Some(by),
                             Decision::Denied { .. } => None,
                         }

@@ -42,7 +42,7 @@ fn sees(principal: &Principal, application: &str) -> bool {
         Principal::Anonymous | Principal::System => true,
         Principal::Caller(caller) => {
             let required = [on_alerts(Verb::Read, application)];
-            decide(&caller.rights, &required, |_| vec![]).is_allowed()
+            decide(&caller.rights, &required, None).is_allowed()
         }
     }
 }

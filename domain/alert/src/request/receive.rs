@@ -255,7 +255,7 @@ fn applications(
 /// Whether a caller may send alerts of an application.
 fn may_send(caller: Option<&Caller>, application: &str) -> bool {
     let required = [on_alerts(Verb::Write, application)];
-    caller.is_none_or(|caller| decide(&caller.rights, &required, |_| vec![]).is_allowed())
+    caller.is_none_or(|caller| decide(&caller.rights, &required, None).is_allowed())
 }
 
 impl ReceivedAlert {

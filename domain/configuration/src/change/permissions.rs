@@ -187,7 +187,7 @@ impl ApplyPermissions {
 /// Whether a rule denies one of the requirements explicitly, instead of not granting it.
 pub(super) fn has_deny_grant(rights: &CompiledRights, required: &[Requirement]) -> bool {
     required.iter().any(|one| {
-        let decision = decide(rights, slice::from_ref(one), |_| vec![]);
+        let decision = decide(rights, slice::from_ref(one), None);
         matches!(decision, Decision::Denied { why: DenialReason::DenyGrant { .. }, .. })
     })
 }

@@ -13,7 +13,7 @@ use bytes::Bytes;
 
 use crate::command::{AlarmKind, JournalPosition, MemberRecord, SinkProgress};
 use crate::epoch::Epoch;
-use crate::key::Space;
+use crate::key::{KeyRange, Space};
 use crate::kv::{LeaseId, Range, RangeReply};
 use crate::name::TenantName;
 use crate::rejection::Rejection;
@@ -45,6 +45,10 @@ pub trait View: Send + Sync {
     fn leases(&self) -> Vec<LeaseId>;
     /// The keys attached to a lease, in key order.
     fn lease_keys(&self, id: LeaseId) -> Vec<Bytes>;
+    /// A range with all of them, if the lease has any and this view can find it without a list.
+    fn lease_range(&self, _id: LeaseId) -> Option<KeyRange> {
+        None
+    }
     /// The facts of the cluster.
     fn cluster(&self) -> &dyn ClusterView;
     /// Whether the tenant has an enabled audit trail.

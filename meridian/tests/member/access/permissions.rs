@@ -260,6 +260,36 @@ async fn operations_in_transactions_and_of_leases_need_permissions() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn only_the_keys_of_a_lease_decide_and_not_those_between_them() {
+    const KEYS: [(&str, bool); 6] =
+        [("a", false), ("b", true), ("bz", true), ("c", false), ("d", true), ("e", false)];
+    let secured = SecuredMember::start().await;
+    secured.permit(Type::Readwrite, "b", "c").await;
+    secured.permit(Type::Readwrite, "d", "e").await;
+    let alice = secured.log_in("alice").await;
+    let mut kv = secured.member.kv().await;
+    let mut leases = LeaseClient::new(secured.member.channel().await);
+
+    // The bits of a lease's id select its keys.
+    for id in 1..1_i64 << KEYS.len() {
+        leases.lease_grant(with(&secured.root, LeaseGrantRequest { ttl: 600, id })).await.unwrap();
+        let attached = |key: &str| PutRequest { lease: id, ..put(key, "v") };
+        let mut expected = Ok(());
+        for (_, (key, is_hers)) in KEYS.iter().enumerate().filter(|(bit, _)| id & (1 << bit) != 0) {
+            kv.put(with(&secured.root, attached(key))).await.unwrap();
+            if !is_hers {
+                expected = Err(Code::PermissionDenied);
+            }
+        }
+
+        let written = kv.put(with(&alice, attached("b"))).await;
+        assert_eq!(written.map(drop).map_err(|error| error.code()), expected, "{id:06b}");
+        let revoked = leases.lease_revoke(with(&alice, pb::LeaseRevokeRequest { id })).await;
+        assert_eq!(revoked.map(drop).map_err(|error| error.code()), expected, "{id:06b}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_keepalive_stream_ends_with_its_permission() {
     let secured = SecuredMember::start().await;
     secured.permit(Type::Readwrite, "a", "b").await;
