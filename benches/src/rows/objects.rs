@@ -47,7 +47,10 @@ pub async fn run(
     product: Product,
     arguments: &Arguments,
 ) -> Result<Figures, BenchError> {
-    let cluster = Cluster::start(product, arguments).await?;
+    // With authentication, etcd checks all keys of a lease for each put, and so many puts time out.
+    let plain = arguments.plain
+        || (matches!(load, Load::Revoke) && arguments.only != Some(Product::Meridian));
+    let cluster = Cluster::start(product, &Arguments { plain, ..arguments.clone() }).await?;
     let members = Members(cluster.connections(cluster.size()).await?);
     match load {
         Load::Fill => measure(&cluster, OBJECTS, members.fill(OBJECT_BYTES, 0)).await,

@@ -118,7 +118,8 @@ async fn generate(
         Operation::Get { .. } | Operation::Txn | Operation::List => 1,
         Operation::OldGet => 3,
     };
-    for _ in 0..versions {
+    let mut first_versions = 0;
+    for version in 0..versions {
         let writers = clients.clone();
         load::fill(64, KEYS, move |client, n| {
             let client = pick(&writers, client);
@@ -128,6 +129,9 @@ async fn generate(
         // A serializable read could miss the last keys on a member that has not applied them yet.
         for client in clients.iter() {
             client.get(load::key(0), false).await?;
+        }
+        if version == 0 {
+            first_versions = pick(&clients, 0)?.revision().await?;
         }
     }
     let mut used_before = Ok([0; 2]);
@@ -145,7 +149,7 @@ async fn generate(
                     Operation::Get { serializable } => client?.get(key, serializable).await,
                     Operation::Txn => client?.txn(key).await,
                     Operation::List => client?.list().await,
-                    Operation::OldGet => client?.get_first_version(key).await,
+                    Operation::OldGet => client?.get_first_version(key, first_versions).await,
                     Operation::LargePut => client?.put_large().await,
                     Operation::Lease => client?.use_lease(key).await,
                 }
@@ -207,9 +211,15 @@ impl Client {
         }
     }
 
-    async fn get_first_version(&self, key: Bytes) -> Result<(), BenchError> {
-        // An empty store has revision 1, and each key was put once before any was replaced.
-        let request = pb::RangeRequest { key, revision: KEYS as i64 + 1, ..Default::default() };
+    async fn revision(&self) -> Result<i64, BenchError> {
+        let request = pb::RangeRequest { key: load::key(0), ..Default::default() };
+        let reply: pb::RangeResponse = self.range.call(&request).await?;
+        let revision = reply.header.map(|header| header.revision);
+        revision.ok_or_else(|| BenchError::new("a get without a revision"))
+    }
+
+    async fn get_first_version(&self, key: Bytes, revision: i64) -> Result<(), BenchError> {
+        let request = pb::RangeRequest { key, revision, ..Default::default() };
         let reply: pb::RangeResponse = self.range.call(&request).await?;
         match reply.kvs.as_slice() {
             [kv] if kv.key == request.key && kv.version == 1 => Ok(()),
