@@ -14,8 +14,8 @@ SWITCH = Path(__file__).with_name("switch.rs").read_text().partition("\n")[2]
 TARGETS = (["--bins", "--examples", "--tests"], ["--test=*"])
 
 
-def build(mutants: list[Mutant]) -> tuple[list[Mutant], list[Test]]:
-    """Rewrites the sources in the current folder. Returns the mutants that compile, and all tests."""
+def build(mutants: list[Mutant], packages: list[str]) -> tuple[list[Mutant], list[Test]]:
+    """Rewrites the sources in the current folder. Returns the mutants that compile, and the tests of the packages."""
     roots = {crate_root(mutant.file) for mutant in mutants}
     originals = {
         file: file.read_text() + (SWITCH if file in roots else "")
@@ -28,7 +28,7 @@ def build(mutants: list[Mutant]) -> tuple[list[Mutant], list[Test]]:
             for file, source in originals.items()
             for place, mutant in insert(file, source, mutants).items()
         }
-        errors, programs = compile_tests()
+        errors, programs = compile_tests(packages)
         if not errors:
             return mutants, [test for program, folder in programs.items() for test in tests_of(program, folder)]
 
@@ -61,11 +61,12 @@ def insert(file: Path, original: str, mutants: list[Mutant]) -> dict[tuple[Path,
     return {(file, number): owner for number, (_, owner) in enumerate(lines, 1) if owner}
 
 
-def compile_tests() -> tuple[list[dict[str, Any]], dict[Path, Path]]:
+def compile_tests(packages: list[str]) -> tuple[list[dict[str, Any]], dict[Path, Path]]:
     """Returns the errors of the compiler, and each test program with the folder of its package."""
+    selection = [f"--package={name}" for name in packages] or ["--workspace"]
     programs = {}
     for targets in TARGETS:
-        command = ["cargo", "build", "--workspace", "--locked", "--keep-going", "--message-format=json", *targets]
+        command = ["cargo", "build", *selection, "--locked", "--keep-going", "--message-format=json", *targets]
         cargo = subprocess.run(command, capture_output=True, text=True, check=False)
         messages = [json.loads(line) for line in cargo.stdout.splitlines()]
         if errors := [each["message"] for each in messages if each.get("message", {}).get("level") == "error"]:

@@ -28,13 +28,14 @@ def main() -> int:
     parser.add_argument("--count", type=int, default=30, help="mutants in each area (default: %(default)s)")
     parser.add_argument("--seed", type=int, default=1, help="selects the sample (default: %(default)s)")
     parser.add_argument("--tests", default="", metavar="REGEX", help="run only the tests with such a name")
+    parser.add_argument("--package", action="append", default=[], help="build only its tests; can be repeated")
     options = parser.parse_args()
     if not os.environ.get("MUTATE_IN_PLACE"):
         parser.error("this would rewrite the sources of your checkout: run .ci/mutants instead")
 
     # Twice the number, because some do not compile or share a function.
     drawn = [mutant for area in options.area or AREAS for mutant in candidates(area, options.seed)[: 2 * options.count]]
-    compiled, tests = build(drawn)
+    compiled, tests = build(drawn, options.package)
     sample = first_of_each_area(compiled, options.count)
 
     search = Search(sample)
