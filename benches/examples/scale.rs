@@ -49,15 +49,15 @@ struct Measured {
 
 /// `docs/scale.md` says how each was measured.
 const MEASURED: Measured = Measured {
-    member_bytes: 40e6,
-    key_bytes: 484.0,
-    stream_bytes: 31.9e3,
+    member_bytes: 49e6,
+    key_bytes: 485.0,
+    stream_bytes: 32.3e3,
     socket_bytes: 3_900.0,
-    delivery_us: 23.0,
-    open_us: 151.0,
-    idle_us: 7.3,
-    commit_us: 2_100.0,
-    agent_delivery_us: 22.0,
+    delivery_us: 24.0,
+    open_us: 197.0,
+    idle_us: 8.3,
+    commit_us: 2_700.0,
+    agent_delivery_us: 28.0,
     change_bytes: 1_890.0,
     idle_bytes: 840.0,
 };
