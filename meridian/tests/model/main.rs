@@ -138,12 +138,14 @@ fn ordinary_run() {
 }
 
 fn long_run(duration: Duration) {
-    let (start, mut reached) = (Instant::now(), tours());
-    let mut first = SEQUENCES;
+    // It checks that all situations are reached, which must not depend on the speed of the host.
+    ordinary_run();
+
+    let (start, mut reached) = (Instant::now(), Reached::default());
+    let mut first = SEQUENCES_MAX;
     while start.elapsed() < duration {
         reached.add(search(&Member::start(), first..first + SEQUENCES_PER_MEMBER));
         first += SEQUENCES_PER_MEMBER;
     }
     println!("{reached}");
-    assert_eq!(reached.missing(), [""; 0], "the sequences did not reach these situations");
 }
