@@ -153,8 +153,8 @@ pub struct Evidence {
     pub failing: u64,
     /// Whether the error rate of the audience has risen, and other instances do not explain it.
     pub has_unexplained_errors: bool,
-    /// Since when this leader can have counted errors, in milliseconds since 1970-01-01T00:00:00Z.
-    pub counted_since_ms: u64,
+    /// Whether the rollout began before this leadership, so that earlier error rates are unknown.
+    pub is_inherited: bool,
     pub checks: Vec<Check>,
     /// From when on all analyses can measure the end of the stage, in milliseconds since 1970-01-01T00:00:00Z.
     pub measurable_ms: u64,

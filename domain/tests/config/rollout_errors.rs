@@ -2,7 +2,7 @@
 
 use meridian_domain::rollout::audience::Audience;
 use meridian_domain::rollout::counters::{Counters, Totals};
-use meridian_domain::rollout::evidence::{Evidence, InstanceCounts};
+use meridian_domain::rollout::evidence::{Evidence, InstanceCounts, Obstacle};
 use meridian_domain::rollout::observation::Group;
 use meridian_domain::rollout::plan::{Gate, Plan, Step};
 use meridian_domain::rollout::{PauseReason, Rollout, Stage, Status};
@@ -66,7 +66,7 @@ fn a_rise_ends_only_for_the_leader_that_knows_the_earlier_rate() {
             assert_eq!(held.advance(&good, due_ms), rollout.advance(&good, due_ms));
 
             // The next leader may also have other reasons to wait for a while.
-            let anew = Evidence { counted_since_ms: found_ms, ..good.clone() };
+            let anew = Evidence { is_inherited: true, ..good.clone() };
             let unheard = Evidence { instances: InstanceCounts::default(), ..anew.clone() };
             let slowed = Evidence { slowed: Some("a budget".into()), ..anew.clone() };
             for evidence in [&unheard, &slowed, &anew] {
@@ -77,6 +77,32 @@ fn a_rise_ends_only_for_the_leader_that_knows_the_earlier_rate() {
             let late = held.advance(&anew, due_ms + held.plan.deadline_ms);
             assert_eq!(late.status, Status::Paused(PauseReason::Inconclusive));
             assert_eq!(rollout.advance(&anew, due_ms), rollout.advance(&good, due_ms));
+        }
+    }
+}
+
+#[test]
+fn a_rise_outlasts_pauses_and_freezes_under_a_new_leader() {
+    let (stages, good, bad) = stages();
+    let anew = Evidence { is_inherited: true, ..good.clone() };
+    let frozen =
+        |evidence: &Evidence| Evidence { obstacle: Some(Obstacle::Frozen), ..evidence.clone() };
+
+    for rollout in stages {
+        // The first leader finds the rise before the interruption, or during it.
+        for before in [&bad, &good] {
+            let now_ms = rollout.since_ms + 1;
+            let running = rollout.advance(before, now_ms);
+            let paused = running.pause().unwrap().advance(&bad, now_ms);
+            let freezing = running.advance(&frozen(before), now_ms).advance(&frozen(&bad), now_ms);
+
+            for continued in [paused.resume(now_ms).unwrap(), freezing.advance(&anew, now_ms)] {
+                let late_ms = continued.due_ms() + continued.plan.deadline_ms;
+                let late = continued.advance(&anew, late_ms);
+                assert_eq!(late.stage, rollout.stage);
+                assert_eq!(late.status, Status::Paused(PauseReason::Inconclusive));
+                assert_eq!(late.resume(late_ms).unwrap(), rollout.advance(&good, late_ms));
+            }
         }
     }
 }

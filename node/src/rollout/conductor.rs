@@ -247,7 +247,7 @@ impl Conductor {
             comparison: increase.comparison,
             failing: increase.failing,
             has_unexplained_errors: increase.has_unexplained_errors,
-            counted_since_ms: self.leader_since_ms,
+            is_inherited: observation.stored.started_ms < self.leader_since_ms,
             checks: self.analyses.results(rollout, observation.stored.started_ms),
             measurable_ms: measurable_ms(rollout, observation.stored.started_ms),
             obstacle: observation.obstacle.clone(),

@@ -212,6 +212,7 @@ impl Rollout {
             return next;
         }
         next.count(evidence);
+        next.note_risen_errors(evidence);
         if let Some(reason) = next.abort_reason(evidence) {
             next.status = Status::Aborted(reason);
             return next;
@@ -324,21 +325,13 @@ impl Rollout {
 
     /// Enters the next stage if the time of this one is over and there is enough evidence. Asks a person after the deadline.
     fn continue_if_proven(&mut self, evidence: &Evidence, now_ms: u64) {
-        // The rise is stored at once, because the next leader does not know the earlier rate.
-        let has_risen_errors = self.has_risen_errors(evidence);
-        if has_risen_errors {
-            self.waits_for = RISEN_ERRORS.into();
-        } else if *self.waits_for == *RISEN_ERRORS {
-            self.waits_for = "".into();
-        }
-
         let Some(late_ms) = now_ms.checked_sub(self.due_ms()) else {
             return;
         };
         if let Some(why) = &evidence.slowed
             && late_ms < self.due_ms().saturating_sub(self.since_ms)
         {
-            if !has_risen_errors {
+            if !self.has_risen_errors() {
                 self.waits_for.clone_from(why);
             }
             return;
@@ -367,10 +360,21 @@ impl Rollout {
         }
     }
 
-    /// Only a leader that has counted the whole stage can find that a rise is over.
-    fn has_risen_errors(&self, evidence: &Evidence) -> bool {
-        let is_inherited = self.since_ms < evidence.counted_since_ms;
-        evidence.has_unexplained_errors || (is_inherited && *self.waits_for == *RISEN_ERRORS)
+    /// Stores a rise at once, also during a pause: the next leader does not know the earlier rate.
+    /// For the same reason, only the first leader can find that a rise is over.
+    fn note_risen_errors(&mut self, evidence: &Evidence) {
+        // The person who has to decide still needs the reason.
+        let is_kept =
+            evidence.is_inherited || self.status == Status::Paused(PauseReason::Inconclusive);
+        if evidence.has_unexplained_errors {
+            self.waits_for = RISEN_ERRORS.into();
+        } else if self.has_risen_errors() && !is_kept {
+            self.waits_for = "".into();
+        }
+    }
+
+    fn has_risen_errors(&self) -> bool {
+        *self.waits_for == *RISEN_ERRORS
     }
 
     /// What is missing for the next stage. The text has no numbers that change all the time, because it is stored.
@@ -392,7 +396,7 @@ impl Rollout {
         });
 
         // The rise comes first, so that no other text replaces the stored one.
-        if self.has_risen_errors(evidence) {
+        if self.has_risen_errors() {
             Some(RISEN_ERRORS.into())
         } else if counts.selected == counts.lost {
             // Without a running instance in the audience, nobody has tried the new values.
@@ -417,23 +421,25 @@ impl Rollout {
     }
 
     fn enter_next_stage(&mut self, now_ms: u64) {
+        self.waits_for = "".into();
         self.stage = match self.stage {
             Stage::Step(step) if step + 1 < self.plan.steps.len() => Stage::Step(step + 1),
             Stage::Step(_) => Stage::Bake,
             Stage::Bake => {
                 self.status = Status::Completed;
-                self.waits_for = "".into();
                 return;
             }
         };
         self.begin_stage(now_ms);
     }
 
-    /// Begins the time of the stage, or begins it anew.
+    /// Begins the time of the stage, or begins it anew. A pause does not end a rise of errors.
     fn begin_stage(&mut self, now_ms: u64) {
         self.status = Status::Running;
         self.since_ms = now_ms;
-        self.waits_for = "".into();
+        if !self.has_risen_errors() {
+            self.waits_for = "".into();
+        }
         (self.requests, self.errors) = (0, 0);
         self.attendance = Attendance::default();
     }
