@@ -4,7 +4,7 @@
 //! `incident`, `runbook/NAME`, `chaos/NAME`. The verb `apply` is sufficient, which the role `meridian:operator` contains, and so is
 //! `write`, which `meridian:editor` contains. Nobody on call should need a second role first.
 
-use meridian_access::decide::decide;
+use meridian_access::decide::is_allowed;
 use meridian_access::principal::Caller;
 use meridian_configuration::paths::path;
 use meridian_core::requirement::Requirements;
@@ -13,9 +13,8 @@ use meridian_core::verb::Verb;
 /// The requirement for an action of somebody on call.
 pub(crate) fn on_call(caller: Option<&Caller>, at: &str) -> Requirements {
     let write = path(Verb::Write, at.into());
-    let may_write = caller.is_some_and(|caller| {
-        decide(&caller.rights, std::slice::from_ref(&write), None).is_allowed()
-    });
+    let may_write =
+        caller.is_some_and(|caller| is_allowed(&caller.rights, std::slice::from_ref(&write)));
     let required = if may_write { write } else { path(Verb::Apply, at.into()) };
     Requirements::from_iter([required])
 }

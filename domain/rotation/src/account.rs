@@ -9,7 +9,7 @@
 //! permission `reveal` on the path `secret/target/NAME`.
 
 use bytes::Bytes;
-use meridian_access::decide::decide;
+use meridian_access::decide::is_allowed;
 use meridian_access::description::Description;
 use meridian_access::principal::{Caller, Principal};
 use meridian_access::reach::Reach;
@@ -257,7 +257,7 @@ impl Read for ListAccounts {
             Principal::Anonymous | Principal::System => true,
             Principal::Caller(caller) => {
                 let required = [on_target(Verb::Reveal, &account.target)];
-                decide(&caller.rights, &required, None).is_allowed()
+                is_allowed(&caller.rights, &required)
             }
         };
         let mut accounts: Vec<Account> =

@@ -9,7 +9,7 @@
 //! Answers contain sealed values only. The member that received the request opens them.
 
 use bytes::Bytes;
-use meridian_access::decide::decide;
+use meridian_access::decide::is_allowed;
 use meridian_access::principal::{Caller, Principal};
 use meridian_access::request::{Call, KeyRanges, Read, Required};
 use meridian_configuration::answer::latest_write;
@@ -128,7 +128,7 @@ impl Read for ReadMasked {
     fn required_permissions(&self, _: &dyn View, caller: Option<&Caller>) -> Required {
         // Who may see the whole value may also see a part of it.
         let whole = [reveal_permission(&self.0.name)];
-        if caller.is_some_and(|caller| decide(&caller.rights, &whole, None).is_allowed()) {
+        if caller.is_some_and(|caller| is_allowed(&caller.rights, &whole)) {
             return Ok(Requirements::from_iter(whole));
         }
         let needed = path(Verb::ReadMasked, secret_path(&self.0.name));

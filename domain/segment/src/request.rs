@@ -4,7 +4,7 @@
 //!   read     read the keys           propose or write    store keys, which only a change can use
 //! ```
 
-use meridian_access::decide::decide;
+use meridian_access::decide::is_allowed;
 use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
@@ -66,8 +66,7 @@ impl Read for ReadKeys {
 /// Callers who may propose a change may store the keys for it.
 fn author(layer: &Layer, caller: Option<&Caller>) -> Requirements {
     let on = |verb| path(verb, layer_path(layer));
-    let may_propose = caller
-        .is_some_and(|caller| decide(&caller.rights, &[on(Verb::Propose)], None).is_allowed());
+    let may_propose = caller.is_some_and(|caller| is_allowed(&caller.rights, &[on(Verb::Propose)]));
     let verb = if may_propose { Verb::Propose } else { Verb::Write };
     Requirements::from_iter([on(verb)])
 }

@@ -13,7 +13,7 @@
 
 use std::slice::from_ref;
 
-use meridian_access::decide::decide;
+use meridian_access::decide::is_allowed;
 use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
@@ -66,8 +66,7 @@ fn shred() -> Requirements {
 /// The permission of those who may shred the tenant, or another one for administrators who may not.
 pub(crate) fn shred_or(other: Requirement, caller: Option<&Caller>) -> Requirements {
     let shred = Requirement::new(Verb::KeysShred, Target::Tenant);
-    let may_shred =
-        caller.is_some_and(|caller| decide(&caller.rights, from_ref(&shred), None).is_allowed());
+    let may_shred = caller.is_some_and(|caller| is_allowed(&caller.rights, from_ref(&shred)));
     let required = if may_shred { shred } else { other };
     Requirements::from_iter([required])
 }

@@ -12,7 +12,7 @@ mod leader;
 mod read;
 mod receive;
 
-use meridian_access::decide::decide;
+use meridian_access::decide::is_allowed;
 use meridian_access::principal::Principal;
 use meridian_configuration::paths::path;
 use meridian_core::requirement::Requirement;
@@ -42,7 +42,7 @@ fn sees(principal: &Principal, application: &str) -> bool {
         Principal::Anonymous | Principal::System => true,
         Principal::Caller(caller) => {
             let required = [on_alerts(Verb::Read, application)];
-            decide(&caller.rights, &required, None).is_allowed()
+            is_allowed(&caller.rights, &required)
         }
     }
 }

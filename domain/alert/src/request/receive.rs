@@ -15,7 +15,7 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use chrono::DateTime;
-use meridian_access::decide::decide;
+use meridian_access::decide::is_allowed;
 use meridian_access::description::Description;
 use meridian_access::principal::{Caller, Principal};
 use meridian_access::reach::Reach;
@@ -255,7 +255,7 @@ fn applications(
 /// Whether a caller may send alerts of an application.
 fn may_send(caller: Option<&Caller>, application: &str) -> bool {
     let required = [on_alerts(Verb::Write, application)];
-    caller.is_none_or(|caller| decide(&caller.rights, &required, None).is_allowed())
+    caller.is_none_or(|caller| is_allowed(&caller.rights, &required))
 }
 
 impl ReceivedAlert {
