@@ -168,7 +168,7 @@ pub const ALL: &[Row] = &[
     },
     Row {
         name: "objects-revoke",
-        description: "revoking a lease with 20,000 keys until a watcher has their previous values, per key",
+        description: "revoking a lease with 20,000 keys until a watcher has their previous values, per key; compared on plain clusters",
         targets: &[("server CPU us/op", "<= 0.5")],
         kind: Kind::Objects(objects::Load::Revoke),
     },
