@@ -21,7 +21,7 @@ rustup toolchain list 2>/dev/null | grep -q '^nightly' \
   || rustup toolchain install nightly --profile minimal >/dev/null 2>&1 \
   || not_run "no nightly compiler, and none can be installed"
 command -v cargo-fuzz >/dev/null \
-  || CARGO_TARGET_DIR=${TMPDIR:-/tmp}/cargo-fuzz-target cargo install --quiet --locked cargo-fuzz >/dev/null 2>&1 \
+  || CARGO_TARGET_DIR=${TMPDIR:-/tmp}/cargo-fuzz-target cargo install --quiet --debug --locked cargo-fuzz >/dev/null 2>&1 \
   || not_run "no cargo-fuzz, and it cannot be installed"
 
 # All code is safe Rust, so a sanitizer would find nothing, and without one the targets run twice as fast.
