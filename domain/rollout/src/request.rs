@@ -513,17 +513,9 @@ impl LeaderWrite for AdvanceRollout {
         Reach::Change
     }
 
-    /// While automation is halted, a rollout can still be stopped, but not continue.
+    /// While automation is halted, a rollout can still be stopped or held, but not continue.
     fn is_automation(&self, view: &dyn View) -> bool {
-        let status = &self.next.status;
-        let is_stopped = match status {
-            Status::Aborted(_) => true,
-            Status::Paused(_) => {
-                existing(view, &self.change).is_ok_and(|stored| stored.rollout.status != *status)
-            }
-            Status::Running | Status::Completed => false,
-        };
-        !is_stopped
+        !existing(view, &self.change).is_ok_and(|stored| self.next.restrains(&stored.rollout))
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {

@@ -91,7 +91,7 @@ fn a_rise_outlasts_pauses_and_freezes_under_a_new_leader() {
     for rollout in stages {
         // The first leader finds the rise before the interruption, or during it.
         for before in [&bad, &good] {
-            let now_ms = rollout.since_ms + 1;
+            let now_ms = rollout.since_ms;
             let running = rollout.advance(before, now_ms);
             let paused = running.pause().unwrap().advance(&bad, now_ms);
             let freezing = running.advance(&frozen(before), now_ms).advance(&frozen(&bad), now_ms);

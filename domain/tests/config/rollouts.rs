@@ -4,6 +4,7 @@ use meridian_domain::change::plan::dry_run;
 use meridian_domain::command::AlarmKind;
 use meridian_domain::config::name::FreezeName;
 use meridian_domain::drift::{InstanceReport, ReportedStatus};
+use meridian_domain::intent::FeatureWrite;
 use meridian_domain::level;
 use meridian_domain::rollout::attendance::Attendance;
 use meridian_domain::rollout::endurance::{RecentReport, Seen};
@@ -109,6 +110,26 @@ fn a_decision_counts_for_one_pause() {
     assert_eq!(code(overtaken), "ROLLOUT_MOVED");
     let second_ms = fixture.tenant.now_ms;
     assert!(resume(&mut fixture, "eve", second_ms).unwrap());
+}
+
+#[test]
+fn a_halt_of_automation_permits_only_what_restrains_a_rollout() {
+    let fixture = started();
+    let stored = fixture.read(&ReadRollout(change_id("sale"))).unwrap();
+    let risen = Evidence { has_unexplained_errors: true, ..Evidence::default() };
+    let held = stored.rollout.advance(&risen, fixture.tenant.now_ms);
+
+    for (next, is_halted) in [
+        (Rollout { requests: 1, ..stored.rollout.clone() }, true),
+        (Rollout { stage: Stage::Step(1), ..held.clone() }, true),
+        (held.finish().unwrap(), true),
+        (stored.rollout.pause().unwrap(), false),
+        (stored.rollout.abort().unwrap(), false),
+        (held, false),
+    ] {
+        let write = AdvanceRollout { change: change_id("sale"), revision: stored.revision, next };
+        assert_eq!(write.is_automation(&fixture.tenant), is_halted, "{:?}", write.next);
+    }
 }
 
 #[test]

@@ -195,6 +195,15 @@ impl Rollout {
         !self.has_ended() && (self.stage, self.switch_ms) != (before.stage, before.switch_ms)
     }
 
+    /// Whether it aborts or pauses an earlier state, or holds it for a new rise of errors.
+    pub(crate) fn restrains(&self, before: &Self) -> bool {
+        if self.status == before.status {
+            self.has_risen_errors() && !before.has_risen_errors() && !self.selects_more_than(before)
+        } else {
+            matches!(self.status, Status::Aborted(_) | Status::Paused(_))
+        }
+    }
+
     /// When the time of the stage is over, in milliseconds since 1970-01-01T00:00:00Z.
     pub fn due_ms(&self) -> u64 {
         let hold_ms = match self.stage {
