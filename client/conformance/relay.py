@@ -79,7 +79,7 @@ class Relay:
                 self._is_blocked = True
             else:
                 self._pids.add(pid)
-                self._ports |= {port for port, *_ in self._pairs if process_of(port) == pid}
+                self._ports |= _source_ports(pid, self.port)
 
     def unblock(self) -> None:
         """Passes new connections on again, and closes the blocked ones."""
@@ -128,8 +128,7 @@ class Relay:
             self._pairs.append(pair)
             if self._is_down:
                 _close(near, far)
-            # Looking for the process takes long on a busy host.
-            if self._pids and process_of(source) in self._pids:
+            if any(source in _source_ports(pid, self.port) for pid in self._pids):
                 self._ports.add(source)
         back = threading.Thread(target=self._pass_answers, args=(far, near, source), daemon=True)
         back.start()
@@ -137,6 +136,7 @@ class Relay:
         back.join()
         with self._lock:
             self._pairs.remove(pair)
+            self._ports.discard(source)
         near.close()
         far.close()
 
@@ -187,18 +187,18 @@ def _close(*sockets: socket.socket) -> None:
             one.shutdown(socket.SHUT_RDWR)
 
 
-def process_of(port: int) -> int:
-    """The process that has opened a connection from this port, or 0."""
-    inode = ""
+def _source_ports(pid: int, destination: int) -> set[int]:
+    """The ports from which a process is connected to a port. Connections to other ports can use the same ones."""
+    files = set()
+    with contextlib.suppress(OSError):
+        for link in Path(f"/proc/{pid}/fd").iterdir():
+            # A file that was closed meanwhile must not hide the others.
+            with contextlib.suppress(OSError):
+                files.add(str(link.readlink()))
+
+    ports = set()
     for line in Path("/proc/net/tcp").read_text().splitlines()[1:]:
         columns = line.split()
-        if int(columns[1].split(":")[1], 16) == port:
-            inode = columns[9]
-            break
-    if not inode:
-        return 0
-    for folder in Path("/proc").glob("[0-9]*/fd"):
-        with contextlib.suppress(OSError):
-            if any(str(link.readlink()) == f"socket:[{inode}]" for link in folder.iterdir()):
-                return int(folder.parent.name)
-    return 0
+        if columns[2].endswith(f":{destination:04X}") and f"socket:[{columns[9]}]" in files:
+            ports.add(int(columns[1].split(":")[1], 16))
+    return ports
