@@ -29,6 +29,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout, timeout_at};
 
+use crate::network::blockage::Blockage;
 use crate::network::connection::{CallError, Connection, RoundTrip};
 use crate::network::dial::{self, DialError, Dialled, OnPush};
 use crate::network::tls::SharedTls;
@@ -112,6 +113,7 @@ pub struct Link {
     process: AtomicU64,
     /// The last failure that was logged since the member was reached, and when.
     logged: Mutex<Option<(String, Instant)>>,
+    pub(super) blockage: Mutex<Blockage>,
 }
 
 /// The URLs at which a member may be reached.
@@ -481,7 +483,9 @@ impl Peers {
         self.roster.admits_version(&reply.version)?;
         self.roster.admits_location(link.id, &reply.region, &reply.zone)?;
         if matches!(lane, Lane::Entries | Lane::Snapshot) {
-            self.roster.admits_region(link.id, &reply.region)?;
+            let admitted = self.roster.admits_region(link.id, &reply.region);
+            link.blockage.lock().is_intended = admitted.is_err();
+            admitted?;
         }
         self.recency.check_own(reply.known_index, link.id);
         link.process.store(reply.process, Ordering::Relaxed);
@@ -746,6 +750,7 @@ impl Link {
             called: Notify::new(),
             process: AtomicU64::new(0),
             logged: Mutex::default(),
+            blockage: Mutex::default(),
         }
     }
 
@@ -774,6 +779,13 @@ impl Link {
     /// Whether messages are under way for so long that the sender should not wait for each answer.
     pub fn is_distant(&self) -> bool {
         self.round_trip() >= DISTANT
+    }
+
+    /// Whether a lane has a connection that has not been silent for too long.
+    pub(super) fn works(&self, lane: Lane) -> bool {
+        self.lane(lane).and_then(LaneState::alive).is_some_and(|connection| {
+            connection.silent_since().is_none_or(|since| since.elapsed() < connection.silence_max())
+        })
     }
 
     fn lane(&self, lane: Lane) -> Option<&LaneState> {

@@ -25,6 +25,7 @@ pub mod renewal;
 pub mod round_trip;
 pub mod standby;
 
+mod blockage;
 pub mod pipeline;
 pub mod relay;
 pub mod send;

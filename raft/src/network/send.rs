@@ -33,7 +33,7 @@ use crate::network::connection::{CallError, Connection, TRANSFER_TIME_MAX};
 use crate::network::lanes::{Link, Peers};
 use crate::network::relay::Relays;
 use crate::network::round_trip::Samples;
-use crate::network::{pipeline, traffic};
+use crate::network::{blockage, pipeline, traffic};
 use crate::pressure::DiskPressure;
 use crate::runtime;
 use crate::snapshot::{self, Snapshot, SnapshotData, Snapshots};
@@ -328,6 +328,12 @@ impl Sender {
     }
 
     async fn connect(&self) -> Result<Arc<Connection>, RpcError> {
+        let confirms_leader = self.lane == Lane::Heartbeat && !self.is_for_learner();
+        if confirms_leader && blockage::persists(&self.link) {
+            let withheld = CallError::NotSent("entries do not reach the member".into());
+            return Err(self.append_failed(&withheld));
+        }
+
         let deadline = Instant::now() + self.patience();
         let connection = self.shared.peers.connection(&self.link, self.lane, deadline).await;
         connection.map_err(|error| self.append_failed(&error))
