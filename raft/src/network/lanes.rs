@@ -214,6 +214,11 @@ impl Peers {
         lane.is_some_and(|lane| lane.alive().is_some())
     }
 
+    /// The ids of the members whose links meet a condition.
+    pub(super) fn members_where(&self, condition: impl Fn(&Link) -> bool) -> BTreeSet<u64> {
+        self.links.lock().values().filter(|link| condition(link)).map(|link| link.id).collect()
+    }
+
     /// Returns the link to a member; `None` if it is not in the newest membership.
     pub fn link_of(&self, id: u64) -> Option<Arc<Link>> {
         let membership = self.roster.membership();

@@ -25,7 +25,7 @@ pub mod renewal;
 pub mod round_trip;
 pub mod standby;
 
-mod blockage;
+pub(crate) mod blockage;
 pub mod pipeline;
 pub mod relay;
 pub mod send;

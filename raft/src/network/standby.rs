@@ -31,8 +31,7 @@ pub async fn watch(peers: Arc<Peers>) {
             // Failures are logged by the connections, and tried again in the next interval.
             join_all(lanes.map(|(link, lane)| peers.connection(link, lane, deadline))).await;
             for link in &links {
-                // A follower starts the time, too.
-                blockage::persists(link);
+                blockage::observe(&peers, link);
             }
         }
         tokio::time::sleep(INTERVAL).await;

@@ -25,7 +25,7 @@ use tokio::time::Instant;
 use crate::encoding::{self, Malformed};
 use crate::join;
 use crate::membership::{Change, MembershipError};
-use crate::network::relay;
+use crate::network::{blockage, relay};
 use crate::read_index::ask_raft;
 use crate::replica::Core;
 use crate::replica::forwarded::{append_forwarded, refuse_all};
@@ -228,7 +228,8 @@ async fn vote(core: &Core, request: &peer::VoteRequest, pre: bool) -> Answer {
 
 async fn transfer(core: &Core, request: &peer::TransferLeader) -> Answer {
     use transfer_leader_reply::Outcome;
-    if request.to == core.id() && !core.may_campaign() {
+    if request.to == core.id() && (!core.may_campaign() || blockage::prevents_leading(&core.peers))
+    {
         let reason = "this member cannot become the leader now".into();
         return Err(Failed(RefusalCode::Fault, reason));
     }

@@ -1,14 +1,16 @@
 //! The heartbeats of a leader arrive, but it cannot connect for entries.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use meridian_record::peer::{Hello, Lane};
 use prost::Message as _;
 use tokio::io::{self, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
+use tokio::time::Instant;
 
-use crate::harness::{Cluster, eventually};
+use crate::harness::{Cluster, eventually, soon};
 
 /// Blocks the entries of one member on their way to some addresses.
 #[derive(Default)]
@@ -95,6 +97,34 @@ async fn a_leader_whose_entries_reach_nobody_is_replaced() {
         cluster.stop().await;
     };
     tokio::join!(scenario(false, true), scenario(true, true), scenario(true, false));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_refuses_leadership_until_its_entries_reach_a_quorum() {
+    let scenario = async |is_one_kept: bool| {
+        let (cluster, rule, old) = blocked(2, false).await;
+        let leads = |at: &usize| *at != old && cluster.replica(*at).status().is_leader;
+        let new = eventually("another leader", || (0..3).find(leads)).await;
+        cluster.member(new).put("a", "2").await.unwrap();
+        cluster.converge().await;
+
+        let (leader, old_id) = (cluster.replica(new), cluster.homes[old].id);
+        leader.transfer_leader(old_id, soon()).await.unwrap_err();
+        assert!(leader.status().is_leader);
+
+        // The voter that remains blocked would not learn that its transfer has succeeded.
+        let kept = cluster.homes[3 - old - new].addr;
+        rule.send_modify(|rule| rule.to.retain(|to| is_one_kept && *to == kept));
+        let deadline = soon();
+        while leader.transfer_leader(old_id, deadline).await.is_err() {
+            assert!(Instant::now() < deadline, "leadership does not return");
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        cluster.member(old).put("a", "3").await.unwrap();
+        cluster.stop().await;
+    };
+    // It also has a quorum if one voter remains blocked.
+    tokio::join!(scenario(false), scenario(true));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
