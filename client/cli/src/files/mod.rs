@@ -79,7 +79,7 @@ pub(super) async fn read_configuration(client: &Client) -> Result<Tree, Failure>
 }
 
 /// The edits that create a configuration in an empty tenant.
-pub(super) fn edits_for_empty_tenant(desired: &Tree) -> Vec<api::Edit> {
+fn edits_for_empty_tenant(desired: &Tree) -> Vec<api::Edit> {
     let compare_options = CompareOptions { owner: "", prune: false, overwrite: true };
     let empty = ClusterState { keeps_files: true, ..ClusterState::default() };
     compare(desired, &empty, compare_options).edits

@@ -1,5 +1,7 @@
-//! The configuration of a tenant in a state that was restored from an archive, without a cluster.
+//! Copies the configuration of a tenant from a state that was restored from an archive.
 
+use meridian_client::Client;
+use meridian_client::config::api;
 use meridian_domain::access::Principal;
 use meridian_domain::config::binding::rows::SchemaRef;
 use meridian_domain::config::format::json;
@@ -9,7 +11,11 @@ use meridian_domain::rejection::Rejection;
 use meridian_domain::view::View;
 use meridian_proto::api::change::{write_application, write_environment, write_layer};
 
+use super::edits_for_empty_tenant;
+use super::steps::{Steps, commit, is_too_large, may_fit};
 use super::tree::{Tree, layer_key};
+use crate::config::ChangeOptions;
+use crate::failure::Failure;
 
 impl Tree {
     /// Reads the configuration as `export` reads that of a cluster.
@@ -54,5 +60,31 @@ impl Tree {
             }
         }
         Ok(tree)
+    }
+
+    /// Creates the configuration in an empty tenant. Returns the number of edits.
+    pub(crate) async fn restore(&self, client: &Client, reason: &str) -> Result<usize, Failure> {
+        let edits = edits_for_empty_tenant(self);
+        let count = edits.len();
+        let change = |id: &str, edits| api::ChangeSet {
+            reason: reason.into(),
+            ..ChangeOptions::default().change_set(id, edits)
+        };
+
+        if count > 0 && may_fit(&edits) {
+            let whole = api::CommitChangeRequest { change: Some(change("restore", edits.clone())) };
+            match client.change_commit(whole).await.map_err(Failure::from) {
+                Err(failure) if is_too_large(&failure) => {}
+                answer => return answer.map(|_| count),
+            }
+        }
+
+        // A protected environment would refuse the steps that follow it.
+        let empty = Self::default();
+        let mut steps = Steps::new(edits, self, &empty);
+        steps.protect_last(&empty);
+        let step = |edits| change(&format!("restore-{:08x}", rand::random::<u32>()), edits);
+        commit::all(client, steps, step).await?;
+        Ok(count)
     }
 }

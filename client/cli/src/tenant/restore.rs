@@ -14,7 +14,6 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
-use meridian_client::config::api;
 use meridian_client::{Client, KeyValue, Put, Quota, Retention};
 use meridian_domain::access::document::auth_state;
 use meridian_domain::config::key::{Key, RowKind};
@@ -36,9 +35,8 @@ use serde_json::json;
 
 use super::omissions::omissions;
 use crate::archive::{ArchiveAccess, ArchiveLocation, PointOptions};
-use crate::config::ChangeOptions;
 use crate::failure::Failure;
-use crate::files::{Tree, edits_for_empty_tenant};
+use crate::files::Tree;
 use crate::global_options::GlobalOptions;
 use crate::out::Out;
 use crate::snapshot::{Offline, RunOffline};
@@ -322,14 +320,8 @@ impl RestoreTenant {
             restored.segment_keys(&layer.application, &layer.place).restore(keys).await?;
         }
 
-        let edits = edits_for_empty_tenant(&content.configuration);
-        let count = edits.len();
-        if count > 0 {
-            let mut set = ChangeOptions::default().change_set("restore", edits);
-            set.reason = format!("restored from tenant {} of a backup", self.name);
-            let request = api::CommitChangeRequest { change: Some(set) };
-            restored.change_commit(request).await?;
-        }
+        let reason = format!("restored from tenant {} of a backup", self.name);
+        let count = Box::pin(content.configuration.restore(restored, &reason)).await?;
         for keys in batches(&content.keys, |kv| kv.key.len() + kv.value.len()) {
             let txn = keys.iter().fold(restored.txn(), |txn, kv| {
                 txn.then(Put::new(kv.key.to_vec(), kv.value.to_vec()))

@@ -8,6 +8,7 @@ mod copies;
 mod disks;
 mod exchange;
 mod in_place;
+mod large_tenant;
 mod log;
 pub mod processes;
 mod random_damage;

@@ -29,7 +29,7 @@ use serde_json::json;
 
 use super::compare::{ClusterState, CompareOptions, compare};
 use super::state::ConfigObject;
-use super::steps::{Steps, is_too_large, preview};
+use super::steps::{Steps, commit, is_too_large, preview};
 use super::tree::{Application, Environment, LayerKey, Tree};
 use crate::config::{ChangeMode, ChangeOptions, DocumentPath, plan, plan_json, submit_change};
 use crate::failure::Failure;
@@ -332,27 +332,12 @@ impl ImportOptions {
         client: &Client,
         out: &mut Out,
         owner: &str,
-        mut steps: Steps,
+        steps: Steps,
     ) -> Result<(), Failure> {
         eprintln!(
             "meridian: this is too large for one change, so it takes several steps; after an interruption, repeat the command"
         );
-        let (mut ids, mut revision) = (vec![], 0);
-        while let Some(edits) = steps.current() {
-            let change = Some(self.step(owner, edits));
-            let answer = client.change_commit(api::CommitChangeRequest { change }).await;
-            let committed = match answer.map_err(Failure::from) {
-                Err(failure) if is_too_large(&failure) && steps.shrink() => continue,
-                answer => answer.map_err(|failure| steps.explain(failure))?,
-            };
-
-            revision = committed.revision;
-            steps.advance_at(revision);
-            for warning in &committed.warnings {
-                eprintln!("meridian: {warning}");
-            }
-            ids.push(committed.id);
-        }
+        let (ids, revision) = commit::all(client, steps, |edits| self.step(owner, edits)).await?;
 
         let json =
             json!({"id": ids.last(), "revision": revision, "unchanged": false, "steps": ids});

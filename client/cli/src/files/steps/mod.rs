@@ -9,6 +9,7 @@
 //!
 //! No progress is stored: after an interruption, a new comparison finds the remaining edits.
 
+pub(super) mod commit;
 mod order;
 pub(super) mod preview;
 
