@@ -90,7 +90,7 @@ pub enum Warning {
     )]
     RisingQuantile { metric: Box<str> },
     #[error(
-        "Guardrails cannot stop this experiment while its environment needs approvals or is \
+        "Guardrails cannot stop this experiment while a change of its rule needs approvals or is \
          frozen. To allow that, create the experiment with --break-glass."
     )]
     BlockedGuardrails,

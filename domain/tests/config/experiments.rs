@@ -16,7 +16,10 @@ use meridian_domain::rejection::Rejection;
 use meridian_domain::txn::{Op, Txn};
 
 use super::limits::is_exact;
-use super::{ConfigFixture, Environment, When, change_id, code, content, json, layer, path, query};
+use super::{
+    ConfigFixture, Environment, When, change_id, code, content, environment, json, layer, path,
+    query,
+};
 
 const FLAGS: &str = r#"{"flags":{"basket":{
     "variants":{"on":true,"off":false},"default":"off",
@@ -208,6 +211,27 @@ fn a_guardrail_needs_the_bypass_in_a_protected_environment() {
             assert_eq!((halted, phase), ("APPROVAL_NEEDED", Phase::Running));
             assert!(fixture.is_enabled("prod"));
         }
+    }
+}
+
+#[test]
+fn guardrails_are_reported_as_blocked_by_the_protected_environments_that_a_halt_reaches() {
+    for (protected, parent, has_own_rules, is_blocked) in [
+        ("base", "", false, true),
+        ("prod", "base", false, true),
+        ("prod-eu", "prod", false, true),
+        ("prod-eu", "prod", true, false),
+        ("dev", "base", false, false),
+    ] {
+        let mut fixture = ConfigFixture::with_running_experiment();
+        if has_own_rules {
+            let rules = path("shop/flags@environment/prod-eu", "/flags/basket/rules", "[]");
+            fixture.commit("ann", vec![rules]).unwrap();
+        }
+        fixture.commit("ann", vec![environment(protected, parent, 1)]).unwrap();
+
+        let is_reported = fixture.results().warnings.contains(&Warning::BlockedGuardrails);
+        assert_eq!((is_reported, fixture.halt().is_err()), (is_blocked, is_blocked), "{protected}");
     }
 }
 

@@ -1,17 +1,14 @@
 //! Reads of experiments.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use meridian_access::principal::Caller;
+use meridian_access::principal::{Caller, Principal};
 use meridian_access::request::{Call, Read, Required};
-use meridian_configuration::change::protection::open_freezes;
 use meridian_configuration::key::Key;
 use meridian_configuration::layer::{Layer, Place};
-use meridian_configuration::name::{Application, Environment};
+use meridian_configuration::name::{Application, ChangeId, Environment};
 use meridian_configuration::paths::any_key;
-use meridian_configuration::reader::{Draft, RowReader};
-use meridian_configuration::resolve::Resolver;
+use meridian_configuration::rejection::ConfigRejection;
 use meridian_configuration::visibility::Visibility;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::{Requirements, system_only};
@@ -20,7 +17,7 @@ use meridian_core::view::View;
 
 use super::{existing, on_experiment, on_flags};
 use crate::definition::ExperimentName;
-use crate::flag_rule::{FlagRule, RuleChange, document};
+use crate::flag_rule::{ChangeContext, FlagRule, RuleChange, document};
 use crate::report::Report;
 use crate::rows::{self, Counts, Run, StoredExperiment, Table};
 use crate::state::{Assignment, Cause, Experiment, Phase};
@@ -139,17 +136,18 @@ fn is_guarded(experiment: &Experiment) -> bool {
     experiment.phase == Phase::Running && metrics.iter().any(|metric| metric.is_guardrail)
 }
 
-/// Whether changes of an environment need approvals, or are frozen now.
-fn is_restricted(call: Call<'_>, environment: &Environment) -> Result<bool, Rejection> {
-    let reader = RowReader::of(call.view);
-    let resolver = Resolver::new(&reader);
-    let lineage = resolver.lineage_if_exists(Some(environment))?.unwrap_or_default();
-    let all = resolver.environments()?;
-    let is_protected = all.iter().any(|(name, it)| it.approvals > 0 && lineage.contains(name));
+/// Whether the guard would now refuse to let the leader disable the rule without an exception.
+fn is_halt_refused(call: Call<'_>, stored: &StoredExperiment) -> Result<bool, Rejection> {
+    let id = ChangeId::new("guardrail-check")?;
+    let context = ChangeContext { id: &id, reason: "", bypasses_approval: false };
+    let leader = Call::new(call.view, &Principal::System, call.now_ms);
+    let (application, definition) = (&stored.name.application, &stored.experiment.definition);
 
-    let affected = BTreeSet::from([Some(environment.clone())]);
-    let freezes = open_freezes(&Draft::over(&reader), &affected, call.now_ms)?;
-    Ok(is_protected || !freezes.is_empty())
+    let planned = FlagRule::disable(leader, application, definition, context);
+    Ok(matches!(
+        planned.as_ref().err().and_then(Rejection::feature),
+        Some(ConfigRejection::ApprovalNeeded { .. } | ConfigRejection::Frozen { .. })
+    ))
 }
 
 /// The warnings about guardrails that cannot stop a running experiment, or have not stopped it.
@@ -168,7 +166,7 @@ fn guardrail_warnings(
         let command = RuleChange::Disable.command(&name.application, definition);
         found.push(Warning::NotStopped { metric, variant, command });
     }
-    if !definition.bypasses_approval && is_restricted(call, &definition.environment)? {
+    if !definition.bypasses_approval && is_halt_refused(call, stored)? {
         found.push(Warning::BlockedGuardrails);
     }
     Ok(found)
