@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use crate::rest::send_request;
+use crate::service_levels::run_prometheus;
 use crate::test_member::TestMember;
 
 const JSON: &str = "Content-Type: application/json";
@@ -182,6 +183,54 @@ async fn the_leader_executes_runbooks_and_ends_faults_at_once() {
             api.until(number, |run| run["state"] == "stopped").await;
         }
     }
+    member.stop().await;
+}
+
+/// The problems that the start of a runbook reports, whose last step has this query.
+async fn problems_of_query(api: &Api, query: &str) -> String {
+    let steps = json!([{"id": "look", "command": "ping"}, {"id": "verify", "query": query}]);
+    let layer = json!({"application": "ops", "document": "recovery"});
+    let document = json!({"procedures": [{"id": "check", "steps": steps}]});
+    let edits = json!([{"set_content": {"layer": layer, "document": document}}]);
+    api.send("POST /v1/changes", &json!({"edits": edits})).await;
+
+    let start = json!({"kind": "runbook", "document": "ops/recovery", "name": "check"});
+    let started = api.send("POST /v1/runs", &start).await;
+    let stop = format!("POST /v1/runs/{}/stop", started["run"]["number"]);
+    api.send(&stop, &json!({"reason": "test"})).await;
+    started["problems"].to_string()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "with tools: prometheus"]
+async fn the_start_of_a_run_names_the_queries_that_prometheus_rejects() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("prometheus.yml"), "{}").unwrap();
+    let (_prometheus, url) = run_prometheus(dir.path()).await;
+    let config = dir.path().join("meridian.toml");
+    let endpoint =
+        format!("[[endpoints]]\nname = \"metrics\"\nkind = \"prometheus\"\nurl = \"{url}\"\n");
+    std::fs::write(&config, endpoint).unwrap();
+
+    let (member, api) = member_with_documents(config.to_str().unwrap()).await;
+    for (query, is_valid) in
+        [("absent_series > 0", true), ("rate(up > 0", false), ("rat(up)", false)]
+    {
+        let problems = problems_of_query(&api, query).await;
+        assert_eq!(problems.contains("step verify"), !is_valid, "{query}: {problems}");
+        assert_eq!(problems.contains("parse error"), !is_valid, "{query}: {problems}");
+    }
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_start_of_a_run_with_a_query_names_a_missing_prometheus() {
+    let dir = tempfile::tempdir().unwrap();
+    let config = dir.path().join("meridian.toml");
+    std::fs::write(&config, "").unwrap();
+    let (member, api) = member_with_documents(config.to_str().unwrap()).await;
+    let problems = problems_of_query(&api, "up == 1").await;
+    assert!(problems.contains("no endpoint of the kind prometheus"), "{problems}");
     member.stop().await;
 }
 

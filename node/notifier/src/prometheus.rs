@@ -20,6 +20,9 @@ use serde::de::DeserializeOwned;
 
 use crate::{Client, Endpoint, Failure};
 
+/// How long a start waits for Prometheus to find invalid queries.
+pub const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// The longest text of Prometheus in an error, in characters.
 const TEXT_CHARS_MAX: usize = 300;
 /// Shorter values of headers are no credentials, and would match parts of words.
@@ -67,6 +70,16 @@ pub enum NoAnswer {
     Empty,
     #[error("the result has {0} series instead of one; aggregate them, for example with `sum`")]
     SeveralSeries(usize),
+}
+
+impl NoAnswer {
+    /// The reason if Prometheus cannot parse the query. Other failures can end by themselves.
+    pub fn invalid_query(&self) -> Option<&str> {
+        match self {
+            Self::Refused { status: 400, text } => Some(text),
+            _ => None,
+        }
+    }
 }
 
 /// The length of the pieces in which a history is read.

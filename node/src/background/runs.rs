@@ -25,7 +25,7 @@ use meridian_member::jobs::Job;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::status::RequestError;
 use meridian_notifier::settings::{Kind, find};
-use meridian_notifier::{Client, prometheus, webhook};
+use meridian_notifier::{Client, Endpoint, prometheus, webhook};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 use tokio_util::task::JoinMap;
@@ -282,11 +282,7 @@ impl Leader {
         let Work::Check { conditions, .. } = &step.work else {
             return vec![];
         };
-        let endpoints = self.pipeline.settings.endpoints.iter();
-        let endpoints = endpoints.filter(|endpoint| endpoint.is_for(self.tenant.as_str()));
-        let sources = endpoints.filter(|endpoint| endpoint.kind == Kind::Prometheus);
-        // The permission to start the run was for the default one.
-        let source = sources.min_by_key(|endpoint| endpoint.name != DEFAULT_ENDPOINT);
+        let source = prometheus_of(&self.pipeline, &self.tenant);
         let at_ms = unix_ms();
         let answers = conditions.iter().map(|condition| async move {
             let Some(source) = source else {
@@ -302,15 +298,22 @@ impl Leader {
                 Err(error) => {
                     let (tenant, run) = (&self.tenant, self.run);
                     tracing::warn!(%tenant, run, %error, "a condition has no answer");
-                    match error {
-                        prometheus::NoAnswer::Refused { status: 400, .. } => Answer::Invalid,
-                        _ => Answer::Unknown,
-                    }
+                    if error.invalid_query().is_some() { Answer::Invalid } else { Answer::Unknown }
                 }
             }
         });
         join_all(answers).await
     }
+}
+
+/// The Prometheus that evaluates the conditions of a tenant's runs.
+pub(crate) fn prometheus_of<'p>(
+    pipeline: &'p Pipeline,
+    tenant: &TenantName,
+) -> Option<&'p Endpoint> {
+    let own = pipeline.settings.endpoints.iter().filter(|it| it.is_for(tenant.as_str()));
+    // The permission to start the run was for the default one.
+    own.filter(|it| it.kind == Kind::Prometheus).min_by_key(|it| it.name != DEFAULT_ENDPOINT)
 }
 
 /// What a rejected change waits for; `None` if waiting does not help. The text stays the same while it waits.

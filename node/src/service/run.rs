@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures::future::join_all;
 use meridian_data_plane::service::Answer;
 use meridian_domain::config::query::DryRun;
 use meridian_domain::incident::request::ReadIncident;
@@ -9,9 +10,11 @@ use meridian_domain::incident::run::request::{
     ConfirmStep, ListRuns, ReadProcedures, ReadRun, StartRun, StopRun, StoredRun,
 };
 use meridian_domain::incident::run::{Kind, Work};
+use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::request::RequestContext;
 use meridian_member::status::RequestError;
+use meridian_notifier::{Client, prometheus};
 use meridian_proto::api::v1::run_service_server::RunService;
 use meridian_proto::api::v1::{
     ConfirmStepRequest, ConfirmStepResponse, GetRunRequest, GetRunResponse, ListProceduresRequest,
@@ -21,8 +24,12 @@ use meridian_proto::api::v1::{
 use meridian_proto::api::{change, incident, run as wire};
 use tonic::{Request, Response};
 
+use crate::background::runs::prometheus_of;
+
 /// The maximum number of changes of a run that its start plans.
 const PLANNED_MAX: usize = 10;
+/// The maximum number of different queries of a run that its start checks.
+const CHECKED_MAX: usize = 16;
 
 pub struct Runs {
     pipeline: Arc<Pipeline>,
@@ -50,6 +57,43 @@ impl Runs {
             notes.extend(hints.map(|hint| format!("step {}: {}", step.id, hint.text)));
         }
         notes
+    }
+
+    /// The queries of a run that cannot be answered. A step would only fail after its timeout, and
+    /// might then roll back a repair that has worked. The start is not refused, because the other
+    /// steps can be urgent.
+    async fn query_problems(&self, ctx: &RequestContext, stored: &StoredRun) -> Vec<String> {
+        let mut queries: Vec<(&str, &str)> = vec![];
+        for step in &stored.run.steps {
+            let Work::Check { conditions, .. } = &step.work else { continue };
+            for query in conditions.iter().map(|condition| &*condition.query) {
+                if queries.len() < CHECKED_MAX && queries.iter().all(|(_, known)| *known != query) {
+                    queries.push((&step.id, query));
+                }
+            }
+        }
+
+        let Some(source) = prometheus_of(&self.pipeline, &ctx.tenant) else {
+            let problem = queries.first().map(|(step, _)| {
+                format!(
+                    "step {step}: it will fail, because this tenant has no endpoint of the kind prometheus; operators add one to `[[endpoints]]` in the settings of all members"
+                )
+            });
+            return problem.into_iter().collect();
+        };
+
+        let client = &Client::new(prometheus::CHECK_TIMEOUT);
+        let mut checks = vec![];
+        for (step, query) in queries {
+            checks.push(async move {
+                let failure = prometheus::query(client, source, query, unix_ms()).await.err()?;
+                let reason = failure.invalid_query()?;
+                Some(format!(
+                    "step {step}: it will fail, because Prometheus rejects the query {query} ({reason}); stop the run, correct the document, and start again"
+                ))
+            });
+        }
+        join_all(checks).await.into_iter().flatten().collect()
     }
 }
 
@@ -96,7 +140,8 @@ impl RunService for Runs {
         };
         let started = self.pipeline.write_answered(&ctx, start).await?;
 
-        let notes = self.notes(&ctx, &started.content).await;
+        let mut notes = self.query_problems(&ctx, &started.content).await;
+        notes.extend(self.notes(&ctx, &started.content).await);
         let found = self.pipeline.read(&system, &document, Consistency::Serializable).await;
         let problems = found.map(|found| found.content.problems).unwrap_or_default();
         Ok(Response::new(StartRunResponse {

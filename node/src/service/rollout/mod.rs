@@ -5,7 +5,6 @@ pub mod reports;
 pub mod timeline;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use meridian_data_plane::service::Answer;
 use meridian_domain::config::layer::Target;
@@ -27,7 +26,7 @@ use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::request::RequestContext;
 use meridian_member::status::RequestError;
 use meridian_notifier::Client;
-use meridian_notifier::prometheus::{NoAnswer, query};
+use meridian_notifier::prometheus::{CHECK_TIMEOUT, query};
 use meridian_notifier::settings::{Kind, find};
 use meridian_proto::api::rollout as wire;
 use meridian_proto::api::v1::rollout_service_server::RolloutService;
@@ -39,9 +38,6 @@ use meridian_proto::api::v1::{
     StartRolloutResponse,
 };
 use tonic::{Request, Response};
-
-/// How long a start waits for Prometheus to check the queries.
-const QUERY_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub struct Rollouts {
     pipeline: Arc<Pipeline>,
@@ -138,19 +134,16 @@ impl Rollouts {
 
     /// Rejects a query that Prometheus cannot parse. Other failures can end during the rollout.
     async fn check_queries(&self, tenant: &str, plan: &Plan) -> Result<(), RequestError> {
-        let client = &Client::new(QUERY_CHECK_TIMEOUT);
+        let client = &Client::new(CHECK_TIMEOUT);
         let checks = plan.analyses.iter().map(|analysis| async move {
             let Source::Prometheus { endpoint, query: text, .. } = &analysis.source else {
                 return None;
             };
             let endpoint = find(&self.pipeline.settings.endpoints, tenant, endpoint)?;
             let at_ms = unix_ms().saturating_sub(analysis.lag_ms());
-            match query(client, endpoint, text, at_ms).await {
-                Err(NoAnswer::Refused { status: 400, text }) => {
-                    Some(format!("the query of the analysis {}: {text}", analysis.name))
-                }
-                _ => None,
-            }
+            let failure = query(client, endpoint, text, at_ms).await.err()?;
+            let reason = failure.invalid_query()?;
+            Some(format!("the query of the analysis {}: {reason}", analysis.name))
         });
         match futures::future::join_all(checks).await.into_iter().flatten().next() {
             Some(what) => Err(RolloutRejection::Invalid { what }.into()),
