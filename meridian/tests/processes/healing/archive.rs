@@ -50,7 +50,12 @@ impl FolderArchive {
             &directory.wal(),
             LogId::default(),
         );
-        let mut entries = log.unwrap().unwrap().entries_after(0, usize::MAX).unwrap();
+        let (log, mut entries) = (log.unwrap().unwrap(), vec![]);
+        // A long log is read in several parts.
+        while let part @ [_, ..] = &log.entries_after(entries.len() as u64, usize::MAX).unwrap()[..]
+        {
+            entries.extend_from_slice(part);
+        }
         entries.truncate(last.map_or(usize::MAX, |last| last as usize));
 
         // The same state as that of the member, with all its hashes.
