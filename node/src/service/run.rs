@@ -76,7 +76,7 @@ impl Runs {
         let Some(source) = prometheus_of(&self.pipeline, &ctx.tenant) else {
             let problem = queries.first().map(|(step, _)| {
                 format!(
-                    "step {step}: it will fail, because this tenant has no endpoint of the kind prometheus; operators add one to `[[endpoints]]` in the settings of all members"
+                    "step {step}: this tenant has no endpoint of the kind prometheus, so the step fails unless a person marks it as done; operators add an endpoint to `[[endpoints]]` in the settings of all members"
                 )
             });
             return problem.into_iter().collect();
@@ -89,7 +89,7 @@ impl Runs {
                 let failure = prometheus::query(client, source, query, unix_ms()).await.err()?;
                 let reason = failure.invalid_query()?;
                 Some(format!(
-                    "step {step}: it will fail, because Prometheus rejects the query {query} ({reason}); stop the run, correct the document, and start again"
+                    "step {step}: Prometheus rejects the query {query} ({reason}), so the step fails unless a person marks it as done; correct the document for the next run"
                 ))
             });
         }
