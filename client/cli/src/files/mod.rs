@@ -25,6 +25,7 @@ mod outdated;
 mod pages;
 mod reconcile;
 mod restored;
+mod safeguards;
 mod settings_file;
 mod state;
 mod steps;

@@ -11,7 +11,7 @@ use serde_json::json;
 
 use crate::failure::Failure;
 use crate::files::{ConfigObject, Tree, read_configuration};
-use crate::out::Out;
+use crate::out::{Out, plain};
 
 /// How an object differs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,9 +42,16 @@ impl Difference {
 }
 
 /// Prints all differences between two tenants.
-pub(super) async fn run(first: &Client, second: &Client, out: &mut Out) -> Result<(), Failure> {
+pub(super) async fn run(
+    names: [&str; 2],
+    first: &Client,
+    second: &Client,
+    out: &mut Out,
+) -> Result<(), Failure> {
     let before = read_configuration(first).await?;
     let after = read_configuration(second).await?;
+    warn_of_losses("after an exchange", names, [&before, &after]);
+
     let mut count = 0;
     for (object, difference) in configuration(&before, &after) {
         show(out, "configuration", &object.to_string(), difference)?;
@@ -74,6 +81,16 @@ pub(super) async fn run(first: &Client, second: &Client, out: &mut Out) -> Resul
         _ => format!("{count} differences"),
     })?;
     Ok(())
+}
+
+/// Names the safeguards that each tenant loses in an exchange. `trees` are those from before it.
+pub(super) fn warn_of_losses(when: &str, [first, second]: [&str; 2], trees: [&Tree; 2]) {
+    let [one, other] = trees;
+    for (name, own, next) in [(first, one, other), (second, other, one)] {
+        for loss in own.safeguards_lost_with(next) {
+            eprintln!("meridian: {when}: in tenant {name}, {}", plain(&loss));
+        }
+    }
 }
 
 /// Operators of the cluster have no access to a tenant, which a denial does not tell them.

@@ -196,9 +196,10 @@ impl Tenant {
         match &self.verb {
             Verb::Restore(restore) => restore.run(global, offline, out).await?,
             Verb::Diff { first, second } => {
+                let names = [first.as_str(), second.as_str()];
                 let (first, second) =
                     (global.client_for_tenant(first)?, global.client_for_tenant(second)?);
-                diff::run(&first, &second, out).await.map_err(diff::name_role)?;
+                diff::run(names, &first, &second, out).await.map_err(diff::name_role)?;
             }
             Verb::Swap(swap) => swap.run(global, out).await?,
             Verb::Shred(shred) => shred.run(global, out).await?,

@@ -12,6 +12,7 @@ use serde_json::json;
 
 use super::{diff, to_json};
 use crate::failure::Failure;
+use crate::files::read_configuration;
 use crate::global_options::GlobalOptions;
 use crate::lock::interrupted;
 use crate::out::Out;
@@ -56,9 +57,27 @@ impl SwapTenants {
         out.done(&json, text)?;
 
         if self.configuration || self.part() == TenantPart::default() {
+            Box::pin(self.report_losses(global)).await;
             self.report_secrets(global).await;
         }
         Ok(())
+    }
+
+    /// A flag that was switched off after a backup is on again with the restored configuration.
+    async fn report_losses(&self, global: &GlobalOptions) {
+        let (first, second) = (self.first.as_str(), self.second.as_str());
+        let both = async {
+            let one = read_configuration(&global.client_for_tenant(first)?).await?;
+            let other = read_configuration(&global.client_for_tenant(second)?).await?;
+            Ok::<_, Failure>((one, other))
+        };
+        match both.await {
+            // Each tenant now has what the other had.
+            Ok((one, other)) => diff::warn_of_losses("warning", [first, second], [&other, &one]),
+            Err(_) => eprintln!(
+                "meridian: flags that were off may be on again, and approvals may differ: a reader of both tenants can check that with `meridian tenant diff`"
+            ),
+        }
     }
 
     /// The exchanged documents now refer to the secrets of their new tenant.

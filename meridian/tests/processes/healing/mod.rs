@@ -10,6 +10,7 @@ mod exchange;
 mod in_place;
 mod large_tenant;
 mod log;
+mod lost_safeguards;
 pub mod processes;
 mod random_damage;
 mod recovered;

@@ -1,0 +1,54 @@
+//! An exchange of tenants names the switches and approvals that it removes.
+
+use std::process::Command;
+
+use crate::healing::processes::Processes;
+
+/// Runs a command, and returns its warnings.
+fn warnings(cluster: &Processes, line: &str) -> String {
+    let mut command = Command::new(test_support::program());
+    command.args(line.split(' ')).env("MERIDIAN_ENDPOINTS", &cluster.members[0].client);
+    let done = command.output().unwrap();
+    assert!(done.status.success(), "{line}: {done:?}");
+    String::from_utf8(done.stderr).unwrap()
+}
+
+#[test]
+fn a_comparison_and_an_exchange_name_what_is_no_longer_off_or_protected() {
+    let cluster = Processes::start(1);
+    let run = |line: &str| warnings(&cluster, line);
+    let on = r#""variants":{"on":true,"off":false},"default":"on","off":"off""#;
+    let flags = |rules: &str| {
+        let file = cluster.dir.path().join("flags.json");
+        let all = format!(r#""pay":{{{on}}},"ads":{{{on}}},"basket":{{{on},"rules":[{rules}]}}"#);
+        std::fs::write(&file, format!(r#"{{"flags":{{{all}}}}}"#)).unwrap();
+        format!("config set shop/flags --file {}", file.display())
+    };
+    let rule = |name: &str, enabled: bool| {
+        format!(r#"{{"name":"{name}","enabled":{enabled},"percent":10,"serve":"off"}}"#)
+    };
+
+    // Both have `ads` off and the rule `kept` disabled. The backup lacks the rule `later`.
+    let present = [rule("test", false), rule("kept", false), rule("later", false)].join(",");
+    let backup = [rule("test", true), rule("kept", false)].join(",");
+    for (tenant, rules) in [("live", present), ("backup", backup)] {
+        run(&format!("tenant create {tenant}"));
+        for line in ["env create prod", "app create shop", &flags(&rules), "flag off shop/ads"] {
+            run(&format!("--tenant {tenant} {line}"));
+        }
+    }
+    run("--tenant live flag off shop/pay");
+
+    for line in ["tenant diff live backup", "tenant diff backup live", "tenant swap live backup"] {
+        let found = run(line);
+        assert_eq!(found.matches("in tenant live, ").count(), 2, "{line}: {found}");
+        assert!(found.contains("the flag shop/pay is no longer off"), "{line}: {found}");
+        assert!(found.contains(r#"the rule "test" of the flag shop/basket"#), "{line}: {found}");
+        assert!(!found.contains("in tenant backup, "), "{line}: {found}");
+    }
+
+    run("--tenant live env change prod --approvals 1");
+    let found = run("tenant diff live backup");
+    assert!(found.contains("in tenant live, the approvals of prod fall from 1 to 0"), "{found}");
+    assert!(found.contains("in tenant backup, the flag shop/pay"), "{found}");
+}
