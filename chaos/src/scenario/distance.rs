@@ -38,9 +38,10 @@ const CURRENT: Duration = Duration::from_secs(1);
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(60);
 /// Members that were cut off get this many small writes from the log. After more of them, they may need a snapshot.
 const WRITES_KEPT: usize = 290_000;
-/// The calm period of the policy: leadership returns after it.
-const CALM_SECONDS: u32 = 3;
-/// How often the leader's region flaps, and how long it is cut off and connected: less than the calm period of the policy.
+/// The calm period of the policy: leadership returns after it. A leader notices a cut only after an election timeout, so it sees a
+/// region connected for that much longer than [`FLAP`]. The calm period must exceed both together.
+const CALM_SECONDS: u32 = 5;
+/// How often the leader's region flaps, and how long it is cut off and connected.
 const FLAPS: usize = 5;
 const FLAP: Duration = Duration::from_millis(2_500);
 /// The maximum number of leaders while a region flaps: one for its loss, and one for its return.
