@@ -73,10 +73,15 @@ impl Runs {
             }
         }
 
+        // Nobody should be invited to inject faults without the check of the steady state.
+        let outcome = match stored.run.kind {
+            Kind::Runbook => "the step fails unless a person marks it as done",
+            Kind::Chaos => "the step fails",
+        };
         let Some(source) = prometheus_of(&self.pipeline, &ctx.tenant) else {
             let problem = queries.first().map(|(step, _)| {
                 format!(
-                    "step {step}: this tenant has no endpoint of the kind prometheus, so the step fails unless a person marks it as done; operators add an endpoint to `[[endpoints]]` in the settings of all members"
+                    "step {step}: this tenant has no endpoint of the kind prometheus, so {outcome}; operators add an endpoint to `[[endpoints]]` in the settings of all members"
                 )
             });
             return problem.into_iter().collect();
@@ -89,7 +94,7 @@ impl Runs {
                 let failure = prometheus::query(client, source, query, unix_ms()).await.err()?;
                 let reason = failure.invalid_query()?;
                 Some(format!(
-                    "step {step}: Prometheus rejects the query {query} ({reason}), so the step fails unless a person marks it as done; correct the document for the next run"
+                    "step {step}: Prometheus rejects the query {query} ({reason}), so {outcome}; correct the document for the next run"
                 ))
             });
         }
