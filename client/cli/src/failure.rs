@@ -179,7 +179,7 @@ impl Failure {
     }
 
     /// The message without what only programs need: the operation, the kind of server, and the address unless it is the problem.
-    fn short_message(&self) -> String {
+    pub(crate) fn short_message(&self) -> String {
         let mut message = self.message.clone();
         if let Some(error) = &self.error {
             message = without_prefix(&message, error.operation());

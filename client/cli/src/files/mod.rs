@@ -25,7 +25,6 @@ mod outdated;
 mod pages;
 mod reconcile;
 mod restored;
-mod safeguards;
 mod settings_file;
 mod state;
 mod steps;
@@ -47,7 +46,8 @@ pub(super) use self::import::{ImportFrom, exported, is_folder};
 pub(super) use self::apply::{Apply, Plan};
 pub(super) use self::export::Export;
 pub(super) use self::state::ConfigObject;
-pub(super) use self::tree::Tree;
+pub(super) use self::steps::effective_approvals;
+pub(super) use self::tree::{LayerKey, Tree};
 
 use self::compare::{ClusterState, CompareOptions, compare};
 use self::comparison::{Comparison, Scope};

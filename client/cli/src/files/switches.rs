@@ -109,7 +109,7 @@ pub(super) fn without_ended(key: &LayerKey, base: &Digest, file: &Value, store: 
 }
 
 /// The flags that a layer switches off, each with the field that does so.
-pub(super) fn of_layer(layer: &Value) -> Vec<(Box<str>, &'static str)> {
+fn of_layer(layer: &Value) -> Vec<(Box<str>, &'static str)> {
     let flags = layer.at(&Pointer::root().child("flags")).and_then(Value::as_object);
     let each = flags.into_iter().flat_map(|all| all.iter()).flat_map(|(name, definition)| {
         let is_off = |(field, off): &(&str, bool)| {

@@ -203,7 +203,7 @@ pub(super) async fn find(
 
 /// Like [`read`], without definitions if the document, the application or the environment does not exist yet: a proposed
 /// change may create all of them.
-pub(super) async fn read_or_empty(
+pub(crate) async fn read_or_empty(
     client: &Client,
     application: &str,
     target: &Target,

@@ -9,9 +9,10 @@ use meridian_client::secret::Secret;
 use meridian_client::{Client, KeyValue, Keys, Pages};
 use serde_json::json;
 
+use super::safeguards::{self, Side};
 use crate::failure::Failure;
 use crate::files::{ConfigObject, Tree, read_configuration};
-use crate::out::{Out, plain};
+use crate::out::Out;
 
 /// How an object differs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,14 +44,21 @@ impl Difference {
 
 /// Prints all differences between two tenants.
 pub(super) async fn run(
-    names: [&str; 2],
+    [first_name, second_name]: [&str; 2],
     first: &Client,
     second: &Client,
     out: &mut Out,
 ) -> Result<(), Failure> {
     let before = read_configuration(first).await?;
     let after = read_configuration(second).await?;
-    warn_of_losses("after an exchange", names, [&before, &after]);
+    let sides = [
+        Side { tenant: first_name, client: first, tree: &before },
+        Side { tenant: second_name, client: second, tree: &after },
+    ];
+    // Flags that cannot be read must not hide the other differences.
+    if let Err(failure) = Box::pin(safeguards::warn("after an exchange", sides)).await {
+        safeguards::warn_unchecked(&failure);
+    }
 
     let mut count = 0;
     for (object, difference) in configuration(&before, &after) {
@@ -81,16 +89,6 @@ pub(super) async fn run(
         _ => format!("{count} differences"),
     })?;
     Ok(())
-}
-
-/// Names the safeguards that each tenant loses in an exchange. `trees` are those from before it.
-pub(super) fn warn_of_losses(when: &str, [first, second]: [&str; 2], trees: [&Tree; 2]) {
-    let [one, other] = trees;
-    for (name, own, next) in [(first, one, other), (second, other, one)] {
-        for loss in own.safeguards_lost_with(next) {
-            eprintln!("meridian: {when}: in tenant {name}, {}", plain(&loss));
-        }
-    }
 }
 
 /// Operators of the cluster have no access to a tenant, which a denial does not tell them.

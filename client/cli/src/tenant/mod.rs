@@ -3,6 +3,7 @@
 mod diff;
 mod omissions;
 mod restore;
+mod safeguards;
 mod shred;
 mod swap;
 

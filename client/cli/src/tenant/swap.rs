@@ -10,6 +10,7 @@ use meridian_client::{Client, Error, Tenant as Record, TenantPart};
 use meridian_domain::shell;
 use serde_json::json;
 
+use super::safeguards::{self, Side};
 use super::{diff, to_json};
 use crate::failure::Failure;
 use crate::files::read_configuration;
@@ -57,27 +58,26 @@ impl SwapTenants {
         out.done(&json, text)?;
 
         if self.configuration || self.part() == TenantPart::default() {
-            Box::pin(self.report_losses(global)).await;
+            if let Err(failure) = Box::pin(self.report_losses(global)).await {
+                safeguards::warn_unchecked(&failure);
+            }
             self.report_secrets(global).await;
         }
         Ok(())
     }
 
     /// A flag that was switched off after a backup is on again with the restored configuration.
-    async fn report_losses(&self, global: &GlobalOptions) {
-        let (first, second) = (self.first.as_str(), self.second.as_str());
-        let both = async {
-            let one = read_configuration(&global.client_for_tenant(first)?).await?;
-            let other = read_configuration(&global.client_for_tenant(second)?).await?;
-            Ok::<_, Failure>((one, other))
-        };
-        match both.await {
-            // Each tenant now has what the other had.
-            Ok((one, other)) => diff::warn_of_losses("warning", [first, second], [&other, &one]),
-            Err(_) => eprintln!(
-                "meridian: flags that were off may be on again, and approvals may differ: a reader of both tenants can check that with `meridian tenant diff`"
-            ),
-        }
+    async fn report_losses(&self, global: &GlobalOptions) -> Result<(), Failure> {
+        let first = global.client_for_tenant(&self.first)?;
+        let second = global.client_for_tenant(&self.second)?;
+        let (one, other) = (read_configuration(&first).await?, read_configuration(&second).await?);
+
+        // Each tenant now has what the other had.
+        let sides = [
+            Side { tenant: &self.first, client: &second, tree: &other },
+            Side { tenant: &self.second, client: &first, tree: &one },
+        ];
+        safeguards::warn("warning", sides).await
     }
 
     /// The exchanged documents now refer to the secrets of their new tenant.

@@ -52,3 +52,45 @@ fn a_comparison_and_an_exchange_name_what_is_no_longer_off_or_protected() {
     assert!(found.contains("in tenant live, the approvals of prod fall from 1 to 0"), "{found}");
     assert!(found.contains("in tenant backup, the flag shop/pay"), "{found}");
 }
+
+#[test]
+fn switches_are_compared_as_programs_get_them() {
+    let cluster = Processes::start(1);
+    let run = |line: &str| warnings(&cluster, line);
+    for tenant in ["live", "backup"] {
+        run(&format!("tenant create {tenant}"));
+        let inside = |line: &str| run(&format!("--tenant {tenant} {line}"));
+        for line in ["env create prod", "app create shop", "config set shop/switches /on false"] {
+            inside(line);
+        }
+        for flag in ["overridden", "regional", "moved", "referring"] {
+            inside(&format!("flag create shop {flag}"));
+            let off = if flag == "referring" { "${ref:switches#/on}" } else { "false" };
+            inside(&format!("config set shop/flags /flags/{flag}/enabled {off}"));
+        }
+    }
+    for line in [
+        "backup config set shop/flags /flags/overridden/enabled true --env prod",
+        "backup config set shop/flags /flags/regional/enabled true --region eu",
+        "backup config set shop/switches /on true",
+        // The defaults keep this flag off without the layer.
+        "live config set shop/flags /flags/moved/killed true --env prod",
+    ] {
+        run(&format!("--tenant {line}"));
+    }
+
+    let found = run("tenant diff live backup");
+    let prefix = "meridian: after an exchange: in tenant live, the ";
+    let losses: Vec<&str> = found.lines().map(|line| line.trim_start_matches(prefix)).collect();
+    let expected = [
+        "flag shop/overridden is no longer off in prod",
+        "flag shop/referring is no longer off in prod, the defaults",
+        "flag shop/regional is no longer off in prod (region/eu), the defaults (region/eu)",
+    ];
+    assert_eq!(losses, expected);
+
+    run("--tenant live env create bank --approvals 1");
+    let found = run("tenant diff live backup");
+    assert!(found.contains("the protected environment bank no longer exists"), "{found}");
+    assert!(found.contains("moved was off, and programs use their own default for it in bank"));
+}

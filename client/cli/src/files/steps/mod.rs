@@ -294,7 +294,7 @@ pub(super) fn is_removal(edit: &api::Edit) -> bool {
 }
 
 /// The most approvals that an environment or one of its ancestors demands.
-pub(super) fn effective_approvals(tree: &Tree, name: &str) -> u32 {
+pub(crate) fn effective_approvals(tree: &Tree, name: &str) -> u32 {
     let all = &tree.environments;
     let lineage = std::iter::successors(all.get(name), |it| all.get(&it.parent));
     lineage.take(all.len()).map(|it| it.approvals).max().unwrap_or(0)
