@@ -249,11 +249,10 @@ async fn an_exchange_needs_the_agreement_of_a_protected_tenant_and_is_in_its_his
     rejects("tenant swap a empty", "TENANT_SWAP_NOT_AGREED").await;
     rejects("tenant swap empty a --configuration", "TENANT_SWAP_NOT_AGREED").await;
     rejects("tenant allow-swap a empty", "APPROVAL_NEEDED").await;
-    for line in [
-        "--as ann tenant allow-swap a empty --propose=swap",
-        "--tenant a --as bob change approve swap",
-        "--tenant a change apply swap",
-    ] {
+    run("--as ann tenant allow-swap a empty --propose=swap").await.ok();
+    let plan = run("--tenant a change plan swap -o json").await.json();
+    assert!(plan["warnings"].to_string().contains("the tenant empty, including its later changes"));
+    for line in ["--tenant a --as bob change approve swap", "--tenant a change apply swap"] {
         run(line).await.ok();
     }
     rejects("tenant swap a default", "TENANT_SWAP_NOT_AGREED").await;
