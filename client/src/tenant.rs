@@ -200,7 +200,7 @@ impl Client {
             key_end: part.key_end,
             only_compare,
         };
-        self.call(Call::write("tenant swap"), request, tenant_methods::SWAP).await
+        self.call(Call::planned_write("tenant swap"), request, tenant_methods::SWAP).await
     }
 }
 

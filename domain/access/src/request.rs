@@ -247,6 +247,10 @@ pub trait LeaderWrite: Debug + Send + Sync {
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection>;
 
+    fn growth(&self) -> usize {
+        1
+    }
+
     fn is_heavy(&self) -> bool {
         true
     }
@@ -283,6 +287,10 @@ impl<W: LeaderWrite> FeatureWrite for W {
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         LeaderWrite::plan(self, call)
+    }
+
+    fn growth(&self) -> usize {
+        LeaderWrite::growth(self)
     }
 
     fn is_heavy(&self) -> bool {

@@ -24,6 +24,7 @@ mod costs;
 mod delivery;
 mod descriptions;
 mod erasure;
+mod exchange_history;
 mod experiments;
 mod first_sdk;
 mod flag_edits;

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use meridian_domain::change::guard::Passage;
 use meridian_domain::change::guard::exchange::{self, ExchangeStep, RecordExchange};
 use meridian_domain::intent::Intent;
-use meridian_domain::name::TenantName;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::subject::protection::is_protected;
 use meridian_domain::subject::{SubjectRejection, origin};
@@ -15,6 +15,7 @@ use meridian_member::secrets::Secrets;
 use meridian_member::status::RequestError;
 use meridian_member::threads::at_low_priority;
 use meridian_storage::store::Tenant;
+use tokio::time::Instant;
 
 use super::subject::origins;
 
@@ -46,7 +47,7 @@ pub fn check_predecessors([first, second]: [&Arc<Tenant>; 2]) -> Result<(), Reje
 
 /// Runs an exchange that includes the configuration. The caller has its permission.
 pub async fn with_configuration(
-    pipeline: &Pipeline,
+    pipeline: &Arc<Pipeline>,
     ctx: &RequestContext,
     [first, second]: [&Arc<Tenant>; 2],
     swap: Intent,
@@ -55,30 +56,29 @@ pub async fn with_configuration(
     let principal = pipeline.authn.principal(&rules, &ctx.requester)?;
     let author = meridian_domain::change::plan::author(ctx.call(&rules, &principal))?;
     let (change, at_ms) = (ctx.generated_change_id()?, unix_ms());
-    let (mut records, mut secrets) = (vec![], vec![]);
+
     // Neither tenant gets a record unless both may be exchanged.
+    let (mut sides, mut secrets) = (vec![], vec![]);
     for (own, other) in [(first, second), (second, first)] {
-        let (view, other_view, other) = (own.view(), other.view(), other.record().name.clone());
-        let bypassed = exchange::check(&view, &other, at_ms)?.bypassed;
-        let lacking = at_low_priority(|| Secrets::new(pipeline).for_exchange(&other_view, own))?;
+        let other_name = other.record().name.clone();
+        let passage = exchange::check(&own.view(), &other_name, at_ms)?;
+        let lacking = at_low_priority(|| Secrets::new(pipeline).for_exchange(&other.view(), own))?;
         secrets.push((pipeline.system_context(own.record().name.clone()), lacking));
 
-        let rows = at_low_priority(|| exchange::changed_rows(&view, &other_view))?;
-        let (change, author, reason) = (change.clone(), author.clone(), ctx.reason.clone());
-        let needs_exception = !bypassed.is_empty();
-        if !needs_exception && rows.as_ref().is_some_and(Vec::is_empty) {
-            // Both have the same configuration.
-            continue;
-        }
-        let step = ExchangeStep::After { rows: rows.unwrap_or_default(), bypassed };
-        let record = RecordExchange { other, change, author, at_ms, reason, step };
-        records.push((own.record().name.clone(), needs_exception, record));
+        let record = RecordExchange {
+            other: other_name,
+            change: change.clone(),
+            author: author.clone(),
+            at_ms,
+            reason: ctx.reason.clone(),
+            step: ExchangeStep::Before,
+        };
+        sides.push(Side { own: Arc::clone(own), passage, record });
     }
 
     origins::exchange(pipeline, [first, second]).await?;
-    for (tenant, _, record) in records.iter().filter(|(_, needs_exception, _)| *needs_exception) {
-        let before = RecordExchange { step: ExchangeStep::Before, ..record.clone() };
-        write(pipeline, tenant, before).await?;
+    for side in sides.iter().filter(|side| !side.passage.bypassed.is_empty()) {
+        side.write(pipeline, side.record.clone()).await?;
     }
     for (receiver, lacking) in secrets {
         for secret in lacking {
@@ -86,21 +86,63 @@ pub async fn with_configuration(
         }
     }
 
-    pipeline.write(ctx, swap).await?;
-    for (tenant, _, record) in records {
-        // The tenants are exchanged. An error would let the caller repeat the request, and thereby undo it.
-        if let Err(error) = write(pipeline, &tenant, record).await {
-            tracing::error!(%tenant, %error, "the history lacks the record of an exchange; the audit trail has it");
-        }
+    // The records must follow the exchange also if the caller stops waiting.
+    let (pipeline, mut ctx) = (Arc::clone(pipeline), ctx.clone());
+    if ctx.deadline > Instant::now() {
+        ctx.callers_deadline = None;
+        ctx.restart(pipeline.settings.request_timeout());
     }
-    Ok(())
+    let finished = tokio::spawn(async move {
+        pipeline.write(&ctx, swap).await?;
+        add_to_histories(&pipeline, &sides).await;
+        Ok::<_, RequestError>(())
+    });
+    finished.await?
 }
 
-async fn write(
-    pipeline: &Pipeline,
-    tenant: &TenantName,
+/// One tenant of an exchange.
+struct Side {
+    own: Arc<Tenant>,
+    /// The decision of its guard before the exchange.
+    passage: Passage,
     record: RecordExchange,
-) -> Result<(), RequestError> {
-    let ctx = pipeline.system_context(tenant.clone());
-    pipeline.write(&ctx, Intent::feature(record)).await.map(drop)
+}
+
+impl Side {
+    async fn write(&self, pipeline: &Pipeline, record: RecordExchange) -> Result<(), RequestError> {
+        let ctx = pipeline.system_context(self.own.record().name.clone());
+        pipeline.write(&ctx, Intent::feature(record)).await.map(drop)
+    }
+
+    /// The tenants are exchanged. An error would let the caller run the command again, and undo it.
+    fn log_gap(&self, error: &RequestError) {
+        let tenant = self.own.record().name.clone();
+        tracing::error!(%tenant, %error, "the history lacks content of an exchange; the audit trail has it");
+    }
+}
+
+/// Each tenant now has the rows that the other one had. A comparison before the write would be
+/// reversed for a repeated request, whose first attempt has exchanged the tenants.
+async fn add_to_histories(pipeline: &Pipeline, sides: &[Side]) {
+    let mut writes = vec![];
+    {
+        // Both views are taken at once, because later changes do not belong to the exchange.
+        let views: Vec<_> = sides.iter().map(|side| side.own.view()).collect();
+        for (side, (after, before)) in sides.iter().zip(views.iter().zip(views.iter().rev())) {
+            let rows = at_low_priority(|| exchange::changed_rows(before, after));
+            match rows.and_then(|rows| side.record.after(rows, &side.passage)) {
+                Ok(records) => writes.extend(records.into_iter().map(|record| (side, record))),
+                Err(rejection) => side.log_gap(&rejection.into()),
+            }
+        }
+    }
+
+    for (side, record) in writes {
+        for attempt in [record.clone(), record.without_rows()] {
+            match side.write(pipeline, attempt).await {
+                Ok(()) => break,
+                Err(error) => side.log_gap(&error),
+            }
+        }
+    }
 }

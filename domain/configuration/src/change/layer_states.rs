@@ -24,6 +24,7 @@ use meridian_core::txn::{Op, Txn};
 use meridian_core::view::View;
 use meridian_core::{encoding, level, limits};
 
+use crate::change::history::Record;
 use crate::key::{self, Key, RowKind, StateNumber};
 use crate::layer::Layer;
 use crate::links;
@@ -277,17 +278,20 @@ impl ExpiredStates {
     }
 
     /// The operations that remove them. The first remaining state of a layer becomes a whole one. If there is no room for that, its
-    /// series stays until the next record of the layer expires.
+    /// series stays until the next record of the layer expires. `added` is the record of the same transaction.
     pub(super) fn ops(
         self,
         reader: &RowReader<'_>,
+        added: &Record,
         stamp: &WriteStamp,
     ) -> Result<Vec<Op>, Rejection> {
         let (mut ops, mut bytes) = (vec![], 0);
         for (layer, mut kept) in self.kept {
-            // An exchange of tenants removes a layer without ending its series.
+            // An exchange of tenants removes a layer before its record, if any, ends the series.
+            let content = Key::Content(layer.clone());
             if last_series(reader, &layer)?.0 == kept
-                && reader.get(&Key::Content(layer.clone()))?.is_none()
+                && reader.get(&content)?.is_none()
+                && added.item(&content.encode()).is_none_or(|item| item.before.is_none())
             {
                 kept = next_series(kept);
             }

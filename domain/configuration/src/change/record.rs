@@ -95,6 +95,6 @@ pub(super) fn ops(
             ops.extend(exception_uses::remove_reviewed(view, change)?);
         }
     }
-    ops.extend(states.ops(reader, stamp)?);
+    ops.extend(states.ops(reader, record, stamp)?);
     Ok(ops)
 }

@@ -20,6 +20,7 @@ use meridian_secret_value::detect::{inspect, may_be_credential};
 
 use crate::binding::SchemaReader;
 use crate::change::diff::{Difference, diff};
+use crate::change::guard::exchange;
 use crate::change::impact::Effect;
 use crate::change::layer_files::{FILE_PATH, diff_with_order};
 use crate::format::json;
@@ -70,8 +71,11 @@ impl Sensitive {
             _ => None,
         }));
 
+        // The schemas and bindings for a part of an exchange can be in its other records.
+        let mut found =
+            Self { is_unknown: edited.iter().any(exchange::marks_part), ..Self::default() };
+
         // A description must not fail a write.
-        let mut found = Self::default();
         for rows in states {
             let schemas = SchemaReader::new(*rows);
             for name in &names {

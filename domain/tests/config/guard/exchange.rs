@@ -1,5 +1,6 @@
 //! The exchange of a protected tenant with another one.
 
+use meridian_domain::change::guard::Passage;
 use meridian_domain::change::guard::exchange::{self, AGREEMENT_MS, ExchangeStep, RecordExchange};
 use meridian_domain::config::key::Key;
 use meridian_domain::name::TenantName;
@@ -31,7 +32,7 @@ fn only_rows_that_differ_are_listed() {
         (ConfigFixture::with_sample_data(), ConfigFixture::with_sample_data());
     let edit = path("pay/own@defaults", "/max", r#""${ref:shop/limits#/max}""#);
     second.commit("ann", vec![edit]).unwrap();
-    let rows = exchange::changed_rows(&first.tenant, &second.tenant).unwrap().unwrap();
+    let rows = exchange::changed_rows(&first.tenant, &second.tenant).unwrap();
     let keys: Vec<_> = rows.iter().filter_map(|row| Key::decode(&row.key)).collect();
     assert_eq!(keys, [Key::Content(layer("pay/own@defaults"))]);
 }
@@ -39,16 +40,17 @@ fn only_rows_that_differ_are_listed() {
 #[test]
 fn the_exchange_and_its_exception_are_recorded() {
     let mut fixture = agreed();
-    let after = ExchangeStep::After { rows: vec![], bypassed: vec!["an approval".into()] };
-    for step in [ExchangeStep::Before, after] {
-        let write = RecordExchange {
-            other: TenantName::new("copy").unwrap(),
-            change: change_id("exchange"),
-            author: "user:root".into(),
-            at_ms: fixture.tenant.now_ms + 1,
-            reason: "restore".into(),
-            step,
-        };
+    let before = RecordExchange {
+        other: TenantName::new("copy").unwrap(),
+        change: change_id("exchange"),
+        author: "user:root".into(),
+        at_ms: fixture.tenant.now_ms + 1,
+        reason: "restore".into(),
+        step: ExchangeStep::Before,
+    };
+    let passage = Passage { bypassed: vec!["an approval".into()], ..Passage::default() };
+    let after = before.after(vec![], &passage).unwrap();
+    for write in [before].into_iter().chain(after) {
         assert!(fixture.tenant.write("system", Intent::feature(write)).unwrap());
     }
     let entry = fixture.last_change();

@@ -8,6 +8,9 @@
 //! The other tenant can change until the exchange is applied, so the exchange counts as reaching every environment. It is one entry
 //! of the log for two tenants and cannot contain their records. The use of the exception is therefore stored before it: after a crash
 //! in between, people review an exchange that did not happen, but never miss one that did.
+//!
+//! Reads and restores of the past rely on the history having every replaced row, so a large
+//! exchange gets several records.
 
 use std::collections::BTreeMap;
 
@@ -25,19 +28,24 @@ use meridian_core::view::View;
 use super::declared_reach::{readable_by_all_members, setting_row};
 use super::{Claim, Passage, decide, exception_uses, scope};
 use crate::change::history::{ChangedRow, Record};
+use crate::change::history_index::HistoryIndex;
 use crate::change::impact::Impact;
-use crate::change::record;
+use crate::change::{layer_states, record};
 use crate::exchange;
 use crate::key::{Key, RowKind};
 use crate::name::ChangeId;
 use crate::reader::{Draft, RowReader, Rows as _};
 use crate::rejection::ConfigRejection;
-use crate::row::{ExchangeState, Row, WriteStamp};
+use crate::row::{ExchangeState, Row, RowState as _, WriteStamp};
+use crate::value::Value;
 
 /// How long an agreement is valid: enough to exchange the tenants, and to undo that.
 pub const AGREEMENT_MS: u64 = HOUR_MS;
-/// The maximum size of the rows in the record of an exchange. A larger record would not fit into a request.
-const RECORDED_BYTES_MAX: usize = 512 << 10;
+/// The maximum size of the rows in one record, unless it has only one. This leaves room in the
+/// request for the stamps and guards of many small rows, and for removing expired records.
+const RECORDED_BYTES_MAX: usize = 2 << 20;
+/// The property that says which of several records of an exchange this is.
+const PART: &str = "record";
 
 /// Whether the tenant has recently agreed to an exchange with `other`.
 pub fn is_agreed(view: &dyn View, other: &TenantName, now_ms: u64) -> Result<bool, Rejection> {
@@ -49,7 +57,7 @@ pub fn is_agreed(view: &dyn View, other: &TenantName, now_ms: u64) -> Result<boo
 pub fn check(view: &dyn View, other: &TenantName, now_ms: u64) -> Result<Passage, Rejection> {
     let reader = RowReader::of(view);
     let mut draft = Draft::over(&reader);
-    draft.add_setting(item(other));
+    draft.add_setting(item(other, None));
     let exception = Some(Exception::TenantExchange);
     let claim =
         Claim { mandate: None, principal: &Principal::System, waiting: None, exception, now_ms };
@@ -61,20 +69,26 @@ pub fn check(view: &dyn View, other: &TenantName, now_ms: u64) -> Result<Passage
     Ok(passage)
 }
 
-fn item(other: &TenantName) -> ChangedRow {
+fn item(other: &TenantName, part: Option<String>) -> ChangedRow {
+    let mut after = vec![("tenant", other.to_string())];
+    after.extend(part.map(|part| (PART, part)));
     setting_row(&Setting {
         what: format!("exchange with tenant {other}"),
         path: "environment".into(),
         before: vec![],
-        after: vec![("tenant", other.to_string())],
+        after,
     })
 }
 
-/// The rows of a tenant that an exchange would replace. `None` if they are too large for a record.
-pub fn changed_rows(
-    view: &dyn View,
-    other: &dyn View,
-) -> Result<Option<Vec<ChangedRow>>, Rejection> {
+/// Whether an item says that its record has only a part of an exchange.
+pub(crate) fn marks_part(item: &ChangedRow) -> bool {
+    let setting = Some(item).filter(|item| RowKind::of(&item.key) == Some(RowKind::Setting));
+    let state = setting.and_then(|item| Value::decode(item.after.as_ref()?).ok());
+    state.is_some_and(|state| state.as_object().is_some_and(|all| all.get(PART).is_some()))
+}
+
+/// The rows that an exchange replaces, if a tenant has `view` before it and `other` afterwards.
+pub fn changed_rows(view: &dyn View, other: &dyn View) -> Result<Vec<ChangedRow>, Rejection> {
     let mut rows: BTreeMap<_, [Option<_>; 2]> = BTreeMap::new();
     let ranges = exchange::ranges().into_iter().filter(|(space, _)| *space == Space::CONFIG);
     for (space, range) in ranges.filter(|(_, range)| range.start != RowKind::Reference.prefix()) {
@@ -88,12 +102,24 @@ pub fn changed_rows(
         }
     }
     let changed = rows.into_iter().filter(|(_, [before, after])| before != after);
-    let changed: Vec<_> =
-        changed.map(|(key, [before, after])| ChangedRow { key, before, after }).collect();
-    let parts =
-        changed.iter().flat_map(|row| [Some(&row.key), row.before.as_ref(), row.after.as_ref()]);
-    let bytes: usize = parts.flatten().map(bytes::Bytes::len).sum();
-    Ok((bytes <= RECORDED_BYTES_MAX).then_some(changed))
+    Ok(changed.map(|(key, [before, after])| ChangedRow { key, before, after }).collect())
+}
+
+/// Divides rows among records, of which there is at least one.
+fn divide(rows: Vec<ChangedRow>) -> Vec<Vec<ChangedRow>> {
+    let (mut parts, mut part, mut part_bytes) = (vec![], vec![], 0);
+    for row in rows {
+        let states = row.before.iter().chain(&row.after);
+        let bytes = row.key.len() + states.map(bytes::Bytes::len).sum::<usize>();
+        if !part.is_empty() && part_bytes + bytes > RECORDED_BYTES_MAX {
+            parts.push(std::mem::take(&mut part));
+            part_bytes = 0;
+        }
+        part_bytes += bytes;
+        part.push(row);
+    }
+    parts.push(part);
+    parts
 }
 
 /// Records an exchange in one of its tenants.
@@ -112,8 +138,52 @@ pub struct RecordExchange {
 pub enum ExchangeStep {
     /// Checks the guard, and stores the use of the exception if one is needed.
     Before,
-    /// Adds the record to the history, with the result of [`changed_rows`] and [`Passage::bypassed`] from before the exchange.
-    After { rows: Vec<ChangedRow>, bypassed: Vec<Box<str>> },
+    /// Adds a record to the history, unless an earlier attempt of the request has done so.
+    After { rows: Vec<ChangedRow>, passage: Passage, part: Option<String> },
+}
+
+impl RecordExchange {
+    /// The steps that follow the exchange, for the results of [`changed_rows`] and [`check`].
+    pub fn after(&self, rows: Vec<ChangedRow>, passage: &Passage) -> Result<Vec<Self>, Rejection> {
+        if rows.is_empty() && passage.bypassed.is_empty() {
+            // Both tenants have the same configuration.
+            return Ok(vec![]);
+        }
+
+        let parts = divide(rows);
+        let (count, mut steps) = (parts.len(), vec![]);
+        for (number, rows) in (1..).zip(parts) {
+            // Reviews belong to records, so each has a use of the exception. That of the first is
+            // stored already. The history orders records of the same time by their names.
+            let (change, exception) = match number {
+                1 => (self.change.clone(), None),
+                _ => (ChangeId::new(&format!("{}-{number:02}", self.change))?, passage.exception),
+            };
+            let passage = Passage { exception, ..passage.clone() };
+            let part = (count > 1).then(|| format!("{number} of {count}"));
+            let step = ExchangeStep::After { rows, passage, part };
+            steps.push(Self { change, step, ..self.clone() });
+        }
+        Ok(steps)
+    }
+
+    /// A small substitute for a record that could not be stored, so that the history shows its gap.
+    #[must_use]
+    pub fn without_rows(mut self) -> Self {
+        if let ExchangeStep::After { rows, .. } = &mut self.step {
+            rows.clear();
+        }
+        let gap = "its content could not be recorded, so only `tenant swap` undoes it";
+        self.reason = format!("{}; {gap}", self.recorded_reason()).into();
+        self
+    }
+
+    fn recorded_reason(&self) -> Box<str> {
+        match &*self.reason {
+            "" => format!("exchange with tenant {}", self.other).into(),
+            given => given.into(),
+        }
+    }
 }
 
 /// The permission is one of the cluster. The member checks it in the tenant `default`.
@@ -135,29 +205,41 @@ impl LeaderWrite for RecordExchange {
         Reach::Change
     }
 
+    /// A record can be as large as that of any other change.
+    fn growth(&self) -> usize {
+        4
+    }
+
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let (view, at_ms) = (call.view, self.at_ms);
         let (author, change) = (self.author.clone(), self.change.clone());
         let stamp = WriteStamp { revision: 0, author, at_ms, change };
-        let reason = match &*self.reason {
-            "" => format!("exchange with tenant {}", self.other).into(),
-            given => given.into(),
-        };
+        let reason = self.recorded_reason();
+
+        // A client can repeat its request while the first attempt still writes its records.
         let reader = RowReader::of(view);
+        reader.depend_on(RowKind::History.prefix());
+        if HistoryIndex::of(&reader)?.find(&self.change)?.is_some() {
+            return Ok(Txn::default());
+        }
+
         let ops = match &self.step {
             ExchangeStep::Before => {
                 let passage = check(view, &self.other, at_ms)?;
-                let record = Record::of(&self.author, &passage, vec![item(&self.other)]);
+                let record = Record::of(&self.author, &passage, vec![item(&self.other, None)]);
                 let record = Record { reason, ..record };
                 exception_uses::put(view, &record, &passage, &stamp).into_iter().collect()
             }
-            ExchangeStep::After { rows, bypassed } => {
-                let items = rows.iter().cloned().chain([item(&self.other)]).collect();
-                let passage = Passage { bypassed: bypassed.clone(), ..Passage::default() };
+            ExchangeStep::After { rows, passage, part } => {
+                let draft = Draft::over(&reader);
+                let mut items: Vec<_> =
+                    rows.iter().cloned().chain([item(&self.other, part.clone())]).collect();
+                let mut ops = layer_states::store(&draft, &mut items, &stamp)?;
+
                 let record =
-                    Record::of(&self.author, &passage, readable_by_all_members(view, items));
+                    Record::of(&self.author, passage, readable_by_all_members(view, items));
                 let record = Record { reason, reached: scope::all(view)?, ..record };
-                let mut ops = record::ops(&Draft::over(&reader), &record, &passage, &stamp)?;
+                ops.extend(record::ops(&draft, &record, passage, &stamp)?);
                 ops.extend(meridian_access::environments::changed(view));
                 ops
             }

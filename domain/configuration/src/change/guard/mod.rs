@@ -77,7 +77,7 @@ pub struct Claim<'a> {
 }
 
 /// How a write has passed the guard.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Passage {
     /// The approvals that count.
     pub approvals: Vec<Approval>,
