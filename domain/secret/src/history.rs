@@ -64,6 +64,11 @@ impl FeatureWrite for RewriteHistory {
         Ok(Txn::guarded(vec![unchanged], vec![put]))
     }
 
+    /// A record can be as large as the change that has written it.
+    fn growth(&self) -> usize {
+        4
+    }
+
     fn is_heavy(&self) -> bool {
         false
     }
