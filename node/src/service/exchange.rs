@@ -1,6 +1,7 @@
 //! The exchange of two tenants with its guard and its records; see [`meridian_domain::change::guard::exchange`].
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use meridian_domain::change::guard::Passage;
 use meridian_domain::change::guard::exchange::{self, ExchangeStep, RecordExchange};
@@ -12,12 +13,16 @@ use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::request::RequestContext;
 use meridian_member::secrets::Secrets;
-use meridian_member::status::RequestError;
+use meridian_member::status::{EtcdError, RequestError};
 use meridian_member::threads::at_low_priority;
 use meridian_storage::store::Tenant;
 use tokio::time::Instant;
 
 use super::subject::origins;
+
+/// How often the write of a record is repeated after a temporary failure, and the pause before that.
+const RETRIES_MAX: usize = 4;
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// Rejects the exchange of a tenant that is protected against its deletion: the other tenant could be deleted with its data.
 pub fn check_unprotected(tenants: [&Arc<Tenant>; 2]) -> Result<(), Rejection> {
@@ -114,10 +119,29 @@ impl Side {
         pipeline.write(&ctx, Intent::feature(record)).await.map(drop)
     }
 
+    /// Outlasts a change of the leader. A record is stored only once, however often it is sent.
+    async fn write_with_retries(
+        &self,
+        pipeline: &Pipeline,
+        record: RecordExchange,
+    ) -> Result<(), RequestError> {
+        for _ in 0..RETRIES_MAX {
+            match self.write(pipeline, record.clone()).await {
+                Err(
+                    RequestError::Unavailable(_) | RequestError::Etcd(EtcdError::Contended { .. }),
+                ) => {
+                    tokio::time::sleep(RETRY_PAUSE).await;
+                }
+                result => return result,
+            }
+        }
+        self.write(pipeline, record).await
+    }
+
     /// The tenants are exchanged. An error would let the caller run the command again, and undo it.
     fn log_gap(&self, error: &RequestError) {
         let tenant = self.own.record().name.clone();
-        tracing::error!(%tenant, %error, "the history lacks content of an exchange; the audit trail has it");
+        tracing::error!(%tenant, %error, "the history lacks content of an exchange, so only `meridian tenant swap` undoes it");
     }
 }
 
@@ -139,7 +163,7 @@ async fn add_to_histories(pipeline: &Pipeline, sides: &[Side]) {
 
     for (side, record) in writes {
         for attempt in [record.clone(), record.without_rows()] {
-            match side.write(pipeline, attempt).await {
+            match side.write_with_retries(pipeline, attempt).await {
                 Ok(()) => break,
                 Err(error) => side.log_gap(&error),
             }

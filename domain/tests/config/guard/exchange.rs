@@ -59,3 +59,34 @@ fn the_exchange_and_its_exception_are_recorded() {
     assert_eq!(entry.record.bypassed, ["an approval".into()]);
     assert_eq!(reached(&entry.record), ["prod", "prod-eu"]);
 }
+
+#[test]
+fn only_a_recent_record_of_the_same_exchange_counts_as_an_earlier_attempt() {
+    let mut fixture = agreed();
+    let (change, now_ms) = (fixture.last_change().change, fixture.tenant.now_ms);
+
+    // The first attempt finds an ordinary change with its name.
+    let attempts = [
+        ("copy", 1, true),
+        ("copy", 2, false),
+        ("other", 3, true),
+        ("other", 3 + AGREEMENT_MS, true),
+    ];
+    for (other, later_ms, is_recorded) in attempts {
+        let at_ms = now_ms + later_ms;
+        let write = RecordExchange {
+            other: TenantName::new(other).unwrap(),
+            change: change.clone(),
+            author: "user:root".into(),
+            at_ms,
+            reason: "".into(),
+            step: ExchangeStep::After { rows: vec![], passage: Passage::default(), part: None },
+        };
+        fixture.tenant.write("system", Intent::feature(write)).unwrap();
+        assert_eq!(
+            fixture.last_change().at_ms == at_ms,
+            is_recorded,
+            "{other} after {later_ms} ms"
+        );
+    }
+}

@@ -27,7 +27,7 @@ use meridian_core::view::View;
 
 use super::declared_reach::{readable_by_all_members, setting_row};
 use super::{Claim, Passage, decide, exception_uses, scope};
-use crate::change::history::{ChangedRow, Record};
+use crate::change::history::{ChangedRow, Record, decode_entry};
 use crate::change::history_index::HistoryIndex;
 use crate::change::impact::Impact;
 use crate::change::{layer_states, record};
@@ -178,6 +178,20 @@ impl RecordExchange {
         self
     }
 
+    /// Whether another attempt of the request has written the record. The name is no proof of
+    /// that, because callers choose both request ids and the names of their changes.
+    fn is_recorded(&self, reader: &RowReader<'_>) -> Result<bool, Rejection> {
+        // That attempt may still be running.
+        reader.depend_on(RowKind::History.prefix());
+        let Some((key, held)) = HistoryIndex::of(reader)?.find(&self.change)? else {
+            return Ok(false);
+        };
+
+        let found = decode_entry(&key, &held)?;
+        let is_exchange = found.record.item(&item(&self.other, None).key).is_some();
+        Ok(is_exchange && found.at_ms.abs_diff(self.at_ms) < AGREEMENT_MS)
+    }
+
     fn recorded_reason(&self) -> Box<str> {
         match &*self.reason {
             "" => format!("exchange with tenant {}", self.other).into(),
@@ -216,10 +230,8 @@ impl LeaderWrite for RecordExchange {
         let stamp = WriteStamp { revision: 0, author, at_ms, change };
         let reason = self.recorded_reason();
 
-        // A client can repeat its request while the first attempt still writes its records.
         let reader = RowReader::of(view);
-        reader.depend_on(RowKind::History.prefix());
-        if HistoryIndex::of(&reader)?.find(&self.change)?.is_some() {
+        if self.is_recorded(&reader)? {
             return Ok(Txn::default());
         }
 
