@@ -52,7 +52,10 @@ fn main() -> ExitCode {
         agent_log::start();
     }
     match matches.subcommand() {
-        Some(("server", matches)) => run::server(matches),
+        Some(("server", matches)) => {
+            dev::end_with_parent(matches);
+            run::server(matches)
+        }
         Some(("dev", matches)) => dev::run(matches, run_demo),
         _ => meridian_cli::run(&matches, command, run_offline),
     }
@@ -75,8 +78,10 @@ fn parse(arguments: &[OsString]) -> Result<ArgMatches, clap::Error> {
     command().try_get_matches_from(arguments)
 }
 
-fn run_demo(endpoint: &str, ready: &dyn Fn()) {
-    if let Err(failure) = meridian_cli::demo::run(endpoint, ready) {
+fn run_demo(demo: &dev::Demo, ready: &dyn Fn()) {
+    let distant = demo.distant.as_ref().map(|(region, endpoint)| (*region, endpoint.as_str()));
+    if let Err(failure) = meridian_cli::demo::run(&demo.endpoints, distant, demo.is_restored, ready)
+    {
         eprintln!("meridian dev: the demo is incomplete: {}", failure.message());
         ready();
     }

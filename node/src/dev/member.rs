@@ -1,19 +1,22 @@
 //! A member of a local cluster, as a child process.
 
 use std::fs::File;
-use std::io::Write;
+use std::io::{self, Write};
 use std::process::{ExitStatus, Stdio};
+use std::sync::Arc;
 use std::time::Duration;
 
-use meridian_domain::shell;
+use clap::ArgMatches;
 use meridian_runtime::task;
+use parking_lot::Mutex;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::{AsyncBufReadExt, BufReader};
-use tokio::process::{Child, Command};
+use tokio::process::{Child, ChildStderr, ChildStdin, Command};
 use tokio::sync::watch;
 
+use crate::dev::network::{Network, Relay};
 use crate::dev::ports::PlannedMember;
-use crate::run::{self, READY_LINE};
+use crate::run::{END_WITH_PARENT, Failure, READY_LINE};
 
 /// Time for a member to stop, before it is killed.
 const STOP_WITHIN: Duration = Duration::from_secs(15);
@@ -22,86 +25,82 @@ const LAST_LINES: usize = 5;
 
 /// A running member.
 pub struct Member {
-    name: String,
-    process: u32,
-    arguments: Vec<String>,
+    pub plan: PlannedMember,
     child: Child,
+    /// See [`end_with_parent`].
+    _input: Option<ChildStdin>,
+    relay: Option<Relay>,
     ready: watch::Receiver<bool>,
-    last: std::sync::Arc<parking_lot::Mutex<Vec<String>>>,
-    ended: bool,
-}
-
-/// A member that exited by itself.
-pub struct ExitedMember {
-    pub name: String,
-    pub status: ExitStatus,
-    /// The command that restarts the member.
-    pub restart_command: String,
+    last: Arc<Mutex<Vec<String>>>,
 }
 
 impl Member {
-    /// Starts the process. Its log is written to a file next to its data directory.
-    pub fn start(
-        member: &PlannedMember,
-        all: &[PlannedMember],
+    /// Starts the process with these flags. Its log is appended to a file next to its data directory.
+    pub async fn start(
+        plan: &PlannedMember,
         flags: &[String],
-    ) -> Result<Self, run::Failure> {
-        let failed = |error: std::io::Error| {
-            run::Failure::Start(format!("{} cannot be started: {error}", member.name))
-        };
-        let program = std::env::current_exe().map_err(failed)?;
-        let mut arguments = vec!["server".to_owned()];
-        arguments.extend(member.flags(all));
-        arguments.extend(flags.iter().cloned());
-        let log = File::create(member.data.with_extension("log")).map_err(failed)?;
-        let mut child = Command::new(&program)
-            .args(&arguments)
-            .arg(format!("--{}", run::END_WITH_PARENT))
-            .stdin(Stdio::null())
+        network: &Network,
+    ) -> Result<Self, Failure> {
+        let failed = |error| Failure::Start(format!("{} cannot be started: {error}", plan.name));
+        let mut relay = None;
+        if let Some(region) = plan.region {
+            let bound = network.relay(plan.peer_port(), plan.own_peer_port(), region).await;
+            relay = Some(bound.map_err(failed)?);
+        }
+
+        let log = File::options().create(true).append(true).open(plan.data.with_extension("log"));
+        let log = log.map_err(failed)?;
+        let mut child = Command::new(std::env::current_exe().map_err(failed)?)
+            .arg("server")
+            .args(flags)
+            .arg(format!("--{END_WITH_PARENT}"))
+            .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .stderr(Stdio::piped())
             .process_group(0)
             .kill_on_drop(true)
             .spawn()
             .map_err(failed)?;
+
         let (ready_sender, ready) = watch::channel(false);
-        let last = std::sync::Arc::new(parking_lot::Mutex::new(Vec::new()));
+        let last = Arc::default();
         if let Some(lines) = child.stderr.take() {
-            task::spawn(copy(lines, log, ready_sender, std::sync::Arc::clone(&last)));
+            task::spawn(copy(lines, log, ready_sender, Arc::clone(&last)));
         }
-        let process = child.id().unwrap_or_default();
-        let program = program.display().to_string();
-        let arguments = std::iter::once(program).chain(arguments).collect();
-        Ok(Self { name: member.name.clone(), process, arguments, child, ready, last, ended: false })
+        Ok(Self { plan: plan.clone(), _input: child.stdin.take(), child, relay, ready, last })
     }
 
-    /// The process id.
-    pub fn process(&self) -> u32 {
-        self.process
+    /// The process id; `None` after its exit.
+    pub fn process(&self) -> Option<u32> {
+        self.child.id()
     }
 
     /// Waits until the member is ready. The error contains its last log lines.
-    pub async fn ready(&mut self) -> Result<(), run::Failure> {
-        let ended = tokio::select! {
-            ready = self.ready.wait_for(|ready| *ready) => match ready {
-                Ok(_) => return Ok(()),
-                Err(_) => self.child.wait().await,
-            },
-            ended = self.child.wait() => ended,
-        };
-        self.ended = true;
-        let result = ended.map_or_else(|error| error.to_string(), |status| status.to_string());
-        let last = self.last.lock().join("\n  ");
-        Err(run::Failure::Start(format!(
-            "{} exited before it was ready ({result}):\n  {last}",
-            self.name
-        )))
+    pub async fn ready(&mut self) -> Result<(), Failure> {
+        // The log ends with the process.
+        if self.ready.wait_for(|ready| *ready).await.is_ok() {
+            return Ok(());
+        }
+        let status = self.exit().await;
+        let (name, last) = (&self.plan.name, self.last.lock().join("\n  "));
+        Err(Failure::Start(format!("{name} exited before it was ready ({status}):\n  {last}")))
+    }
+
+    /// Waits until the process has exited.
+    pub async fn exit(&mut self) -> ExitStatus {
+        self.child.wait().await.unwrap_or_default()
+    }
+
+    /// Sends SIGKILL to the process, and waits for its end.
+    pub async fn kill(mut self) {
+        drop(self.relay.take());
+        // The process may have exited already.
+        let _ = self.child.kill().await;
     }
 
     /// Sends SIGTERM to the process.
     pub fn terminate(&self) {
-        let process = i32::try_from(self.process).ok().and_then(Pid::from_raw);
-        if let (Some(process), false) = (process, self.ended) {
+        if let Some(process) = self.process().and_then(|id| Pid::from_raw(id.try_into().ok()?)) {
             // The process may have exited already.
             let _ = kill_process(process, Signal::TERM);
         }
@@ -109,41 +108,32 @@ impl Member {
 
     /// Waits until the process has exited, and kills it after [`STOP_WITHIN`].
     pub async fn wait(mut self) {
-        if tokio::time::timeout(STOP_WITHIN, self.child.wait()).await.is_err() {
-            eprintln!("{} did not stop and was killed", self.name);
-            let _ = self.child.kill().await;
+        if tokio::time::timeout(STOP_WITHIN, self.exit()).await.is_err() {
+            eprintln!("{} did not stop and was killed", self.plan.name);
+            self.kill().await;
         }
     }
 }
 
-/// Waits until one of the members exits. Returns none if all have exited.
-pub async fn first_exit(members: &mut [Member]) -> Option<ExitedMember> {
-    let waits: Vec<_> = members
-        .iter_mut()
-        .filter(|member| !member.ended)
-        .map(|member| {
-            Box::pin(async move {
-                let status = member.child.wait().await;
-                member.ended = true;
-                let arguments = member.arguments.iter().map(|word| shell::quote(word));
-                let again = arguments.collect::<Vec<_>>().join(" ");
-                (member.name.clone(), status, again)
-            })
-        })
-        .collect();
-    if waits.is_empty() {
-        return None;
+/// Ends a `meridian server` that `dev` has started when `dev` ends, even by `kill -9`.
+///
+/// The kernel then closes the pipe of its standard input. A request for a signal at the death of
+/// the parent would miss a parent that died while this process was starting.
+pub fn end_with_parent(server: &ArgMatches) {
+    if server.get_flag(END_WITH_PARENT) {
+        std::thread::spawn(|| {
+            let _ = io::copy(&mut io::stdin(), &mut io::sink());
+            std::process::exit(1);
+        });
     }
-    let ((name, status, again), _, _) = futures::future::select_all(waits).await;
-    Some(ExitedMember { name, status: status.unwrap_or_default(), restart_command: again })
 }
 
 /// Copies the log to a file, keeps its last lines, and sets `ready` when the member logs that it is ready.
 async fn copy(
-    stderr: tokio::process::ChildStderr,
+    stderr: ChildStderr,
     mut file: File,
     ready: watch::Sender<bool>,
-    last: std::sync::Arc<parking_lot::Mutex<Vec<String>>>,
+    last: Arc<Mutex<Vec<String>>>,
 ) {
     let mut lines = BufReader::new(stderr).lines();
     while let Ok(Some(line)) = lines.next_line().await {

@@ -4,117 +4,70 @@
 //!   --nodes 1    one member in this process
 //!   --nodes 3    three processes `meridian server` with their own ports and directories;
 //!                this process writes their logs to files and stops them when it exits
+//!   --global     three voters and a learner, each in a region; this process delays their traffic
+//!
+//!   meridian dev kill|start|cut|heal --control--> cluster --> member, network
 //! ```
 //!
-//! The members run the same code as in production; only their ports and directories are chosen here. They exit with
+//! The members run the same code as in production; only their settings are chosen here. They exit with
 //! their parent process, even if it is killed.
 
-pub mod member;
-pub mod ports;
-pub mod show;
+mod arguments;
+mod cluster;
+mod control;
+mod directory;
+mod member;
+mod network;
+mod ports;
+mod show;
 
-use std::path::{Path, PathBuf};
+use std::convert::Infallible;
 use std::process::ExitCode;
+use std::sync::Arc;
 use std::time::Duration;
 
-use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
-use meridian_member::settings::etcd::arguments;
+use clap::ArgMatches;
+use futures::future::pending;
+use meridian_member::settings::etcd::arguments::normalize_server;
 use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::Notify;
+use tokio::time::timeout;
 
-use crate::dev::member::Member;
-use crate::run;
+use self::arguments::Arguments;
+pub use self::arguments::command;
+use self::cluster::Cluster;
+use self::control::Listener;
+use self::directory::Directory;
+pub use self::member::end_with_parent;
+use self::ports::PlannedMember;
+use self::show::Banner;
+use crate::run::{self, Failure};
 
-/// Maximum number of members.
-const NODES_MAX: u16 = 5;
 /// Time limit for the start of all members.
 const READY_WITHIN: Duration = Duration::from_mins(1);
 
-/// Fills the member at an endpoint with a small company, calls the function, and keeps the programs of the company running.
-pub type RunDemo = fn(&str, &dyn Fn());
-
-/// The command line of `meridian dev`.
-pub fn command() -> Command {
-    Command::new("dev")
-        .about("Start a member or a local cluster, for development")
-        .arg(
-            Arg::new("demo")
-                .long("demo")
-                .action(ArgAction::SetTrue)
-                .conflicts_with_all(["data-dir", "nodes"])
-                .help("Start with a small company: values, secrets, flags, waiting changes and running programs"),
-        )
-        .arg(
-            Arg::new("nodes")
-                .long("nodes")
-                .value_name("N")
-                .default_value("1")
-                .value_parser(value_parser!(u16).range(1..=i64::from(NODES_MAX)))
-                .help("Number of members; several members run as separate processes"),
-        )
-        .arg(
-            Arg::new("data-dir")
-                .long("data-dir")
-                .value_name("DIR")
-                .value_parser(value_parser!(PathBuf))
-                .help("Data directory, which is kept [default: a temporary directory, which is removed]"),
-        )
-        .arg(
-            Arg::new("port")
-                .long("port")
-                .value_name("PORT")
-                .default_value("2379")
-                .value_parser(value_parser!(u16).range(1..=65_000))
-                .help("Client port of the first member; its peer port is the next one"),
-        )
-        .arg(
-            Arg::new("as")
-                .long("as")
-                .value_name("NAME")
-                .help("User of requests without credentials, after authentication was enabled"),
-        )
-        .arg(
-            Arg::new("server-flags")
-                .value_name("SERVER FLAGS")
-                .num_args(0..)
-                .last(true)
-                .help("Flags for `meridian server`, for example: -- --log-level debug"),
-        )
+/// Where the demo runs.
+pub struct Demo {
+    /// The client URLs of the voters, the leader first.
+    pub endpoints: Vec<String>,
+    /// The name of the distant region, and the client URL of its member.
+    pub distant: Option<(&'static str, String)>,
+    /// Whether the data comes from a snapshot, so that the demo must not add any.
+    pub is_restored: bool,
 }
 
-/// Runs until interrupted.
-pub fn run(matches: &ArgMatches, demo: RunDemo) -> ExitCode {
-    let demo = matches.get_flag("demo").then_some(demo);
-    let nodes = matches.get_one::<u16>("nodes").copied().unwrap_or(1);
-    let port = matches.get_one::<u16>("port").copied().unwrap_or(2379);
-    let kept = matches.get_one::<PathBuf>("data-dir").cloned();
-    let acting = matches.get_one::<String>("as");
-    let acting = acting.map(|name| format!("--acting-as={name}"));
-    let flags = matches.get_many::<String>("server-flags");
-    let flags: Vec<String> = flags.unwrap_or_default().cloned().chain(acting).collect();
-    let directory = match Directory::open(kept) {
-        Ok(directory) => directory,
-        Err(error) => {
-            eprintln!("meridian dev: {error}");
-            return run::Failure::Directory(error.to_string()).exit_code();
+/// Creates the data of the demo, calls the function, and keeps the programs of the demo running.
+pub type RunDemo = fn(&Demo, &dyn Fn());
+
+/// Runs until interrupted, or sends a request to a `dev` that runs.
+pub fn run(matches: &ArgMatches, run_demo: RunDemo) -> ExitCode {
+    let port = matches.get_one::<u16>("port").copied();
+    let outcome = match arguments::request(matches) {
+        Some(request) => {
+            control::send(&request, port).map(|done| println!("{done}")).map_err(Failure::Start)
         }
+        None => start(&Arguments::of(matches), port.unwrap_or(ports::DEFAULT_PORT), run_demo),
     };
-    let plan = ports::plan(nodes, port, directory.path());
-    if let Err(error) = plan.iter().try_for_each(|member| run::join::permit_founding(&member.data))
-    {
-        eprintln!("meridian dev: {error}");
-        return error.exit_code();
-    }
-    // The members start at the same time, so none of them can create the key that they share.
-    if let Some(path) = plan.first().map(|member| &member.key_file)
-        && !path.exists()
-        && let Err(error) = meridian_keyring::slot::file::create(path)
-    {
-        eprintln!("meridian dev: {error}");
-        return run::Failure::Directory(error.to_string()).exit_code();
-    }
-    let outcome =
-        if nodes == 1 { run_single(&plan, &flags, demo) } else { run_cluster(&plan, &flags) };
-    drop(directory);
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
@@ -124,141 +77,150 @@ pub fn run(matches: &ArgMatches, demo: RunDemo) -> ExitCode {
     }
 }
 
-/// Runs one member in this process.
-fn run_single(
-    plan: &[ports::PlannedMember],
-    flags: &[String],
-    demo: Option<RunDemo>,
-) -> Result<(), run::Failure> {
-    let Some(member) = plan.first() else {
-        return Ok(());
+fn start(arguments: &Arguments, port: u16, run_demo: RunDemo) -> Result<(), Failure> {
+    let directory = Directory::open(arguments.data_dir.clone())?;
+    let plan = if arguments.is_global {
+        ports::plan_regions(port, directory.path())
+    } else {
+        ports::plan(arguments.nodes, port, directory.path())
     };
-    // Without additional flags, only warnings are logged, so that the suggested commands stay visible.
-    // The demo makes a break-glass change on purpose, which must not look like a failed start.
-    let level = if demo.is_some() { "warn,meridian_node::service::change=error" } else { "warn" };
-    let quiet = ["--log-level", level].map(str::to_owned);
-    let arguments = ["server".to_owned()]
-        .into_iter()
-        .chain(if flags.is_empty() { quiet.to_vec() } else { vec![] })
-        .chain(member.flags(plan))
-        .chain(flags.to_vec());
-    let arguments = arguments::normalize_server(arguments.map(Into::into));
-    let matches = run::command()
-        .try_get_matches_from(arguments)
-        .map_err(|error| run::Failure::Settings(error.to_string()))?;
-    let loaded = run::settings(&matches)?;
-    let has_console = loaded.settings.console.enabled;
-    run::until_stopped(loaded, |_| {
-        let Some(demo) = demo else {
-            return show::print_members(plan, &[], has_console, show::FIRST_STEPS);
+    directory.prepare(&plan, arguments.snapshot.as_deref())?;
+    if let [member] = plan.as_slice() {
+        return run_single(member, arguments, run_demo);
+    }
+
+    ports::check_free(&plan)?;
+    let failed = |error: std::io::Error| Failure::Start(error.to_string());
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    runtime.map_err(failed)?.block_on(async {
+        let mut interrupt = signal(SignalKind::interrupt()).map_err(failed)?;
+        let mut terminate = signal(SignalKind::terminate()).map_err(failed)?;
+        let mut cluster = Cluster::new(&plan, &arguments.server_flags);
+        let outcome = tokio::select! {
+            failed = supervise(&mut cluster, arguments, port, run_demo) => failed.map(|never| match never {}),
+            _ = interrupt.recv() => Ok(()),
+            _ = terminate.recv() => Ok(()),
         };
-        println!("creating the company of the demo");
-        let (endpoint, plan) = (member.client_url(), plan.to_vec());
-        // This thread must go on to handle signals.
-        std::thread::spawn(move || {
-            demo(&endpoint, &|| show::print_members(&plan, &[], has_console, show::DEMO_STEPS));
-        });
+        println!("stopping");
+        cluster.stop().await;
+        outcome
     })
 }
 
-/// Runs several members, each as a process.
-fn run_cluster(plan: &[ports::PlannedMember], flags: &[String]) -> Result<(), run::Failure> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .map_err(|error| run::Failure::Start(error.to_string()))?;
-    runtime.block_on(supervise(plan, flags))
+/// Runs one member in this process.
+fn run_single(
+    member: &PlannedMember,
+    arguments: &Arguments,
+    run_demo: RunDemo,
+) -> Result<(), Failure> {
+    // Without additional flags, only warnings are logged, so that the suggested commands stay visible.
+    // The demo makes a break-glass change on purpose, which must not look like a failed start.
+    let level =
+        if arguments.has_demo { "warn,meridian_node::service::change=error" } else { "warn" };
+    let quiet = arguments.server_flags.is_empty().then(|| format!("--log-level={level}"));
+    let words = ["server".to_owned()]
+        .into_iter()
+        .chain(quiet)
+        .chain(member.flags(std::slice::from_ref(member)))
+        .chain(arguments.server_flags.clone());
+    let matches = run::command()
+        .try_get_matches_from(normalize_server(words.map(Into::into)))
+        .map_err(|error| Failure::Settings(error.to_string()))?;
+    let loaded = run::settings(&matches)?;
+
+    let demo = Demo { endpoints: vec![member.client_url()], distant: None, is_restored: false };
+    let (member, has_console, steps) =
+        (member.clone(), loaded.settings.console.enabled, steps(arguments));
+    let print_banner = move || {
+        let members = vec![(&member, std::process::id())];
+        Banner { members, leader: None, has_console, steps }.print();
+    };
+    run::until_stopped(loaded, |_| {
+        if arguments.has_demo {
+            start_demo(demo, run_demo, print_banner);
+        } else {
+            print_banner();
+        }
+    })
 }
 
-async fn supervise(plan: &[ports::PlannedMember], flags: &[String]) -> Result<(), run::Failure> {
-    let start = |error: std::io::Error| run::Failure::Start(error.to_string());
-    let mut interrupt = signal(SignalKind::interrupt()).map_err(start)?;
-    let mut terminate = signal(SignalKind::terminate()).map_err(start)?;
-    let mut members = Vec::new();
-    for member in plan {
-        members.push(Member::start(member, plan, flags)?);
+/// Starts the members as processes, and then serves the requests of the user.
+async fn supervise(
+    cluster: &mut Cluster<'_>,
+    arguments: &Arguments,
+    port: u16,
+    run_demo: RunDemo,
+) -> Result<Infallible, Failure> {
+    let listener = Listener::bind(port).inspect_err(|error| {
+        eprintln!("meridian dev: `kill`, `start`, `cut` and `heal` will not work: {error}");
+    });
+    println!("starting the members");
+    timeout(READY_WITHIN, cluster.start_all()).await.map_err(|_| {
+        Failure::Start(format!(
+            "the members were not ready within {} s; their logs are next to their data directories",
+            READY_WITHIN.as_secs()
+        ))
+    })??;
+
+    if arguments.has_demo {
+        let demo = plan_demo(cluster, arguments).await;
+        let ready = Arc::new(Notify::new());
+        let notify = Arc::clone(&ready);
+        start_demo(demo, run_demo, move || notify.notify_one());
+        ready.notified().await;
     }
-    let ready = tokio::select! {
-        ready = tokio::time::timeout(READY_WITHIN, all_ready(&mut members)) => match ready {
-            Ok(ready) => ready,
-            Err(_) => Err(run::Failure::Start(format!(
-                "the members were not ready within {} s; their logs are next to their data directories",
-                READY_WITHIN.as_secs()
-            ))),
-        },
-        _ = interrupt.recv() => return stop(members).await,
-        _ = terminate.recv() => return stop(members).await,
-    };
-    if let Err(failure) = ready {
-        stop(members).await?;
-        return Err(failure);
-    }
-    let processes: Vec<u32> = members.iter().map(Member::process).collect();
-    let has_console = !flags.iter().any(|flag| flag == "--console=false");
-    show::print_members(plan, &processes, has_console, show::FIRST_STEPS);
+    let leader = cluster.leader().await.map(|leader| leader.name.as_str());
+    let has_console = !arguments.server_flags.iter().any(|flag| flag == "--console=false");
+    Banner { members: cluster.processes(), leader, has_console, steps: steps(arguments) }.print();
+
     loop {
+        let next_request = async {
+            match &listener {
+                Ok(listener) => listener.next().await,
+                Err(_) => pending().await,
+            }
+        };
         tokio::select! {
-            _ = interrupt.recv() => break,
-            _ = terminate.recv() => break,
-            exited = member::first_exit(&mut members) => {
-                let Some(exited) = exited else {
-                    return Err(run::Failure::Start("all members have exited".into()));
-                };
-                show::print_exit(&exited);
+            (name, status) = cluster.next_exit() => {
+                println!("{name} exited ({status}); `meridian dev start {name}` starts it again");
+            }
+            (request, caller) = next_request => {
+                let answer = cluster.serve(request).await;
+                if let Ok(done) = &answer {
+                    println!("{done}");
+                }
+                caller.answer(&answer).await;
             }
         }
     }
-    stop(members).await
 }
 
-async fn all_ready(members: &mut [Member]) -> Result<(), run::Failure> {
-    for member in members {
-        member.ready().await?;
-    }
-    Ok(())
-}
-
-async fn stop(members: Vec<Member>) -> Result<(), run::Failure> {
-    println!("stopping");
-    for member in &members {
-        member.terminate();
-    }
-    for member in members {
-        member.wait().await;
-    }
-    Ok(())
-}
-
-/// The directory for the data of all members; a temporary one is removed when this is dropped.
-struct Directory {
-    path: PathBuf,
-    temporary: bool,
-}
-
-impl Directory {
-    fn open(kept: Option<PathBuf>) -> std::io::Result<Self> {
-        let temporary = kept.is_none();
-        let path = kept.unwrap_or_else(|| {
-            let name = format!("meridian-dev-{}-{:08x}", std::process::id(), rand::random::<u32>());
-            std::env::temp_dir().join(name)
-        });
-        std::fs::create_dir_all(&path).map_err(|error| {
-            let advice = "name another directory with --data-dir";
-            std::io::Error::other(format!("cannot create {}: {error}; {advice}", path.display()))
-        })?;
-        Ok(Self { path, temporary })
-    }
-
-    fn path(&self) -> &Path {
-        &self.path
+async fn plan_demo(cluster: &Cluster<'_>, arguments: &Arguments) -> Demo {
+    let members = cluster.processes().into_iter().map(|(member, _)| member);
+    let (mut voters, learners): (Vec<_>, Vec<_>) = members.partition(|member| member.is_voter());
+    let leader = cluster.leader().await;
+    voters.sort_by_key(|voter| Some(*voter) != leader);
+    Demo {
+        endpoints: voters.into_iter().map(PlannedMember::client_url).collect(),
+        distant: learners.first().and_then(|it| Some((it.region?.name, it.client_url()))),
+        is_restored: arguments.snapshot.is_some(),
     }
 }
 
-impl Drop for Directory {
-    fn drop(&mut self) {
-        if self.temporary {
-            // If this fails, the data remains in the system's directory for temporary files.
-            let _ = std::fs::remove_dir_all(&self.path);
-        }
+/// Runs the demo in a thread of its own, because the calling thread must go on to handle signals.
+fn start_demo(demo: Demo, run_demo: RunDemo, ready: impl Fn() + Send + 'static) {
+    if !demo.is_restored {
+        println!("creating the company of the demo");
+    }
+    std::thread::spawn(move || run_demo(&demo, &ready));
+}
+
+/// The commands that the banner suggests.
+fn steps(arguments: &Arguments) -> &'static str {
+    match arguments {
+        Arguments { snapshot: Some(_), .. } => show::SNAPSHOT_STEPS,
+        Arguments { is_global: true, .. } => show::GLOBAL_STEPS,
+        Arguments { has_demo: true, .. } => show::DEMO_STEPS,
+        Arguments { .. } => show::FIRST_STEPS,
     }
 }

@@ -1,9 +1,18 @@
-//! Names, ports and directories of the members of a local cluster.
+//! Names, ports, regions and directories of the members of a local cluster.
 
+use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 
+use crate::dev::network::{REGIONS, Region};
+use crate::run::Failure;
+
 /// With this client port, the members use the ports of etcd's local example cluster.
-const ETCD_CLIENT_PORT: u16 = 2379;
+pub const DEFAULT_PORT: u16 = 2379;
+const CLUSTER_TOKEN: &str = "meridian-dev";
+/// The settings of members in regions. With fewer heartbeats, an unoptimised cluster idles more
+/// cheaply. As after `meridian init`, a region that is cut off continues to serve reads.
+const REGION_FLAGS: [&str; 3] =
+    ["--heartbeat-interval=150", "--election-timeout=1000", "--max-rules-age=24h"];
 
 /// Name, ports and data directory of a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,6 +24,8 @@ pub struct PlannedMember {
     pub data: PathBuf,
     /// The key file, which all members share.
     pub key_file: PathBuf,
+    /// With a region, a relay has the peer port, and the member listens at the one after it.
+    pub region: Option<Region>,
 }
 
 /// Plans `nodes` members. If the first port is 2379, the ports are those of etcd's example cluster (2379, 22379, 32379,
@@ -24,7 +35,7 @@ pub fn plan(nodes: u16, port: u16, directory: &Path) -> Vec<PlannedMember> {
         .map(|number| {
             let offset = match number {
                 1 => 0,
-                _ if port == ETCD_CLIENT_PORT => number * 10_000,
+                _ if port == DEFAULT_PORT => number * 10_000,
                 _ => (number - 1) * 10,
             };
             let name = format!("m{number}");
@@ -33,39 +44,101 @@ pub fn plan(nodes: u16, port: u16, directory: &Path) -> Vec<PlannedMember> {
                 key_file: directory.join("encryption.key"),
                 name,
                 port: port.saturating_add(offset),
+                region: None,
             }
         })
         .collect()
 }
 
+/// Plans one member in each region.
+pub fn plan_regions(port: u16, directory: &Path) -> Vec<PlannedMember> {
+    let members = plan(REGIONS.len() as u16, port, directory).into_iter().zip(REGIONS);
+    members.map(|(member, region)| PlannedMember { region: Some(region), ..member }).collect()
+}
+
+/// Fails if another program has a port of the plan. No member must call that program as its peer.
+pub fn check_free(plan: &[PlannedMember]) -> Result<(), Failure> {
+    for port in plan.iter().flat_map(|member| member.port..=member.own_peer_port()) {
+        TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(|error| {
+            let advice = "stop the program that has it, or choose other ports with --port";
+            Failure::Address(format!("cannot listen at port {port}: {error}; {advice}"))
+        })?;
+    }
+    Ok(())
+}
+
 impl PlannedMember {
+    pub fn is_voter(&self) -> bool {
+        self.region.is_none_or(|region| !region.is_distant)
+    }
+
+    /// The address for clients, without a scheme.
+    pub fn endpoint(&self) -> String {
+        format!("127.0.0.1:{}", self.port)
+    }
+
     pub fn client_url(&self) -> String {
-        format!("http://127.0.0.1:{}", self.port)
+        url(self.port)
+    }
+
+    /// The port that the other members dial.
+    pub fn peer_port(&self) -> u16 {
+        self.port.saturating_add(1)
     }
 
     pub fn peer_url(&self) -> String {
-        format!("http://127.0.0.1:{}", self.port.saturating_add(1))
+        url(self.peer_port())
+    }
+
+    /// The peer port of the process itself, which has no delay and is never cut.
+    pub fn own_peer_port(&self) -> u16 {
+        self.peer_port().saturating_add(self.region.is_some().into())
+    }
+
+    pub fn own_peer_url(&self) -> String {
+        url(self.own_peer_port())
+    }
+
+    /// The flags that identify it as a member of the cluster `all`. For a voter, `meridian snapshot
+    /// restore` has the same ones.
+    pub fn identity_flags(&self, all: &[Self]) -> Vec<String> {
+        let mut flags = vec![
+            format!("--name={}", self.name),
+            format!("--data-dir={}", self.data.display()),
+            format!("--initial-advertise-peer-urls={}", self.peer_url()),
+        ];
+        if self.is_voter() {
+            let voters = all.iter().filter(|member| member.is_voter());
+            let voters: Vec<_> =
+                voters.map(|it| format!("{}={}", it.name, it.peer_url())).collect();
+            flags.push(format!("--initial-cluster={}", voters.join(",")));
+            flags.push(format!("--initial-cluster-token={CLUSTER_TOKEN}"));
+        } else {
+            let urls: Vec<_> = all.iter().map(Self::peer_url).collect();
+            flags.extend([format!("--join={}", urls.join(",")), "--join-as-learner".into()]);
+        }
+        flags
     }
 
     /// The flags for `meridian server`, as a member of the cluster `all`.
     pub fn flags(&self, all: &[Self]) -> Vec<String> {
-        let initial: Vec<_> =
-            all.iter().map(|member| format!("{}={}", member.name, member.peer_url())).collect();
-        [
-            ("name", self.name.clone()),
-            ("data-dir", self.data.display().to_string()),
-            ("listen-client-urls", self.client_url()),
-            ("advertise-client-urls", self.client_url()),
-            ("listen-peer-urls", self.peer_url()),
-            ("initial-advertise-peer-urls", self.peer_url()),
-            ("initial-cluster", initial.join(",")),
-            ("initial-cluster-token", "meridian-dev".to_owned()),
-            ("encryption-key-file", self.key_file.display().to_string()),
-        ]
-        .into_iter()
-        .flat_map(|(flag, value)| [format!("--{flag}"), value])
-        .collect()
+        let mut flags = self.identity_flags(all);
+        flags.extend([
+            format!("--listen-client-urls={}", self.client_url()),
+            format!("--advertise-client-urls={}", self.client_url()),
+            format!("--listen-peer-urls={}", self.own_peer_url()),
+            format!("--encryption-key-file={}", self.key_file.display()),
+        ]);
+        if let Some(region) = self.region {
+            flags.push(format!("--region={}", region.name));
+            flags.extend(REGION_FLAGS.map(String::from));
+        }
+        flags
     }
+}
+
+fn url(port: u16) -> String {
+    format!("http://127.0.0.1:{port}")
 }
 
 #[cfg(test)]

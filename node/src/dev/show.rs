@@ -5,7 +5,7 @@ use std::path::Path;
 use meridian_domain::shell;
 use meridian_member::version;
 
-use crate::dev::member::ExitedMember;
+use crate::dev::network::{DISTANT_ROUND_TRIP, NEAR_ROUND_TRIP};
 use crate::dev::ports::PlannedMember;
 
 /// The commands to try with an empty member.
@@ -24,49 +24,102 @@ meridian flag list --env prod
 meridian change plan winter-sale
 meridian --as bob change approve winter-sale";
 
-/// Prints the addresses of the members and of the console, and some commands to try.
-pub fn print_members(members: &[PlannedMember], processes: &[u32], has_console: bool, steps: &str) {
-    let endpoints: Vec<_> =
-        members.iter().map(|member| format!("127.0.0.1:{}", member.port)).collect();
-    let all = endpoints.join(",");
-    let notice = version::slow_build_notice().map(|notice| format!(" ({notice})"));
-    println!("\nMeridian {} is ready{}\n", version::MERIDIAN, notice.unwrap_or_default());
-    println!("  {:<6} {:<24} {:<24} {:<9} DATA", "NAME", "CLIENTS", "PEERS", "PROCESS");
-    for (at, member) in members.iter().enumerate() {
-        let process = processes.get(at).copied().unwrap_or_else(std::process::id);
-        println!(
-            "  {:<6} {:<24} {:<24} {process:<9} {}",
-            member.name,
-            member.client_url(),
-            member.peer_url(),
-            member.data.display()
-        );
-    }
-    let first = endpoints.first().map_or("127.0.0.1:2379", String::as_str);
-    let meridian = program();
-    if has_console {
-        println!("\nConsole: http://{first}/ui/");
-    }
-    println!("\nTry, in another terminal:\n");
-    if all != "127.0.0.1:2379" {
-        println!("  export MERIDIAN_ENDPOINTS={all}");
-    }
-    for step in steps.lines() {
-        println!("  {}", step.replacen("meridian", &meridian, 1));
-    }
-    if let Some(process) = processes.first() {
-        println!("  kill -9 {process}        # the other members continue");
-    }
-    println!("\nThe tutorial adds environments, approvals and a running program: docs/tutorial.md");
-    println!("\nCtrl-C stops {}.\n", if members.len() == 1 { "it" } else { "them all" });
+/// The commands to try with `--global`.
+pub const GLOBAL_STEPS: &str = "\
+meridian --tenant acme kv put limits/rps 200
+meridian --tenant acme kv history limits/rps
+meridian dev kill leader
+meridian dev start
+meridian dev cut us-east
+meridian status
+meridian dev heal";
+
+/// The commands to try with data from a snapshot.
+pub const SNAPSHOT_STEPS: &str = "\
+meridian tenant list
+meridian status";
+
+/// What `dev` prints when it is ready.
+pub struct Banner<'a> {
+    /// The members with the ids of their processes.
+    pub members: Vec<(&'a PlannedMember, u32)>,
+    /// The name of the leader, if there are several members.
+    pub leader: Option<&'a str>,
+    pub has_console: bool,
+    /// Commands to try.
+    pub steps: &'a str,
 }
 
-/// Prints that a member exited, and the command that restarts it.
-pub fn print_exit(member: &ExitedMember) {
-    println!(
-        "{} exited ({}). To restart it:\n\n  {}\n",
-        member.name, member.status, member.restart_command
-    );
+impl Banner<'_> {
+    pub fn print(&self) {
+        let Some(&(first, _)) = self.members.first() else {
+            return;
+        };
+        let notice = version::slow_build_notice().map(|notice| format!(" ({notice})"));
+        println!("\nMeridian {} is ready{}\n", version::MERIDIAN, notice.unwrap_or_default());
+        if first.region.is_some() {
+            self.print_regions(first);
+        } else {
+            self.print_addresses();
+        }
+        if self.has_console {
+            println!("\nConsole: {}/ui/", first.client_url());
+        }
+
+        println!("\nTry, in another terminal:\n");
+        let voters = self.members.iter().filter(|(member, _)| member.is_voter());
+        let endpoints = voters.map(|(member, _)| member.endpoint()).collect::<Vec<_>>().join(",");
+        if endpoints != "127.0.0.1:2379" {
+            println!("  export MERIDIAN_ENDPOINTS={endpoints}");
+        }
+        let mut steps: Vec<&str> = self.steps.lines().collect();
+        if self.members.len() >= 3 && self.steps != GLOBAL_STEPS {
+            steps.extend(["meridian dev kill leader", "meridian dev start"]);
+        }
+        let meridian = program();
+        for step in steps {
+            println!("  {}", step.replacen("meridian", &meridian, 1));
+        }
+
+        if first.region.is_none() {
+            println!(
+                "\nThe tutorial adds environments, approvals and a running program: docs/tutorial.md"
+            );
+        }
+        println!("\nCtrl-C stops {}.\n", if self.members.len() == 1 { "it" } else { "them all" });
+    }
+
+    fn print_addresses(&self) {
+        println!("  {:<6} {:<24} {:<24} {:<9} DATA", "NAME", "CLIENTS", "PEERS", "PROCESS");
+        for (member, process) in &self.members {
+            let (name, clients, peers) = (&member.name, member.client_url(), member.peer_url());
+            println!(
+                "  {name:<6} {clients:<24} {peers:<24} {process:<9} {}",
+                member.data.display()
+            );
+        }
+        if let Some(leader) = self.leader {
+            println!("\nLeader: {leader}");
+        }
+    }
+
+    fn print_regions(&self, first: &PlannedMember) {
+        println!("  {:<6} {:<24} {:<12} {:<9} ROLE", "NAME", "CLIENTS", "REGION", "PROCESS");
+        for (member, process) in &self.members {
+            let (name, clients) = (&member.name, member.client_url());
+            let region = member.region.map_or("", |region| region.name);
+            let role = match self.leader {
+                Some(leader) if leader == name.as_str() => "leader",
+                _ if member.is_voter() => "voter",
+                _ => "learner",
+            };
+            println!("  {name:<6} {clients:<24} {region:<12} {process:<9} {role}");
+        }
+        println!(
+            "\nA round trip takes {NEAR_ROUND_TRIP:?} between voters, and {DISTANT_ROUND_TRIP:?} to the learner."
+        );
+        println!("Data and logs: {}", first.data.parent().unwrap_or(&first.data).display());
+    }
 }
 
 /// The command for this program: its name if `PATH` leads to it, or else its path.

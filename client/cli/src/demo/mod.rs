@@ -1,6 +1,9 @@
 //! The small company of `meridian dev --demo`.
 //!
 //! It is made as users would make it: by the commands in `company.txt`, an alert of an Alertmanager, and programs that use the SDK.
+//! `meridian dev --global` adds the tenants in `tenants.txt`, and a service that watches their keys.
+
+mod watcher;
 
 use std::io::Write as _;
 use std::process::{Command, Stdio};
@@ -17,6 +20,7 @@ use crate::failure::Failure;
 use crate::txn::words;
 
 const COMPANY: &str = include_str!("company.txt");
+const TENANTS: &str = include_str!("tenants.txt");
 /// The running programs: application, environment and instance.
 const PROGRAMS: [(&str, &str, &str); 4] = [
     ("shop", "prod", "shop-1"),
@@ -33,18 +37,38 @@ const VISIT_INTERVAL: Duration = Duration::from_secs(5);
 /// The time limit for sending the alert.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Fills an empty member, calls `ready`, and runs the programs of the company. It returns only after an error.
-pub fn run(endpoint: &str, ready: &dyn Fn()) -> Result<(), Failure> {
-    let lines = COMPANY.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
-    let mut lines = lines.peekable();
-    while let Some(line) = lines.next() {
-        let input = std::iter::from_fn(|| lines.next_if(|it| it.starts_with("  "))?.get(2..));
-        run_command(endpoint, line, &input.collect::<Vec<_>>().join("\n"))?;
+/// Fills an empty cluster, calls `ready`, and runs the programs of the demo. It returns only after
+/// an error.
+///
+/// The data is written through the first endpoint. `distant` is the name of a region and the
+/// endpoint of its member. A cluster that `is_restored` gets neither data nor the company's programs.
+pub fn run(
+    endpoints: &[String],
+    distant: Option<(&'static str, &str)>,
+    is_restored: bool,
+    ready: &dyn Fn(),
+) -> Result<(), Failure> {
+    let first = endpoints.first().map_or("", String::as_str);
+    if !is_restored {
+        // Each command mostly waits for a quorum, and the tenants do not depend on the company.
+        let tenants = if distant.is_some() { TENANTS } else { "" };
+        std::thread::scope(|scope| {
+            let tenants = scope.spawn(|| run_script(first, tenants));
+            run_script(first, COMPANY)?;
+            tenants.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        })?;
     }
+
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.map_err(|error| Failure::io("cannot start", &error))?.block_on(async {
-        send_alert(endpoint).await?;
-        let programs = start_programs(endpoint).await?;
+        let mut programs = vec![];
+        if !is_restored {
+            send_alert(first).await?;
+            programs = start_programs(endpoints).await?;
+        }
+        if let Some((region, endpoint)) = distant {
+            watcher::start(region, endpoint).await?;
+        }
 
         // The SDK reports within a minute, but the first screens should already show evaluations.
         for program in &programs {
@@ -58,6 +82,16 @@ pub fn run(endpoint: &str, ready: &dyn Fn()) -> Result<(), Failure> {
             programs.iter().for_each(Program::serve_customers);
         }
     })
+}
+
+fn run_script(endpoint: &str, script: &str) -> Result<(), Failure> {
+    let lines = script.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let mut lines = lines.peekable();
+    while let Some(line) = lines.next() {
+        let input = std::iter::from_fn(|| lines.next_if(|it| it.starts_with("  "))?.get(2..));
+        run_command(endpoint, line, &input.collect::<Vec<_>>().join("\n"))?;
+    }
+    Ok(())
 }
 
 fn run_command(endpoint: &str, line: &str, input: &str) -> Result<(), Failure> {
@@ -120,10 +154,10 @@ impl Program {
     }
 }
 
-async fn start_programs(endpoint: &str) -> Result<Vec<Program>, Failure> {
+async fn start_programs(endpoints: &[String]) -> Result<Vec<Program>, Failure> {
     let mut programs = vec![];
     for (application, environment, instance) in PROGRAMS {
-        let client = Client::lazy([endpoint], Options::default())?;
+        let client = Client::lazy(endpoints, Options::default())?;
         let config = client.config(application).environment(environment).instance(instance);
         let flags = Flags::new(config.flags().await?, Context::default());
         let settings = config.document("settings").live().await?;
