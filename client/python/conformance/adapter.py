@@ -1,5 +1,6 @@
 """The adapter for the conformance program, ``client/conformance/README.md``."""
 
+import contextlib
 import json
 import logging
 import os
@@ -58,6 +59,13 @@ def entry_fields(entry: meridian.Entry) -> Order:
     return {"key": entry.name, "value": entry.text(), "revision": entry.revision, "version": entry.version}
 
 
+def events_of(batch: meridian.Batch) -> list[Order]:
+    return [
+        {"type": one.type, "key": one.name, "value": one.entry and one.entry.text(), "revision": one.revision}
+        for one in batch.events
+    ]
+
+
 def write(**fields: Any) -> None:
     line = json.dumps(fields, default=plain)
     # One system call, because forked processes share the output.
@@ -78,6 +86,8 @@ class Adapter:
         self.lives: dict[str, meridian.Live[Any]] = {}
         self.maps: dict[str, meridian.LiveKeys] = {}
         self.leases: dict[str, meridian.Lease] = {}
+        self.watches: dict[str, meridian.KeyWatch] = {}
+        self.locks: dict[str, meridian.Lock] = {}
         self.registrations: dict[str, meridian.Registration] = {}
         # Clients of OpenFeature by application, environment and cache.
         self.providers: dict[tuple[object, ...], Any] = {}
@@ -203,7 +213,7 @@ class Adapter:
         return self.all_flags(order | {"contexts": CONTEXTS})
 
     def kv_get(self, order: Order) -> Order:
-        entry = self.client.kv.get(order["key"])
+        entry = self.client.kv.get(order["key"], revision=order.get("revision"))
         return {"entry": entry and entry_fields(entry)}
 
     def kv_put(self, order: Order) -> Order:
@@ -215,17 +225,83 @@ class Adapter:
         return {"deleted": delete(order["key"])}
 
     def kv_list(self, order: Order) -> Order:
-        return {"entries": [entry_fields(entry) for entry in self.client.kv.list(order["key"], order["page"])]}
+        entries = self.client.kv.list(order["key"], order["page"], revision=order.get("revision"))
+        return {"entries": [entry_fields(entry) for entry in entries]}
+
+    def kv_revision(self, order: Order) -> Order:
+        return {"revision": self.client.kv.current_revision(order["key"])}
+
+    def kv_history(self, order: Order) -> Order:
+        history = self.client.kv.history(order["key"])
+        versions = [
+            {
+                "revision": one.revision,
+                "entry": one.entry and entry_fields(one.entry),
+                "unix_ms": one.time and round(one.time.timestamp() * 1_000),
+                "author": one.author,
+            }
+            for one in history
+        ]
+        return {"versions": versions, "compacted": history.compacted_revision}
+
+    def kv_transaction(self, order: Order) -> Order:
+        then, otherwise = (map(self.operation, order[branch]) for branch in ("then", "otherwise"))
+        result = self.client.kv.transaction(when=map(self.condition, order["when"]), then=then, otherwise=otherwise)
+        entries = [entry and entry_fields(entry) for entry in result.entries]
+        return {
+            "succeeded": result.succeeded,
+            "revision": result.revision,
+            "entries": entries,
+            "deleted": result.deleted,
+        }
+
+    def condition(self, fields: Order) -> meridian.Compare:
+        if fields["type"] == "held":
+            return self.locks[fields["id"]].held
+        operand = fields["value" if fields["type"] == "value" else "expected"]
+        compare: meridian.Compare = getattr(meridian.Compare, fields["type"])(
+            fields["key"], fields["operator"], operand
+        )
+        return compare
+
+    def operation(self, fields: Order) -> meridian.Put | meridian.Delete | meridian.Get:
+        if fields["type"] == "put":
+            return meridian.Put(fields["key"], fields["value"], self.leases.get(fields.get("lease", ""), 0))
+        if fields["type"] == "delete":
+            return meridian.Delete(fields["key"], prefix=fields.get("prefix", False))
+        return meridian.Get(fields["key"])
+
+    def watch_after(self, order: Order) -> Order:
+        start = self.client.kv.watch_prefix_after if order.get("prefix") else self.client.kv.watch_after
+        self.watches[order["id"]] = watch = start(order["key"], order["revision"])
+
+        def follow() -> None:
+            try:
+                for batch in watch:
+                    write(event="keys", id=order["id"], revision=batch.revision, reset=False, events=events_of(batch))
+                    time.sleep(order.get("sleep", 0))
+            except meridian.MeridianError as error:
+                write(event="ended", id=order["id"], code=error.code, typed=isinstance(error, meridian.RevisionError))
+
+        threading.Thread(target=follow).start()
+        return {}
+
+    def lock(self, order: Order) -> Order:
+        kv, name, timeout = self.client.kv, order["key"], order.get("timeout")
+        lock = None
+        with contextlib.suppress(meridian.LockTimeout):
+            lock = kv.try_lock(name) if timeout == 0 else kv.lock(name, ttl=order.get("ttl", 10), timeout=timeout)
+        if lock is not None:
+            self.locks[order["id"]] = lock
+            lock.on_lost(lambda: write(event="lock_lost", id=order["id"]))
+        return {"token": lock and lock.token}
 
     def kv_swap(self, order: Order) -> Order:
         return {"swapped": self.client.kv.compare_and_swap(order["key"], order["expected"], order["value"]).swapped}
 
     def watch(self, order: Order) -> Order:
         def changed(batch: meridian.Batch) -> None:
-            events = [
-                {"type": one.type, "key": one.name, "value": one.entry and one.entry.text(), "revision": one.revision}
-                for one in batch.events
-            ]
+            events = events_of(batch)
             write(event="keys", id=order["id"], revision=batch.revision, reset=batch.reset, events=events)
             self.behave(order["id"], events)
 
@@ -294,7 +370,7 @@ class Adapter:
         return {"unix_ms": int(time.time() * 1_000)}
 
     def close(self, order: Order) -> Order:
-        opened = self.lives | self.maps | self.leases | self.registrations
+        opened = self.lives | self.maps | self.watches | self.leases | self.locks | self.registrations
         (opened[order["id"]] if "id" in order else self.client).close()
         return {}
 

@@ -9,18 +9,24 @@ from .client import Client, Configuration, Document
 from .errors import (
     InvalidArgument,
     InvalidDocument,
+    LockTimeout,
     MeridianError,
     NotFound,
     OutcomeUnknown,
     PermissionDenied,
+    RevisionError,
     Unauthenticated,
     Unavailable,
 )
-from .keys.entry import Batch, Entry, KeyEvent, Snapshot, Swap
+from .keys.entry import Batch, Entry, KeyEvent, ResetReason, Snapshot, Swap
+from .keys.history import KeyHistory, KeyVersion
+from .keys.key_watch import KeyWatch
 from .keys.lease import Lease
 from .keys.live import LiveKeys
+from .keys.lock import Lock
 from .keys.registration import Registration, RegistrationState
 from .keys.store import Keys
+from .keys.transaction import Compare, Delete, Get, Put, TransactionResult
 from .live import Live, Rejected, State, Status
 from .secret import Secret
 from .testing import FakeClient
@@ -28,29 +34,41 @@ from .testing import FakeClient
 __all__ = [
     "Batch",
     "Client",
+    "Compare",
     "Configuration",
+    "Delete",
     "Document",
     "Entry",
     "FakeClient",
+    "Get",
     "InvalidArgument",
     "InvalidDocument",
     "KeyEvent",
+    "KeyHistory",
+    "KeyVersion",
+    "KeyWatch",
     "Keys",
     "Lease",
     "Live",
     "LiveKeys",
+    "Lock",
+    "LockTimeout",
     "MeridianError",
     "NotFound",
     "OutcomeUnknown",
     "PermissionDenied",
+    "Put",
     "Registration",
     "RegistrationState",
     "Rejected",
+    "ResetReason",
+    "RevisionError",
     "Secret",
     "Snapshot",
     "State",
     "Status",
     "Swap",
+    "TransactionResult",
     "Unauthenticated",
     "Unavailable",
 ]

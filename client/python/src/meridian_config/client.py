@@ -61,7 +61,7 @@ class Client:
         self._session = self._create_session(settings)
         self._has_warned_of_secret = False
         self.kv = Keys(self._session)
-        """Plain keys, watches and leases."""
+        """Plain keys with their versions, watches, transactions, leases and locks."""
 
     def _create_session(self, settings: Settings) -> Session:
         return Session(settings)

@@ -40,6 +40,14 @@ class OutcomeUnknown(Unavailable):
     """No member confirmed a write. It may have been applied."""
 
 
+class RevisionError(MeridianError):
+    """The members do not have a revision. ``code`` is ``COMPACTED``, ``FUTURE_REVISION`` or ``RESTORED``."""
+
+
+class LockTimeout(MeridianError):
+    """Another program has held a lock for the whole timeout."""
+
+
 class InvalidArgument(MeridianError, ValueError):
     """The client rejected an argument. Nothing was sent."""
 
@@ -116,4 +124,6 @@ def error_of_answer(status: int, answer: object, headers: Mapping[str, str] | No
     message = str(fields.get("message") or fields.get("errorDetails") or f"status {status}").removeprefix("meridian: ")
     hint = fields.get("hint") or headers.get("grpc-metadata-meridian-hint")
     kind = MeridianError if code in _LASTING else _BY_STATUS.get(status, MeridianError)
+    if code in ("COMPACTED", "FUTURE_REVISION"):
+        kind = RevisionError
     return kind(f"{message}; {hint}" if hint else message, code=code, status=status)

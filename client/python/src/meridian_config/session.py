@@ -16,6 +16,7 @@ from .cache import CacheError, Entry
 from .errors import MeridianError, Unavailable, closed
 from .feed import Feed
 from .keys.registrar import Registrar
+from .keys.watch import Watch
 from .members import Members
 from .reports import Reports
 from .request import Answer, Request
@@ -24,8 +25,8 @@ from .worker import Worker
 
 if TYPE_CHECKING:
     from .flags.evaluation import Flags
+    from .keys.key_stream import KeyStream
     from .keys.lease import Lease
-    from .keys.watch import Watch
 
 log = logging.getLogger("meridian")
 
@@ -49,7 +50,7 @@ class Session:
         self.is_closed = False
         self.is_exiting = False
         self.flags: dict[Hashable, Flags] = {}
-        self.watches: set[Watch] = set()
+        self.watches: set[KeyStream] = set()
         self._feeds: dict[Hashable, Feed] = {}
         self._feed_of: dict[Binding[Any], Feed] = {}
         self._has_shared_streams = True
@@ -134,8 +135,9 @@ class Session:
             feed.remove(binding, binding.source.address)
             self.report()
 
-    def watch(self, watch: "Watch") -> None:
+    def watch(self, watch: "KeyStream") -> None:
         """Starts to follow keys."""
+        fork.notice()
         with self.lock:
             self.ensure_open()
             self.watches.add(watch)
@@ -284,4 +286,5 @@ class Session:
             with contextlib.suppress(MeridianError):
                 feed.wait_for(feed.reconnect(), deadline)
         for watch in list(self.watches):
-            watch.catch_up(deadline)
+            if isinstance(watch, Watch):
+                watch.catch_up(deadline)

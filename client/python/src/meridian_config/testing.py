@@ -20,6 +20,7 @@ from .client import Client
 from .errors import MeridianError, NotFound
 from .keys.claim_watch import changes_of
 from .keys.entry import Text, to_bytes
+from .keys.key_stream import KeyStream
 from .keys.memory import MemoryKeys
 from .keys.watch import Watch
 from .request import Answer, Request
@@ -100,6 +101,8 @@ class _FakeSession(Session):
         self._opened: list[Binding[Any]] = []
         self._keys = MemoryKeys()
         self._is_delivering = False
+        # The number of events that watches have got.
+        self._delivered = 0
         self._failure: MeridianError | None = None
 
     def _begin_process(self) -> None:
@@ -114,7 +117,8 @@ class _FakeSession(Session):
     def fail_with(self, error: MeridianError | None) -> None:
         self._failure = error
         for watch in list(self.watches):
-            watch.map.set_state(State.CONNECTED if error is None else State.STALE, error)
+            if isinstance(watch, Watch):
+                watch.map.set_state(State.CONNECTED if error is None else State.STALE, error)
         if error is None:
             self._offer(self._opened)
             self.registrar.changed([(claim.keys.key, None) for claim in self.registrar.claims()])
@@ -145,9 +149,11 @@ class _FakeSession(Session):
     def forget(self, binding: Binding[Any]) -> None:
         self._opened = [one for one in self._opened if one is not binding]
 
-    def watch(self, watch: Watch) -> None:
+    def watch(self, watch: KeyStream) -> None:
         self.watches.add(watch)
-        watch.map.deliver()
+        _pass_on(self._keys.events, watch)
+        if isinstance(watch, Watch):
+            watch.map.deliver()
 
     def watch_claims(self, keys: Set[bytes]) -> None:
         """`_answer_keys` passes the events on."""
@@ -162,8 +168,8 @@ class _FakeSession(Session):
         if self._failure is not None:
             raise self._failure
         path = unquote(request.path.partition("?")[0])
-        if path.startswith("/v3/"):
-            return Answer(200, {}, json.dumps(self._answer_keys(path.removeprefix("/v3/"), request.body)).encode())
+        if path.startswith(("/v3/", "/v1/keys/")):
+            return Answer(200, {}, json.dumps(self._answer_keys(path.split("/", 2)[2], request.body)).encode())
         if path == "/v1/secrets/get":
             name = f"{SECRETS}/{request.body['name']}"
         elif path.startswith("/v1/config/"):
@@ -181,10 +187,10 @@ class _FakeSession(Session):
         if not self._is_delivering:
             self._is_delivering = True
             try:
-                while self._keys.events:
-                    events, self._keys.events = self._keys.events, []
+                while events := self._keys.events[self._delivered :]:
+                    self._delivered += len(events)
                     for watch in list(self.watches):
-                        watch.apply({"created": True, "events": [event for key, event in events if key in watch.keys]})
+                        _pass_on(events, watch)
                     self.registrar.changed(changes_of([event for _, event in events]))
             finally:
                 self._is_delivering = False
@@ -193,6 +199,10 @@ class _FakeSession(Session):
     def _missing(self, name: str) -> NotFound:
         shown = name.removeprefix(f"{SECRETS}/")
         return NotFound(f"{shown!r} does not exist in this FakeClient", code="NOT_FOUND", status=404)
+
+
+def _pass_on(events: list[tuple[bytes, dict[str, Any]]], watch: KeyStream) -> None:
+    watch.apply({"created": True, "events": [event for key, event in events if key in watch.keys]})
 
 
 def _name(binding: Binding[Any]) -> str:

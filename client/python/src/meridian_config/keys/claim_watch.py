@@ -16,7 +16,7 @@ from ..members import Members
 from ..request import Request
 from .entry import Entry
 from .gateway import Range, entry_of
-from .watch import result_of
+from .key_stream import result_of
 
 log = logging.getLogger("meridian")
 

@@ -3,6 +3,7 @@
 import json
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from enum import StrEnum
 from typing import Any, Literal
 
 Text = str | bytes
@@ -66,7 +67,7 @@ class KeyEvent:
     entry: Entry | None
     """The new entry; None after a deletion."""
     previous: Entry | None
-    """The entry that it replaces; None if the key is new."""
+    """The entry that it replaces; None if the key is new. Only live maps know it."""
 
     @property
     def type(self) -> Literal["put", "delete"]:
@@ -83,12 +84,24 @@ class KeyEvent:
         return None if self.entry is None else self.entry.value
 
 
+class ResetReason(StrEnum):
+    """Why a batch of a live map has differences instead of single changes. All SDKs use these names."""
+
+    INITIAL = "initial"
+    CACHE = "cache"
+    COMPACTED = "compaction"
+    RESTORED = "restore"
+    OVERFLOW = "overflow"
+    TOO_MANY_KEYS = "size"
+    FORK = "fork"
+
+
 @dataclass(frozen=True)
 class Batch:
     """The changes of one revision.
 
     With ``reset``, single changes were skipped, and the events are the differences from what the earlier batches have said. ``reason``
-    is then ``initial``, ``compaction``, ``restore``, ``overflow``, ``size``, ``cache`` or ``fork``.
+    is then a `ResetReason`.
     """
 
     revision: int

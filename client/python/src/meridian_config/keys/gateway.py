@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from ..errors import InvalidArgument, MeridianError
+from ..errors import InvalidArgument, MeridianError, RevisionError
 from ..request import ALLOW_STALE, Answer, Request
 from ..status import Origin
 from .entry import Entry, Text, to_bytes
@@ -74,6 +74,12 @@ class Range:
         stem = encoded.rstrip(b"\xff")
         return cls(encoded or b"\0", stem[:-1] + bytes([stem[-1] + 1]) if stem else b"\0")
 
+    @classmethod
+    def to_delete(cls, prefix: Text) -> "Range":
+        if not to_bytes(prefix):
+            raise InvalidArgument("the prefix is empty, which would delete all keys")
+        return cls.of_prefix(prefix)
+
     def message(self) -> dict[str, Any]:
         return {"key": encode(self.key)} | ({"range_end": encode(self.end)} if self.end else {})
 
@@ -127,28 +133,47 @@ class Gateway:
         return int(self.read(keys.message() | {"count_only": True, "revision": revision}).json().get("count", 0))
 
     def pages(
-        self, keys: Range, size: int = PAGE_SIZE, timeout: float | None = None, *, allows_stale: bool = False
+        self,
+        keys: Range,
+        size: int = PAGE_SIZE,
+        timeout: float | None = None,
+        *,
+        revision: int = 0,
+        allows_stale: bool = False,
     ) -> Iterator[Page]:
-        """Reads a range at one revision. There is at least one page, and ``timeout`` is the time for the first one."""
+        """Reads a range at one revision, by default the current one. There is at least one page; ``timeout`` is for the first one."""
         first: Page | None = None
         while True:
-            body = keys.message() | {"limit": size} | ({"revision": first.revision} if first else {})
+            body = keys.message() | {"limit": size} | ({"revision": revision} if revision else {})
             answer = self.read(body, None if first else timeout, allows_stale=allows_stale)
             fields = answer.json()
+            revision = revision or revision_of(fields)
             page = Page(
                 [entry_of(one) for one in fields.get("kvs", ())],
-                first.revision if first else revision_of(fields),
+                revision,
                 history_of(answer.headers, fields),
                 int(fields.get("count", 0)),
                 Origin.of_answer(answer),
             )
             first = first or page
             if page.history != first.history:
-                raise MeridianError("the cluster was restored during the list; read it again", code="COMPACTED")
+                raise RevisionError("the cluster was restored during the list; read it again", code="COMPACTED")
             yield page
             if not fields.get("more") or not page.entries:
                 return
             keys = Range(page.entries[-1].key + b"\0", keys.end)
+
+    def history(self, key: Range, before: int) -> dict[str, Any]:
+        """A page of the versions of a key."""
+        self.session.ensure_open()
+        request = Request("POST", "/v1/keys/history", key.message() | {"before": before}, expects="revision")
+        try:
+            return self.session.request(request).json()
+        except MeridianError as error:
+            if error.code != "NO_SUCH_PATH":
+                raise
+            message = "agents and older members do not serve the history of keys: connect to a current member"
+            raise MeridianError(message, code="UPGRADE_NEEDED", status=error.status) from None
 
     def _send(self, request: Request, timeout: float | None) -> Answer:
         try:

@@ -31,6 +31,10 @@ def whole_seconds(ttl: float) -> int:
     return math.ceil(ttl)
 
 
+def id_of(lease: "Lease | int") -> int:
+    return lease.id if isinstance(lease, Lease) else lease
+
+
 class Closing:
     """Ends with `close`, with a ``with`` block, or with the client."""
 
@@ -55,7 +59,8 @@ class Closing:
 
     async def close_async(self) -> None:
         """The awaitable form of `close`."""
-        await in_thread(self.close)
+        # A cancellation must not leave a lease that is renewed for ever.
+        await asyncio.shield(in_thread(self.close))
 
     def __enter__(self) -> Self:
         return self

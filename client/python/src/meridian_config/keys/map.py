@@ -16,7 +16,7 @@ from ..callback import Callback
 from ..errors import MeridianError
 from ..pulse import Pulse, checked
 from ..status import State, Status
-from .entry import Batch, Entry, KeyEvent, Snapshot, differences
+from .entry import Batch, Entry, KeyEvent, ResetReason, Snapshot, differences
 
 if TYPE_CHECKING:
     from ..session import Session
@@ -59,7 +59,7 @@ class Subscription:
     def take(self, entries: dict[bytes, Entry], revision: int) -> Batch | None:
         if self._known is not None:
             known, self._known = self._known, None
-            return Batch(revision, differences(known, entries, revision), True, "overflow")
+            return Batch(revision, differences(known, entries, revision), True, ResetReason.OVERFLOW)
         if not self._batches:
             return None
         self._events -= _weight(self._batches[0])
@@ -116,7 +116,7 @@ class KeyMap:
         with self._lock:
             if initial:
                 content = differences(dict.fromkeys(self.entries), self.entries, self.revision)
-                subscription.add(Batch(self.revision, content, True, "initial"))
+                subscription.add(Batch(self.revision, content, True, ResetReason.INITIAL))
             self._subscriptions = (*self._subscriptions, subscription)
 
     def unsubscribe(self, subscription: Subscription) -> None:

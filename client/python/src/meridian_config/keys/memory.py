@@ -1,16 +1,19 @@
-"""Keys in memory for `FakeClient`: the requests of etcd's gateway that the client sends, without history."""
+"""Keys in memory for `FakeClient`: the requests about keys that the client sends. Nothing is compacted."""
 
 import base64
+import operator
 from collections.abc import Callable
 from typing import Any
 
-from ..errors import NotFound
+from ..errors import NotFound, RevisionError
 from .gateway import Range
 
 Message = dict[str, Any]
 
 # Leases of a test end only when they are closed.
 _TTL_SECONDS = 1_000_000
+_FIELDS = {"MOD": "mod_revision", "CREATE": "create_revision", "VERSION": "version", "LEASE": "lease"}
+_OPERATORS = {"EQUAL": operator.eq, "NOT_EQUAL": operator.ne, "LESS": operator.lt, "GREATER": operator.gt}
 
 
 class MemoryKeys:
@@ -23,41 +26,61 @@ class MemoryKeys:
         self._leases: set[str] = set()
 
     def answer(self, path: str, body: Message) -> Message:
-        """``path`` is below ``/v3/``."""
+        """``path`` is without the version of the API. All writes of a request have one revision."""
+        known = len(self.events)
+        try:
+            answer = self._run(path, body)
+        finally:
+            self.revision += len(self.events) > known
+        return answer | {"header": {"revision": self.revision}}
+
+    def _run(self, path: str, body: Message) -> Message:
         operations: dict[str, Callable[[Message], Message]] = {
             "kv/range": self._range,
             "kv/put": self._put,
-            "kv/deleterange": lambda body: self._delete(self._keys(body)),
+            "kv/deleterange": lambda body: self._delete(_keys(self._entries, body)),
             "kv/txn": self._transaction,
+            "keys/history": self._history,
             "lease/grant": self._grant,
             "lease/revoke": self._revoke,
             "lease/keepalive": lambda body: {"result": {"TTL": _TTL_SECONDS if body["ID"] in self._leases else 0}},
         }
-        return operations[path](body) | {"header": {"revision": self.revision}}
-
-    def _keys(self, body: Message) -> list[bytes]:
-        keys = Range(base64.b64decode(body["key"]), base64.b64decode(body.get("range_end", "")))
-        return sorted(key for key in self._entries if key in keys)
+        return operations[path](body)
 
     def _range(self, body: Message) -> Message:
-        """One page has all keys, so that they are of one revision."""
-        return {"kvs": [self._entries[key] for key in self._keys(body)]}
+        """One page has all keys."""
+        entries = self._entries_at(body["revision"]) if body.get("revision") else self._entries
+        return {"kvs": [entries[key] for key in _keys(entries, body)]}
+
+    def _entries_at(self, revision: int) -> dict[bytes, Message]:
+        if revision > self.revision:
+            raise RevisionError(f"revision {revision} does not exist yet", code="FUTURE_REVISION", status=400)
+        last = {key: event for key, event in self.events if event["kv"]["mod_revision"] <= revision}
+        return {key: event["kv"] for key, event in last.items() if "type" not in event}
+
+    def _history(self, body: Message) -> Message:
+        wanted = base64.b64decode(body["key"])
+        found = [(event["kv"], "type" in event) for key, event in reversed(self.events) if key == wanted]
+        return {
+            "versions": [
+                kv | {"revision": kv["mod_revision"], "deleted": is_deleted, "lease": f"{int(kv.get('lease', 0)):x}"}
+                for kv, is_deleted in found
+            ]
+        }
 
     def _put(self, body: Message) -> Message:
         if "lease" in body and body["lease"] not in self._leases:
             raise NotFound("the lease does not exist", code="LEASE_NOT_FOUND", status=404)
-        self.revision += 1
-        key = base64.b64decode(body["key"])
-        before = self._entries.get(key, {"create_revision": self.revision, "version": 0})
+        key, revision = base64.b64decode(body["key"]), self.revision + 1
+        before = self._entries.get(key, {"create_revision": revision, "version": 0})
         numbers = {"create_revision": before["create_revision"], "version": before["version"] + 1}
-        self._entries[key] = body | numbers | {"mod_revision": self.revision}
+        self._entries[key] = body | numbers | {"mod_revision": revision}
         self.events.append((key, {"kv": self._entries[key]}))
         return {}
 
     def _delete(self, keys: list[bytes]) -> Message:
-        self.revision += bool(keys)
         for key in keys:
-            deleted = {"key": self._entries.pop(key)["key"], "mod_revision": self.revision}
+            deleted = {"key": self._entries.pop(key)["key"], "mod_revision": self.revision + 1}
             self.events.append((key, {"type": "DELETE", "kv": deleted}))
         return {"deleted": len(keys)}
 
@@ -67,13 +90,16 @@ class MemoryKeys:
         return {"succeeded": has_succeeded, "responses": [self._operate(operation) for operation in operations]}
 
     def _holds(self, compare: Message) -> bool:
-        field = "lease" if compare["target"] == "LEASE" else "mod_revision"
-        return int(self._entries.get(base64.b64decode(compare["key"]), {}).get(field, 0)) == int(compare[field])
+        entry, holds = self._entries.get(base64.b64decode(compare["key"]), {}), _OPERATORS[compare["result"]]
+        if compare["target"] == "VALUE":
+            return bool(entry and holds(base64.b64decode(entry["value"]), base64.b64decode(compare["value"])))
+        field = _FIELDS[compare["target"]]
+        return bool(holds(int(entry.get(field, 0)), int(compare[field])))
 
     def _operate(self, operation: Message) -> Message:
         [(name, body)] = operation.items()
         kind = name.removeprefix("request_")
-        return {f"response_{kind}": self.answer(f"kv/{kind.replace('_', '')}", body)}
+        return {f"response_{kind}": self._run(f"kv/{kind.replace('_', '')}", body)}
 
     def _grant(self, body: Message) -> Message:
         self._leases.add(body["ID"])
@@ -82,3 +108,8 @@ class MemoryKeys:
     def _revoke(self, body: Message) -> Message:
         self._leases.discard(body["ID"])
         return self._delete([key for key, entry in self._entries.items() if entry.get("lease") == body["ID"]])
+
+
+def _keys(entries: dict[bytes, Message], body: Message) -> list[bytes]:
+    keys = Range(base64.b64decode(body["key"]), base64.b64decode(body.get("range_end", "")))
+    return sorted(key for key in entries if key in keys)
