@@ -1,7 +1,7 @@
 import js from '@eslint/js';
 
-const GLOBALS = `AbortController Buffer URL URLSearchParams clearImmediate clearInterval clearTimeout console fetch
-  performance process setImmediate setInterval setTimeout`.split(/\s+/);
+const GLOBALS = `AbortController AbortSignal Buffer URL URLSearchParams clearImmediate clearInterval clearTimeout
+  console fetch performance process setImmediate setInterval setTimeout`.split(/\s+/);
 
 export default [
   { ignores: ['types/'] },

@@ -10,7 +10,7 @@ import { inspect } from 'node:util';
 import { OpenFeature } from '@openfeature/server-sdk';
 import { z } from 'zod';
 
-import { Client, MeridianError, Secret } from '../src/index.js';
+import { Client, MeridianError, RevisionError, Secret } from '../src/index.js';
 import { CONTEXTS } from './native.mjs';
 
 /** @typedef {import('../src/index.js').Live<any>} AnyLive */
@@ -40,7 +40,7 @@ const log = (/** @type {string} */ level) => (/** @type {string} */ text) => wri
 const options = { logger: { debug: log('debug'), info: log('info'), warn: log('warning'), error: log('error') } };
 const client = new Client(options);
 /**
- * Live values, live maps, leases and registrations.
+ * Live values, live maps, watches, leases, locks and registrations.
  * @type {Map<string, any>}
  */
 const opened = new Map();
@@ -63,6 +63,19 @@ const live = (id) => /** @type {AnyLive} */ (opened.get(id));
 const shown = (value) => (value instanceof Secret ? value.text() : value);
 /** @param {import('../src/index.js').Entry} entry */
 const entryOf = (entry) => ({ key: entry.key, value: entry.text(), revision: entry.revision, version: entry.version });
+/** @param {import('../src/index.js').KeyEvent | import('../src/index.js').KeyChange} event */
+const eventOf = ({ type, key, entry, revision }) => ({ type, key, value: entry?.text() ?? null, revision });
+
+/** @param {any} fields */
+function conditionOf({ type, id, key, operator, value, expected }) {
+  if (type === 'held') return opened.get(id).held;
+  return { key, is: operator, [type === 'create_revision' ? 'createRevision' : type]: value ?? expected };
+}
+
+/** @param {any} fields */
+function operationOf({ type, key, value, lease, prefix }) {
+  return type === 'put' ? { put: key, value, lease: opened.get(lease) } : { [prefix ? 'deletePrefix' : type]: key };
+}
 
 /**
  * @param {string} id
@@ -186,8 +199,8 @@ const commands = {
   flush: () => client.flush(),
   all_flags: (order) => allFlags(order, order.contexts),
   native_flags: (order) => allFlags(order, CONTEXTS),
-  async kv_get({ key }) {
-    const entry = await client.kv.get(key);
+  async kv_get({ key, revision }) {
+    const entry = await client.kv.get(key, { revision });
     return { entry: entry ? entryOf(entry) : null };
   },
   kv_put: async ({ key, value, lease }) => ({
@@ -196,23 +209,56 @@ const commands = {
   kv_delete: async ({ key, prefix }) => ({
     deleted: await (prefix ? client.kv.deletePrefix(key) : client.kv.delete(key)),
   }),
-  async kv_list({ key, page }) {
+  async kv_list({ key, page, revision }) {
     const entries = [];
-    for await (const entry of client.kv.list(key, { pageSize: page })) entries.push(entryOf(entry));
+    for await (const entry of client.kv.list(key, { pageSize: page, revision })) entries.push(entryOf(entry));
     return { entries };
   },
   kv_swap: async ({ key, expected, value }) => ({
     swapped: (await client.kv.compareAndSwap(key, expected, value)).swapped,
   }),
+  kv_revision: async ({ key }) => ({ revision: await client.kv.currentRevision(key) }),
+  async kv_history({ key }) {
+    const history = await client.kv.history(key);
+    const versions = [];
+    for await (const { revision, entry, time, author = null } of history) {
+      versions.push({ revision, entry: entry ? entryOf(entry) : null, unix_ms: time?.getTime() ?? null, author });
+    }
+    return { versions, compacted: history.compactedRevision };
+  },
+  async kv_transaction({ when, then, otherwise }) {
+    const parts = { when: when.map(conditionOf), then: then.map(operationOf), otherwise: otherwise.map(operationOf) };
+    const result = await client.kv.transaction(parts);
+    return { ...result, entries: result.entries.map((entry) => (entry ? entryOf(entry) : null)) };
+  },
+  watch_after({ id, key, prefix, revision, sleep: seconds = 0 }) {
+    const ending = new AbortController();
+    opened.set(id, { close: () => ending.abort() });
+    const batches = client.kv[prefix ? 'watchPrefixAfter' : 'watchAfter'](key, revision, { signal: ending.signal });
+    const follow = async () => {
+      for await (const batch of batches) {
+        write({ event: 'keys', id, revision: batch.revision, reset: false, events: batch.events.map(eventOf) });
+        await sleep(seconds * 1_000);
+      }
+    };
+    follow().catch((error) => {
+      if (!ending.signal.aborted) write({ event: 'ended', id, code: error.code, typed: error instanceof RevisionError });
+    });
+  },
+  async lock({ id, key, ttl, timeout }) {
+    const signal = timeout ? AbortSignal.timeout(timeout * 1_000) : undefined;
+    const taking = timeout === 0 ? client.kv.tryLock(key) : client.kv.lock(key, { ttl, signal });
+    const lock = await taking.catch((error) => {
+      if (error !== signal?.reason) throw error;
+    });
+    if (!lock) return { token: null };
+    lock.signal.onabort = () => lock.signal.reason.code === 'LEASE_LOST' && write({ event: 'lock_lost', id });
+    opened.set(id, lock);
+    return { token: lock.token };
+  },
   async watch({ id, key, prefix, cache }) {
     const onChange = (/** @type {import('../src/index.js').KeyBatch} */ batch) => {
-      const events = batch.events.map(({ type, key, entry, revision }) => ({
-        type,
-        key,
-        value: entry?.text() ?? null,
-        revision,
-      }));
-      write({ event: 'keys', id, revision: batch.revision, reset: batch.reset, events });
+      write({ event: 'keys', id, revision: batch.revision, reset: batch.reset, events: batch.events.map(eventOf) });
     };
     const keys = await client.kv[prefix ? 'watchPrefix' : 'watch'](key, { onChange, cache });
     opened.set(id, keys);

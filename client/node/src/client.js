@@ -30,7 +30,7 @@ class Client {
     this.#session = session instanceof Session ? session : new Session(new Settings(options));
     if (this.#session !== session) closeAtExit(this.#session);
     /**
-     * Plain keys, their watches and leases.
+     * Plain keys with their versions, watches, transactions, leases and locks.
      * @readonly
      */
     this.kv = new Keys(this.#session);

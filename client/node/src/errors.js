@@ -59,6 +59,12 @@ class InvalidDocument extends MeridianError {
   }
 }
 
+/** The members do not have a revision. `code` is `COMPACTED`, `FUTURE_REVISION` or `RESTORED`. */
+class RevisionError extends MeridianError {
+  /** @override */
+  name = 'RevisionError';
+}
+
 /**
  * The names in a JSON pointer.
  * @param {string} pointer
@@ -91,7 +97,8 @@ function errorOfFields(status, fields, code) {
   const message = String(fields?.message ?? fields?.errorDetails ?? `status ${status}`).replace(/^meridian: /, '');
   const hint = fields?.hint ? `; ${fields.hint}` : '';
   const own = typeof fields?.code === 'string' ? fields.code : '';
-  return new MeridianError(message + hint, code || own || `HTTP_${status}`, status);
+  const kind = ['COMPACTED', 'FUTURE_REVISION'].includes(code || own) ? RevisionError : MeridianError;
+  return new kind(message + hint, code || own || `HTTP_${status}`, status);
 }
 
 /**
@@ -103,4 +110,13 @@ function asMeridianError(error) {
   return new MeridianError(`an unexpected answer: ${error?.name}`, 'INVALID_ANSWER');
 }
 
-module.exports = { InvalidDocument, MeridianError, asMeridianError, closed, errorOfFields, namesOf, unavailable };
+module.exports = {
+  InvalidDocument,
+  MeridianError,
+  RevisionError,
+  asMeridianError,
+  closed,
+  errorOfFields,
+  namesOf,
+  unavailable,
+};

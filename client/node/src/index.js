@@ -11,13 +11,16 @@
 
 const { Client } = require('./client.js');
 const { Configuration, Document } = require('./configuration.js');
-const { InvalidDocument, MeridianError } = require('./errors.js');
+const { InvalidDocument, MeridianError, RevisionError } = require('./errors.js');
 const { MeridianProvider } = require('./flags/provider.js');
 const { Entry } = require('./keys/entry.js');
+const { KeyHistory } = require('./keys/history.js');
 const { Keys } = require('./keys/keys.js');
 const { Lease } = require('./keys/lease.js');
 const { KeysSnapshot, LiveKeys } = require('./keys/live-keys.js');
+const { Lock } = require('./keys/lock.js');
 const { Registration } = require('./keys/registration.js');
+const { ResetReason } = require('./keys/subscription.js');
 const { Live } = require('./live/live.js');
 const { Secret } = require('./secret.js');
 const { FakeClient } = require('./testing/fake-client.js');
@@ -30,6 +33,13 @@ const { FakeClient } = require('./testing/fake-client.js');
 /** @typedef {import('./keys/subscription.js').KeyBatch} KeyBatch */
 /** @typedef {import('./keys/subscription.js').KeyEvent} KeyEvent */
 /** @typedef {import('./keys/live-keys.js').KeysStatus} KeysStatus */
+/** @typedef {import('./keys/changes.js').KeyChange} KeyChange */
+/** @typedef {import('./keys/changes.js').KeyChanges} KeyChanges */
+/** @typedef {import('./keys/history.js').KeyVersion} KeyVersion */
+/** @typedef {import('./keys/transaction.js').Condition} Condition */
+/** @typedef {import('./keys/transaction.js').Operation} Operation */
+/** @typedef {import('./keys/transaction.js').Transaction} Transaction */
+/** @typedef {import('./keys/transaction.js').TransactionResult} TransactionResult */
 /**
  * @template T
  * @typedef {import('./flags/answer.js').FlagDetails<T>} FlagDetails
@@ -43,13 +53,17 @@ module.exports = {
   Entry,
   FakeClient,
   InvalidDocument,
+  KeyHistory,
   Keys,
   KeysSnapshot,
   Lease,
   Live,
   LiveKeys,
+  Lock,
   MeridianError,
   MeridianProvider,
   Registration,
+  ResetReason,
+  RevisionError,
   Secret,
 };

@@ -8,7 +8,7 @@ export class Client {
      */
     constructor(options?: import("./settings.js").ClientOptions, session?: Session);
     /**
-     * Plain keys, their watches and leases.
+     * Plain keys with their versions, watches, transactions, leases and locks.
      * @readonly
      */
     readonly kv: Keys;

@@ -32,6 +32,9 @@ export class MeridianError extends Error {
     /** Whether no member answered in time, or all were busy. */
     get isUnavailable(): boolean;
 }
+/** The members do not have a revision. `code` is `COMPACTED`, `FUTURE_REVISION` or `RESTORED`. */
+export class RevisionError extends MeridianError {
+}
 /**
  * Converts what was thrown while an answer was read. Other errors, such as those of `JSON.parse`, can contain values.
  * @param {any} error

@@ -87,4 +87,16 @@ function rangeOf(prefix) {
   return { key: (bytes.length > 0 ? bytes : zero).toString('base64'), range_end: end.toString('base64') };
 }
 
-module.exports = { Entry, encodeKey, encodeValue, rangeOf };
+/** @param {Bytes} prefix */
+function rangeToDelete(prefix) {
+  if (prefix?.length === 0) throw new TypeError('the prefix is empty, so all keys would be deleted');
+  return rangeOf(prefix);
+}
+
+/** @param {{ kvs?: Record<string, string>[] } | undefined} range the answer to a read of one key */
+function entryOf(range) {
+  const [fields] = range?.kvs ?? [];
+  return fields && new Entry(fields);
+}
+
+module.exports = { Entry, bytesOf, encodeKey, encodeValue, entryOf, rangeOf, rangeToDelete };

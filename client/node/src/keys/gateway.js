@@ -66,17 +66,16 @@ async function write(sender, method, body, options) {
 }
 
 /**
- * Reads a range in pages, all at the revision of the first one.
+ * Reads a range in pages, all at its revision, or else at that of the first one.
  * @param {Sender} sender
- * @param {import('./entry.js').Range} range
+ * @param {import('./entry.js').Range & { revision?: number }} range
  * @param {Options} [options]
  * @returns {AsyncGenerator<{
  *   kvs: Record<string, string>[], revision: number, count: number, clusterId?: string, isCutOff: boolean
  * }>}
  */
 async function* pages(sender, range, limit = PAGE_SIZE, options = {}) {
-  let { key } = range;
-  let revision = 0;
+  let { key, revision = 0 } = range;
   for (let hasMore = true; hasMore;) {
     const { json, headers } = await call(
       sender,

@@ -1,12 +1,17 @@
-/** Plain keys: reads, writes, live maps and leases. */
+/** Plain keys: reads, writes, versions, watches, transactions, leases and locks. */
 'use strict';
 
+const { MeridianError } = require('../errors.js');
 const { checkOptions, checkWhole } = require('../options.js');
-const { Entry, encodeKey, encodeValue, rangeOf } = require('./entry.js');
+const { ChangeQueue } = require('./changes.js');
+const { Entry, encodeKey, encodeValue, entryOf, rangeOf, rangeToDelete } = require('./entry.js');
 const { call, pages, write } = require('./gateway.js');
+const { KeyHistory, readHistory } = require('./history.js');
 const { Lease } = require('./lease.js');
 const { LiveKeys } = require('./live-keys.js');
+const { Lock } = require('./lock.js');
 const { Registrar } = require('./registrar.js');
+const { putOf, requestOf, resultOf } = require('./transaction.js');
 const { Watch } = require('./watch.js');
 
 /** @typedef {import('./entry.js').Bytes} Bytes */
@@ -25,6 +30,7 @@ const { Watch } = require('./watch.js');
  */
 
 const KEYS_MAX = 100_000;
+const LOCK_TTL = 10;
 
 /** The keys of a tenant. Each write is applied once, even if it has to be repeated at another member. */
 class Keys {
@@ -41,25 +47,47 @@ class Keys {
   }
 
   /**
+   * Reads a key, now or at a revision. Fails with a `RevisionError` if the members do not have that.
    * @param {Bytes} key
+   * @param {{ revision?: number }} [options]
    * @returns {Promise<Entry | undefined>}
    */
-  async get(key) {
-    return entryOf((await call(this.#session, 'kv/range', { key: encodeKey(key) })).json);
+  async get(key, options = {}) {
+    checkOptions('get', options, ['revision']);
+    return entryOf((await call(this.#session, 'kv/range', { key: encodeKey(key), ...revisionOf(options) })).json);
   }
 
   /**
    * The keys with a prefix in their order, for `for await`. All pages are read at one revision.
    * @param {Bytes} prefix
-   * @param {{ pageSize?: number }} [options] default 1,000
+   * @param {{ pageSize?: number, revision?: number }} [options] default 1,000, and the current revision
    * @returns {AsyncGenerator<Entry, void, void>}
    */
   async *list(prefix, options = {}) {
-    checkOptions('list', options, ['pageSize']);
+    checkOptions('list', options, ['pageSize', 'revision']);
     if (options.pageSize !== undefined) checkWhole('pageSize', options.pageSize);
-    for await (const { kvs } of pages(this.#session, rangeOf(prefix), options.pageSize)) {
+    const range = { ...rangeOf(prefix), ...revisionOf(options) };
+    for await (const { kvs } of pages(this.#session, range, options.pageSize)) {
       for (const fields of kvs) yield new Entry(fields);
     }
+  }
+
+  /**
+   * The revision of the tenant, at which you can read and after which you can watch.
+   * @param {Bytes} prefix any key or prefix that the program may read
+   */
+  async currentRevision(prefix) {
+    const { json } = await call(this.#session, 'kv/range', { key: rangeOf(prefix).key });
+    return Number(json.header?.revision ?? 0);
+  }
+
+  /**
+   * The versions and deletions of a key that were not compacted, the newest first.
+   * @param {Bytes} key
+   */
+  async history(key) {
+    const encoded = encodeKey(key);
+    return new KeyHistory(this.#session, encoded, await readHistory(this.#session, encoded));
   }
 
   /**
@@ -69,7 +97,7 @@ class Keys {
    * @param {PutOptions} [options]
    */
   async put(key, value, options = {}) {
-    return (await write(this.#session, 'kv/put', putOf('put', key, value, options))).revision;
+    return (await write(this.#session, 'kv/put', putOf(key, value, leaseOf('put', options)))).revision;
   }
 
   /**
@@ -83,16 +111,28 @@ class Keys {
    */
   async compareAndSwap(key, expectedRevision, value, options = {}) {
     checkWhole('the expected revision', expectedRevision, 0);
-    const put = putOf('compareAndSwap', key, value, options);
-    const read = { request_range: { key: put.key } };
-    const { revision, json } = await write(this.#session, 'kv/txn', {
-      compare: [{ key: put.key, target: 'MOD', result: 'EQUAL', mod_revision: expectedRevision }],
-      success: [{ request_put: put }, read],
-      failure: [read],
+    const request = requestOf({
+      when: [{ key, revision: expectedRevision }],
+      then: [{ put: key, value, lease: leaseOf('compareAndSwap', options) }, { get: key }],
+      otherwise: [{ get: key }],
     });
-    if (json) return { swapped: Boolean(json.succeeded), entry: entryOf(json.responses?.at(-1)?.response_range) };
-    const entry = entryOf((await call(this.#session, 'kv/range', { key: put.key, revision })).json);
-    return { swapped: entry?.revision === revision && encodeValue(entry.value) === put.value, entry };
+    const { revision, json } = await write(this.#session, 'kv/txn', request);
+    if (json) return { swapped: Boolean(json.succeeded), entry: resultOf(json).entries[0] };
+
+    const entry = await this.get(key, { revision });
+    return { swapped: entry?.revision === revision && encodeValue(entry.value) === encodeValue(value), entry };
+  }
+
+  /**
+   * Runs the operations `then` if all conditions hold, and `otherwise` if not, atomically and in one revision. If it
+   * had to be repeated and the members have not kept its first answer, the error has the code `ALREADY_APPLIED`.
+   * @param {import('./transaction.js').Transaction} transaction
+   */
+  async transaction(transaction) {
+    const { revision, json } = await write(this.#session, 'kv/txn', requestOf(transaction));
+    if (json) return resultOf(json);
+    const message = `the transaction was applied at revision ${revision}, but its answer is lost: read the keys`;
+    throw new MeridianError(message, 'ALREADY_APPLIED', 409);
   }
 
   /**
@@ -108,8 +148,7 @@ class Keys {
    * @param {Bytes} prefix
    */
   async deletePrefix(prefix) {
-    if (prefix?.length === 0) throw new TypeError('the prefix is empty, so all keys would be deleted');
-    return this.#delete(rangeOf(prefix));
+    return this.#delete(rangeToDelete(prefix));
   }
 
   /**
@@ -128,6 +167,50 @@ class Keys {
    */
   async watchPrefix(prefix, options = {}) {
     return this.#watch(rangeOf(prefix), options);
+  }
+
+  /**
+   * The changes of a key after a revision, for `for await`. No change is lost or repeated, and outages only delay them.
+   * The loop ends with the client. It throws a `RevisionError` if changes are not available any more, the member's
+   * error if that refuses the watch, and the reason of the signal.
+   * @param {Bytes} key
+   * @param {number} revision that of the last processed batch, or of a read
+   * @param {{ signal?: AbortSignal }} [options]
+   */
+  watchAfter(key, revision, options = {}) {
+    return this.#watchAfter({ key: encodeKey(key) }, revision, options);
+  }
+
+  /**
+   * The same as `watchAfter` for all keys with a prefix.
+   * @param {Bytes} prefix
+   * @param {number} revision
+   * @param {{ signal?: AbortSignal }} [options]
+   */
+  watchPrefixAfter(prefix, revision, options = {}) {
+    return this.#watchAfter(rangeOf(prefix), revision, options);
+  }
+
+  /**
+   * Waits for a lock, in the order of arrival. It is not reentrant. The signal only ends the wait, with its reason.
+   * @param {Bytes} name
+   * @param {{ ttl?: number, signal?: AbortSignal }} [options] `ttl`: the seconds that it outlasts a crash; default 10
+   */
+  async lock(name, options = {}) {
+    checkOptions('lock', options, ['ttl', 'signal']);
+    const { ttl = LOCK_TTL, signal } = options;
+    return /** @type {Lock} */ (await Lock.acquire(this, name, { ttl, signal, waits: true }));
+  }
+
+  /**
+   * Takes a lock if nobody holds it or waits for it.
+   * @param {Bytes} name
+   * @param {{ ttl?: number }} [options]
+   * @returns {Promise<Lock | undefined>}
+   */
+  async tryLock(name, options = {}) {
+    checkOptions('tryLock', options, ['ttl']);
+    return Lock.acquire(this, name, { ttl: options.ttl ?? LOCK_TTL, waits: false });
   }
 
   /**
@@ -174,25 +257,34 @@ class Keys {
     await watch.open();
     return new LiveKeys(watch, onChange);
   }
+
+  /**
+   * @param {Range} range
+   * @param {number} revision
+   * @param {{ signal?: AbortSignal }} options
+   */
+  #watchAfter(range, revision, options) {
+    checkOptions('watchAfter', options, ['signal']);
+    checkWhole('the revision', revision, 0);
+    return new ChangeQueue(this.#session, range, revision).batches(options.signal);
+  }
 }
 
 /**
  * @param {string} method
- * @param {Bytes} key
- * @param {Bytes} value
  * @param {PutOptions} options
  */
-function putOf(method, key, value, options) {
+function leaseOf(method, options) {
   if (options instanceof Lease) throw new TypeError(`${method} expects the lease as an option: { lease }`);
   checkOptions(method, options, ['lease']);
-  const lease = typeof options.lease === 'object' ? options.lease.id : options.lease;
-  return { key: encodeKey(key), value: encodeValue(value), lease };
+  return options.lease;
 }
 
-/** @param {{ kvs?: Record<string, string>[] } | undefined} range */
-function entryOf(range) {
-  const [fields] = range?.kvs ?? [];
-  return fields && new Entry(fields);
+/** @param {{ revision?: number }} options */
+function revisionOf({ revision }) {
+  if (revision === undefined) return {};
+  checkWhole('revision', revision);
+  return { revision };
 }
 
 module.exports = { Keys };

@@ -22,7 +22,7 @@ const { runCallback } = require('../callbacks.js');
  * @property {number} revision the batch has all changes up to this one
  * @property {readonly KeyEvent[]} events
  * @property {boolean} reset the events are only the differences from the last batch; changes between them are missing
- * @property {'start' | 'compaction' | 'restore' | 'overflow' | 'cache'} [reason] why the batch has `reset`
+ * @property {'start' | 'compaction' | 'restore' | 'overflow' | 'cache'} [reason] of a reset: a `ResetReason`
  */
 
 /**
@@ -31,6 +31,15 @@ const { runCallback } = require('../callbacks.js');
  */
 
 /** @typedef {{ revision: number, changes: Change[], reason?: KeyBatch['reason'] }} Changes */
+
+/** The reasons of a reset, by the names that all SDKs use. */
+const ResetReason = Object.freeze({
+  INITIAL: 'start',
+  CACHE: 'cache',
+  COMPACTED: 'compaction',
+  RESTORED: 'restore',
+  OVERFLOW: 'overflow',
+});
 
 const WAITING_EVENTS_MAX = 10_000;
 
@@ -130,4 +139,4 @@ function eventOf({ entry, previous, revision }) {
   return { type: 'delete', key: deleted.key, revision, entry, previous: deleted };
 }
 
-module.exports = { Subscription };
+module.exports = { ResetReason, Subscription };

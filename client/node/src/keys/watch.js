@@ -7,14 +7,14 @@
 'use strict';
 
 const { ALLOW_STALE, olderCopy } = require('../connection/stale.js');
-const { jsonOf } = require('../connection/answer.js');
 const { Pulse } = require('../connection/pulse.js');
 const { StreamLoop } = require('../connection/stream-loop.js');
 const { MeridianError, closed, unavailable } = require('../errors.js');
 const { within } = require('../time.js');
 const { CachedKeys } = require('./cached.js');
 const { Entry } = require('./entry.js');
-const { call, errorOfCancellation, errorOfLine, pages } = require('./gateway.js');
+const { pages } = require('./gateway.js');
+const { KeyStream } = require('./key-stream.js');
 
 /** @typedef {import('./subscription.js').Change} Change */
 /** @typedef {'compaction' | 'restore' | 'overflow' | 'cache'} Gap */
@@ -22,10 +22,7 @@ const { call, errorOfCancellation, errorOfLine, pages } = require('./gateway.js'
 const FIRST_STREAM_MS = 2_000;
 // How long a start waits for members if it has an alternative.
 const PATIENCE_MS = 2_000;
-// Progress notifications keep the revision ahead of compactions. Without heartbeats, they are the signs of life, too.
 const PROGRESS_MS = 30_000;
-const FREQUENT_PROGRESS_MS = 1_000;
-const SILENCE_MS = 3_500;
 const GAPS = {
   compaction: 'the missed changes were compacted',
   restore: 'the cluster was restored',
@@ -56,15 +53,9 @@ class Watch {
   #range;
   #keysMax;
   #loop;
-  /**
-   * The cluster whose revisions the map has.
-   * @type {{ epoch: number, id: string | undefined }}
-   */
-  #cluster = { epoch: 0, id: undefined };
+  #stream;
   /** @type {Gap | undefined} */
   #gap;
-  /** Whether a member had a lower revision than the map: it is behind, or the cluster was restored. */
-  #isAhead = false;
   /** @type {(() => void) | undefined} */
   #onFirstResult;
 
@@ -80,7 +71,16 @@ class Watch {
     this.#range = range;
     this.#keysMax = keysMax;
     this.logger = session.logger;
-    this.name = `${range.range_end ? 'prefix' : 'key'} '${Buffer.from(range.key, 'base64')}'`;
+    this.#stream = new KeyStream(session, range, PROGRESS_MS, {
+      revision: () => this.revision,
+      connected: () => {
+        this.#loop.working();
+        this.#setTrouble(undefined);
+      },
+      changed: (revision, events) => this.#apply(revision, events),
+      interrupted: ({ code }) => (this.#gap = code === 'COMPACTED' ? 'compaction' : 'restore'),
+    });
+    this.name = this.#stream.name;
     this.#loop = new StreamLoop(session.members.size, {
       follow: (signal, failures) => this.#follow(signal, failures),
       lost: (error) => this.#setTrouble(error),
@@ -157,7 +157,7 @@ class Watch {
     this.entries = entries;
     this.revision = revision;
     this.version += 1;
-    this.#cluster = cluster ?? this.#cluster;
+    this.#stream.cluster = cluster;
     this.cache?.keep(0);
     return changes;
   }
@@ -175,24 +175,7 @@ class Watch {
    */
   async #follow(signal, failures) {
     await this.#closeGap(signal);
-    const { members } = this.#session;
-    const isFrequent = members.lacksHeartbeats;
-    return members.stream({
-      path: '/v3/watch',
-      body: { create_request: { ...this.#range, start_revision: this.revision + 1, progress_notify: true } },
-      headers: {
-        'Grpc-Metadata-Hasleader': 'true',
-        'Meridian-Progress-Interval-Ms': String(isFrequent ? FREQUENT_PROGRESS_MS : PROGRESS_MS),
-      },
-      signal,
-      failures,
-      pulse: this.pulse,
-      silenceMs: SILENCE_MS,
-      onOpen: (hasHeartbeats) => {
-        if (!hasHeartbeats && !isFrequent) throw unavailable('the member sends no heartbeats');
-      },
-      onLine: (line) => line.trim() && this.#receive(jsonOf(line)),
-    });
+    return this.#stream.follow(signal, failures, this.pulse);
   }
 
   /**
@@ -200,13 +183,6 @@ class Watch {
    * @param {AbortSignal} signal
    */
   async #closeGap(signal) {
-    if (this.#isAhead && !this.#gap) {
-      // A linearizable read has at least every revision that a client has seen of the same history.
-      const { json, headers } = await call(this.#session, 'kv/range', { ...this.#range, count_only: true }, { signal });
-      const isCurrent = (headers['meridian-source'] ?? 'member') === 'member';
-      if (isCurrent && Number(json.header?.revision ?? 0) < this.revision) this.#gap = 'restore';
-    }
-    this.#isAhead = false;
     const reason = this.#gap;
     if (!reason) return;
     const changes = await this.#list(signal);
@@ -215,43 +191,18 @@ class Watch {
     this.#publish({ revision: this.revision, changes, reason });
   }
 
-  /** @param {any} line */
-  #receive(line) {
-    if (line?.error) throw errorOfLine(line.error);
-    if (!line?.result) throw unavailable('a line of the watch is not from Meridian');
-    const { header = {}, created, canceled, compact_revision: compacted = 0, events = [] } = line.result;
-    const revision = Number(header.revision ?? 0);
-    if (Number(compacted) > 0) this.#gap = 'compaction';
-    else if (canceled) throw errorOfCancellation(line.result.cancel_reason);
-    else if (created && this.#isOtherCluster(header.cluster_id)) this.#gap = 'restore';
-    if (this.#gap) throw unavailable(GAPS[this.#gap]);
-    if (created) {
-      this.#isAhead = revision < this.revision;
-      if (this.#isAhead) throw unavailable('the member is behind');
-      this.#loop.working();
-      this.#setTrouble(undefined);
-    } else if (events.length > 0) {
-      this.#apply(events);
-    } else {
-      this.revision = Math.max(this.revision, revision);
-    }
-  }
-
-  /** @param {string | undefined} id */
-  #isOtherCluster(id) {
-    const known = this.#cluster;
-    return this.#session.members.cluster.epoch !== known.epoch || Boolean(id && known.id && id !== known.id);
-  }
-
-  /** @param {{ type?: string, kv: Record<string, string> }[]} events those of whole revisions */
-  #apply(events) {
+  /**
+   * @param {number} reached
+   * @param {import('./key-stream.js').WireEvent[]} events
+   */
+  #apply(reached, events) {
     /** @type {Change[]} */
     const changes = [];
     for (const { type, kv } of events) {
       const [id = '', revision] = [kv.key, Number(kv.mod_revision)];
       const entry = type === 'DELETE' ? undefined : new Entry(kv);
       const previous = this.entries.get(id);
-      if (revision <= this.revision || !(entry || previous)) continue;
+      if (!(entry || previous)) continue;
       changes.push({ id, entry, previous, revision });
       this.#set(id, entry);
     }
@@ -262,12 +213,11 @@ class Watch {
       this.#gap = 'overflow';
       this.#checkSize(size);
     }
-    const last = changes.at(-1);
-    if (!last) return;
-    this.revision = last.revision;
+    this.revision = reached;
+    if (changes.length === 0) return;
     this.version += 1;
     this.cache?.keep();
-    this.#publish({ revision: last.revision, changes });
+    this.#publish({ revision: reached, changes });
   }
 
   /**

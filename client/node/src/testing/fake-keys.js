@@ -1,11 +1,16 @@
 /** Keys and leases in memory, which answer the requests that `Keys` sends to etcd's gateway. */
 'use strict';
 
-const { MeridianError } = require('../errors.js');
+const { MeridianError, RevisionError } = require('../errors.js');
 
 /** @typedef {import('../keys/entry.js').Range} Range */
 /** @typedef {{ key: string, value?: string, mod_revision: number, [field: string]: unknown }} Stored */
 /** @typedef {{ type?: string, kv: Stored }} Event */
+
+/** @type {Record<string, string>} */
+const FIELDS = { MOD: 'mod_revision', CREATE: 'create_revision', VERSION: 'version', LEASE: 'lease' };
+/** @type {Record<string, number[]>} */
+const SIGNS = { EQUAL: [0], NOT_EQUAL: [-1, 1], LESS: [-1], GREATER: [1] };
 
 class FakeKeys {
   #revision = 1;
@@ -22,17 +27,35 @@ class FakeKeys {
   #watches = new Set();
 
   /**
+   * All writes of a request have one revision.
    * @param {string} method such as `kv/range`
    * @param {any} body
    * @returns {object}
    */
   answer(method, body) {
+    const known = this.#history.length;
+    const answer = this.#run(method, body);
+
+    const events = this.#history.slice(known);
+    if (events.length > 0) this.#revision += 1;
+    const header = { revision: this.#revision };
+    for (const watch of this.#watches) watch(events);
+    return { ...answer, header };
+  }
+
+  /**
+   * @param {string} method
+   * @param {any} body
+   * @returns {object}
+   */
+  #run(method, body) {
     /** @type {Record<string, () => object | void>} */
     const methods = {
       'kv/range': () => this.#range(body),
       'kv/put': () => this.#put(body),
       'kv/deleterange': () => ({ deleted: this.#delete(({ key }) => contains(body, key)) }),
       'kv/txn': () => this.#transaction(body),
+      'keys/history': () => this.#versions(body.key),
       'lease/grant': () => void this.#leases.add(body.ID),
       'lease/keepalive': () => ({ result: { TTL: Number(this.#leases.has(body.ID)) } }),
       'lease/revoke': () => {
@@ -40,7 +63,7 @@ class FakeKeys {
         this.#delete(({ lease }) => lease === body.ID);
       },
     };
-    return { ...methods[method]?.(), header: { revision: this.#revision } };
+    return { ...methods[method]?.() };
   }
 
   /**
@@ -65,22 +88,40 @@ class FakeKeys {
    * @returns {object}
    */
   #transaction({ compare = [], success = [], failure = [] }) {
-    const succeeded = compare.every(({ key, target, lease, mod_revision: revision }) => {
-      const stored = this.#stored.get(key);
-      return target === 'LEASE' ? (stored?.lease ?? '0') === lease : (stored?.mod_revision ?? 0) === revision;
-    });
+    const succeeded = compare.every((condition) => this.#holds(condition));
     const responses = (succeeded ? success : failure).map((operation) => {
       const [[name, body] = ['', undefined]] = Object.entries(operation);
       const kind = name.replace('request_', '');
-      return { [`response_${kind}`]: this.answer(`kv/${kind.replace('_', '')}`, body) };
+      return { [`response_${kind}`]: this.#run(`kv/${kind.replace('_', '')}`, body) };
     });
     return { succeeded, responses };
+  }
+
+  /** @param {any} condition */
+  #holds(condition) {
+    const stored = this.#stored.get(condition.key);
+    const signs = SIGNS[condition.result ?? 'EQUAL'] ?? [];
+    const field = FIELDS[condition.target];
+    if (!field) return stored !== undefined && signs.includes(compare(stored.value ?? '', condition.value));
+    return signs.includes(Math.sign(Number(BigInt(String(stored?.[field] ?? 0)) - BigInt(condition[field]))));
+  }
+
+  /** @param {string} key */
+  #versions(key) {
+    const versions = this.#history
+      .filter(({ kv }) => kv.key === key)
+      .map(({ type, kv }) => {
+        const lease = kv.lease && BigInt(String(kv.lease)).toString(16);
+        return { ...kv, revision: kv.mod_revision, deleted: type === 'DELETE', lease };
+      });
+    return { versions: versions.reverse() };
   }
 
   /** @param {Range & { limit?: number, revision?: number }} request */
   #range({ limit = Infinity, revision, ...range }) {
     let stored = this.#stored;
     if (revision) {
+      if (revision > this.#revision) throw new RevisionError('the revision does not exist yet', 'FUTURE_REVISION');
       stored = new Map();
       for (const event of this.#history) if (event.kv.mod_revision <= revision) apply(stored, event);
     }
@@ -108,13 +149,10 @@ class FakeKeys {
 
   /** @param {Event[]} events */
   #commit(events) {
-    if (events.length === 0) return;
-    this.#revision += 1;
     for (const event of events) {
       this.#history.push(event);
       apply(this.#stored, event);
     }
-    for (const watch of this.#watches) watch(events);
   }
 }
 

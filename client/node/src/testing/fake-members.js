@@ -39,7 +39,7 @@ class FakeMembers extends Members {
     if (this.failure) throw this.failure;
     const [, version, kind, ...names] = (path.split('?')[0] ?? '').split('/').map(decodeURIComponent);
     let text = '{}';
-    if (version === 'v3') text = JSON.stringify(this.keys.answer(`${kind}/${names[0]}`, body));
+    if (version === 'v3' || kind === 'keys') text = JSON.stringify(this.keys.answer(`${kind}/${names[0]}`, body));
     else if (kind === 'config') text = find(names.join('/'), this.documents);
     else if (kind === 'secrets') text = JSON.stringify(find(/** @type {any} */ (body).name, this.secrets));
     return { status: 200, headers: { 'meridian-revision': String(this.revision) }, text, sentAt: performance.now() };

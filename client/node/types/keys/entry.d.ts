@@ -38,13 +38,24 @@ export class Entry {
     json(): any;
     #private;
 }
+/**
+ * @param {Bytes} given
+ * @param {string} what
+ */
+export function bytesOf(given: Bytes, what: string): Buffer<ArrayBufferLike>;
 /** @param {Bytes} key */
 export function encodeKey(key: Bytes): string;
 /** @param {Bytes} value */
 export function encodeValue(value: Bytes): string;
+/** @param {{ kvs?: Record<string, string>[] } | undefined} range the answer to a read of one key */
+export function entryOf(range: {
+    kvs?: Record<string, string>[];
+} | undefined): Entry | undefined;
 /**
  * The keys that begin with a prefix; all for an empty one.
  * @param {Bytes} prefix
  * @returns {Range}
  */
 export function rangeOf(prefix: Bytes): Range;
+/** @param {Bytes} prefix */
+export function rangeToDelete(prefix: Bytes): Range;

@@ -27,15 +27,17 @@ export function errorOfLine(fields: {
     message?: string;
 }): MeridianError;
 /**
- * Reads a range in pages, all at the revision of the first one.
+ * Reads a range in pages, all at its revision, or else at that of the first one.
  * @param {Sender} sender
- * @param {import('./entry.js').Range} range
+ * @param {import('./entry.js').Range & { revision?: number }} range
  * @param {Options} [options]
  * @returns {AsyncGenerator<{
  *   kvs: Record<string, string>[], revision: number, count: number, clusterId?: string, isCutOff: boolean
  * }>}
  */
-export function pages(sender: Sender, range: import("./entry.js").Range, limit?: number, options?: Options): AsyncGenerator<{
+export function pages(sender: Sender, range: import("./entry.js").Range & {
+    revision?: number;
+}, limit?: number, options?: Options): AsyncGenerator<{
     kvs: Record<string, string>[];
     revision: number;
     count: number;

@@ -28,19 +28,34 @@ export class Keys {
      */
     constructor(session: import("../session.js").Session);
     /**
+     * Reads a key, now or at a revision. Fails with a `RevisionError` if the members do not have that.
      * @param {Bytes} key
+     * @param {{ revision?: number }} [options]
      * @returns {Promise<Entry | undefined>}
      */
-    get(key: Bytes): Promise<Entry | undefined>;
+    get(key: Bytes, options?: {
+        revision?: number;
+    }): Promise<Entry | undefined>;
     /**
      * The keys with a prefix in their order, for `for await`. All pages are read at one revision.
      * @param {Bytes} prefix
-     * @param {{ pageSize?: number }} [options] default 1,000
+     * @param {{ pageSize?: number, revision?: number }} [options] default 1,000, and the current revision
      * @returns {AsyncGenerator<Entry, void, void>}
      */
     list(prefix: Bytes, options?: {
         pageSize?: number;
+        revision?: number;
     }): AsyncGenerator<Entry, void, void>;
+    /**
+     * The revision of the tenant, at which you can read and after which you can watch.
+     * @param {Bytes} prefix any key or prefix that the program may read
+     */
+    currentRevision(prefix: Bytes): Promise<number>;
+    /**
+     * The versions and deletions of a key that were not compacted, the newest first.
+     * @param {Bytes} key
+     */
+    history(key: Bytes): Promise<KeyHistory>;
     /**
      * Returns the revision of the write.
      * @param {Bytes} key
@@ -61,6 +76,12 @@ export class Keys {
         swapped: boolean;
         entry: Entry | undefined;
     }>;
+    /**
+     * Runs the operations `then` if all conditions hold, and `otherwise` if not, atomically and in one revision. If it
+     * had to be repeated and the members have not kept its first answer, the error has the code `ALREADY_APPLIED`.
+     * @param {import('./transaction.js').Transaction} transaction
+     */
+    transaction(transaction: import("./transaction.js").Transaction): Promise<import("./transaction.js").TransactionResult>;
     /**
      * Returns the number of deleted keys: 1 or 0.
      * @param {Bytes} key
@@ -84,6 +105,44 @@ export class Keys {
      */
     watchPrefix(prefix: Bytes, options?: WatchOptions): Promise<LiveKeys>;
     /**
+     * The changes of a key after a revision, for `for await`. No change is lost or repeated, and outages only delay them.
+     * The loop ends with the client. It throws a `RevisionError` if changes are not available any more, the member's
+     * error if that refuses the watch, and the reason of the signal.
+     * @param {Bytes} key
+     * @param {number} revision that of the last processed batch, or of a read
+     * @param {{ signal?: AbortSignal }} [options]
+     */
+    watchAfter(key: Bytes, revision: number, options?: {
+        signal?: AbortSignal;
+    }): AsyncGenerator<import("./changes.js").KeyChanges, void, void>;
+    /**
+     * The same as `watchAfter` for all keys with a prefix.
+     * @param {Bytes} prefix
+     * @param {number} revision
+     * @param {{ signal?: AbortSignal }} [options]
+     */
+    watchPrefixAfter(prefix: Bytes, revision: number, options?: {
+        signal?: AbortSignal;
+    }): AsyncGenerator<import("./changes.js").KeyChanges, void, void>;
+    /**
+     * Waits for a lock, in the order of arrival. It is not reentrant. The signal only ends the wait, with its reason.
+     * @param {Bytes} name
+     * @param {{ ttl?: number, signal?: AbortSignal }} [options] `ttl`: the seconds that it outlasts a crash; default 10
+     */
+    lock(name: Bytes, options?: {
+        ttl?: number;
+        signal?: AbortSignal;
+    }): Promise<Lock>;
+    /**
+     * Takes a lock if nobody holds it or waits for it.
+     * @param {Bytes} name
+     * @param {{ ttl?: number }} [options]
+     * @returns {Promise<Lock | undefined>}
+     */
+    tryLock(name: Bytes, options?: {
+        ttl?: number;
+    }): Promise<Lock | undefined>;
+    /**
      * Takes a lease that renews itself until it is closed or lost.
      * @param {number} ttl how long it lasts without a renewal, in seconds
      */
@@ -100,4 +159,6 @@ export class Keys {
 }
 import { Lease } from "./lease.js";
 import { Entry } from "./entry.js";
+import { KeyHistory } from "./history.js";
 import { LiveKeys } from "./live-keys.js";
+import { Lock } from "./lock.js";

@@ -29,7 +29,7 @@ export type KeyBatch = {
      */
     reset: boolean;
     /**
-     * why the batch has `reset`
+     * of a reset: a `ResetReason`
      */
     reason?: "cache" | "start" | "compaction" | "restore" | "overflow" | undefined;
 };
@@ -47,6 +47,33 @@ export type Changes = {
     changes: Change[];
     reason?: KeyBatch["reason"];
 };
+/** @typedef {import('./entry.js').Entry} Entry */
+/**
+ * A change of a key. `previous` is the entry before it.
+ * @typedef {{ type: 'put', key: string, revision: number, entry: Entry, previous: Entry | undefined }
+ *   | { type: 'delete', key: string, revision: number, entry: undefined, previous: Entry }} KeyEvent
+ */
+/**
+ * Changes in their order. A revision is never divided.
+ * @typedef {object} KeyBatch
+ * @property {number} revision the batch has all changes up to this one
+ * @property {readonly KeyEvent[]} events
+ * @property {boolean} reset the events are only the differences from the last batch; changes between them are missing
+ * @property {'start' | 'compaction' | 'restore' | 'overflow' | 'cache'} [reason] of a reset: a `ResetReason`
+ */
+/**
+ * An event with the key in Base64, which identifies it even if it is no text.
+ * @typedef {{ id: string, entry: Entry | undefined, previous: Entry | undefined, revision: number }} Change
+ */
+/** @typedef {{ revision: number, changes: Change[], reason?: KeyBatch['reason'] }} Changes */
+/** The reasons of a reset, by the names that all SDKs use. */
+export const ResetReason: Readonly<{
+    INITIAL: "start";
+    CACHE: "cache";
+    COMPACTED: "compaction";
+    RESTORED: "restore";
+    OVERFLOW: "overflow";
+}>;
 export class Subscription {
     /**
      * @param {(batch: KeyBatch) => unknown} callback

@@ -9,11 +9,9 @@ export type Event = {
     type?: string;
     kv: Stored;
 };
-/** @typedef {import('../keys/entry.js').Range} Range */
-/** @typedef {{ key: string, value?: string, mod_revision: number, [field: string]: unknown }} Stored */
-/** @typedef {{ type?: string, kv: Stored }} Event */
 export class FakeKeys {
     /**
+     * All writes of a request have one revision.
      * @param {string} method such as `kv/range`
      * @param {any} body
      * @returns {object}

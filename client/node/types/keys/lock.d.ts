@@ -1,0 +1,43 @@
+export type Bytes = import("./entry.js").Bytes;
+export type LiveKeys = import("./live-keys.js").LiveKeys;
+/** @typedef {import('./entry.js').Bytes} Bytes */
+/** @typedef {import('./live-keys.js').LiveKeys} LiveKeys */
+/**
+ * A lock that this program holds until `close`. A program that was paused can act before it notices a loss. So guard
+ * writes with `held`, and give `token` to other systems.
+ */
+export class Lock {
+    /**
+     * Use `Keys.lock`. The result is undefined if the lock is taken, and the caller does not wait.
+     * @param {import('./keys.js').Keys} keys
+     * @param {Bytes} name
+     * @param {{ ttl: number, waits: boolean, signal?: AbortSignal }} options
+     */
+    static acquire(keys: import("./keys.js").Keys, name: Bytes, { ttl, waits, signal }: {
+        ttl: number;
+        waits: boolean;
+        signal?: AbortSignal;
+    }): Promise<Lock | undefined>;
+    /**
+     * Use `Keys.lock`.
+     * @param {Buffer} prefix
+     * @param {import('./lease.js').Lease} lease
+     */
+    constructor(prefix: Buffer, lease: import("./lease.js").Lease);
+    /** The fencing token: a revision that is higher than that of each earlier holder. */
+    get token(): number;
+    /**
+     * The condition for a transaction that must only succeed while this program holds the lock.
+     * @returns {import('./transaction.js').Condition}
+     */
+    get held(): import("./transaction.js").Condition;
+    /**
+     * Aborted when the program can no longer rely on the lock. The `code` of its reason is `LEASE_LOST` or `CLOSED`.
+     * @returns {AbortSignal}
+     */
+    get signal(): AbortSignal;
+    /** Releases the lock. If no member answers, it expires. */
+    close(): Promise<void>;
+    [Symbol.asyncDispose](): Promise<void>;
+    #private;
+}
