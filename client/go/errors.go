@@ -29,6 +29,23 @@ const (
 	CodeClosed = "CLOSED"
 )
 
+// Codes of [ErrRevisionUnavailable].
+const (
+	// CodeCompacted means that a compaction or a restore has removed the revision.
+	CodeCompacted = "COMPACTED"
+	// CodeFutureRevision means that the revision of a read does not exist yet.
+	CodeFutureRevision = "FUTURE_REVISION"
+	// CodeRestored means that the revision of a watch belongs to another history.
+	CodeRestored = "RESTORED"
+)
+
+var (
+	// ErrRevisionUnavailable means that the members do not have a revision. Test for it with [errors.Is]; [Error.Code] says why.
+	ErrRevisionUnavailable = errors.New("the revision is not available")
+	// ErrLocked is the error of [KV.TryLock] for a lock that is taken.
+	ErrLocked error = &Error{Code: "LOCKED", Message: "another program holds the lock"}
+)
+
 // Error is the error of a member, or of the client itself. Get it with [errors.As].
 type Error struct {
 	// Code is stable, unlike the message.
@@ -75,6 +92,11 @@ func (e *Error) Error() string {
 
 // Unwrap returns the error that caused this one.
 func (e *Error) Unwrap() error { return e.cause }
+
+// Is lets [errors.Is] find [ErrRevisionUnavailable].
+func (e *Error) Is(target error) bool {
+	return target == ErrRevisionUnavailable && (e.Code == CodeCompacted || e.Code == CodeFutureRevision || e.Code == CodeRestored)
+}
 
 // isLasting reports whether another member would answer the same.
 func (e *Error) isLasting() bool {

@@ -1,6 +1,7 @@
 package meridian
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -16,7 +17,7 @@ const pageSizeDefault = 500
 // KV reads and writes keys: those that etcd's clients and `meridian kv` use.
 //
 // A write is repeated at another member after a failure, and applied at most once. If the members no longer have the answer to its first
-// attempt, a deletion or a swap fails with the code ALREADY_APPLIED.
+// attempt, a deletion, a swap or a transaction fails with the code ALREADY_APPLIED.
 type KV struct{ client *Client }
 
 // KV returns the keys of the client's tenant.
@@ -78,7 +79,6 @@ type rangeRequest struct {
 	keyRange
 	Limit       int   `json:"limit,omitempty"`
 	Revision    int64 `json:"revision,omitempty,string"`
-	CountOnly   bool  `json:"count_only,omitempty"`
 	allowsStale bool
 }
 
@@ -96,19 +96,8 @@ func (r rangeResponse) first() *Entry {
 	return &entry
 }
 
-type txnResponse struct {
-	Succeeded bool `json:"succeeded"`
-	Responses []struct {
-		Range rangeResponse `json:"response_range"`
-	} `json:"responses"`
-}
-
-// entry returns what the last operation has read, or nil.
-func (r txnResponse) entry() *Entry {
-	if len(r.Responses) == 0 {
-		return nil
-	}
-	return r.Responses[len(r.Responses)-1].Range.first()
+type deleteResponse struct {
+	Deleted int64 `json:"deleted,string"`
 }
 
 type putRequest struct {
@@ -158,6 +147,30 @@ func (kv KV) Get(ctx context.Context, key string) (*Entry, error) {
 	return found.first(), err
 }
 
+// GetAt returns the entry that a key had at a revision. If the members do not have that, the error is [ErrRevisionUnavailable].
+func (kv KV) GetAt(ctx context.Context, key string, revision int64) (*Entry, error) {
+	if err := checkRevision(revision); err != nil {
+		return nil, err
+	}
+	found, err := kv.read(ctx, rangeRequest{keyRange: keyRange{Key: []byte(key)}, Revision: revision})
+	return found.first(), err
+}
+
+// checkRevision rejects zero, which members would take for the current revision.
+func checkRevision(revision int64) error {
+	if revision < 1 {
+		return invalidArgument("a revision to read is at least 1, not %d", revision)
+	}
+	return nil
+}
+
+// CurrentRevision returns the revision of the tenant, at which you can read and after which you can watch. The key or prefix only has to
+// be one that the program may read.
+func (kv KV) CurrentRevision(ctx context.Context, prefix string) (int64, error) {
+	found, err := kv.read(ctx, rangeRequest{keyRange: keyRange{Key: prefixRange(prefix).Key}})
+	return found.Header.Revision, err
+}
+
 // Put writes a key, and returns the revision.
 func (kv KV) Put(ctx context.Context, key string, value []byte) (int64, error) {
 	return kv.put(ctx, putRequest{Key: []byte(key), Value: value})
@@ -184,18 +197,18 @@ func (kv KV) Delete(ctx context.Context, key string) (bool, error) {
 	return count > 0, err
 }
 
+var errEmptyPrefix = invalidArgument("an empty prefix would delete all keys")
+
 // DeletePrefix deletes all keys that begin with a prefix, and returns their number.
 func (kv KV) DeletePrefix(ctx context.Context, prefix string) (int64, error) {
 	if prefix == "" {
-		return 0, invalidArgument("an empty prefix would delete all keys")
+		return 0, errEmptyPrefix
 	}
 	return kv.delete(ctx, prefixRange(prefix))
 }
 
 func (kv KV) delete(ctx context.Context, keys keyRange) (int64, error) {
-	var done struct {
-		Deleted int64 `json:"deleted,string"`
-	}
+	var done deleteResponse
 	err := kv.write(ctx, "/v3/kv/deleterange", keys, &done)
 	return done.Deleted, err
 }
@@ -203,23 +216,31 @@ func (kv KV) delete(ctx context.Context, keys keyRange) (int64, error) {
 // CompareAndSwap writes a key if its [Entry.Revision] is the expected one; zero expects that it does not exist. It also returns the entry
 // that the key has afterwards.
 func (kv KV) CompareAndSwap(ctx context.Context, key string, expected int64, value []byte) (swapped bool, current *Entry, err error) {
-	type fields = map[string]any
-	read := fields{"request_range": keyRange{Key: []byte(key)}}
-	transaction := fields{
-		"compare": []any{fields{"key": []byte(key), "target": "MOD", "mod_revision": strconv.FormatInt(expected, 10)}},
-		"success": []any{fields{"request_put": putRequest{Key: []byte(key), Value: value}}, read},
-		"failure": []any{read},
-	}
-	var done txnResponse
-	err = kv.write(ctx, "/v3/kv/txn", transaction, &done)
-	return done.Succeeded, done.entry(), err
+	result, err := kv.Transact(ctx, Transaction{
+		When:      []Condition{CompareRevision(key, Equal, expected)},
+		Then:      []Operation{OpPut(key, value), OpGet(key)},
+		Otherwise: []Operation{OpGet(key)},
+	})
+	return result.Succeeded, result.lastEntry(), err
 }
 
 // List returns the keys with a prefix in their order. It reads them in pages, all at the revision of the first one; a size of zero means
 // 500. An error is the last element.
 func (kv KV) List(ctx context.Context, prefix string, pageSize int) iter.Seq2[Entry, error] {
+	return kv.list(ctx, rangeRequest{keyRange: prefixRange(prefix), Limit: pageSize}, nil)
+}
+
+// ListAt is like [KV.List] for the keys at a revision. If the members do not have that, the error is [ErrRevisionUnavailable].
+func (kv KV) ListAt(ctx context.Context, prefix string, revision int64, pageSize int) iter.Seq2[Entry, error] {
+	return kv.list(ctx, rangeRequest{keyRange: prefixRange(prefix), Limit: pageSize, Revision: revision}, checkRevision(revision))
+}
+
+func (kv KV) list(ctx context.Context, wanted rangeRequest, invalid error) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		_, err := kv.scan(ctx, prefixRange(prefix), pageSize, false, func(entry Entry) bool { return yield(entry, nil) })
+		err := invalid
+		if err == nil {
+			_, err = kv.scan(ctx, wanted, func(entry Entry) bool { return yield(entry, nil) })
+		}
 		if err != nil {
 			yield(Entry{}, err)
 		}
@@ -227,17 +248,17 @@ func (kv KV) List(ctx context.Context, prefix string, pageSize int) iter.Seq2[En
 }
 
 // scan visits keys until there are no more or visit returns false. It returns the header of the first page.
-func (kv KV) scan(ctx context.Context, keys keyRange, pageSize int, allowsStale bool, visit func(Entry) bool) (first wireHeader, err error) {
-	if pageSize <= 0 {
-		pageSize = pageSizeDefault
+func (kv KV) scan(ctx context.Context, wanted rangeRequest, visit func(Entry) bool) (first wireHeader, err error) {
+	if wanted.Limit <= 0 {
+		wanted.Limit = pageSizeDefault
 	}
 	for {
-		page, err := kv.read(ctx, rangeRequest{keyRange: keys, Limit: pageSize, Revision: first.Revision, allowsStale: allowsStale})
+		page, err := kv.read(ctx, wanted)
 		if err != nil {
 			return first, err
 		}
 		if first.Revision == 0 {
-			first = page.Header
+			first, wanted.Revision = page.Header, cmp.Or(wanted.Revision, page.Header.Revision)
 		}
 		for _, entry := range page.Entries {
 			if !visit(entry.entry()) {
@@ -247,6 +268,6 @@ func (kv KV) scan(ctx context.Context, keys keyRange, pageSize int, allowsStale 
 		if !page.More || len(page.Entries) == 0 {
 			return first, nil
 		}
-		keys.Key = append(page.Entries[len(page.Entries)-1].Key, 0)
+		wanted.Key = append(page.Entries[len(page.Entries)-1].Key, 0)
 	}
 }

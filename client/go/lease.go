@@ -76,14 +76,7 @@ func (l *Lease) Close() {
 }
 
 // isLost is also true for a closed lease.
-func (l *Lease) isLost() bool {
-	select {
-	case <-l.done:
-		return true
-	default:
-		return false
-	}
-}
+func (l *Lease) isLost() bool { return isDone(l.done) }
 
 // run renews the lease after each third of its time. The time counts from the request, because the answer can be late.
 func (l *Lease) run(ctx context.Context, renewed time.Time) {

@@ -32,14 +32,14 @@ type KeyEvent struct {
 
 // KeyBatch has the changes of one or more whole revisions, in their order.
 type KeyBatch struct {
-	// Revision is that of the map after them.
+	// Revision says that these are all changes up to it.
 	Revision int64
 	Events   []KeyEvent
 	// Reset is empty unless the events are only the differences from what the callback has seen. Then it says why.
 	Reset ResetReason
 }
 
-// ResetReason says why a callback does not get each single change.
+// ResetReason says why a callback does not get each single change. All SDKs use these names.
 type ResetReason string
 
 const (

@@ -1,15 +1,10 @@
 package meridian
 
 import (
-	"bufio"
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
-	"strings"
 	"time"
 )
 
@@ -17,8 +12,7 @@ const (
 	keysMaxDefault = 100_000
 	// CodeTooManyKeys means that a live map would have more keys than its limit.
 	CodeTooManyKeys = "TOO_MANY_KEYS"
-	// progressInterval is how often members name their revision, so that a compaction does not overtake a watch without events. Members
-	// without heartbeats are asked for it as often as for those.
+	// progressInterval is how often members name their revision, so that a compaction does not overtake a watch without events.
 	progressInterval = 30 * time.Second
 )
 
@@ -47,9 +41,8 @@ func (kv KV) WatchPrefix(ctx context.Context, prefix string, options ...WatchOpt
 //	list at one revision --> stream from the next one --> after a failure, from behind the last revision
 //	        '<-- compaction, restore --'
 type watch struct {
-	kv      KV
+	keyStream
 	keys    *LiveKeys
-	watched keyRange
 	keysMax int
 	folder  string
 	// cache is nil without a folder.
@@ -59,16 +52,13 @@ type watch struct {
 
 	// reset is set while the keys have to be listed again.
 	reset ResetReason
-	// cluster and generation are those of the last list.
-	cluster       string
-	generation    uint64
-	hasHeartbeats bool
 }
 
 func (kv KV) watch(ctx context.Context, name string, watched keyRange, options []WatchOption) (*LiveKeys, error) {
 	following, cancel := context.WithCancel(kv.client.ctx)
 	keys := &LiveKeys{client: kv.client, name: name, cancel: cancel, queues: map[*batchQueue]bool{}, status: Status{State: Stale, Since: time.Now()}}
-	w := &watch{kv: kv, keys: keys, watched: watched, keysMax: keysMaxDefault, folder: kv.client.defaults.Cache, first: make(chan error, 1)}
+	w := &watch{keys: keys, keysMax: keysMaxDefault, folder: kv.client.defaults.Cache, first: make(chan error, 1)}
+	w.keyStream = keyStream{kv: kv, name: name, watched: watched, consumer: w, progress: progressInterval, pulse: &keys.pulse}
 	for _, option := range options {
 		option(w)
 	}
@@ -134,7 +124,7 @@ func (w *watch) list(ctx context.Context) error {
 	entries := map[string]Entry{}
 	// A member that is cut off may have older keys than the map.
 	allowsStale := w.keys.Status().Revision == 0
-	header, err := w.kv.scan(ctx, w.watched, 0, allowsStale, func(entry Entry) bool {
+	header, err := w.kv.scan(ctx, rangeRequest{keyRange: w.watched, allowsStale: allowsStale}, func(entry Entry) bool {
 		entries[entry.Key] = entry
 		return len(entries) <= w.keysMax
 	})
@@ -153,8 +143,8 @@ func (w *watch) list(ctx context.Context) error {
 	w.keys.replace(entries, header.Revision, w.reset)
 	w.keys.pulse.beat(missedHeartbeats * heartbeat)
 	w.cache.update()
-	w.generation, _ = w.kv.client.members.epoch.current()
-	w.cluster, w.reset = header.Cluster, ""
+	generation, _ := w.kv.client.members.epoch.current()
+	w.origin, w.reset = &origin{header.Cluster, generation}, ""
 	return nil
 }
 
@@ -181,107 +171,28 @@ func (w *watch) run(ctx context.Context) {
 	}
 }
 
-func (w *watch) request() request {
-	create := struct {
-		keyRange
-		Start    int64 `json:"start_revision,string"`
-		Progress bool  `json:"progress_notify"`
-	}{w.watched, w.keys.Status().Revision + 1, true}
-	call := jsonRequest(http.MethodPost, "/v3/watch", map[string]any{"create_request": create})
-	interval := heartbeat
-	if w.hasHeartbeats {
-		interval = progressInterval
-	}
-	call.headers.Set("Meridian-Progress-Interval-Ms", strconv.FormatInt(interval.Milliseconds(), 10))
-	return call
-}
-
-// watchLine is a line of the stream.
-type watchLine struct {
-	Result struct {
-		Header    wireHeader `json:"header"`
-		ID        int64      `json:"watch_id,string"`
-		Created   bool       `json:"created"`
-		Canceled  bool       `json:"canceled"`
-		Compacted int64      `json:"compact_revision,string"`
-		Reason    string     `json:"cancel_reason"`
-		Events    []struct {
-			Type  string    `json:"type"`
-			Entry wireEntry `json:"kv"`
-		} `json:"events"`
-	} `json:"result"`
-	Error *struct {
-		Message string `json:"message"`
-		Status  int    `json:"http_code"`
-	} `json:"error"`
-}
-
-// stream follows the keys at one member, and returns why the stream has ended.
+// stream follows the keys at one member, and notes if they have to be listed again.
 func (w *watch) stream(ctx context.Context, retry *reconnection) error {
-	members := w.kv.client.members
-	response, err := members.openStream(ctx, w.request(), retry.failures)
-	if err != nil {
+	err := w.follow(ctx, retry)
+	switch asError(err).Code {
+	case CodeCompacted:
+		w.reset = ResetCompacted
+	case CodeRestored:
+		w.reset = ResetRestored
+	default:
 		return err
 	}
-	defer response.close()
-	if response.generation != w.generation {
-		return w.listAgain(ResetRestored)
-	}
-	w.hasHeartbeats = response.hasHeartbeats
-	lines := eventReader{input: bufio.NewReaderSize(response, 16<<10)}
-	for {
-		text, err := lines.line(eventBytesMax)
-		if err != nil {
-			return err
-		}
-		var line watchLine
-		if len(text) > 0 {
-			if err := json.Unmarshal(text, &line); err != nil {
-				return unreadable(err)
-			}
-			if err := w.handle(ctx, &line); err != nil {
-				if members.credentials.explain(asError(err)); err != errRestart && !asError(err).isLasting() {
-					response.leave()
-				}
-				return err
-			}
-		} else if members.isReplaced(response.opened) {
-			return errRestart
-		}
-		// The first line precedes the events that the map has missed.
-		if !line.Result.Created || line.Result.Header.Revision <= w.keys.Status().Revision {
-			response.feed(&w.keys.pulse)
-		}
-		retry.works()
-	}
-}
-
-func (w *watch) listAgain(why ResetReason) error {
-	w.reset = why
 	return errRestart
 }
 
-// handle processes a line. An error ends the stream.
-func (w *watch) handle(ctx context.Context, line *watchLine) error {
-	result, known := &line.Result, w.keys.Status().Revision
-	switch {
-	case line.Error != nil:
-		return &Error{Code: CodeUnavailable, Message: line.Error.Message, Status: line.Error.Status}
-	case result.Compacted > 0:
-		return w.listAgain(ResetCompacted)
-	case result.Canceled:
-		return cancellation(result.Reason)
-	case result.Created:
-		return w.begin(ctx, result.Header, known)
-	}
-	var events []KeyEvent
-	revision := result.Header.Revision
-	for _, event := range result.Events {
-		// While a watch catches up, the header is ahead of its events.
-		if revision = event.Entry.Revision; revision > known {
-			events = append(events, KeyEvent{Entry: event.Entry.entry(), Deleted: event.Type == "DELETE"})
-		}
-	}
+func (w *watch) revision() int64 { return w.keys.Status().Revision }
+
+func (w *watch) connected() {
+	w.keys.setTrouble(nil)
+	w.tellFirst(nil)
+}
+
+func (w *watch) changed(events []KeyEvent, revision int64) error {
 	if w.keys.apply(events, revision) > w.keysMax {
 		w.reset = ResetOverflow
 		return w.tooMany()
@@ -290,35 +201,4 @@ func (w *watch) handle(ctx context.Context, line *watchLine) error {
 		w.cache.update()
 	}
 	return nil
-}
-
-// begin checks that the revisions of a member continue the known ones.
-func (w *watch) begin(ctx context.Context, header wireHeader, known int64) error {
-	if header.Cluster != w.cluster && header.Cluster != "" && w.cluster != "" {
-		return w.listAgain(ResetRestored)
-	}
-	if header.Revision < known {
-		// This member can be behind, but a linearizable read cannot.
-		found, err := w.kv.read(ctx, rangeRequest{keyRange: w.watched, CountOnly: true})
-		if err != nil {
-			return err
-		}
-		if found.Header.Revision < known {
-			return w.listAgain(ResetRestored)
-		}
-	}
-	w.keys.setTrouble(nil)
-	w.tellFirst(nil)
-	return nil
-}
-
-// cancellation converts the reason for which a member has ended a watch. etcd's API has only a text for it.
-func cancellation(reason string) *Error {
-	problem := &Error{Code: CodeUnavailable, Message: cmp.Or(reason, "the member ended the watch")}
-	if strings.Contains(reason, "permission denied") {
-		problem.Code, problem.Status = "PERMISSION_DENIED", http.StatusForbidden
-	} else if strings.Contains(reason, "auth token") {
-		problem.Code, problem.Status = "INVALID_AUTH_TOKEN", http.StatusUnauthorized
-	}
-	return problem
 }

@@ -18,6 +18,10 @@ func (a *adapter) keys(ctx context.Context, c *command) (fields, error) {
 	kv, value := a.client.KV(), []byte(c.Value)
 	switch c.Command {
 	case "kv_get":
+		if c.Revision != 0 {
+			entry, err := kv.GetAt(ctx, c.Key, c.Revision)
+			return fields{"entry": showEntry(entry)}, err
+		}
 		entry, err := kv.Get(ctx, c.Key)
 		return fields{"entry": showEntry(entry)}, err
 	case "kv_put":
@@ -35,8 +39,11 @@ func (a *adapter) keys(ctx context.Context, c *command) (fields, error) {
 		existed, err := kv.Delete(ctx, c.Key)
 		return fields{"deleted": map[bool]int{true: 1}[existed]}, err
 	case "kv_list":
-		entries := []any{}
-		for entry, err := range kv.List(ctx, c.Key, c.Page) {
+		entries, list := []any{}, kv.List(ctx, c.Key, c.Page)
+		if c.Revision != 0 {
+			list = kv.ListAt(ctx, c.Key, c.Revision, c.Page)
+		}
+		for entry, err := range list {
 			if err != nil {
 				return nil, err
 			}
@@ -46,6 +53,18 @@ func (a *adapter) keys(ctx context.Context, c *command) (fields, error) {
 	case "kv_swap":
 		swapped, _, err := kv.CompareAndSwap(ctx, c.Key, c.Expected, value)
 		return fields{"swapped": swapped}, err
+	case "kv_revision":
+		revision, err := kv.CurrentRevision(ctx, c.Key)
+		return fields{"revision": revision}, err
+	case "kv_history":
+		return a.history(ctx, c)
+	case "kv_transaction":
+		return a.transact(ctx, c)
+	case "watch_after":
+		a.watchAfter(ctx, c)
+		return nil, nil
+	case "lock":
+		return a.lock(ctx, c)
 	case "watch":
 		return a.watch(ctx, c)
 	case "keys":
@@ -78,20 +97,22 @@ func (a *adapter) watch(ctx context.Context, c *command) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	keys.OnChange(func(batch meridian.KeyBatch) {
-		events := []fields{}
-		for _, event := range batch.Events {
-			shown := fields{"type": "put", "key": event.Key, "value": string(event.Value), "revision": event.Revision}
-			if event.Deleted {
-				shown["type"], shown["value"] = "delete", nil
-			}
-			events = append(events, shown)
-		}
-		write(fields{"event": "keys", "id": c.ID, "revision": batch.Revision, "reset": batch.Reset != "", "events": events})
-	})
+	keys.OnChange(func(batch meridian.KeyBatch) { writeBatch(c.ID, batch) })
 	a.maps[c.ID] = keys
 	a.keep(c.ID, openValue{close: keys.Close})
 	return fields{"revision": keys.Status().Revision}, nil
+}
+
+func writeBatch(id string, batch meridian.KeyBatch) {
+	events := []fields{}
+	for _, event := range batch.Events {
+		shown := fields{"type": "put", "key": event.Key, "value": string(event.Value), "revision": event.Revision}
+		if event.Deleted {
+			shown["type"], shown["value"] = "delete", nil
+		}
+		events = append(events, shown)
+	}
+	write(fields{"event": "keys", "id": id, "revision": batch.Revision, "reset": batch.Reset != "", "events": events})
 }
 
 func showKeys(keys *meridian.LiveKeys) fields {

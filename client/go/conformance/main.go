@@ -46,6 +46,12 @@ type command struct {
 	Prefix      bool              `json:"prefix"`
 	Page        int               `json:"page"`
 	Expected    int64             `json:"expected"`
+	Revision    int64             `json:"revision"`
+	Operator    string            `json:"operator"`
+	When        []command         `json:"when"`
+	Then        []command         `json:"then"`
+	Otherwise   []command         `json:"otherwise"`
+	Timeout     *float64          `json:"timeout"`
 	Labels      map[string]string `json:"labels"`
 	Contexts    json.RawMessage   `json:"contexts"`
 	TTL         float64           `json:"ttl"`
@@ -130,6 +136,7 @@ type adapter struct {
 	behaviour     map[string]*command
 	maps          map[string]*meridian.LiveKeys
 	leases        map[string]*meridian.Lease
+	locks         map[string]*meridian.Lock
 	registrations map[string]*meridian.Registration
 	// providers has the client of OpenFeature for each application, environment and cache.
 	providers map[string]*openfeature.Client
@@ -145,7 +152,7 @@ func main() {
 	defer client.Close()
 	a := &adapter{client: client, values: map[string]openValue{}, behaviour: map[string]*command{"": {}}}
 	a.maps, a.leases, a.providers = map[string]*meridian.LiveKeys{}, map[string]*meridian.Lease{}, map[string]*openfeature.Client{}
-	a.registrations = map[string]*meridian.Registration{}
+	a.registrations, a.locks = map[string]*meridian.Registration{}, map[string]*meridian.Lock{}
 	lines := bufio.NewScanner(os.Stdin)
 	lines.Buffer(nil, 16<<20)
 	for lines.Scan() {

@@ -1,0 +1,127 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	meridian "git.example.com/meridian.git/client/go"
+)
+
+var operators = map[string]meridian.Operator{"==": meridian.Equal, "!=": meridian.NotEqual, "<": meridian.Less, ">": meridian.Greater}
+
+func (a *adapter) history(ctx context.Context, c *command) (fields, error) {
+	history, err := a.client.KV().History(ctx, c.Key)
+	if err != nil {
+		return nil, err
+	}
+
+	versions := []fields{}
+	for version, err := range history.Versions(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		shown := fields{"revision": version.Revision, "entry": nil, "unix_ms": nil, "author": nil}
+		if !version.Deleted {
+			shown["entry"] = showEntry(&version.Entry)
+		}
+		if !version.Time.IsZero() {
+			shown["unix_ms"] = version.Time.UnixMilli()
+		}
+		if version.Author != "" {
+			shown["author"] = version.Author
+		}
+		versions = append(versions, shown)
+	}
+	return fields{"versions": versions, "compacted": history.CompactedRevision}, nil
+}
+
+func (a *adapter) transact(ctx context.Context, c *command) (fields, error) {
+	transaction := meridian.Transaction{When: each(c.When, a.condition), Then: each(c.Then, a.operation), Otherwise: each(c.Otherwise, a.operation)}
+	result, err := a.client.KV().Transact(ctx, transaction)
+	entries := each(result.Entries, showEntry)
+	return fields{"succeeded": result.Succeeded, "revision": result.Revision, "entries": entries, "deleted": result.Deleted}, err
+}
+
+func each[From, To any](items []From, convert func(From) To) []To {
+	converted := []To{}
+	for _, item := range items {
+		converted = append(converted, convert(item))
+	}
+	return converted
+}
+
+func (a *adapter) condition(c command) meridian.Condition {
+	switch operator := operators[c.Operator]; c.Type {
+	case "value":
+		return meridian.CompareValue(c.Key, operator, []byte(c.Value))
+	case "version":
+		return meridian.CompareVersion(c.Key, operator, c.Expected)
+	case "revision":
+		return meridian.CompareRevision(c.Key, operator, c.Expected)
+	case "create_revision":
+		return meridian.CompareCreateRevision(c.Key, operator, c.Expected)
+	}
+	return a.locks[c.ID].Held()
+}
+
+func (a *adapter) operation(c command) meridian.Operation {
+	switch {
+	case c.Type == "get":
+		return meridian.OpGet(c.Key)
+	case c.Prefix:
+		return meridian.OpDeletePrefix(c.Key)
+	case c.Type == "delete":
+		return meridian.OpDelete(c.Key)
+	case c.Lease != "":
+		return a.leases[c.Lease].OpPut(c.Key, []byte(c.Value))
+	}
+	return meridian.OpPut(c.Key, []byte(c.Value))
+}
+
+func (a *adapter) watchAfter(ctx context.Context, c *command) {
+	watch := a.client.KV().WatchAfter
+	if c.Prefix {
+		watch = a.client.KV().WatchPrefixAfter
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	a.keep(c.ID, openValue{close: cancel})
+
+	go func() {
+		for batch, err := range watch(ctx, c.Key, c.Revision) {
+			if err == nil {
+				writeBatch(c.ID, batch)
+				time.Sleep(seconds(c.Sleep))
+			} else if !errors.Is(err, context.Canceled) {
+				write(fields{"event": "ended", "id": c.ID, "code": problem(err)["code"], "typed": errors.Is(err, meridian.ErrRevisionUnavailable)})
+			}
+		}
+	}()
+}
+
+func (a *adapter) lock(ctx context.Context, c *command) (fields, error) {
+	take := a.client.KV().Lock
+	if c.Timeout != nil && *c.Timeout == 0 {
+		take = a.client.KV().TryLock
+	} else if c.Timeout != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, seconds(*c.Timeout))
+		defer cancel()
+	}
+
+	lock, err := take(ctx, c.Key, seconds(cmp.Or(c.TTL, 10)))
+	if errors.Is(err, meridian.ErrLocked) || errors.Is(err, context.DeadlineExceeded) {
+		return fields{"token": nil}, nil
+	} else if err != nil {
+		return nil, err
+	}
+
+	go func() {
+		<-lock.Lost()
+		write(fields{"event": "lock_lost", "id": c.ID})
+	}()
+	a.locks[c.ID] = lock
+	a.keep(c.ID, openValue{close: lock.Close})
+	return fields{"token": lock.Token()}, nil
+}
