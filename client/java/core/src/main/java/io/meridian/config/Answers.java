@@ -55,7 +55,7 @@ final class Answers {
       code = number > 0 && number < GRPC_CODES.size() ? GRPC_CODES.get((int) number) : MeridianException.UNAVAILABLE;
     }
     String message = Json.text(problem.getOrDefault("message", problem.get("errorDetails")));
-    return new MeridianException(
+    return MeridianException.of(
         code,
         message.isEmpty() ? "the answer has status " + status : message,
         headers.getOrDefault("grpc-metadata-meridian-hint", Json.text(problem.get("hint"))),

@@ -101,7 +101,7 @@ final class ClaimWatch extends StreamLoop {
 
   private void notice(Claim claim, Map<String, String> result) {
     boolean isCancelled = "true".equals(result.get("canceled"));
-    MeridianException why = isCancelled ? KeyFollower.refusal(members, Json.text(result.get("cancel_reason"))) : null;
+    MeridianException why = isCancelled ? KeyStream.refusal(members, Json.text(result.get("cancel_reason"))) : null;
     if (why != null && why.status() == 401) {
       throw why;
     }

@@ -3,6 +3,7 @@ package io.meridian.config;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Base64;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -23,12 +24,15 @@ final class FakeKeys {
     }
   }
 
+  /** Includes the writes of the present request. */
+  private static final long LATEST = Long.MAX_VALUE;
+
   private final List<Version> history = new ArrayList<>();
   private final Map<Long, Long> leaseSeconds = new HashMap<>();
   private long revision = 1;
   private long compacted;
 
-  /** Answers a request to a path below {@code /v3/}. Returns null for an unknown lease. */
+  /** Answers a request to a path without its version. All its writes have one revision. Returns null for an unknown lease. */
   Map<String, Object> answer(String call, Map<String, String> request) {
     long lease = Json.number(request.getOrDefault("ID", request.get("lease")));
     if (call.equals("lease/grant")) {
@@ -36,17 +40,37 @@ final class FakeKeys {
     } else if (lacksLease(request) || lease != 0 && !leaseSeconds.containsKey(lease)) {
       return null;
     }
+    int known = history.size();
     Map<String, Object> fields =
         switch (call) {
           case "kv/range" -> range(request);
           case "kv/put" -> put(request);
-          case "kv/deleterange" -> Map.of("deleted", delete(find(request, revision)));
+          case "kv/deleterange" -> Map.of("deleted", delete(find(request, LATEST)));
           case "kv/txn" -> transaction(request);
+          case "keys/history" -> versions(request);
           case "lease/revoke" -> revoke(lease);
           case "lease/keepalive" -> Map.of("result", Map.of("TTL", leaseSeconds.get(lease)));
           default -> Map.of();
         };
+    revision += history.size() > known ? 1 : 0;
     return withHeader(fields);
+  }
+
+  /** The code of the error for a read of a revision that is not available; otherwise null. */
+  String refusal(Map<String, String> request) {
+    long asked = Json.number(request.get("revision"));
+    return asked > revision ? RevisionException.FUTURE_REVISION : asked > 0 && asked < compacted ? RevisionException.COMPACTED : null;
+  }
+
+  private Map<String, Object> versions(Map<String, String> request) {
+    List<Object> versions = new ArrayList<>();
+    for (Version version : history.stream().filter(version -> contains(request, version.key())).toList()) {
+      Map<String, Object> fields = new HashMap<>(version.json());
+      fields.putAll(Map.of("revision", version.revision(), "deleted", version.value() == null, "lease", Long.toHexString(version.lease())));
+      versions.add(fields);
+    }
+    Collections.reverse(versions);
+    return Map.of("versions", versions, "compacted_revision", compacted);
   }
 
   /** Whether a transaction could write a key with an unknown lease. */
@@ -84,22 +108,21 @@ final class FakeKeys {
   }
 
   private Map<String, Object> range(Map<String, String> request) {
-    List<Version> found = find(request, request.containsKey("revision") ? Json.number(request.get("revision")) : revision);
+    List<Version> found = find(request, request.containsKey("revision") ? Json.number(request.get("revision")) : LATEST);
     long limit = request.containsKey("limit") ? Json.number(request.get("limit")) : found.size();
     return Map.of("kvs", found.stream().limit(limit).map(Version::json).toList(), "count", found.size(), "more", found.size() > limit);
   }
 
   private Map<String, Object> put(Map<String, String> request) {
-    Version before = find(request, revision).stream().findFirst().orElse(new Version("", null, 0, revision + 1, 0, 0));
+    Version before = find(request, LATEST).stream().findFirst().orElse(new Version("", null, 0, revision + 1, 0, 0));
     String value = Json.text(request.get("value"));
     history.add(
-        new Version(decoded(request.get("key")), value, ++revision, before.created(), before.number() + 1, Json.number(request.get("lease"))));
+        new Version(decoded(request.get("key")), value, revision + 1, before.created(), before.number() + 1, Json.number(request.get("lease"))));
     return Map.of();
   }
 
   private int delete(List<Version> found) {
-    revision += found.isEmpty() ? 0 : 1;
-    found.forEach(version -> history.add(new Version(version.key(), null, revision, 0, 0, 0)));
+    found.forEach(version -> history.add(new Version(version.key(), null, revision + 1, 0, 0, 0)));
     return found.size();
   }
 
@@ -110,9 +133,26 @@ final class FakeKeys {
   }
 
   private boolean holds(Map<String, String> comparison) {
-    boolean isOfLease = comparison.containsKey("lease");
-    long found = find(comparison, revision).stream().mapToLong(isOfLease ? Version::lease : Version::revision).sum();
-    return found == Json.number(comparison.get(isOfLease ? "lease" : "mod_revision"));
+    Version found = find(comparison, LATEST).stream().findFirst().orElse(new Version("", null, 0, 0, 0, 0));
+    String target = Json.text(comparison.get("target"));
+    if (target.equals("VALUE") && found.value() == null) {
+      return false;
+    }
+
+    int order =
+        switch (target) {
+          case "VALUE" -> decoded(Json.write(found.value())).compareTo(decoded(comparison.get("value")));
+          case "LEASE" -> Long.compare(found.lease(), Json.number(comparison.get("lease")));
+          case "CREATE" -> Long.compare(found.created(), Json.number(comparison.get("create_revision")));
+          case "VERSION" -> Long.compare(found.number(), Json.number(comparison.get("version")));
+          default -> Long.compare(found.revision(), Json.number(comparison.get("mod_revision")));
+        };
+    return switch (Json.text(comparison.get("result"))) {
+      case "NOT_EQUAL" -> order != 0;
+      case "LESS" -> order < 0;
+      case "GREATER" -> order > 0;
+      default -> order == 0;
+    };
   }
 
   private Map<String, Object> operation(Map<String, String> operation) {
@@ -121,7 +161,7 @@ final class FakeKeys {
     Map<String, Object> response =
         switch (kind) {
           case "request_put" -> put(request);
-          case "request_delete_range" -> Map.of("deleted", delete(find(request, revision)));
+          case "request_delete_range" -> Map.of("deleted", delete(find(request, LATEST)));
           case "request_txn" -> transaction(request);
           default -> range(request);
         };
@@ -130,7 +170,7 @@ final class FakeKeys {
 
   private Map<String, Object> revoke(long lease) {
     leaseSeconds.remove(lease);
-    delete(all(revision).stream().filter(version -> version.lease() == lease).toList());
+    delete(all(LATEST).stream().filter(version -> version.lease() == lease).toList());
     return Map.of();
   }
 

@@ -218,8 +218,12 @@ public final class FakeMember implements AutoCloseable {
       return failure;
     } else if (path.equals(DOCUMENTS + "watch") || path.equals("/v3/watch")) {
       return null;
-    } else if (path.startsWith("/v3/")) {
-      Map<String, Object> fields = keys.answer(path.substring("/v3/".length()), Json.members(request.body()));
+    } else if (path.startsWith("/v3/") || path.startsWith("/v1/keys/")) {
+      Map<String, String> body = Json.members(request.body());
+      if (keys.refusal(body) != null) {
+        return Answer.problem(400, keys.refusal(body));
+      }
+      Map<String, Object> fields = keys.answer(path.substring("/v3/".length()), body);
       notifyAll();
       return fields == null ? Answer.problem(404, "LEASE_NOT_FOUND") : Answer.of(200, fields);
     } else if (path.startsWith(DOCUMENTS)) {

@@ -8,8 +8,7 @@ import java.util.List;
  * @param snapshot all keys after the changes
  * @param events in the order of their revisions; after a reset, in the order of their keys
  * @param reset whether the single changes are unknown. The events are then the differences from what the callback has seen
- * @param reason of a reset: {@code start}, {@code cache}, {@code compaction}, {@code restore}, {@code overflow} or {@code limit}; otherwise
- *     empty
+ * @param reason of a reset: a constant of {@link ResetReason}; otherwise empty
  */
 public record KeyBatch(KeySnapshot snapshot, List<KeyEvent> events, boolean reset, String reason) {
   /** The revision after the changes. */

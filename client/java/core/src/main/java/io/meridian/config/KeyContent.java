@@ -77,12 +77,12 @@ final class KeyContent {
       return;
     }
     // A callback that hangs gets one line, not one for each overflow.
-    if (!waiting.peek().batch().reason().equals("overflow")) {
+    if (!waiting.peek().batch().reason().equals(ResetReason.OVERFLOW)) {
       Log.write(Level.WARNING, name + ": more than " + EVENTS_MAX + " events wait for a callback, which gets their result as a reset");
     }
     waiting.clear();
     waitingEvents = 0;
-    reset(snapshot, "overflow");
+    reset(snapshot, ResetReason.OVERFLOW);
   }
 
   synchronized void reset(KeySnapshot other, String reason) {

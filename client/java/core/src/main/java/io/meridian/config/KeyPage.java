@@ -39,7 +39,8 @@ record KeyPage(List<KeyEntry> entries, long revision, long count, boolean hasMor
     KeyRange rest = range.after(entries.get(entries.size() - 1).rawKey);
     KeyPage next = read(members, rest, Map.of("limit", size, "revision", revision), Members.REQUEST_MILLIS, source.trouble() != null);
     if (!next.origin.equals(origin)) {
-      throw new MeridianException("RESTORED", "the cluster was restored between two pages of " + range.name(), "list them again", 0, null);
+      String problem = "the cluster was restored between two pages of " + range.name();
+      throw new RevisionException(RevisionException.RESTORED, problem, "list them again", 0);
     }
     return next;
   }

@@ -33,6 +33,13 @@ record KeyRange(byte[] first, byte[] end, String name) {
     return new KeyRange(prefix.length == 0 ? new byte[1] : prefix.clone(), length == 0 ? new byte[1] : end, name);
   }
 
+  static KeyRange toDelete(byte[] prefix) {
+    if (prefix.length == 0) {
+      throw new MeridianException(MeridianException.INVALID_ARGUMENT, "an empty prefix would delete all keys; name a prefix");
+    }
+    return ofPrefix(prefix);
+  }
+
   /** The rest of the range behind a key. */
   KeyRange after(byte[] key) {
     return new KeyRange(Arrays.copyOf(key, key.length + 1), end, name);

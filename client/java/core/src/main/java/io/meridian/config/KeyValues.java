@@ -7,6 +7,7 @@ import java.util.Iterator;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 
@@ -34,7 +35,7 @@ public final class KeyValues {
     writes = new KeyWrites(client.members());
   }
 
-  private static byte[] bytes(String text) {
+  static byte[] bytes(String text) {
     return text.getBytes(StandardCharsets.UTF_8);
   }
 
@@ -52,6 +53,50 @@ public final class KeyValues {
   /** Like {@link #get(String)}. */
   public Optional<KeyEntry> get(byte[] key) {
     return KeyPage.read(client.members(), KeyRange.of(key), Map.of()).entries().stream().findFirst();
+  }
+
+  /**
+   * Reads a key as it was at a revision.
+   *
+   * @throws RevisionException if the members do not have the revision
+   */
+  public Optional<KeyEntry> getAt(String key, long revision) {
+    return getAt(bytes(key), revision);
+  }
+
+  /** Like {@link #getAt(String, long)}. */
+  public Optional<KeyEntry> getAt(byte[] key, long revision) {
+    return KeyPage.read(client.members(), KeyRange.of(key), Map.of("revision", readable(revision))).entries().stream().findFirst();
+  }
+
+  /** Rejects zero, which members would take for the current revision. */
+  private static long readable(long revision) {
+    require(revision > 0, "a revision to read is at least 1");
+    return revision;
+  }
+
+  /**
+   * The revision of the tenant, at which you can read and after which you can watch.
+   *
+   * @param prefix any key or prefix that the program may read
+   */
+  public long currentRevision(String prefix) {
+    return currentRevision(bytes(prefix));
+  }
+
+  /** Like {@link #currentRevision(String)}. */
+  public long currentRevision(byte[] prefix) {
+    return KeyPage.read(client.members(), KeyRange.of(KeyRange.ofPrefix(prefix).first()), Map.of()).revision();
+  }
+
+  /** The versions and deletions of a key that were not compacted, the newest first. */
+  public KeyHistory history(String key) {
+    return history(bytes(key));
+  }
+
+  /** Like {@link #history(String)}. */
+  public KeyHistory history(byte[] key) {
+    return new KeyHistory(client.members(), KeyRange.of(key));
   }
 
   /** Writes a key, and returns the revision. */
@@ -91,8 +136,7 @@ public final class KeyValues {
 
   /** Like {@link #deletePrefix(String)}. */
   public long deletePrefix(byte[] prefix) {
-    require(prefix.length > 0, "an empty prefix would delete all keys; name a prefix");
-    return writes.delete(KeyRange.ofPrefix(prefix));
+    return writes.delete(KeyRange.toDelete(prefix));
   }
 
   /** The keys with a prefix, in order. Each iteration reads pages when it needs them, all at the revision of the first one. */
@@ -109,12 +153,25 @@ public final class KeyValues {
   public Iterable<KeyEntry> list(byte[] prefix, int pageSize) {
     require(pageSize > 0, "a page has at least one key");
     KeyRange range = KeyRange.ofPrefix(prefix);
-    return () -> pages(range, pageSize);
+    return () -> pages(range, pageSize, Map.of("limit", pageSize));
   }
 
-  private Iterator<KeyEntry> pages(KeyRange range, int size) {
+  /** Like {@link #list(String)}, with the keys at a revision. The iteration throws a {@link RevisionException} if that is not available. */
+  public Iterable<KeyEntry> listAt(String prefix, long revision) {
+    return listAt(bytes(prefix), revision, PAGE_SIZE);
+  }
+
+  /** Like {@link #listAt(String, long)}, with the number of keys in a page. */
+  public Iterable<KeyEntry> listAt(byte[] prefix, long revision, int pageSize) {
+    require(pageSize > 0, "a page has at least one key");
+    KeyRange range = KeyRange.ofPrefix(prefix);
+    Map<String, ?> options = Map.of("limit", pageSize, "revision", readable(revision));
+    return () -> pages(range, pageSize, options);
+  }
+
+  private Iterator<KeyEntry> pages(KeyRange range, int size, Map<String, ?> options) {
     Members members = client.members();
-    KeyPage first = KeyPage.read(members, range, Map.of("limit", size));
+    KeyPage first = KeyPage.read(members, range, options);
     return Stream.iterate(first, Objects::nonNull, page -> page.hasMore() ? page.next(members, range, size) : null)
         .flatMap(page -> page.entries().stream())
         .iterator();
@@ -132,7 +189,12 @@ public final class KeyValues {
   /** Like {@link #compareAndSwap(String, long, String)}. */
   public Swap compareAndSwap(byte[] key, long expectedRevision, byte[] value) {
     require(expectedRevision >= 0, "a revision cannot be negative; zero means that the key does not exist");
-    return writes.compareAndSwap(KeyRange.of(key), expectedRevision, value);
+    return writes.compareAndSwap(key, expectedRevision, value);
+  }
+
+  /** Begins a transaction. Nothing is sent before {@link Transaction#commit}. */
+  public Transaction transaction() {
+    return new Transaction(writes);
   }
 
   /** Returns an object whose watches allow another number of keys than 100,000. */
@@ -187,6 +249,54 @@ public final class KeyValues {
   /** Like {@link #watchPrefix(String, Consumer)}. */
   public LiveKeys watchPrefix(byte[] prefix, Consumer<KeyBatch> callback) {
     return KeyFollower.open(client, KeyRange.ofPrefix(prefix), keysMax, cache, callback);
+  }
+
+  /**
+   * Follows the changes of a key after a revision. It does not block.
+   *
+   * @param revision that of the last processed batch, or of a read
+   */
+  public KeyWatch watchAfter(String key, long revision) {
+    return watchAfter(bytes(key), revision);
+  }
+
+  /** Like {@link #watchAfter(String, long)}. */
+  public KeyWatch watchAfter(byte[] key, long revision) {
+    return watchAfter(KeyRange.of(key), revision);
+  }
+
+  /** Like {@link #watchAfter(String, long)}, for all keys with a prefix. */
+  public KeyWatch watchPrefixAfter(String prefix, long revision) {
+    return watchPrefixAfter(bytes(prefix), revision);
+  }
+
+  /** Like {@link #watchPrefixAfter(String, long)}. */
+  public KeyWatch watchPrefixAfter(byte[] prefix, long revision) {
+    return watchAfter(KeyRange.ofPrefix(prefix), revision);
+  }
+
+  private KeyWatch watchAfter(KeyRange range, long revision) {
+    require(revision >= 0 && revision < Long.MAX_VALUE, "a watch begins after a revision of at least zero");
+    return ChangeQueue.open(client, range, revision);
+  }
+
+  /**
+   * Waits for a lock, in the order of arrival. It is not reentrant. An interrupt leaves the queue.
+   *
+   * @param ttl how long the lock outlives this program; rounded up to seconds
+   */
+  public KeyLock lock(String name, Duration ttl) throws InterruptedException {
+    return tryLock(name, ttl, Duration.ofMillis(Long.MAX_VALUE)).orElseThrow();
+  }
+
+  /**
+   * Like {@link #lock}, but empty if the lock is still taken after a timeout.
+   *
+   * @param timeout zero takes the lock only if nobody holds it or waits for it
+   */
+  public Optional<KeyLock> tryLock(String name, Duration ttl, Duration timeout) throws InterruptedException {
+    require(!name.isEmpty(), "the name of a lock cannot be empty");
+    return KeyLock.acquire(client, name, seconds(ttl), Deadline.after(Math.max(0, TimeUnit.MILLISECONDS.convert(timeout))));
   }
 
   /**

@@ -1,7 +1,6 @@
 package io.meridian.config;
 
 import java.util.Arrays;
-import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.regex.Matcher;
@@ -38,28 +37,19 @@ final class KeyWrites {
     }
   }
 
-  Swap compareAndSwap(KeyRange key, long expected, byte[] value) {
-    Map<String, Object> comparison = key.json(Map.of("target", "MOD", "result", "EQUAL", "mod_revision", Long.toString(expected)));
-    Map<String, Object> put = Map.of("request_put", key.json(Map.of("value", KeyRange.encoded(value))));
-    // Without the value, the answer is small enough for members to keep it.
-    Map<String, Object> read = Map.of("request_range", key.json(Map.of("keys_only", true)));
-    Map<String, String> answer;
+  Swap compareAndSwap(byte[] key, long expected, byte[] value) {
+    Transaction swap = new Transaction(this).when(Compare.revision(key, Compare.Operator.EQUAL, expected));
     try {
-      answer = send("txn", Map.of("compare", List.of(comparison), "success", List.of(put, read)));
+      Transaction.Result result = swap.then(Operation.put(key, value), Operation.get(key)).otherwise(Operation.get(key)).commit();
+      return new Swap(result.succeeded(), result.entries().get(0));
     } catch (MeridianException error) {
       long revision = appliedAt(error);
-      Optional<KeyEntry> found = KeyPage.read(members, key, Map.of("revision", revision)).entries().stream().findFirst();
+      Optional<KeyEntry> found = KeyPage.read(members, KeyRange.of(key), Map.of("revision", revision)).entries().stream().findFirst();
       return new Swap(found.filter(entry -> entry.revision() == revision && Arrays.equals(entry.value(), value)).isPresent(), found);
     }
-    if (!"true".equals(answer.get("succeeded"))) {
-      return new Swap(false, KeyPage.read(members, key, Map.of()).entries().stream().findFirst());
-    }
-    Map<String, String> range = Json.members(Json.members(Json.items(answer.get("responses")).get(1)).get("response_range"));
-    KeyEntry bare = KeyEntry.of(Json.items(range.get("kvs")).get(0));
-    return new Swap(true, Optional.of(new KeyEntry(bare.rawKey, value.clone(), bare.revision(), bare.createRevision(), bare.version(), 0)));
   }
 
-  private Map<String, String> send(String call, Map<String, Object> body) {
+  Map<String, String> send(String call, Map<String, Object> body) {
     return members.send(Request.json("POST", "/v3/kv/" + call, body).asWrite(), Members.REQUEST_MILLIS).fields();
   }
 

@@ -31,6 +31,11 @@ public final class Lease implements AutoCloseable {
     return keeper.isLost();
   }
 
+  /** Whether the lease is lost or closed. */
+  boolean hasEnded() {
+    return keeper.hasEnded();
+  }
+
   /**
    * Calls a function once when the lease is lost, but not when it is closed.
    *

@@ -91,7 +91,7 @@ public final class MeridianClient implements AutoCloseable {
     return new Configuration(this, application, settings.target(), settings.cache());
   }
 
-  /** The keys of the tenant, with watches and leases. */
+  /** The keys of the tenant, with their versions, watches, transactions, leases and locks. */
   public KeyValues kv() {
     return new KeyValues(this, KeyValues.KEYS_MAX, settings.cache());
   }

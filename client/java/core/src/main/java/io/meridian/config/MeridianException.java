@@ -3,7 +3,7 @@ package io.meridian.config;
 import java.util.Set;
 
 /** The error of a member, or of the client itself. Its texts contain no values of documents or secrets. */
-public final class MeridianException extends RuntimeException {
+public class MeridianException extends RuntimeException {
   /** No member answered. The message has their addresses. */
   public static final String UNAVAILABLE = "UNAVAILABLE";
 
@@ -24,6 +24,12 @@ public final class MeridianException extends RuntimeException {
 
   /** The member or the agent is too old for a feature. */
   public static final String UPGRADE_NEEDED = "UPGRADE_NEEDED";
+
+  /** The program has lost its place in the queue of a lock. */
+  public static final String LEASE_LOST = "LEASE_LOST";
+
+  /** The thread was interrupted while it waited. It keeps its interrupt status. */
+  public static final String INTERRUPTED = "INTERRUPTED";
 
   /** The client was closed. */
   public static final String CLOSED = "CLOSED";
@@ -54,6 +60,15 @@ public final class MeridianException extends RuntimeException {
     this(code, problem, "", 0, null);
   }
 
+  /** An error with the class for its code. */
+  static MeridianException of(String code, String problem, String hint, int status, Throwable cause) {
+    return switch (code) {
+      case RevisionException.COMPACTED, RevisionException.FUTURE_REVISION, RevisionException.RESTORED ->
+          new RevisionException(code, problem, hint, status);
+      default -> new MeridianException(code, problem, hint, status, cause);
+    };
+  }
+
   static MeridianException invalidSettings(String problem, Throwable cause) {
     return new MeridianException(INVALID_SETTINGS, problem, cause);
   }
@@ -64,7 +79,7 @@ public final class MeridianException extends RuntimeException {
 
   /** The same error with the stack of the caller. */
   MeridianException again() {
-    return new MeridianException(code, problem, hint, status, getCause());
+    return of(code, problem, hint, status, getCause());
   }
 
   MeridianException withUnknownOutcome() {

@@ -1,6 +1,7 @@
 package io.meridian.config.conformance;
 
 import static io.meridian.config.conformance.Adapter.text;
+import static java.nio.charset.StandardCharsets.UTF_8;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import io.meridian.config.KeyBatch;
@@ -42,16 +43,19 @@ final class KeyCommands {
     String key = text(command, "key");
     String value = text(command, "value");
     boolean isPrefix = command.path("prefix").asBoolean();
+    long revision = command.path("revision").asLong();
     Duration ttl = Duration.ofMillis(Math.round(command.path("ttl").asDouble() * 1_000));
     return switch (text(command, "command")) {
-      case "kv_get" -> Collections.singletonMap("entry", keys.get(key).map(KeyCommands::entry).orElse(null));
+      case "kv_get" ->
+          Collections.singletonMap("entry", (revision == 0 ? keys.get(key) : keys.getAt(key, revision)).map(KeyCommands::entry).orElse(null));
       case "kv_put" ->
           Map.of("revision",
               command.hasNonNull("lease") ? keys.put(key, value, (Lease) opened.get(text(command, "lease"))) : keys.put(key, value));
       case "kv_delete" -> Map.of("deleted", isPrefix ? keys.deletePrefix(key) : keys.delete(key) ? 1 : 0);
       case "kv_list" -> {
         List<Object> entries = new ArrayList<>();
-        keys.list(key, command.path("page").asInt(500)).forEach(found -> entries.add(entry(found)));
+        int page = command.path("page").asInt(500);
+        (revision == 0 ? keys.list(key, page) : keys.listAt(key.getBytes(UTF_8), revision, page)).forEach(found -> entries.add(entry(found)));
         yield Map.of("entries", entries);
       }
       case "kv_swap" -> Map.of("swapped", keys.compareAndSwap(key, command.path("expected").asLong(), value).swapped());
@@ -74,11 +78,11 @@ final class KeyCommands {
         yield Map.of();
       }
       case "registration" -> Map.of("state", ((Registration) opened.get(id)).state().name().toLowerCase(Locale.ROOT));
-      default -> Map.of("unsupported", true);
+      default -> new VersionCommands(keys, opened).run(command);
     };
   }
 
-  private static Map<String, Object> entry(KeyEntry entry) {
+  static Map<String, Object> entry(KeyEntry entry) {
     return Map.of("key", entry.key(), "value", entry.text(), "revision", entry.revision(), "version", entry.version());
   }
 
@@ -90,14 +94,18 @@ final class KeyCommands {
   }
 
   private void write(String id, KeyBatch batch) {
+    write(id, batch.revision(), batch.reset(), batch.events());
+    misbehave.accept(id);
+  }
+
+  static void write(String id, long revision, boolean isReset, List<KeyEvent> changes) {
     List<Object> events = new ArrayList<>();
-    for (KeyEvent event : batch.events()) {
+    for (KeyEvent event : changes) {
       boolean isPut = event.type() == KeyEvent.Type.PUT;
       Map<String, Object> fields = new HashMap<>(Map.of("type", isPut ? "put" : "delete", "key", event.key(), "revision", event.revision()));
       fields.put("value", isPut ? event.entry().text() : null);
       events.add(fields);
     }
-    Adapter.write(Map.of("event", "keys", "id", id, "revision", batch.revision(), "reset", batch.reset(), "events", events));
-    misbehave.accept(id);
+    Adapter.write(Map.of("event", "keys", "id", id, "revision", revision, "reset", isReset, "events", events));
   }
 }

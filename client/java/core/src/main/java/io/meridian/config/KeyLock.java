@@ -1,0 +1,158 @@
+package io.meridian.config;
+
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * A lock that this program holds until it is closed or lost. A program that was paused can act before it notices a loss. So guard writes
+ * with {@link #held}, and give {@link #token} to other systems. Safe for use by several threads.
+ *
+ * <p>A lock is a queue of keys below its name, in etcd's layout:
+ *
+ * <pre>
+ *   NAME/LEASE   created at revision 41   holds the lock; 41 is its fencing token
+ *   NAME/LEASE   created at revision 45   waits until it is the oldest key
+ * </pre>
+ */
+public final class KeyLock implements AutoCloseable {
+  private enum Place {
+    /** The live map has not reached the revision of the own key. */
+    UNKNOWN,
+    WAITING,
+    FIRST
+  }
+
+  /** How often a waiting contender checks that its client is open, and may still watch the queue. */
+  private static final long CHECK_MILLIS = 500;
+
+  private final MeridianClient client;
+  private final String key;
+
+  /** It belongs to this contender alone, so revoking it leaves the queue, even while the write of the key is under way. */
+  private final Lease lease;
+
+  private final CompletableFuture<Void> lost = new CompletableFuture<>();
+  private volatile long token;
+
+  /** Says whose turn it is, through failovers, compactions and restores. Null until the key is written. */
+  private volatile LiveKeys queue;
+
+  /** Guarded by this object. */
+  private Place place = Place.UNKNOWN;
+
+  private volatile boolean isClosed;
+
+  private KeyLock(MeridianClient client, String name, Lease lease) {
+    this.client = client;
+    this.lease = lease;
+    key = name + "/" + Long.toHexString(lease.id());
+  }
+
+  /** Empty if the lock is still taken at the deadline. */
+  static Optional<KeyLock> acquire(MeridianClient client, String name, long ttlSeconds, Deadline deadline) throws InterruptedException {
+    KeyLock lock = new KeyLock(client, name, Lease.grant(client, ttlSeconds));
+    boolean isHeld = false;
+    try {
+      KeyValues keys = client.kv().cache(null);
+      lock.token = keys.put(lock.key, "", lock.lease);
+      lock.queue = keys.watchPrefix(name + "/", batch -> lock.look(batch.snapshot()));
+      lock.lease.onLost(lock::lose);
+      isHeld = lock.awaitTurn(deadline);
+      return isHeld ? Optional.of(lock) : Optional.empty();
+    } finally {
+      if (!isHeld) {
+        lock.close();
+      }
+    }
+  }
+
+  /** The fencing token: a revision that is higher than that of each earlier holder. */
+  public long token() {
+    return token;
+  }
+
+  /** The condition for a transaction that must only succeed while this program holds the lock. */
+  public Compare held() {
+    return Compare.createRevision(key, Compare.Operator.EQUAL, token);
+  }
+
+  /** Whether the lease of the lock is lost, or somebody has deleted its key. A lost lock stays lost. */
+  public boolean isLost() {
+    return lost.isDone() || lease.isLost();
+  }
+
+  /**
+   * Calls a function once when the lock is lost, but not when it is closed.
+   *
+   * @param function runs on a thread of the client, or at once if the lock is lost already; its exceptions are logged
+   */
+  public void onLost(Runnable function) {
+    lost.thenRun(() -> client.callbacks().call(this, function));
+  }
+
+  /** Releases the lock. If no member answers, it expires. */
+  @Override
+  public void close() {
+    isClosed = true;
+    if (queue != null) {
+      queue.close();
+    }
+    lease.close();
+  }
+
+  @Override
+  public String toString() {
+    return "lock " + key;
+  }
+
+  private synchronized boolean awaitTurn(Deadline deadline) throws InterruptedException {
+    while (true) {
+      if (isLost()) {
+        throw new MeridianException(MeridianException.LEASE_LOST, "the place in the queue is lost: " + this, "try again", 0, null);
+      } else if (lease.hasEnded() && !isLost()) {
+        throw MeridianException.closed();
+      }
+      Optional<MeridianException> refusal = queue.status().trouble().filter(trouble -> trouble.status() == 403);
+      if (refusal.isPresent()) {
+        throw refusal.get().again();
+      }
+
+      // After the deadline, a contender only waits to learn its place.
+      long left = deadline.leftMillis();
+      if (place == Place.FIRST || place == Place.WAITING && left <= 0) {
+        return place == Place.FIRST;
+      }
+      wait(left > 0 ? Math.min(left, CHECK_MILLIS) : CHECK_MILLIS);
+    }
+  }
+
+  /** Finds the own place in the queue. */
+  private void look(KeySnapshot keys) {
+    boolean isQueued = keys.get(key).filter(own -> own.createRevision() == token).isPresent();
+    boolean isFirst = keys.stream().allMatch(entry -> entry.createRevision() >= token);
+    synchronized (this) {
+      if (place == Place.UNKNOWN && keys.revision() < token) {
+        return;
+      }
+      // A restore can bring an earlier holder back.
+      if (isQueued && (isFirst || place != Place.FIRST)) {
+        place = isFirst ? Place.FIRST : Place.WAITING;
+        notifyAll();
+        return;
+      }
+    }
+    lose();
+  }
+
+  private void lose() {
+    // Closing the client revokes the lease, too.
+    if (isClosed || lease.hasEnded() && !lease.isLost()) {
+      return;
+    }
+    lost.complete(null);
+    synchronized (this) {
+      notifyAll();
+    }
+    close();
+  }
+}
