@@ -28,6 +28,7 @@ pub mod fault;
 pub mod history;
 pub mod invariant;
 pub mod load;
+pub mod pause;
 pub mod run;
 pub mod scenario;
 pub mod simulate;

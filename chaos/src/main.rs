@@ -1,5 +1,6 @@
 //! The program `chaos`: runs scenarios with real processes and the test bed, and builds the simulator.
 //!
+//!     chaos/run
 //!     cargo run --release -p chaos -- --seed 7 --minutes 2
 
 #![allow(clippy::print_stdout, reason = "a program that prints its result")]

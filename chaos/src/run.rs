@@ -1,6 +1,7 @@
 //! One run: start the cluster, inject faults, repair, check the invariants.
 
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -10,10 +11,11 @@ use rand::rngs::StdRng;
 
 use crate::cluster::{Cluster, ClusterError, Product};
 use crate::fault::process;
-use crate::history::{History, Log};
+use crate::history::{History, Log, Time};
 use crate::invariant::{
     Violations, acknowledged, equal_state, leases, linearizable, revisions, watches,
 };
+use crate::pause::{self, Pause};
 use crate::scenario::{Outcome, Plan, Scenario, ScenarioContext};
 use crate::workload::{self, Shared};
 
@@ -45,8 +47,18 @@ pub struct Report {
     /// The number of terms that began during the run.
     pub elections: u64,
     pub revision: i64,
-    /// The violations of each invariant.
-    pub violations: Vec<(&'static str, Violations)>,
+    /// The longest time without an acknowledged write.
+    pub longest_pause: Pause,
+    pub checks: Vec<Check>,
+}
+
+/// The result of one invariant.
+#[derive(Clone, Debug)]
+pub struct Check {
+    pub name: &'static str,
+    /// What it guarantees, for people.
+    pub promise: &'static str,
+    pub violations: Violations,
 }
 
 /// The number of clients that watch all keys.
@@ -56,7 +68,7 @@ const LEASE_HOLDERS: usize = 3;
 /// A run with fewer responses is invalid.
 const ANSWERED_MIN: usize = 100;
 
-/// Runs a plan. `on_event` receives a line for each fault.
+/// Runs a plan. `on_event` receives a line with the endpoints, and one for each fault.
 pub async fn run(
     plan: &Plan,
     mut on_event: impl FnMut(String) + Send,
@@ -69,6 +81,9 @@ pub async fn run(
         seed: plan.seed,
         request_ids: plan.product == Product::Meridian,
     };
+    let urls: Vec<_> = (0..cluster.len()).map(|i| shared.endpoints.url(i)).collect();
+    on_event(format!("MERIDIAN_ENDPOINTS={}", urls.join(",")));
+
     let term_before = shared.endpoints.highest_term().await;
     let mut clients = tokio::task::JoinSet::new();
     for i in 0..plan.clients {
@@ -80,6 +95,8 @@ pub async fn run(
     for i in 0..LEASE_HOLDERS {
         clients.spawn(workload::leases::hold_leases(shared.clone(), i));
     }
+
+    let load_began = shared.history.now();
     let mut context = ScenarioContext {
         cluster: &mut cluster,
         shared: &shared,
@@ -95,11 +112,13 @@ pub async fn run(
     }
     // A phase without faults, so that clients finish their operations and watchers catch up.
     tokio::time::sleep(Duration::from_secs(3)).await;
+    let load = load_began..shared.history.now();
     shared.done.store(true, Ordering::Relaxed);
     while clients.join_next().await.is_some() {}
+
     let elections = shared.endpoints.highest_term().await.saturating_sub(term_before);
-    let mut report = check(&shared, plan.scenario, outcome, elections).await?;
-    report.add("members", cluster.take_unexpected_stops());
+    let mut report = check(&shared, plan.scenario, outcome, elections, load).await?;
+    report.add("members", "no member has stopped by itself", cluster.take_unexpected_stops());
     Ok(report)
 }
 
@@ -108,17 +127,12 @@ async fn check(
     scenario: Scenario,
     outcome: Outcome,
     elections: u64,
+    load: Range<Time>,
 ) -> Result<Report, ClusterError> {
     let log = shared.history.take_log();
     let revision = workload::write_last_key(&shared.endpoints, 0).await?;
     let replay = workload::watchers::replay(shared, 0, revision).await?;
-    let mut violations = vec![
-        ("linearizable", linearizable::check(&log.operations)),
-        ("acknowledged", acknowledged::check(&log.operations, &replay)),
-        ("revisions", revisions::check(&log.operations, &replay)),
-        ("leases", leases::check(&log.leases, &log.watchers)),
-        ("equal state", equal_state::check(&shared.endpoints, revision).await?),
-    ];
+    let unequal = equal_state::check(&shared.endpoints, revision).await?;
     let mut wrong_events = vec![];
     for (i, watcher) in log.watchers.iter().enumerate() {
         wrong_events.extend(watches::check(i, watcher, &replay));
@@ -127,17 +141,40 @@ async fn check(
         let other = workload::watchers::replay(shared, i, revision).await?;
         wrong_events.extend(watches::check(100 + i, &other, &replay));
     }
-    violations.push(("watches", wrong_events));
-    Ok(report(&log, violations, scenario, outcome, elections, revision))
+
+    let mut report = report(&log, scenario, outcome, elections, revision, load);
+    let of_scenario = std::mem::take(&mut report.outcome.violations);
+    let operations = &log.operations;
+    for (name, promise, violations) in [
+        ("linearizable", "every read returned the latest write", linearizable::check(operations)),
+        (
+            "acknowledged",
+            "no acknowledged write was lost or applied twice",
+            acknowledged::check(operations, &replay),
+        ),
+        (
+            "revisions",
+            "revisions agree with values and with real time",
+            revisions::check(operations, &replay),
+        ),
+        ("leases", "no lease expired early", leases::check(&log.leases, &log.watchers)),
+        ("equal state", "all members have the same keys and versions", unequal),
+        ("watches", "every watcher got every event, once and in order", wrong_events),
+        ("scenario", "the further checks of the scenario, if it has any", of_scenario),
+    ] {
+        report.add(name, promise, violations);
+    }
+    Ok(report)
 }
 
+/// A report without checks.
 fn report(
     log: &Log,
-    found: Vec<(&'static str, Violations)>,
     scenario: Scenario,
     mut outcome: Outcome,
     elections: u64,
     revision: i64,
+    load: Range<Time>,
 ) -> Report {
     let answered = log.operations.iter().filter(|o| o.outcome.is_some()).count();
     let events: Vec<usize> =
@@ -151,8 +188,7 @@ fn report(
         events.len() >= WATCHERS && !events.iter().any(is_too_few),
         "a watcher received too few events",
     );
-    let scenario_violations = std::mem::take(&mut outcome.violations);
-    let mut report = Report {
+    Report {
         verdict: if outcome.missing.is_empty() { Verdict::Passed } else { Verdict::Invalid },
         answered,
         unknown: log.operations.len() - answered,
@@ -161,48 +197,38 @@ fn report(
         outcome,
         elections,
         revision,
-        violations: vec![],
-    };
-    for (invariant, violations) in found {
-        report.add(invariant, violations);
+        longest_pause: pause::longest(&log.operations, load),
+        checks: vec![],
     }
-    report.add("scenario", scenario_violations);
-    report
 }
 
 impl Report {
     /// Adds the violations of an invariant.
-    fn add(&mut self, invariant: &'static str, violations: Violations) {
+    fn add(&mut self, name: &'static str, promise: &'static str, violations: Violations) {
         if !violations.is_empty() {
             self.verdict = Verdict::Failed;
         }
-        self.violations.push((invariant, violations));
+        self.checks.push(Check { name, promise, violations });
     }
 }
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(
-            f,
-            "{} operations answered, {} unknown; watchers received {:?} events; {} leases; {} faults, {} \
-             elections; revision {}",
-            self.answered,
-            self.unknown,
-            self.events,
-            self.leases,
-            self.outcome.injected,
-            self.elections,
-            self.revision
-        )?;
+        let Self { answered, unknown, leases, elections, revision, .. } = self;
+        let (faults, watchers) = (self.outcome.injected, self.events.len());
+        let events: usize = self.events.iter().sum();
+        writeln!(f, "\n{faults} faults, {elections} elections; last revision {revision}")?;
+        writeln!(f, "{answered} operations answered, {unknown} with an unknown outcome")?;
+        writeln!(f, "{watchers} watchers received {events} events; {leases} leases")?;
+        writeln!(f, "longest pause of writes: {}", self.longest_pause)?;
         for figure in &self.outcome.figures {
             writeln!(f, "{figure}")?;
         }
-        for (invariant, violations) in &self.violations {
-            writeln!(
-                f,
-                "{invariant:<14} {}",
-                if violations.is_empty() { "holds" } else { "VIOLATED" }
-            )?;
+
+        writeln!(f)?;
+        for Check { name, promise, violations } in &self.checks {
+            let result = if violations.is_empty() { "holds" } else { "VIOLATED" };
+            writeln!(f, "{name:<14} {result:<9} {promise}")?;
             for violation in violations {
                 writeln!(f, "    {violation}")?;
             }

@@ -1,5 +1,6 @@
 //! Process faults: one member is killed or paused, or all members are killed at the same time.
 
+use std::fmt;
 use std::time::Duration;
 
 use rand::Rng;
@@ -28,6 +29,29 @@ pub enum Fault {
         /// The time until the restart.
         downtime: Duration,
     },
+}
+
+impl Fault {
+    /// Whether it affects the current leader, and therefore needs one.
+    pub fn needs_leader(self) -> bool {
+        matches!(self, Self::Kill { member: None, .. } | Self::Pause { member: None, .. })
+    }
+}
+
+impl fmt::Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let name = |member: Option<usize>| member.map_or("the leader".into(), |i| format!("m{i}"));
+        let (action, time) = match *self {
+            Self::Kill { member, downtime } => {
+                (format!("kill {}, restart", name(member)), downtime)
+            }
+            Self::Pause { member, duration } => {
+                (format!("freeze {}, resume", name(member)), duration)
+            }
+            Self::KillAll { downtime } => ("kill all members, restart".into(), downtime),
+        };
+        write!(f, "{action} after {:.1} s", time.as_secs_f64())
+    }
 }
 
 /// Chooses a random fault for a cluster with this number of members.

@@ -15,7 +15,7 @@ pub(super) async fn run(context: &mut ScenarioContext<'_>) -> Result<Outcome, Cl
         match context.random.random_range(0..kinds) {
             0..=3 => {
                 let fault = process::draw(&mut context.random, members);
-                context.report(format_args!("{fault:?}"));
+                context.report(fault);
                 process::inject(context.cluster, fault).await?;
             }
             4..=6 => {

@@ -62,7 +62,7 @@ pub(super) async fn run(context: &mut ScenarioContext<'_>) -> Result<Outcome, Cl
         let downtime = Duration::from_millis(context.random.random_range(200..2_000));
         let member = Some(context.random.random_range(0..=last));
         let fault = Fault::Kill { member, downtime };
-        context.report(format_args!("{fault:?}"));
+        context.report(fault);
         process::inject(context.cluster, fault).await?;
         outcome.injected += 1;
         while let Some(done) = clients.try_join_next() {

@@ -16,7 +16,12 @@ pub(super) async fn run(context: &mut ScenarioContext<'_>) -> Result<Outcome, Cl
             0 => Fault::Kill { member: None, downtime: Duration::from_secs(2) },
             _ => process::draw(&mut context.random, members),
         };
-        context.report(format_args!("{fault:?}"));
+
+        // The report lists only faults that happen.
+        if fault.needs_leader() && context.cluster.leader().await.is_none() {
+            continue;
+        }
+        context.report(fault);
         process::inject(context.cluster, fault).await?;
         outcome.injected += 1;
     }

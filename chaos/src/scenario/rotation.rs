@@ -78,7 +78,7 @@ pub(super) async fn run(context: &mut ScenarioContext<'_>) -> Result<Outcome, Cl
         let downtime = Duration::from_millis(context.random.random_range(200..3_000));
         let member = None;
         let fault = Fault::Kill { member, downtime };
-        context.report(format_args!("{fault:?}"));
+        context.report(fault);
         process::inject(context.cluster, fault).await?;
         outcome.injected += 1;
     }
