@@ -8,8 +8,8 @@
 //!   cluster  of the whole cluster  cluster.*, backup.*
 //! ```
 //!
-//! No verb implies another: `write` does not include `read`, and `read` does not reveal sealed values. Roles list every
-//! verb explicitly.
+//! Roles list every verb explicitly: `write` does not include `read`, and `read` does not reveal sealed values. The one
+//! exception is that `read` on raw keys includes `list` on them.
 
 /// Declares the verbs with their stored number and their name.
 macro_rules! verbs {

@@ -84,8 +84,13 @@ fn any_read() -> impl Strategy<Value = Range> {
 type Rule = (bool, Scope);
 
 fn compiled(rules: &[Rule]) -> CompiledRights {
+    compiled_for(rules.iter().map(|rule| ("read list", rule)))
+}
+
+/// Compiles rules, each with its verbs.
+fn compiled_for<'r>(rules: impl Iterator<Item = (&'r str, &'r Rule)>) -> CompiledRights {
     let mut tenant = tenant_with_grants(1, &[]);
-    for (deny, scope) in rules {
+    for (names, (deny, scope)) in rules {
         // An empty scope is rejected; it grants nothing in the naive model either.
         let _ = tenant.change(
             "root",
@@ -93,7 +98,7 @@ fn compiled(rules: &[Rule]) -> CompiledRights {
                 role: "role".into(),
                 granted: GrantSpec {
                     effect: if *deny { Effect::Deny } else { Effect::Allow },
-                    verbs: verbs("read list"),
+                    verbs: verbs(names),
                     scope: scope.clone(),
                     conditions: Conditions::default(),
                 },
@@ -193,6 +198,23 @@ proptest! {
                 None => prop_assert!(!asked.contains(&key) || !allowed, "{:?}", key),
             }
             prop_assert_eq!(is_visible(&rights, Verb::Read, Space::RAW, &key), allowed, "{:?}", key);
+        }
+    }
+
+    #[test]
+    fn a_key_is_listed_if_list_or_read_allows_it_and_list_is_not_denied(
+        reads in vec((prop::bool::weighted(0.3), any_scope()), 0..5),
+        lists in vec((prop::bool::weighted(0.3), any_scope()), 0..3),
+    ) {
+        let rules = reads.iter().map(|rule| ("read", rule));
+        let rights = compiled_for(rules.chain(lists.iter().map(|rule| ("list", rule))));
+        for key in probes() {
+            let is_denied = lists.iter().any(|(deny, scope)| *deny && holds(scope, &key));
+            let expected = !is_denied && (allows(&lists, &key) || allows(&reads, &key));
+            prop_assert_eq!(is_visible(&rights, Verb::List, Space::RAW, &key), expected, "{:?}", key);
+            if lists.is_empty() {
+                prop_assert!(!is_visible(&rights, Verb::List, Space::CONFIG, &key), "{:?}", key);
+            }
         }
     }
 

@@ -12,6 +12,7 @@
 
 mod ceiling;
 mod interval_set;
+mod key_names;
 mod pattern;
 mod prefix_index;
 
@@ -462,7 +463,8 @@ impl<'a> Compiler<'a> {
                 limit.subjects.iter().try_for_each(|subject| self.add_issuer(subject, depth))?;
             }
         }
-        let of_issuer = self.raws.split_off(first);
+        let mut of_issuer = self.raws.split_off(first);
+        key_names::add(&mut of_issuer);
         self.raws.extend(ceiling::limit(own, &of_issuer, limit.verbs())?);
         self.assigned = if limit.is_unconfirmed { vec![] } else { assigned };
         Ok(())
@@ -595,7 +597,8 @@ impl<'a> Compiler<'a> {
         Ok(())
     }
 
-    fn finish(self, person: Actor) -> CompiledRights {
+    fn finish(mut self, person: Actor) -> CompiledRights {
+        key_names::add(&mut self.raws);
         let tenant = self.identity.tenant;
         let counts = |raw: &GrantRegion| {
             let on_cluster = matches!(raw.region, Region::In(CLUSTER_WIDE, _));
