@@ -14,8 +14,9 @@ use meridian_domain::key::{KeyRange, RangeEnd};
 use meridian_domain::query::Read;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::revision::Revision;
-use meridian_member::authn::credentials::source;
-use meridian_member::logins::Logins;
+use meridian_member::authn::credentials::{TOKEN_KEY, source};
+use meridian_member::authn::{Requester, token};
+use meridian_member::logins::{LoggedIn, Logins};
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::request::RequestContext;
 use meridian_member::status::RequestError;
@@ -56,6 +57,31 @@ impl Auth {
     ) -> Result<Option<pb::ResponseHeader>, RequestError> {
         let receipt = self.pipeline.write(ctx, Intent::Access(change)).await?;
         Ok(Some(self.pipeline.header(receipt.revision)))
+    }
+
+    /// Logs in with the password of a user, or with the token of a program and any name.
+    async fn log_in(
+        &self,
+        mut request: Request<pb::AuthenticateRequest>,
+    ) -> Result<LoggedIn, RequestError> {
+        let (logins, from) = (Logins::new(&self.pipeline), source(request.extensions()));
+        let pb::AuthenticateRequest { name, password } = std::mem::take(request.get_mut());
+
+        // A token from a file often ends with a line break.
+        let text = password.trim_ascii();
+        if token::read(text.as_bytes()).is_some()
+            && let Ok(header) = text.parse()
+        {
+            // As the credential of this request, the token also names the tenant.
+            request.metadata_mut().insert(TOKEN_KEY, header);
+            let ctx = self.pipeline.context(&request)?;
+            return logins.log_in_program(&ctx, text.to_owned(), from).await;
+        }
+
+        let mut ctx = self.pipeline.context(&request)?;
+        // Ignored, because clients also send their expired token when they log in again.
+        ctx.requester = Requester::Anonymous;
+        logins.log_in(&ctx, name, password, from).await
     }
 
     /// Reads the current access rules. Also returns the header of the response.
@@ -143,12 +169,7 @@ impl auth_server::Auth for Auth {
         &self,
         request: Request<pb::AuthenticateRequest>,
     ) -> Answer<pb::AuthenticateResponse> {
-        let mut ctx = self.pipeline.context(&request)?;
-        // Ignored, because clients also send their expired token when they log in again.
-        ctx.requester = meridian_member::authn::Requester::Anonymous;
-        let from = source(request.extensions());
-        let pb::AuthenticateRequest { name, password } = request.into_inner();
-        let logged_in = Logins::new(&self.pipeline).log_in(&ctx, name, password, from).await?;
+        let logged_in = self.log_in(request).await?;
         let revision: Revision = logged_in.tenant.root().revision();
         Ok(Response::new(pb::AuthenticateResponse {
             header: Some(self.pipeline.header(revision)),
