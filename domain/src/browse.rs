@@ -93,16 +93,17 @@ pub struct SearchPage {
     pub next: Bytes,
 }
 
-impl PageStart {
-    fn limit(&self) -> usize {
-        match self.limit {
-            0 => KEYS_PAGE_MAX,
-            limit => limit.min(KEYS_PAGE_MAX),
-        }
+/// The length of a page for a requested limit: at most [`KEYS_PAGE_MAX`], which is also the meaning of zero.
+pub fn page_length(limit: usize) -> usize {
+    match limit {
+        0 => KEYS_PAGE_MAX,
+        limit => limit.min(KEYS_PAGE_MAX),
     }
+}
 
+impl PageStart {
     /// The first key of the page.
-    fn start(&self, prefix: &Bytes) -> Bytes {
+    pub(crate) fn start(&self, prefix: &Bytes) -> Bytes {
         self.cursor.clone().max(prefix.clone())
     }
 }
@@ -125,7 +126,7 @@ impl Read for Level {
         let keys = VisibleKeys::new(call.view, call.principal, &below);
         let mut page =
             LevelPage { keys_count: keys.count(&Interval::of(&below))?, ..LevelPage::default() };
-        let limit = self.page.limit();
+        let limit = page_length(self.page.limit);
         let mut start = self.page.start(&self.prefix);
         // Grows while there are only keys. After a folder, further keys would probably be inside the next one.
         let mut step = 1;
@@ -193,7 +194,7 @@ impl Read for Search {
                 if self.matches(&kv.key) {
                     page.keys.push(keys.listed(kv));
                 }
-                if page.keys.len() >= self.page.limit() {
+                if page.keys.len() >= page_length(self.page.limit) {
                     page.next = start;
                     return Ok(page);
                 }

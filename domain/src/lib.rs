@@ -21,6 +21,7 @@ pub mod browse;
 pub mod intent;
 pub mod query;
 pub mod replacement;
+pub mod versions;
 
 pub mod answer;
 pub mod plan;

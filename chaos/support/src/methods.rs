@@ -177,6 +177,13 @@ pub const TABLE: &[(&str, AllowedCallers, &str)] = &[
     ("meridian.v1.ClusterService/Overview", AllowedCallers::Permitted, "{}"),
     ("meridian.v1.KeyService/List", AllowedCallers::Permitted, "{}"),
     ("meridian.v1.KeyService/Search", AllowedCallers::Permitted, "{}"),
+    ("meridian.v1.KeyService/History", AllowedCallers::Permitted, r#"{"key":"aw=="}"#),
+    ("meridian.v1.KeyService/Diff", AllowedCallers::Permitted, r#"{"key":"aw=="}"#),
+    (
+        "meridian.v1.KeyService/Restore",
+        AllowedCallers::Permitted,
+        r#"{"key":"aw==","to_revision":1}"#,
+    ),
     ("meridian.v1.EventService/Get", AllowedCallers::Permitted, "{}"),
     ("meridian.v1.EventService/Watch", AllowedCallers::Permitted, "{}"),
     ("meridian.v1.BackupService/Status", AllowedCallers::Permitted, r"{}"),

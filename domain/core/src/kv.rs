@@ -4,6 +4,8 @@
 //! the current generation, `create_revision` is the revision at which it began, and `mod_revision` is the revision of
 //! the last write.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 
 use crate::key::{KeyRange, Space};
@@ -27,6 +29,19 @@ pub struct KeyValue {
     pub value: Bytes,
     /// The lease the key is attached to, or zero.
     pub lease: LeaseId,
+}
+
+/// A version or a deletion of a key, with what the store has recorded about its write.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RecordedVersion {
+    /// The revision of the write.
+    pub revision: Revision,
+    /// The version; `None` for a deletion.
+    pub kv: Option<KeyValue>,
+    /// The time of the write, in milliseconds since the Unix epoch; zero if it is not known.
+    pub unix_ms: u64,
+    /// The writer, see [`crate::actor`]; empty if it is not known.
+    pub actor: Arc<str>,
 }
 
 /// A write of one key.

@@ -4,17 +4,19 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use meridian_core::key::{KeyRange, Space};
-use meridian_core::kv::{KeyValue, LeaseId, Range, RangeReply};
+use meridian_core::kv::{KeyValue, LeaseId, Range, RangeReply, RecordedVersion};
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 use meridian_core::tenant::{TenantRecord, Usage};
-use meridian_core::view::{ClusterView, LeaseView, RowCache, View};
+use meridian_core::view::{ChangedKeys, ClusterView, LeaseView, RowCache, View};
 
 use crate::fault::Fault;
 use crate::mvcc::Keyspace;
+use crate::mvcc::compact::first_retained;
 use crate::mvcc::lease::Lease;
 use crate::mvcc::range::{self, ReadError};
 use crate::mvcc::slot::{OlderVersion, VersionRef};
+use crate::mvcc::tree::Filter;
 use crate::store::{ClusterFacts, Tenant};
 
 /// One tenant at one revision. Reads take no lock; a read at an older revision may access the disk.
@@ -78,6 +80,53 @@ impl TenantView {
             format!("the history has no version of tenant {id} at {}.{}", at.revision, at.sub);
         Err(Fault::Inconsistent { what }.into())
     }
+
+    /// Like [`View::version_before`], but distinguishes faults from rejections.
+    fn read_version_before(
+        &self,
+        space: Space,
+        key: &[u8],
+        revision: Revision,
+    ) -> Result<Option<RecordedVersion>, ReadError> {
+        let Some(slot) = self.root.space(space).and_then(|slots| slots.get(key)) else {
+            return Ok(None);
+        };
+        let Some(found) = slot.last_at(revision.saturating_sub(1).max(0)) else {
+            return Ok(None);
+        };
+
+        // Compacted versions leave the index later, at another time on each member.
+        let at = match found {
+            VersionRef::Newest(cell) => cell.at(),
+            VersionRef::Older(past) => past.at(),
+        };
+        if first_retained(slot, self.root.compacted()).is_none_or(|first| at < first) {
+            return Ok(None);
+        }
+
+        let kv = match found {
+            VersionRef::Newest(cell) => cell.is_alive().then(|| cell.to_key_value()),
+            VersionRef::Older(past) if past.is_alive() => {
+                let oldest_read = at.revision.max(self.root.compacted());
+                Some(Arc::unwrap_or_clone(self.fetch(past, oldest_read)?))
+            }
+            VersionRef::Older(_) => None,
+        };
+        let row = self.tenant.history().version(self.tenant.id(), at)?;
+        let (unix_ms, actor) = row.map(|row| (row.stamp_ms, row.actor.clone())).unwrap_or_default();
+        Ok(Some(RecordedVersion { revision: at.revision, kv, unix_ms, actor }))
+    }
+
+    /// The rejection for a failed read. A fault is kept for [`TenantView::fault`].
+    fn rejection(&self, error: ReadError) -> Rejection {
+        match error {
+            ReadError::Rejected(rejection) => rejection,
+            ReadError::Fault(fault) => {
+                let _ = self.fault.set(fault);
+                Rejection::Compacted { compacted: self.root.revision() }
+            }
+        }
+    }
 }
 
 impl View for TenantView {
@@ -102,13 +151,31 @@ impl View for TenantView {
     }
 
     fn range(&self, range: &Range) -> Result<RangeReply, Rejection> {
-        self.read(range).map_err(|unread| match unread {
-            ReadError::Rejected(rejection) => rejection,
-            ReadError::Fault(fault) => {
-                let _ = self.fault.set(fault);
-                Rejection::Compacted { compacted: self.root.revision() }
-            }
-        })
+        self.read(range).map_err(|error| self.rejection(error))
+    }
+
+    fn version_before(
+        &self,
+        space: Space,
+        key: &[u8],
+        revision: Revision,
+    ) -> Result<Option<RecordedVersion>, Rejection> {
+        self.read_version_before(space, key, revision).map_err(|error| self.rejection(error))
+    }
+
+    fn changed_keys<'a>(
+        &'a self,
+        of: Space,
+        keys: &'a KeyRange,
+        after: Revision,
+    ) -> ChangedKeys<'a> {
+        let (lower, upper) = range::bounds(keys);
+        let slots = self.root.space(of).into_iter();
+        let changed =
+            slots.flat_map(move |it| it.ascend(lower, upper, Filter::ChangedAfter(after)));
+        Box::new(
+            changed.map(|slot| (Bytes::copy_from_slice(slot.key()), slot.newest().mod_revision())),
+        )
     }
 
     fn is_in_memory(&self, space: Space, key: &[u8], revision: Revision) -> bool {

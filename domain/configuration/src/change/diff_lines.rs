@@ -74,7 +74,7 @@ impl Difference {
 }
 
 /// The difference of two texts by line.
-pub(super) fn of_texts(old: &str, new: &str) -> Vec<Line> {
+pub fn of_texts(old: &str, new: &str) -> Vec<Line> {
     let mut lines = Lines::default();
     lines.texts("", old, new);
     lines.0

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use crate::command::{AlarmKind, JournalPosition, MemberRecord, SinkProgress};
 use crate::epoch::Epoch;
 use crate::key::{KeyRange, Space};
-use crate::kv::{LeaseId, Range, RangeReply};
+use crate::kv::{LeaseId, Range, RangeReply, RecordedVersion};
 use crate::name::TenantName;
 use crate::rejection::Rejection;
 use crate::revision::Revision;
@@ -34,6 +34,21 @@ pub trait View: Send + Sync {
     fn usage(&self) -> Usage;
     /// Reads keys, with etcd's rules for revisions, order and limit.
     fn range(&self, range: &Range) -> Result<RangeReply, Rejection>;
+
+    /// The last stored version or deletion of a key before a revision, unless it is compacted.
+    fn version_before(
+        &self,
+        _space: Space,
+        _key: &[u8],
+        _revision: Revision,
+    ) -> Result<Option<RecordedVersion>, Rejection> {
+        Ok(None)
+    }
+
+    /// The stored keys that were written or deleted after a revision that is not compacted. Other keys cost nothing.
+    fn changed_keys<'a>(&'a self, _: Space, _: &'a KeyRange, _after: Revision) -> ChangedKeys<'a> {
+        Box::new(std::iter::empty())
+    }
 
     /// Whether the version of a key at a revision can be read without the disk. The result can change, so it may only decide on which
     /// thread a read runs.
@@ -69,6 +84,9 @@ pub trait View: Send + Sync {
         Ok(())
     }
 }
+
+/// Keys in ascending order, each with the revision of its last change.
+pub type ChangedKeys<'a> = Box<dyn Iterator<Item = (Bytes, Revision)> + 'a>;
 
 /// A row in the form in which its feature uses it.
 pub type CachedRow = Arc<dyn Any + Send + Sync>;

@@ -2,8 +2,9 @@
 
 use bytes::Bytes;
 
-use super::{ClusterView, LeaseView, RowCache, View};
-use crate::kv::{LeaseId, Range, RangeReply};
+use super::{ChangedKeys, ClusterView, LeaseView, RowCache, View};
+use crate::key::{KeyRange, Space};
+use crate::kv::{LeaseId, Range, RangeReply, RecordedVersion};
 use crate::rejection::Rejection;
 use crate::revision::Revision;
 use crate::tenant::{TenantRecord, Usage};
@@ -46,6 +47,24 @@ impl<O: Overlay> View for O {
 
     fn spend(&self, bytes: usize) -> Result<(), Rejection> {
         self.charge(bytes)
+    }
+
+    fn version_before(
+        &self,
+        space: Space,
+        key: &[u8],
+        revision: Revision,
+    ) -> Result<Option<RecordedVersion>, Rejection> {
+        self.base().version_before(space, key, revision)
+    }
+
+    fn changed_keys<'a>(
+        &'a self,
+        of: Space,
+        keys: &'a KeyRange,
+        after: Revision,
+    ) -> ChangedKeys<'a> {
+        self.base().changed_keys(of, keys, after)
     }
 
     fn tenant(&self) -> &TenantRecord {

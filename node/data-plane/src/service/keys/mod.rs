@@ -1,9 +1,12 @@
-//! The key service: browses the keys of etcd's clients ([`meridian_domain::browse`]).
+//! The key service: browses the keys of etcd's clients ([`meridian_domain::browse`]), and their [`versions`].
+
+mod versions;
 
 use std::sync::Arc;
 
 use meridian_domain::answer;
 use meridian_domain::browse::{Level, ListedKey, PageStart, Search};
+use meridian_domain::kv::LeaseId;
 use meridian_domain::query::Read;
 use meridian_domain::words::Words;
 use meridian_member::pipeline::{Consistency, Pipeline};
@@ -11,7 +14,9 @@ use meridian_member::status::RequestError;
 use meridian_proto::api::v1;
 use meridian_proto::api::v1::key_service_server::KeyService;
 use meridian_proto::api::v1::{
-    KeyFolder, ListKeysRequest, ListKeysResponse, SearchKeysRequest, SearchKeysResponse,
+    DiffKeysRequest, DiffKeysResponse, KeyFolder, KeyHistoryRequest, KeyHistoryResponse,
+    ListKeysRequest, ListKeysResponse, RestoreKeysRequest, RestoreKeysResponse, SearchKeysRequest,
+    SearchKeysResponse,
 };
 use tonic::{Request, Response};
 
@@ -46,12 +51,13 @@ fn listed(key: ListedKey) -> v1::ListedKey {
         create_revision: kv.create_revision,
         mod_revision: kv.mod_revision,
         version: kv.version,
-        lease: match kv.lease {
-            0 => String::new(),
-            lease => format!("{lease:x}"),
-        },
+        lease: lease_text(kv.lease),
         value_bytes: value_bytes.map(|bytes| bytes as u64),
     }
+}
+
+fn lease_text(lease: LeaseId) -> String {
+    if lease == 0 { String::new() } else { format!("{lease:x}") }
 }
 
 #[meridian_macros::async_service]
@@ -95,5 +101,17 @@ impl KeyService for Keys {
             next: content.next,
             revision,
         }))
+    }
+
+    async fn history(&self, request: Request<KeyHistoryRequest>) -> Answer<KeyHistoryResponse> {
+        Ok(Response::new(self.read_history(&request).await?))
+    }
+
+    async fn diff(&self, request: Request<DiffKeysRequest>) -> Answer<DiffKeysResponse> {
+        Ok(Response::new(self.read_diff(&request).await?))
+    }
+
+    async fn restore(&self, request: Request<RestoreKeysRequest>) -> Answer<RestoreKeysResponse> {
+        Ok(Response::new(self.restore_keys(&request).await?))
     }
 }
