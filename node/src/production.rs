@@ -54,6 +54,11 @@ pub const CHECKS: &[Check] = &[
         next_step: "run `meridian auth enable`; `meridian init` sets up a new cluster completely",
     },
     Check {
+        name: "open-tenants",
+        find: open_tenants,
+        next_step: "run `meridian auth enable --tenant NAME` for each tenant, or start members with --mode production",
+    },
+    Check {
         name: "administrator",
         find: administrator,
         next_step: "run `meridian access user create NAME` and `meridian access bind add NAME root`",
@@ -170,6 +175,18 @@ fn is_closed(pipeline: &Pipeline) -> bool {
 
 fn authentication(pipeline: &Pipeline) -> Option<String> {
     (!is_closed(pipeline)).then(|| "everybody who reaches a member has all permissions".into())
+}
+
+/// In development mode, each tenant enables authentication by itself.
+fn open_tenants(pipeline: &Pipeline) -> Option<String> {
+    if pipeline.settings.is_production() || !is_closed(pipeline) {
+        return None;
+    }
+
+    let tenants = pipeline.store.tenants();
+    let mut states = tenants.iter().map(|tenant| pipeline.authn.is_enabled(&tenant.view()));
+    let is_open = states.any(|is_enabled| is_enabled == Ok(false));
+    is_open.then(|| "a tenant without authentication accepts anonymous reads and writes".into())
 }
 
 fn survey_administrators(pipeline: &Pipeline) -> Option<Administrators> {

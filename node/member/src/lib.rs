@@ -35,6 +35,7 @@ pub mod logins;
 pub mod people;
 pub mod secrets;
 
+pub mod activity;
 pub mod audience;
 pub mod flag_usage;
 pub mod growth;

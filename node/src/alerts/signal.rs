@@ -33,7 +33,7 @@ use meridian_domain::view::ClusterView as _;
 use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::shortage::{Limit, STORE_PERCENT, Shortage, TENANT_PERCENT};
-use meridian_proto::api::v1::MemberOverview;
+use meridian_proto::api::v1::{ClusterOverviewRequest, MemberOverview};
 use prometheus::proto::MetricFamily;
 
 use super::evaluation::UNANSWERED;
@@ -254,7 +254,7 @@ struct ClusterSurvey {
 
 impl ClusterSurvey {
     async fn collect(shared: &Shared, status: &LocalStatus) -> Self {
-        let members = overview::collect(status).await.members;
+        let members = overview::collect(status, ClusterOverviewRequest::default()).await.members;
         let mut drift = HashMap::new();
         // Instances report to all members. Without one of them, nothing is known about drift.
         if members.iter().all(|member| member.answered) {

@@ -16,6 +16,7 @@
 //!   level       gives a new cluster its level of the record formats
 //!   upgrade     raises the level some days after an upgrade
 //!   departed    deletes the published records of removed members
+//!   elections   records elections for the console (on every member; proposes nothing)
 //!   hosts       keeps the records of the hosts
 //!   growth      measures how fast data and audit trails grow (on every member; proposes nothing)
 //!   issuers     fetches the keys of identity providers (on every member; proposes nothing)
@@ -31,6 +32,7 @@
 pub mod checkpoint;
 pub mod compactor;
 pub mod departed;
+mod elections;
 pub mod encryption;
 pub mod failures;
 mod free_memory;
@@ -95,6 +97,7 @@ pub fn start(
     spawn(Box::pin(level::raise(Arc::clone(pipeline))));
     spawn(Box::pin(upgrade::finish_when_due(Arc::clone(pipeline))));
     spawn(Box::pin(departed::forget(Arc::clone(pipeline))));
+    spawn(Box::pin(elections::record(Arc::clone(pipeline))));
     spawn(Box::pin(hosts::keep(Arc::clone(pipeline))));
     spawn(Box::pin(people::add_newcomers(Arc::clone(pipeline))));
     spawn(Box::pin(growth::measure(Arc::clone(pipeline))));

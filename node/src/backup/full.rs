@@ -23,7 +23,9 @@ use meridian_domain::time::{DAY_MS, MINUTE_MS};
 use meridian_domain::view::ClusterView;
 use meridian_member::authn::unix_ms;
 use meridian_member::jobs::Job;
+use meridian_member::pipeline::Pipeline;
 use meridian_member::version;
+use meridian_proto::api::v1::ActivityKind;
 use prost::Message as _;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -187,6 +189,7 @@ impl Upkeep<'_> {
         self.set_activity("creating a full backup");
         let created = self.create(requested).await;
         self.set_activity("");
+        self.record_activity(created.is_ok());
         match created {
             Ok(full) => {
                 let index = full.manifest.applied.index;
@@ -207,6 +210,17 @@ impl Upkeep<'_> {
                 self.answer_requests(requested);
             }
         }
+    }
+
+    /// The cause of a failure can name storage, so it is only in the status of backups.
+    fn record_activity(&self, is_stored: bool) {
+        let Pipeline { activity, settings, .. } = &*self.backups.pipeline;
+        let (kind, text) = if is_stored {
+            (ActivityKind::Backup, "stored a full backup")
+        } else {
+            (ActivityKind::BackupFailed, "could not store a full backup")
+        };
+        activity.add_event(unix_ms(), kind, format!("{} {text}", settings.name));
     }
 
     /// Reports that requests up to a log index are complete, or have failed with the reported problem.

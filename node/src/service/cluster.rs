@@ -126,6 +126,7 @@ impl LocalStatus {
             failing_jobs: failing_jobs(&self.pipeline, false),
             epoch: cluster.epoch().number,
             muted: cluster.is_muted(),
+            development: self.pipeline.settings.is_started_by_dev(),
             staleness_ms: self.pipeline.data_age().map(staleness_ms),
             max_rules_age_ms: self.pipeline.settings.max_rules_age().as_millis() as u64,
             disk_full: status.full_disks.contains(&status.id),
@@ -171,7 +172,7 @@ fn failing_jobs(pipeline: &Pipeline, sees_tenants: bool) -> Vec<FailingJob> {
 }
 
 /// The most urgent shortages of space.
-fn space_warnings(pipeline: &Pipeline, sees_tenants: bool) -> Vec<SpaceWarning> {
+pub(super) fn space_warnings(pipeline: &Pipeline, sees_tenants: bool) -> Vec<SpaceWarning> {
     const WARNINGS_MAX: usize = 10;
 
     let all = pipeline.growth.shortages.lock();
@@ -298,7 +299,7 @@ impl ClusterService for Cluster {
         let ctx = self.pipeline.read_context(headers, extensions)?;
         let operation = Operation::MemberShow;
         self.pipeline.permit_operation(&ctx, operation).await?;
-        Ok(Response::new(overview::collect(&self.local).await))
+        Ok(Response::new(overview::collect(&self.local, *request.get_ref()).await))
     }
 
     async fn activate(

@@ -30,7 +30,7 @@ use crate::compliance::members::ASK_MEMBER_STATE;
 use crate::cost::{ASK_STORE, Collector};
 use crate::service::cluster::LocalStatus;
 use crate::service::join::Admissions;
-use crate::service::overview::ASK_STATUS;
+use crate::service::overview::{self, ASK_ACTIVITY, ASK_STATUS};
 use crate::service::placement::ASK_PLACEMENT;
 use crate::service::subject::purge::Purge;
 use crate::service::subject::traces::{ASK_TRACES, Traces};
@@ -116,6 +116,7 @@ impl Delegate for MemberDelegate {
                     let status = self.status.read().await.map_err(to_unavailable)?;
                     Ok(status.encode_to_vec().into())
                 }
+                ASK_ACTIVITY => Ok(overview::answer_activity(&self.pipeline, body)),
                 ASK_TRACES => self.traces.answer(body).await,
                 ASK_MEMBER_STATE => Ok(self.controls.member_state()),
                 ASK_CONTROLS => self.controls.answer(&body).await,

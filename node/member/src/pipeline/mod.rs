@@ -48,11 +48,12 @@ use self::audit::Policies;
 pub use self::heavy::LongWork;
 pub use self::joining::{Joining, Phase};
 pub use self::read::{Consistency, DatedAnswer};
+use crate::activity::Activity;
 use crate::admission::Admission;
 use crate::admission::quota::Quota;
 use crate::audience::Audience;
 use crate::authn::issuers::fetch::Fetch;
-use crate::authn::{Authn, Requester};
+use crate::authn::{Authn, Requester, unix_ms};
 use crate::directory::Ids;
 use crate::flag_usage::FlagUsage;
 use crate::growth::Growth;
@@ -94,6 +95,8 @@ pub struct Pipeline {
     pub flag_usage: Arc<FlagUsage>,
     /// What tenants use on this member.
     pub metering: Arc<Metering>,
+    /// The writes, elections and backups of the last minutes.
+    pub activity: Activity,
     /// How fast data and audit trails grow.
     pub growth: Growth,
     /// What the status says about all users and tenants.
@@ -137,6 +140,7 @@ impl Pipeline {
             instances: Arc::default(),
             flag_usage: Arc::default(),
             metering: Arc::default(),
+            activity: Activity::new(unix_ms()),
             growth: Growth::default(),
             survey: Survey::default(),
             jobs: Arc::default(),

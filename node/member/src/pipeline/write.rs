@@ -304,7 +304,11 @@ impl Pipeline {
         intent: Intent,
     ) -> Result<Applied, RequestError> {
         let counted = self.begin_counting(ctx, Signal::Writes);
+        let began = Instant::now();
         let outcome = self.execute(ctx, intent).await;
+        if outcome.is_ok() && !matches!(ctx.requester, Requester::Cluster) {
+            self.activity.add_write(unix_ms(), began.elapsed());
+        }
         self.end_counting(ctx, counted.as_ref(), outcome.as_ref().err());
         outcome
     }

@@ -22,6 +22,9 @@ pub const DEVELOPMENT: &str = "development";
 /// For all other environments.
 pub const PRODUCTION: &str = "production";
 
+/// The `--initial-cluster-token` of the members that `meridian dev` starts.
+pub const DEV_CLUSTER_TOKEN: &str = "meridian-dev";
+
 /// The first administrator. Only used while the cluster has no access rules.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Administrator {
@@ -35,6 +38,11 @@ impl Settings {
     /// Whether the mode is production.
     pub fn is_production(&self) -> bool {
         self.mode == PRODUCTION
+    }
+
+    /// Whether `meridian dev` has started this member.
+    pub fn is_started_by_dev(&self) -> bool {
+        self.cluster.initial_cluster_token == DEV_CLUSTER_TOKEN && !self.is_production()
     }
 
     /// The first administrator; `None` if the settings do not name one in development mode.

@@ -275,6 +275,7 @@ pub const REQUIRED: &[(&str, &[&str])] = &[
     ("DeleteRoleRequest", &["name"]),
     ("DeleteUserRequest", &["name"]),
     ("DisableUserRequest", &["name"]),
+    ("KeyHistoryRequest", &["key"]),
     ("LinkIdentityRequest", &["person", "identity"]),
     ("UnlinkIdentityRequest", &["person", "identity"]),
     ("FreezeState", &["until_unix_ms"]),
@@ -293,6 +294,7 @@ pub const REQUIRED: &[(&str, &[&str])] = &[
     ("RemoveContent", &["layer"]),
     ("ReportedDocument", &["document"]),
     ("RemoveGrantRequest", &["role", "number"]),
+    ("RestoreKeysRequest", &["to_revision"]),
     ("ResumeRequest", &["reason"]),
     ("ConfirmTokenRequest", &["id"]),
     ("RevokeTokenRequest", &["id"]),
@@ -317,9 +319,11 @@ pub const REQUIRED: &[(&str, &[&str])] = &[
 /// Rules of whole messages, in words. As alternatives in the schema, many generators would lose the fields beside them.
 pub const MESSAGE_RULES: &[(&str, &str)] = &[
     ("ChangeSet", "With `break_glass`, `reason` is required."),
+    ("DiffKeysRequest", "With `prefix`, `from_revision` is required; without it, `key`."),
     ("PreviewChangeRequest", "Exactly one field is required."),
     ("PutSchema", "Either `document` or `yaml` is required."),
     ("RawKeys", "An empty `key` is only valid with `prefix`."),
+    ("RestoreKeysRequest", "An empty `key` is only valid with `prefix`."),
     ("Restore", "One of `revision`, `unix_ms` and `label` is required."),
     (
         "SetContent",

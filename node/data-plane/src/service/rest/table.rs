@@ -511,9 +511,12 @@ pub const ROUTES: &[Route] = &[
         .query(&[&[("application", "application")]]),
     Route::post("/v1/service-levels/requests", ("ServiceLevelService", "CountRequests"))
         .body(Body::Message("")),
-    // ---- keys: browsing; `/v3/kv` reads and writes them --------------------------------------------------
+    // ---- keys: browsing and versions; `/v3/kv` reads and writes them -------------------------------------
     Route::post("/v1/keys/list", ("KeyService", "List")).body(Body::Message("")),
     Route::post("/v1/keys/search", ("KeyService", "Search")).body(Body::Message("")),
+    Route::post("/v1/keys/history", ("KeyService", "History")).body(Body::Message("")),
+    Route::post("/v1/keys/diff", ("KeyService", "Diff")).body(Body::Message("")),
+    Route::post("/v1/keys/restore", ("KeyService", "Restore")).body(Body::Message("")),
     // ---- what has changed ------------------------------------------------------------------------------
     Route::get("/v1/events", ("EventService", "Get")).with_events(&STATE),
     // ---- audit trail -----------------------------------------------------------------------------------
@@ -531,7 +534,7 @@ pub const ROUTES: &[Route] = &[
         ]])
         .with_answer(Answer::Table),
     // ---- members and their placement -----------------------------------------------------------------
-    Route::get("/v1/cluster", ("ClusterService", "Overview")),
+    Route::get("/v1/cluster", ("ClusterService", "Overview")).query(&[&[("activity", "activity")]]),
     Route::post("/v1/members", ("ClusterService", "AddMember")).body(Body::Message("")),
     Route::get("/v1/placement", ("PlacementService", "Get")),
     Route::put("/v1/placement", ("PlacementService", "Set")).body(Body::Message("policy")),
