@@ -97,7 +97,13 @@ impl<'a> Cluster<'a> {
             Request::Cut(name) => self.cut(&name)?,
             Request::Heal(name) => self.heal(name.as_deref())?,
         };
+
+        // The first member has the default endpoint, and the console that the banner names.
+        let is_first_down = self.plan.first().is_some_and(|first| self.position(first).is_none());
         Ok(match self.leader().await {
+            Some(leader) if is_first_down => {
+                format!("{done}; the leader is {}, at {}", describe(leader), leader.client_url())
+            }
             Some(leader) => format!("{done}; the leader is {}", describe(leader)),
             None if self.has_majority() => format!("{done}; there is no leader yet"),
             None => format!("{done}; {NO_MAJORITY}"),

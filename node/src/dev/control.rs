@@ -132,7 +132,7 @@ pub fn send(request: &Request, port: Option<u16>) -> Answer {
     let (ports, place) = match port {
         Some(port) => (vec![port], format!("port {port}")),
         None if endpoints.is_empty() => (vec![DEFAULT_PORT], format!("port {DEFAULT_PORT}")),
-        None => (local_ports(&endpoints), "MERIDIAN_ENDPOINTS".into()),
+        None => (local_ports(&endpoints), "the ports in MERIDIAN_ENDPOINTS".into()),
     };
 
     for port in ports {

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use meridian_keyring::slot::file as key_file;
+use meridian_member::directory::has_identity;
 use zeroize::Zeroizing;
 
 use crate::dev::ports::PlannedMember;
@@ -28,6 +29,15 @@ impl Directory {
             let name = format!("meridian-dev-{}-{:08x}", std::process::id(), rand::random::<u32>());
             std::env::temp_dir().join(name)
         });
+
+        // Otherwise an empty cluster would start in folders below it.
+        if has_identity(&path) {
+            return Err(Failure::Directory(format!(
+                "{} is the data directory of one member; start it with `meridian server --data-dir`, \
+                 or start from a snapshot with `meridian dev --snapshot FILE`",
+                path.display()
+            )));
+        }
         fs::create_dir_all(&path).map_err(|error| {
             let advice = "name another directory with --data-dir";
             Failure::Directory(format!("cannot create {}: {error}; {advice}", path.display()))
@@ -59,7 +69,7 @@ impl Directory {
         };
         key_file::create(path).map_err(|error| Failure::Directory(error.to_string()))?;
         if self.is_temporary {
-            println!(
+            say!(
                 "The key of the secrets cannot be kept ({error}). To use a snapshot later, copy {} now.",
                 path.display()
             );

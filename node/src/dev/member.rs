@@ -50,7 +50,10 @@ impl Member {
 
         let log = File::options().create(true).append(true).open(plan.data.with_extension("log"));
         let log = log.map_err(failed)?;
+        // Four members share few processors, and one thread for requests is cheaper to wake.
+        let workers = plan.region.map(|_| ("TOKIO_WORKER_THREADS", "1"));
         let mut child = Command::new(std::env::current_exe().map_err(failed)?)
+            .envs(workers)
             .arg("server")
             .args(flags)
             .arg(format!("--{END_WITH_PARENT}"))

@@ -12,6 +12,13 @@
 //! The members run the same code as in production; only their settings are chosen here. They exit with
 //! their parent process, even if it is killed.
 
+/// Like `println!`, but the cluster continues if nobody reads its output.
+macro_rules! say {
+    ($($arguments:tt)*) => {{
+        let _ = std::io::Write::write_fmt(&mut std::io::stdout(), format_args!("{}\n", format_args!($($arguments)*)));
+    }};
+}
+
 mod arguments;
 mod cluster;
 mod control;
@@ -64,7 +71,7 @@ pub fn run(matches: &ArgMatches, run_demo: RunDemo) -> ExitCode {
     let port = matches.get_one::<u16>("port").copied();
     let outcome = match arguments::request(matches) {
         Some(request) => {
-            control::send(&request, port).map(|done| println!("{done}")).map_err(Failure::Start)
+            control::send(&request, port).map(|done| say!("{done}")).map_err(Failure::Start)
         }
         None => start(&Arguments::of(matches), port.unwrap_or(ports::DEFAULT_PORT), run_demo),
     };
@@ -101,7 +108,7 @@ fn start(arguments: &Arguments, port: u16, run_demo: RunDemo) -> Result<(), Fail
             _ = interrupt.recv() => Ok(()),
             _ = terminate.recv() => Ok(()),
         };
-        println!("stopping");
+        say!("stopping");
         cluster.stop().await;
         outcome
     })
@@ -154,7 +161,7 @@ async fn supervise(
     let listener = Listener::bind(port).inspect_err(|error| {
         eprintln!("meridian dev: `kill`, `start`, `cut` and `heal` will not work: {error}");
     });
-    println!("starting the members");
+    say!("starting the members");
     timeout(READY_WITHIN, cluster.start_all()).await.map_err(|_| {
         Failure::Start(format!(
             "the members were not ready within {} s; their logs are next to their data directories",
@@ -182,12 +189,12 @@ async fn supervise(
         };
         tokio::select! {
             (name, status) = cluster.next_exit() => {
-                println!("{name} exited ({status}); `meridian dev start {name}` starts it again");
+                say!("{name} exited ({status}); `meridian dev start {name}` starts it again");
             }
             (request, caller) = next_request => {
                 let answer = cluster.serve(request).await;
                 if let Ok(done) = &answer {
-                    println!("{done}");
+                    say!("{done}");
                 }
                 caller.answer(&answer).await;
             }
@@ -210,7 +217,7 @@ async fn plan_demo(cluster: &Cluster<'_>, arguments: &Arguments) -> Demo {
 /// Runs the demo in a thread of its own, because the calling thread must go on to handle signals.
 fn start_demo(demo: Demo, run_demo: RunDemo, ready: impl Fn() + Send + 'static) {
     if !demo.is_restored {
-        println!("creating the company of the demo");
+        say!("creating the company of the demo");
     }
     std::thread::spawn(move || run_demo(&demo, &ready));
 }

@@ -8,7 +8,7 @@
 //! knows both ends of every link. The delay is constant, and there is no loss or limit of
 //! bandwidth: it is for learning. Measurements use the test bed in `chaos/src/bed`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::io;
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -22,7 +22,7 @@ use prost::Message as _;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::codec::Decoder as _;
 use tokio_util::task::AbortOnDropHandle;
@@ -34,7 +34,7 @@ pub const REGIONS: [Region; 4] = [
     Region { name: "eu-north", is_distant: false },
     Region { name: "us-east", is_distant: true },
 ];
-pub const NEAR_ROUND_TRIP: Duration = Duration::from_millis(20);
+pub const NEAR_ROUND_TRIP: Duration = Duration::from_millis(10);
 pub const DISTANT_ROUND_TRIP: Duration = Duration::from_millis(100);
 
 /// The data in transit in one direction of a connection; beyond it, the sender waits.
@@ -179,23 +179,25 @@ async fn forward(
 
 /// Copies one direction until it ends. Reading continues while earlier chunks are in transit.
 async fn copy(mut from: ReadHalf<'_>, mut to: WriteHalf<'_>, delay: Duration) -> io::Result<()> {
-    let (sender, mut in_transit) = mpsc::channel::<(Instant, Bytes)>(CHUNKS_MAX);
-    let read = async move {
-        let mut buffer = BytesMut::with_capacity(CHUNK_BYTES);
-        while from.read_buf(&mut buffer).await? > 0 {
-            let chunk = (Instant::now() + delay, Bytes::copy_from_slice(&buffer));
-            sender.send(chunk).await.map_err(io::Error::other)?;
-            buffer.clear();
+    let mut in_transit: VecDeque<(Instant, Bytes)> = VecDeque::new();
+    let mut buffer = BytesMut::with_capacity(CHUNK_BYTES);
+    let mut is_open = true;
+    loop {
+        let arrival = in_transit.front().map(|(arrival, _)| *arrival);
+        tokio::select! {
+            biased;
+            () = sleep_until(arrival.unwrap_or_else(Instant::now)), if arrival.is_some() => {
+                // An empty chunk is the end of the stream.
+                match in_transit.pop_front().filter(|(_, chunk)| !chunk.is_empty()) {
+                    Some((_, chunk)) => to.write_all(&chunk).await?,
+                    None => return to.shutdown().await,
+                }
+            }
+            read = from.read_buf(&mut buffer), if is_open && in_transit.len() < CHUNKS_MAX => {
+                is_open = read? > 0;
+                in_transit.push_back((Instant::now() + delay, Bytes::copy_from_slice(&buffer)));
+                buffer.clear();
+            }
         }
-        io::Result::Ok(())
-    };
-    let write = async move {
-        while let Some((arrival, chunk)) = in_transit.recv().await {
-            sleep_until(arrival).await;
-            to.write_all(&chunk).await?;
-        }
-        sleep(delay).await;
-        to.shutdown().await
-    };
-    tokio::try_join!(read, write).map(drop)
+    }
 }

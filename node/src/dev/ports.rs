@@ -3,16 +3,17 @@
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 
+use meridian_member::settings::mode::DEV_CLUSTER_TOKEN;
+
 use crate::dev::network::{REGIONS, Region};
 use crate::run::Failure;
 
 /// With this client port, the members use the ports of etcd's local example cluster.
 pub const DEFAULT_PORT: u16 = 2379;
-const CLUSTER_TOKEN: &str = "meridian-dev";
 /// The settings of members in regions. With fewer heartbeats, an unoptimised cluster idles more
 /// cheaply. As after `meridian init`, a region that is cut off continues to serve reads.
 const REGION_FLAGS: [&str; 3] =
-    ["--heartbeat-interval=150", "--election-timeout=1000", "--max-rules-age=24h"];
+    ["--heartbeat-interval=300", "--election-timeout=1500", "--max-rules-age=24h"];
 
 /// Name, ports and data directory of a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -106,13 +107,13 @@ impl PlannedMember {
             format!("--name={}", self.name),
             format!("--data-dir={}", self.data.display()),
             format!("--initial-advertise-peer-urls={}", self.peer_url()),
+            format!("--initial-cluster-token={DEV_CLUSTER_TOKEN}"),
         ];
         if self.is_voter() {
             let voters = all.iter().filter(|member| member.is_voter());
             let voters: Vec<_> =
                 voters.map(|it| format!("{}={}", it.name, it.peer_url())).collect();
             flags.push(format!("--initial-cluster={}", voters.join(",")));
-            flags.push(format!("--initial-cluster-token={CLUSTER_TOKEN}"));
         } else {
             let urls: Vec<_> = all.iter().map(Self::peer_url).collect();
             flags.extend([format!("--join={}", urls.join(",")), "--join-as-learner".into()]);

@@ -56,21 +56,21 @@ impl Banner<'_> {
             return;
         };
         let notice = version::slow_build_notice().map(|notice| format!(" ({notice})"));
-        println!("\nMeridian {} is ready{}\n", version::MERIDIAN, notice.unwrap_or_default());
+        say!("\nMeridian {} is ready{}\n", version::MERIDIAN, notice.unwrap_or_default());
         if first.region.is_some() {
             self.print_regions(first);
         } else {
             self.print_addresses();
         }
         if self.has_console {
-            println!("\nConsole: {}/ui/", first.client_url());
+            say!("\nConsole: {}/ui/", first.client_url());
         }
 
-        println!("\nTry, in another terminal:\n");
+        say!("\nTry, in another terminal:\n");
         let voters = self.members.iter().filter(|(member, _)| member.is_voter());
         let endpoints = voters.map(|(member, _)| member.endpoint()).collect::<Vec<_>>().join(",");
         if endpoints != "127.0.0.1:2379" {
-            println!("  export MERIDIAN_ENDPOINTS={endpoints}");
+            say!("  export MERIDIAN_ENDPOINTS={endpoints}");
         }
         let mut steps: Vec<&str> = self.steps.lines().collect();
         if self.members.len() >= 3 && self.steps != GLOBAL_STEPS {
@@ -78,33 +78,30 @@ impl Banner<'_> {
         }
         let meridian = program();
         for step in steps {
-            println!("  {}", step.replacen("meridian", &meridian, 1));
+            say!("  {}", step.replacen("meridian", &meridian, 1));
         }
 
         if first.region.is_none() {
-            println!(
+            say!(
                 "\nThe tutorial adds environments, approvals and a running program: docs/tutorial.md"
             );
         }
-        println!("\nCtrl-C stops {}.\n", if self.members.len() == 1 { "it" } else { "them all" });
+        say!("\nCtrl-C stops {}.\n", if self.members.len() == 1 { "it" } else { "them all" });
     }
 
     fn print_addresses(&self) {
-        println!("  {:<6} {:<24} {:<24} {:<9} DATA", "NAME", "CLIENTS", "PEERS", "PROCESS");
+        say!("  {:<6} {:<24} {:<24} {:<9} DATA", "NAME", "CLIENTS", "PEERS", "PROCESS");
         for (member, process) in &self.members {
             let (name, clients, peers) = (&member.name, member.client_url(), member.peer_url());
-            println!(
-                "  {name:<6} {clients:<24} {peers:<24} {process:<9} {}",
-                member.data.display()
-            );
+            say!("  {name:<6} {clients:<24} {peers:<24} {process:<9} {}", member.data.display());
         }
         if let Some(leader) = self.leader {
-            println!("\nLeader: {leader}");
+            say!("\nLeader: {leader}");
         }
     }
 
     fn print_regions(&self, first: &PlannedMember) {
-        println!("  {:<6} {:<24} {:<12} {:<9} ROLE", "NAME", "CLIENTS", "REGION", "PROCESS");
+        say!("  {:<6} {:<24} {:<12} {:<9} ROLE", "NAME", "CLIENTS", "REGION", "PROCESS");
         for (member, process) in &self.members {
             let (name, clients) = (&member.name, member.client_url());
             let region = member.region.map_or("", |region| region.name);
@@ -113,12 +110,12 @@ impl Banner<'_> {
                 _ if member.is_voter() => "voter",
                 _ => "learner",
             };
-            println!("  {name:<6} {clients:<24} {region:<12} {process:<9} {role}");
+            say!("  {name:<6} {clients:<24} {region:<12} {process:<9} {role}");
         }
-        println!(
+        say!(
             "\nA round trip takes {NEAR_ROUND_TRIP:?} between voters, and {DISTANT_ROUND_TRIP:?} to the learner."
         );
-        println!("Data and logs: {}", first.data.parent().unwrap_or(&first.data).display());
+        say!("Data and logs: {}", first.data.parent().unwrap_or(&first.data).display());
     }
 }
 
