@@ -115,6 +115,10 @@ class Adapter:
                 raise Failed("the adapter has ended")
             return self._answers.pop(number)
 
+    def has_answered(self, number: int) -> bool:
+        with self._changed:
+            return number in self._answers
+
     def ask(self, command: str, seconds: float = _ANSWER_SECONDS, **fields: Any) -> dict[str, Any]:
         """Sends a command and returns its answer."""
         return self.answer(self.send(command, **fields), seconds)
