@@ -39,6 +39,7 @@ import (
 	"sync"
 	"time"
 
+	meridian "git.example.com/meridian.git/client/go"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 )
@@ -48,17 +49,43 @@ func main() {
 	for _, name := range []string{"a", "b", "c"} {
 		all.Go(func() {
 			work := func(<-chan struct{}) { fmt.Print("("); time.Sleep(200 * time.Millisecond); fmt.Print(")") }
-			if err := lead(context.Background(), os.Args[1:], name, work); err != nil {
+			if err := lead(context.Background(), clientv3.Config{Endpoints: os.Args[1:]}, name, work); err != nil {
 				log.Fatal(err)
 			}
 		})
 	}
 	all.Wait()
+
+	if err := exclude(context.Background()); err != nil {
+		log.Fatal(err)
+	}
+}
+
+// exclude checks that etcd's mutex and the lock of the SDK exclude each other.
+func exclude(ctx context.Context) error {
+	etcd, _ := clientv3.New(clientv3.Config{Endpoints: os.Args[1:]})
+	session, _ := concurrency.NewSession(etcd)
+	mutex := concurrency.NewMutex(session, "invoices")
+	client, _ := meridian.NewClient(meridian.Options{})
+
+	lock, err := client.KV().Lock(ctx, "invoices", time.Minute)
+	if err != nil || mutex.TryLock(ctx) != concurrency.ErrLocked {
+		return fmt.Errorf("the SDK does not keep etcd's client out: %v", err)
+	}
+	lock.Close()
+	if err := mutex.Lock(ctx); err != nil {
+		return err
+	}
+	if _, err := client.KV().TryLock(ctx, "invoices", time.Minute); err != meridian.ErrLocked {
+		return fmt.Errorf("etcd's client does not keep the SDK out: %v", err)
+	}
+	return nil
 }
 GO
-    block "Locks and elections"
+    block Elections
   } >main.go
   go mod init recipe
+  go mod edit -replace="git.example.com/meridian.git/client/go=$sdk_folder"
   go get go.etcd.io/etcd/client/v3@v3.6.5
   go mod tidy
   [ "$(go run . "$MERIDIAN_ENDPOINTS")" = "()()()" ]

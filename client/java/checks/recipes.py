@@ -1,4 +1,4 @@
-"""Runs the lock and the election of the page against a real member: recipes.py ADAPTER SCRATCH."""
+"""Runs jetcd's lock and the election of the page against a real member: recipes.py ADAPTER SCRATCH."""
 
 import subprocess
 import sys

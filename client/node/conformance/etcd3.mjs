@@ -1,4 +1,4 @@
-/** Runs the manual's recipe for a lock and an election in several processes. */
+/** Runs a lock of etcd3, and the manual's recipe for an election, in several processes. */
 
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -14,9 +14,11 @@ const startScheduler = () => console.log('leads');
 const stopScheduler = () => console.log('stopped');
 `;
 
+const LOCK = "await etcd.lock('locks/invoices').ttl(5).do(sendInvoices);\n";
+
 const project = new Project(process.argv[2]);
 project.install(['etcd3@1.1.2']);
-project.write('recipe.mjs', FUNCTIONS + example('Locks and elections'));
+project.write('recipe.mjs', FUNCTIONS + example('Elections').replace('const campaign', `${LOCK}$&`));
 
 const first = project.start('recipe.mjs');
 await eventually('the first program has the lock', () => first.output.includes('locked'));

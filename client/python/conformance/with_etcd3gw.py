@@ -1,9 +1,9 @@
-"""Runs the page's recipe for a lock and an election in three programs, and kills the leader."""
+"""Runs a lock and an election of etcd3gw in three programs, and kills the leader."""
 
 import contextlib
 import itertools
 
-from framework import MEMBER_PORT, SCRATCH, eventually, example, install, python
+from framework import MEMBER_PORT, SCRATCH, eventually, install, python
 
 _PROGRAMS = 3
 _WORK = """
@@ -22,6 +22,28 @@ def schedule():
     note("step")
     time.sleep(0.2)
 """
+_RECIPE = f"""
+import contextlib, time, etcd3gw
+
+etcd = etcd3gw.client("127.0.0.1", {MEMBER_PORT}, timeout=3)
+
+@contextlib.contextmanager
+def locked(name):
+    lock = etcd.lock(name, ttl=10)
+    while not lock.acquire():         # `with lock` would not wait
+        time.sleep(0.5)
+    try:
+        yield lock
+    finally:
+        lock.release()
+
+with locked("migration"):
+    migrate()                         # must end within the ttl
+
+with locked("scheduler") as lock:     # an election: the holder leads
+    while lock.refresh() > 0:
+        schedule()                    # each step, too
+"""
 
 
 def turns(what: str) -> list[int]:
@@ -31,9 +53,7 @@ def turns(what: str) -> list[int]:
 
 
 install("etcd3gw")
-recipe = example("Locks and elections")
-assert "2379" in recipe
-(SCRATCH / "recipe.py").write_text(_WORK + recipe.replace("2379", str(MEMBER_PORT)))
+(SCRATCH / "recipe.py").write_text(_WORK + _RECIPE)
 (SCRATCH / "notes").touch()
 with contextlib.ExitStack() as running:
     programs = {one.pid: one for one in (running.enter_context(python("recipe.py")) for _ in range(_PROGRAMS))}

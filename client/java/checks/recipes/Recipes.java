@@ -11,7 +11,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicInteger;
 
-/** Three programs run the recipe of the page at once. Each must get the lock and the leadership, and have them alone. */
+/** Three programs take a lock and run the election of the page at once. Each must get the lock and the leadership, and have them alone. */
 public final class Recipes {
   private static final int PROGRAMS = 3;
 
@@ -49,7 +49,21 @@ public final class Recipes {
   }
 
   private static void recipe(MeridianClient client, String endpoint, String name) throws Exception {
-    // From the page: Locks and elections
+    // Programs with jetcd's lock and with that of the SDK exclude each other.
+    if (name.endsWith("1")) {
+      try (var lock = client.kv().lock("locks/report", Duration.ofSeconds(10))) {
+        writeReport();
+      }
+    } else {
+      try (var etcd = Client.builder().endpoints(endpoint).build();
+          var lease = client.kv().lease(Duration.ofSeconds(10))) {
+        var lock = etcd.getLockClient().lock(ByteSequence.from("locks/report", UTF_8), lease.id()).get();
+        writeReport();
+        etcd.getLockClient().unlock(lock.getKey()).get();
+      }
+    }
+
+    // From the page: Elections
   }
 
   public static void main(String[] arguments) throws Exception {
