@@ -1,8 +1,9 @@
-// Takes the pictures in docs/pictures from the console of a real member: node pictures.mjs PATH_TO_MERIDIAN
+// Takes the pictures in docs/pictures from the console of real members: node pictures.mjs PATH_TO_MERIDIAN [cluster | configuration]
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
 import { Browser, settled } from './tests/browser.mjs';
@@ -29,6 +30,16 @@ async function startExample(member) {
   const child = spawn('python3', ['-B', 'examples/shop.py'], { cwd: path('../python'), env, stdio: ['ignore', 'pipe', 'inherit'] });
   await Promise.race([once(child.stdout, 'data'), once(child, 'exit')]);
   return child;
+}
+
+/** A document with a value that was changed, and a secret. */
+async function createDocument(member) {
+  await member.cli(['env', 'create', 'prod']);
+  await member.cli(['app', 'create', 'shop']);
+  await member.cli(['secret', 'put', 'shop/db'], { input: 's3cret' });
+  for (const words of [['/max_items', '50'], ['/max_items', '100'], ['/password', '${secret:shop/db}']]) {
+    await member.cli(['config', 'set', 'shop/settings', ...words]);
+  }
 }
 
 const FLAGS = [
@@ -62,26 +73,58 @@ const PICTURES = [
   { name: 'flags', address: 'flags?tenant=flags&env=prod', shows: 'evaluations', height: 490 },
 ];
 
-const [program] = process.argv.slice(2);
-if (!program) throw new Error('usage: node pictures.mjs PATH_TO_MERIDIAN');
-const member = await Member.start(program, DIST);
-const browser = await Browser.start();
-let example;
-try {
-  await follow(member, '../../README.md', 'default', 'kill');
-  await follow(member, '../../docs/tutorial.md', 'tutorial', 'meridian --as bob change plan');
-  await createFlags(member);
-  example = await startExample(member);
-  for (const { name, address, shows, height } of PICTURES) {
-    const person = await browser.person({ viewport: { width: 1200, height }, timezoneId: 'UTC' });
-    const page = await person.open(member.url, address);
-    await page.locator('main').getByText(shows).first().waitFor();
-    await settled(page);
-    await page.evaluate(() => document.activeElement.blur());
-    await page.screenshot({ path: path(`../../docs/pictures/${name}.png`) });
-    await person.leave();
+/** How long the cluster gets writes before and after the election that its picture shows. */
+const LOAD_MS = 40_000;
+
+async function take(browser, url, { name, address, shows, height }) {
+  const person = await browser.person({ viewport: { width: 1200, height }, timezoneId: 'UTC' });
+  const page = await person.open(url, address);
+  await page.locator('main').getByText(shows).first().waitFor();
+  await settled(page);
+  await page.evaluate(() => document.activeElement.blur());
+  await page.screenshot({ path: path(`../../docs/pictures/${name}.png`) });
+  await person.leave();
+}
+
+async function takeConfiguration(browser, program) {
+  const member = await Member.start(program, DIST);
+  let example;
+  try {
+    await createDocument(member);
+    await follow(member, '../../docs/tutorial.md', 'tutorial', 'meridian --as bob change plan');
+    await createFlags(member);
+    example = await startExample(member);
+    for (const picture of PICTURES) await take(browser, member.url, picture);
+  } finally {
+    example?.kill();
+    await member.remove();
   }
+}
+
+async function writeFor(member, durationMs) {
+  for (const end = Date.now() + durationMs; Date.now() < end; await sleep(50)) await member.put('visits', String(Date.now()));
+}
+
+/** The cluster of `meridian dev --global`, after it has lost its leader and got that member back. */
+async function takeCluster(browser, program) {
+  const member = await Member.start(program, DIST, undefined, {}, 'global');
+  try {
+    await writeFor(member, LOAD_MS);
+    await member.cli(['dev', 'kill', 'leader']);
+    await member.cli(['dev', 'start']);
+    await writeFor(member, LOAD_MS);
+    await take(browser, member.url, { name: 'cluster', address: 'cluster', shows: 'Healthy', height: 800 });
+  } finally {
+    await member.remove();
+  }
+}
+
+const [program, only] = process.argv.slice(2);
+if (!program) throw new Error('usage: node pictures.mjs PATH_TO_MERIDIAN [cluster | configuration]');
+const browser = await Browser.start();
+try {
+  if (only !== 'cluster') await takeConfiguration(browser, program);
+  if (only !== 'configuration') await takeCluster(browser, program);
 } finally {
-  example?.kill();
-  await Promise.all([browser.stop(), member.remove()]);
+  await browser.stop();
 }

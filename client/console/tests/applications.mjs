@@ -30,10 +30,10 @@ export function applications() {
     await lastChange(page).getByText('The change is in force.').waitFor();
   }
 
-  test('the navigation has seven entries, a feature appears when it is set up, and earlier addresses work', async () => {
+  test('the navigation has nine entries, a feature appears when it is set up, and earlier addresses work', async () => {
     const page = await visit.open('applications');
     const entries = page.getByRole('navigation', { name: 'Screens', exact: true }).getByRole('link');
-    assert.deepEqual(await entries.allInnerTexts(), ['Home', 'Applications', 'Flags', 'Secrets', 'Changes', 'Alerts', 'Administration']);
+    assert.deepEqual(await entries.allInnerTexts(), ['Home', 'Cluster', 'Keys', 'Applications', 'Flags', 'Secrets', 'Changes', 'Alerts', 'Administration']);
     await go(page, 'flags');
     const section = page.getByRole('navigation', { name: 'Screens of Flags' });
     assert.deepEqual(await section.getByRole('link').allInnerTexts(), ['Flags']);

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 
 import { go } from './browser.mjs';
-import { context, DIST } from './context.mjs';
+import { context, DIST, NO_WRITES } from './context.mjs';
 import { Member } from './member.mjs';
 import { Proxy } from './proxy.mjs';
 
@@ -54,7 +54,7 @@ export function connections(visit) {
     const page = await visit.open('cluster');
     await page.route('**/livez', (route) => route.abort());
     await page.getByText('This member does not answer').waitFor();
-    assert.equal(await page.getByText('The cluster accepts writes').count(), 0);
+    assert.equal(await page.getByRole('region', { name: 'State of the cluster' }).count(), 0);
     await page.unroute('**/livez');
     await page.reload();
     await visit.close(page);
@@ -68,7 +68,7 @@ export function connections(visit) {
     let refuse;
     const refused = new Promise((resolve) => (refuse = resolve));
     proxy.answer = (_method, url) => {
-      if (url === '/v1/cluster') return { status: 200, body: { ...overview, writable: false, leader_id: '' } };
+      if (url === '/v1/cluster') return { status: 200, body: { ...overview, verdict: NO_WRITES } };
       if (url === '/v3/kv/txn') refuse();
       if (url.startsWith('/v3/kv/')) return { status: 503, body: { code: 14, message: 'etcdserver: no leader' } };
       return undefined;

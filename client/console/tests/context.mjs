@@ -15,6 +15,9 @@ export const SHOP = folder('../../examples/shop');
 /** Options for changes of the protected environments of the shop. */
 export const UNAPPROVED = ['--break-glass', '-m', 'test'];
 
+/** The verdict with which a proxy imitates a lost leader. */
+export const NO_WRITES = { health: 'CLUSTER_HEALTH_NO_WRITES', cause: 'there is no leader', next_step: '' };
+
 /** Members accept requests of 1.5 MiB unless they are told otherwise. */
 const LARGE = { MERIDIAN_MAX_REQUEST_BYTES: String(6 << 20) };
 

@@ -30,6 +30,7 @@ export function hostile(visit) {
     const places = [
       'keys?prefix=/hostile/',
       `keys?key=${key}`,
+      `keys?key=${key}&view=history`,
       'documents',
       'documents?app=storefront&doc=hostile&path=/value',
       'documents?app=storefront&doc=hostile&view=history',

@@ -1,8 +1,9 @@
-// Keys: long lists, changes of others, and editing.
+// Keys: long lists, changes of others, editing, history and restoring.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
+import { go, violations } from './browser.mjs';
 import { context } from './context.mjs';
 
 const COUNT = 5_000;
@@ -26,7 +27,7 @@ export function keys(visit) {
     await visit.close(page);
   });
 
-  test('a key can be found, changed and restored, and is not overwritten unseen', async () => {
+  test('a key can be found and changed, and is not overwritten unseen', async () => {
     await context.member.cli(['kv', 'put', '/app/limit', '200']);
     const page = await visit.open('keys?search=limit');
     await page.getByRole('option', { name: '/app/limit' }).click();
@@ -38,8 +39,58 @@ export function keys(visit) {
     assert.equal(await page.getByLabel('New value').inputValue(), '300');
     await page.getByRole('button', { name: 'Replace the current value' }).click();
     await page.locator('pre', { hasText: '300' }).waitFor();
-    await page.getByRole('link', { name: 'Previous value' }).click();
-    await page.locator('pre', { hasText: '250' }).waitFor();
+    assert.equal(await page.getByRole('button', { name: /^Environment: / }).count(), 0);
+    await visit.close(page);
+  });
+
+  test('a deleted key has a history with differences and old values, and is restored from it', async () => {
+    const { member } = context;
+    const { revision: first } = (await member.put('/gone/key', 'host=a\nport=1')).header;
+    const { revision: second } = (await member.put('/gone/key', 'host=a\nport=2')).header;
+    await member.cli(['kv', 'del', '/gone/key']);
+    const page = await visit.open('keys?search=/gone/key');
+    await page.getByRole('link', { name: 'History of the key' }).click();
+    const versions = page.getByRole('list', { name: 'Versions' }).getByRole('listitem');
+    await versions.first().getByText('deleted').waitFor();
+    assert.equal(await versions.count(), 3);
+
+    await page.getByLabel(`Compare to revision ${second}`).check();
+    await page.locator('.added', { hasText: 'port=2' }).waitFor();
+    assert.deepEqual(await page.locator('.difference').allTextContents(), ['−removed:port=1', '+added:port=2']);
+    assert.deepEqual(await violations(page), []);
+
+    await versions.last().getByRole('link').click();
+    await page.getByText('Old value').waitFor();
+    await page.locator(`[data-command="meridian kv get /gone/key --rev ${first}"]`).waitFor();
+    await page.getByRole('button', { name: 'Restore…' }).click();
+    await page.getByText('will be created').waitFor();
+    await page.getByRole('button', { name: 'Restore', exact: true }).click();
+    await page.getByText('Restored 1 key').waitFor();
+    assert.equal(await member.cli(['kv', 'get', '/gone/key', '--print-value-only']), 'host=a\nport=1\n');
+    await visit.close(page);
+  });
+
+  test('a folder is restored as its preview shows, and not over a write that came later', async () => {
+    const { member } = context;
+    const { revision } = (await member.put('/undo/binary', Buffer.from([0, 255]))).header;
+    await member.put('/undo/binary', '<b>text</b>');
+    await member.put('/undo/new', 'seen');
+    const page = await visit.open('keys?prefix=/undo/&do=restore-folder');
+    const dialog = page.getByRole('dialog');
+    await dialog.getByLabel('Revision').fill(revision);
+    await dialog.getByText('2 keys will change').waitFor();
+    await dialog.locator('.added', { hasText: '00 ff' }).waitFor();
+    await dialog.locator('.removed', { hasText: '<b>text</b>' }).waitFor();
+
+    await member.put('/undo/new', 'later');
+    await dialog.getByRole('button', { name: 'Restore' }).click();
+    await dialog.getByText('nothing was restored').waitFor();
+    await dialog.locator('.removed', { hasText: 'later' }).waitFor();
+    await dialog.getByRole('button', { name: 'Restore' }).click();
+    await page.getByText('Restored 2 keys').waitFor();
+    await page.getByRole('option', { name: 'new' }).waitFor({ state: 'detached' });
+    await go(page, 'keys?key=/undo/binary');
+    await page.locator('pre', { hasText: '00000000  00 ff' }).waitFor();
     await visit.close(page);
   });
 

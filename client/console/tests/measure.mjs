@@ -4,7 +4,7 @@
 
 import { SCREENS } from './addresses.mjs';
 import { go, settled, violations } from './browser.mjs';
-import { context, DIST } from './context.mjs';
+import { context, DIST, NO_WRITES } from './context.mjs';
 import { sizes } from './files.mjs';
 import { Member } from './member.mjs';
 import { Proxy } from './proxy.mjs';
@@ -52,7 +52,7 @@ async function firstLoad({ browser, member }) {
     // Each person has an empty cache.
     const person = await browser.person();
     const page = await person.open(member.url, 'cluster');
-    await page.getByText('accepts writes').waitFor();
+    await page.getByText('Healthy', { exact: true }).waitFor();
     loads.push(
       await page.evaluate(() => ({
         paint: performance.getEntriesByName('first-contentful-paint')[0]?.startTime ?? performance.now(),
@@ -209,7 +209,7 @@ async function interruptions(browser, member, proxy) {
   const halted = async () => {
     const time = await until(page.getByText('No writes').waitFor(), async () => {
       proxy.answer = (_method, url) =>
-        url === '/v1/cluster' ? { status: 200, body: { ...overview, writable: false, leader_id: '' } } : undefined;
+        url === '/v1/cluster' ? { status: 200, body: { ...overview, verdict: NO_WRITES } } : undefined;
       // The event stream begins again, as after an election.
       proxy.cut();
       proxy.mend();
@@ -230,11 +230,11 @@ async function leaderLoss({ browser, program }) {
     const follower = members.find((one) => one.id !== leader);
     const person = await browser.person();
     const page = await person.open(follower.client_urls[0], 'cluster');
-    await page.getByText('accepts writes').waitFor();
+    await page.getByText('Healthy', { exact: true }).waitFor();
     const isReported = page.getByText(/No writes|no answer/).first().waitFor();
     const time = await until(isReported, async () => cluster.kill(members.find((one) => one.id === leader).name));
     report('a killed leader is reported after (one run)', time, 'ms', 3_000);
-    await page.getByText('accepts writes').waitFor();
+    await page.getByText('At risk', { exact: true }).waitFor();
     await person.leave();
   } finally {
     await cluster.remove();

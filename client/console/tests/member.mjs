@@ -61,7 +61,7 @@ export async function freePort() {
 export class Member {
   /**
    * Starts a member that serves the console in a folder. `settings` are additional variables. With several `nodes`, it is the first
-   * member of a local cluster, and the others stop with it.
+   * member of a local cluster, and the others stop with it. `nodes` can also be `global`, for the regions of `meridian dev --global`.
    */
   static async start(program, consoleDir, port, settings = {}, nodes = 1) {
     const member = new Member();
@@ -83,7 +83,8 @@ export class Member {
 
   /** Starts the process, also again after `stop`. */
   async run(consoleDir) {
-    const flags = ['dev', '--nodes', String(this.nodes), '--port', String(this.port), '--data-dir', join(this.directory, 'data')];
+    const members = this.nodes === 'global' ? ['--global'] : ['--nodes', String(this.nodes), '--data-dir', join(this.directory, 'data')];
+    const flags = ['dev', '--port', String(this.port), ...members];
     // A new member writes the first file of its log before it is ready.
     const env = { ...process.env, MERIDIAN_CONSOLE_DIR: consoleDir, MERIDIAN_WAL_SEGMENT_BYTES: String(4 << 20), ...this.settings };
     const { child, ended } = start(this.program, flags, { env, stdio: ['ignore', 'pipe', 'inherit'] });

@@ -5,7 +5,7 @@
 //
 //   a member that nobody writes to   spoken texts, screens
 //   the shared member                configuration, secrets, ..  |  keys, values, ..
-//   own members                      users, identity provider, new versions
+//   own members                      users, identity provider, new versions, cluster
 //
 // With FULL=1, all screens are tested for accessibility on narrow displays, otherwise every second one.
 
@@ -13,6 +13,7 @@ import { after, before, describe } from 'node:test';
 
 import { again } from './again.mjs';
 import { applications } from './applications.mjs';
+import { cluster } from './cluster.mjs';
 import { configuration } from './configuration.mjs';
 import { connections, versions } from './connection.mjs';
 import { context, topic, visitor } from './context.mjs';
@@ -66,5 +67,6 @@ describe('console', { concurrency: true }, () => {
     topic('first steps', first);
     topic('identity provider', provider);
     topic('new versions', versions);
+    topic('cluster', cluster);
   });
 });

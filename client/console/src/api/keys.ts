@@ -110,3 +110,37 @@ export async function readLevel(prefix: string, cursor: string, limit: number, s
 export async function searchKeys(text: string, cursor: string, limit: number, signal: AbortSignal, allowsErrors = false): Promise<Page> {
   return readPage(await post<WirePage>('/v1/keys/search', { text, cursor, limit, allow_typing_errors: allowsErrors }, { signal }));
 }
+
+export type KeyVersion = Api['KeyVersion'];
+export type KeyDifference = Api['KeyDifference'];
+export type KeyHistory = Api['KeyHistoryResponse'];
+export type Restored = Api['RestoreKeysResponse'];
+
+/** A page of the versions of a key before a revision, the newest first. The first page is that before revision 0. */
+export function readHistory(name: string, before: number, limit: number, signal: AbortSignal): Promise<KeyHistory> {
+  return post('/v1/keys/history', { key: toBase64(name), before, limit }, { signal });
+}
+
+/** Compares a key at two revisions. The list is empty if the values are equal. */
+export async function compareKey(name: string, from: number, to: number, signal: AbortSignal): Promise<KeyDifference[]> {
+  const body = { key: toBase64(name), from_revision: from, to_revision: to };
+  return (await post<Api['DiffKeysResponse']>('/v1/keys/diff', body, { signal })).differences;
+}
+
+/** A key, or all keys with a prefix, and the revision whose values they should get. */
+export interface Restore {
+  name: string;
+  isPrefix: boolean;
+  revision: number;
+}
+
+const restoreRequest = ({ name, isPrefix, revision }: Restore) => ({ key: toBase64(name), prefix: isPrefix, to_revision: revision });
+
+export function previewRestore(restore: Restore, signal: AbortSignal): Promise<Restored> {
+  return post('/v1/keys/restore', { ...restoreRequest(restore), dry_run: true }, { signal });
+}
+
+/** Fails with `KEYS_CHANGED` if it would change a key that was written after the preview. */
+export function restoreKeys(restore: Restore, preview: Restored): Promise<Restored> {
+  return post('/v1/keys/restore', { ...restoreRequest(restore), unchanged_since: preview.read_revision });
+}

@@ -33,6 +33,53 @@ export interface components {
              */
             revision: number;
         };
+        /** @description An election or a backup. */
+        ActivityEvent: {
+            /**
+             * Format: date-time
+             * @description The time in `at_unix_ms`; absent if there is none.
+             */
+            at?: string;
+            /**
+             * Format: int64
+             * @description The time, in milliseconds since 1970-01-01T00:00:00Z.
+             */
+            at_unix_ms: number;
+            /**
+             * @description The kind.
+             * @enum {string}
+             */
+            kind: "ACTIVITY_KIND_UNSPECIFIED" | "ACTIVITY_KIND_ELECTION" | "ACTIVITY_KIND_BACKUP" | "ACTIVITY_KIND_BACKUP_FAILED";
+            /**
+             * @description The name in `kind`; absent if it is unspecified.
+             * @enum {string}
+             */
+            kind_name?: "election" | "backup" | "backup_failed";
+            /** @description What happened, in words. */
+            text: string;
+        };
+        /** @description The writes of an interval. */
+        ActivityInterval: {
+            /** @description Their longest duration, in milliseconds; zero if there were none. */
+            latency_max_ms: number;
+            /** @description Their mean duration, in milliseconds; zero if there were none. */
+            latency_ms: number;
+            /**
+             * Format: date-time
+             * @description The time in `start_unix_ms`; absent if there is none.
+             */
+            start?: string;
+            /**
+             * Format: int64
+             * @description Its start, in milliseconds since 1970-01-01T00:00:00Z.
+             */
+            start_unix_ms: number;
+            /**
+             * Format: int64
+             * @description The number of writes that the members have answered.
+             */
+            writes: number;
+        };
         /** @description The request of AddGrant. */
         AddGrantRequest: {
             /** @description The new grant. */
@@ -733,6 +780,18 @@ export interface components {
              */
             revision: number;
         };
+        /** @description The last minutes of a cluster, from the memory of the members that answer. */
+        ClusterActivity: {
+            /** @description Elections and backups, the oldest first. */
+            events: components["schemas"]["ActivityEvent"][];
+            /**
+             * Format: int64
+             * @description The length of an interval, in seconds.
+             */
+            interval_seconds: number;
+            /** @description The finished intervals, the oldest first. Those during which none of these members ran are missing. */
+            intervals: components["schemas"]["ActivityInterval"][];
+        };
         /** @description A member, as known by the cluster. */
         ClusterMember: {
             /** @description The URLs for clients. */
@@ -764,6 +823,8 @@ export interface components {
         };
         /** @description The status of the cluster and all its members. */
         ClusterOverviewResponse: {
+            /** @description The last 15 minutes; only if the request asked for them. */
+            activity?: components["schemas"]["ClusterActivity"];
             /** @description Active alarms, as MEMBER_ID: KIND. */
             alarms: string[];
             /** @description The ID of the cluster in hexadecimal digits. */
@@ -786,13 +847,34 @@ export interface components {
             members: components["schemas"]["MemberOverview"][];
             /** @description Whether the cluster waits for its activation. */
             muted: boolean;
+            /** @description The ID of the responding member in hexadecimal digits. */
+            responder_id: string;
             /**
              * Format: int64
              * @description The current term.
              */
             term: number;
+            /** @description The state of the cluster, as the responding member sees it. */
+            verdict?: components["schemas"]["ClusterVerdict"];
             /** @description Whether the cluster accepts writes: it has a leader and a majority of the voters, and no alarm prevents them. */
             writable: boolean;
+        };
+        /** @description The state of a cluster with its most important cause. */
+        ClusterVerdict: {
+            /** @description The cause, in words. */
+            cause: string;
+            /**
+             * @description The state.
+             * @enum {string}
+             */
+            health: "CLUSTER_HEALTH_UNSPECIFIED" | "CLUSTER_HEALTH_HEALTHY" | "CLUSTER_HEALTH_AT_RISK" | "CLUSTER_HEALTH_NO_WRITES";
+            /**
+             * @description The name in `health`; absent if it is unspecified.
+             * @enum {string}
+             */
+            health_name?: "healthy" | "at_risk" | "no_writes";
+            /** @description What to do; empty if the cluster is healthy. Commands are in backticks. */
+            next_step: string;
         };
         /** @description The comment was added. */
         CommentChangeResponse: {
@@ -1530,6 +1612,26 @@ export interface components {
         DetokenizeResponse: {
             /** @description The values, in the order of the tokens. */
             values: string[];
+        };
+        /** @description A page of differences. It may be short or empty although it is not the last, because each request compares a limited number of keys. */
+        DiffKeysResponse: {
+            /** @description The keys whose values differ, sorted. */
+            differences: components["schemas"]["KeyDifference"][];
+            /**
+             * Format: int64
+             * @description The revision of the first state.
+             */
+            from_revision: number;
+            /**
+             * Format: byte
+             * @description The cursor of the next page; empty if this is the last one.
+             */
+            next: string;
+            /**
+             * Format: int64
+             * @description The revision of the second state.
+             */
+            to_revision: number;
         };
         /** @description A line of a difference. */
         DifferenceLine: {
@@ -2993,6 +3095,18 @@ export interface components {
              */
             changes: number;
         };
+        /** @description A key whose value differs between two states. */
+        KeyDifference: {
+            /** @description The version in the second state; absent if the key does not exist there. */
+            after?: components["schemas"]["KeyVersion"];
+            /** @description The version in the first state; absent if the key does not exist there. */
+            before?: components["schemas"]["KeyVersion"];
+            /**
+             * Format: byte
+             * @description The key.
+             */
+            key: string;
+        };
         /** @description A key figure with its target. */
         KeyFigure: {
             /** @description The application whose document defines it; empty: the store. */
@@ -3028,6 +3142,28 @@ export interface components {
              * @description The prefix, with the separator at its end.
              */
             prefix: string;
+        };
+        /** @description A page of the history of a key. It is empty if the key has never existed, or if compaction has removed all of its versions. */
+        KeyHistoryResponse: {
+            /** @description Whether authors are left out, because the caller may not read the audit trail. */
+            authors_hidden: boolean;
+            /**
+             * Format: int64
+             * @description The oldest revision that can be read; zero if the tenant was never compacted. Versions that were replaced up to then are gone.
+             */
+            compacted_revision: number;
+            /**
+             * Format: int64
+             * @description The `before` of the next page; zero if this is the last one.
+             */
+            next: number;
+            /**
+             * Format: int64
+             * @description The revision of the tenant at which the versions were read.
+             */
+            revision: number;
+            /** @description The versions, the newest first. */
+            versions: components["schemas"]["KeyVersion"][];
         };
         /** @description The key service of a member. */
         KeyServiceSlot: Record<string, never>;
@@ -3080,6 +3216,52 @@ export interface components {
              * @description The first key.
              */
             start: string;
+        };
+        /** @description A version of a key, or its deletion. */
+        KeyVersion: {
+            /** @description The writer, as kind:name; empty if it is not recorded or the caller may not see it. Only in a history. */
+            author: string;
+            /** @description The writer for people to read: for a token, with its holder if that is recorded. */
+            author_name: string;
+            /**
+             * Format: int64
+             * @description The revision at which the key was created.
+             */
+            create_revision: number;
+            /** @description Whether the key was deleted. Then only the revision, the time and the author are set. */
+            deleted: boolean;
+            /** @description The ID of its lease in hexadecimal digits; empty if it has none. */
+            lease: string;
+            /**
+             * Format: int64
+             * @description The revision of the write or the deletion.
+             */
+            revision: number;
+            /**
+             * Format: byte
+             * @description The value; empty if it was left out, which `value_bytes` shows.
+             */
+            value: string;
+            /**
+             * Format: int64
+             * @description The size of the value, in bytes.
+             */
+            value_bytes: number;
+            /**
+             * Format: int64
+             * @description The number of writes since the key was created.
+             */
+            version: number;
+            /**
+             * Format: date-time
+             * @description The time in `written_unix_ms`; absent if there is none.
+             */
+            written?: string;
+            /**
+             * Format: int64
+             * @description The time of the write, in milliseconds since 1970-01-01T00:00:00Z; zero if it is not recorded. Only in a history.
+             */
+            written_unix_ms: number;
         };
         /** @description The identity was linked. */
         LinkIdentityResponse: {
@@ -3630,6 +3812,8 @@ export interface components {
              * @enum {string}
              */
             role_name?: "leader" | "follower" | "candidate" | "learner";
+            /** @description The round trip from the responding member, in milliseconds; absent for that member itself. */
+            round_trip_ms?: number;
             /**
              * Format: int64
              * @description The maximum age of its data, in milliseconds; absent if unknown.
@@ -4575,6 +4759,23 @@ export interface components {
              * @description The time, in milliseconds since 1970-01-01T00:00:00Z.
              */
             unix_ms: number;
+        };
+        /** @description The response of Restore. */
+        RestoreKeysResponse: {
+            /** @description The changed keys, sorted: `before` is the current version, and `after` the restored one with its original revision. After 1 MiB, the values are left out, and only their sizes remain. */
+            changes: components["schemas"]["KeyDifference"][];
+            /**
+             * Format: int64
+             * @description The revision of the tenant that was compared with the restored one.
+             */
+            read_revision: number;
+            /**
+             * Format: int64
+             * @description The revision of the restore; zero for a dry run, or if nothing differs.
+             */
+            revision: number;
+            /** @description The keys that stay as they are because of their leases. */
+            skipped: components["schemas"]["SkippedKey"][];
         };
         /** @description The response of Restore. */
         RestoreSecretsResponse: {
@@ -6058,6 +6259,16 @@ export interface components {
              * @description When it begins, in milliseconds since 1970-01-01T00:00:00Z.
              */
             starts_unix_ms: number;
+        };
+        /** @description A key that a restore leaves as it is, although its value differs. */
+        SkippedKey: {
+            /**
+             * Format: byte
+             * @description The key.
+             */
+            key: string;
+            /** @description The reason, in words. */
+            reason: string;
         };
         /** @description The response of Start. */
         StartExperimentResponse: {

@@ -52,6 +52,8 @@ export interface Options {
   isRead?: boolean;
   /** Whether a write is applied again if it is repeated, because it says what the result must be. */
   isRepeatable?: boolean;
+  /** Whether the member answers this read from its own state, also without a leader. */
+  isLocal?: boolean;
   /** The time for the whole response. Large files need more than the default. */
   timeoutMs?: number;
 }
@@ -59,10 +61,17 @@ export interface Options {
 /** The last write, if its outcome is not known. The member applies a repetition with the same ID at most once. */
 let unanswered: { request: string; id: string } | undefined;
 
+/**
+ * Whether the member had a leader when it last answered. Without one, each read waits for seconds, and a few of them occupy all
+ * connections of the browser. So reads ask to fail at once until one has succeeded; afterwards they wait through an election.
+ */
+let hasLeader = false;
+const NEEDS_LEADER = { 'Grpc-Metadata-Hasleader': 'true' };
+
 export const randomId = (): string => Array.from(crypto.getRandomValues(new Uint8Array(8)), (byte) => byte.toString(16).padStart(2, '0')).join('');
 
 export async function send(method: string, path: string, options: Options = {}): Promise<Response> {
-  if (method === 'GET' || options.signal || options.isRead) return attempt(method, path, options, true);
+  if (method === 'GET' || options.signal || options.isRead) return read(method, path, options);
   const request = write([connection.actor, method, path, options.query, options.headers, options.body]);
   const id = unanswered?.request === request && !options.isRepeatable ? unanswered.id : `console-${randomId()}`;
   unanswered = undefined;
@@ -74,6 +83,18 @@ export async function send(method: string, path: string, options: Options = {}):
     unanswered = { request, id };
     const hint = 'It may or may not have taken effect, and it is not repeated by itself. Press the button again: this is safe in both cases.';
     throw new Problem({ status, code: NOT_KNOWN, message, hint });
+  }
+}
+
+async function read(method: string, path: string, options: Options): Promise<Response> {
+  const failsAtOnce = !hasLeader && !options.isLocal;
+  try {
+    const response = await attempt(method, path, failsAtOnce ? { ...options, headers: { ...options.headers, ...NEEDS_LEADER } } : options, true);
+    hasLeader ||= failsAtOnce;
+    return response;
+  } catch (error) {
+    if (error instanceof Problem && error.status >= 503) hasLeader = false;
+    throw error;
   }
 }
 

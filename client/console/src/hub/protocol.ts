@@ -22,8 +22,8 @@ export interface ProblemBody {
 /** What a page may do in its tenant. */
 export type Access =
   | { state: 'starting' }
-  /** The member does not answer, so it is not known whether the user is signed in. */
-  | { state: 'unreachable' }
+  /** It is not known whether the user is signed in. `reason`: the member has said why; without one, it does not answer. */
+  | { state: 'unreachable'; reason?: string }
   /** Authentication is off. */
   | { state: 'open' }
   | { state: 'signed-in'; token: string; actor: string; name: string; endsMs: number; tenants: string[] }

@@ -51,14 +51,34 @@ export class Sessions {
   async access(tenant: string): Promise<Access> {
     const known = this.known(tenant);
     if (known) return known;
-    const open = await this.#isOpen(tenant);
-    if (open === undefined) return { state: 'unreachable' };
-    if (open) {
-      this.#open.add(tenant);
-      return { state: 'open' };
-    }
+
+    const response = await askIn(tenant, '/v1/access/whoami', {});
+    if (!response) return { state: 'unreachable' };
+    if (response.status >= 500) return this.#accessWithoutCluster(tenant, await problemOf(response));
+    if (response.ok && !((await response.json()) as { authenticated: boolean }).authenticated) return this.#opened(tenant);
+
     if ((await this.renew()) === 'no answer') return { state: 'unreachable' };
     return this.known(tenant) ?? { state: 'signed-out', ended: this.#hadSession };
+  }
+
+  /**
+   * A member without a majority cannot say who the user is, but it still shows the state of the cluster. It answers a local read
+   * if authentication is off, and renews existing sessions.
+   */
+  async #accessWithoutCluster(tenant: string, problem: ProblemBody): Promise<Access> {
+    // An error without a code comes from a proxy.
+    if (problem.code.startsWith('HTTP_')) return { state: 'unreachable' };
+
+    const local = await askIn(tenant, '/v3/kv/range', { key: 'AA==', serializable: true, count_only: true });
+    if (local?.ok) return this.#opened(tenant);
+
+    await this.renew();
+    return this.known(tenant) ?? { state: 'unreachable', reason: problem.message };
+  }
+
+  #opened(tenant: string): Access {
+    this.#open.add(tenant);
+    return { state: 'open' };
   }
 
   /** Forgets that authentication was off in a tenant: it may have been enabled. */
@@ -134,15 +154,11 @@ export class Sessions {
     clearTimeout(this.#timer);
     this.#sessions = [];
   }
+}
 
-  async #isOpen(tenant: string): Promise<boolean | undefined> {
-    const headers = { ...json, 'Meridian-Tenant': tenant };
-    const response = await send('/v1/access/whoami', { method: 'POST', headers, body: '{}' });
-    if (!response || response.status >= 500) return undefined;
-    if (!response.ok) return false;
-    const { authenticated } = (await response.json()) as { authenticated: boolean };
-    return !authenticated;
-  }
+/** Sends a request without credentials. */
+function askIn(tenant: string, path: string, body: object): Promise<Response | undefined> {
+  return send(path, { method: 'POST', headers: { ...json, 'Meridian-Tenant': tenant }, body: JSON.stringify(body) });
 }
 
 async function send(path: string, request: RequestInit): Promise<Response | undefined> {

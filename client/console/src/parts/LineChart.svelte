@@ -14,13 +14,13 @@
     series: readonly Series[];
     /** The values of the horizontal lines with a label. */
     lines: readonly { value: number; label: string }[];
-    /** A time with a vertical line. */
-    mark?: number;
+    /** Times with a vertical line, and a letter above it that the page explains. */
+    marks?: readonly { at: number; letter?: string }[];
     from: string;
     until: string;
     caption: string;
   }
-  const { series, lines, mark, from, until, caption }: Props = $props();
+  const { series, lines, marks = [], from, until, caption }: Props = $props();
 
   const WIDTH = 600;
   const HEIGHT = 180;
@@ -37,7 +37,8 @@
     let isOpen = false;
     return all
       .map(({ at, value }) => {
-        const step = value == null ? '' : `${isOpen ? 'L' : 'M'}${x(at)} ${y(value).toFixed(1)}`;
+        // A line of no length makes a value between two gaps visible.
+        const step = value == null ? '' : `${isOpen ? 'L' : 'M'}${x(at)} ${y(value).toFixed(1)}${isOpen ? '' : 'h0'}`;
         isOpen = value != null;
         return step;
       })
@@ -46,10 +47,15 @@
 </script>
 
 <figure>
+  {#if marks.some((mark) => mark.letter)}
+    <div class="letters" aria-hidden="true">
+      {#each marks as mark, place (place)}<span class="tag" style:left="{(100 * Number(x(mark.at))) / WIDTH}%">{mark.letter}</span>{/each}
+    </div>
+  {/if}
   <div class="plot">
     <svg viewBox="0 0 {WIDTH} {HEIGHT}" preserveAspectRatio="none" role="img" aria-label={caption}>
       {#each lines as line (line.value)}<path class="scale" d="M0 {y(line.value)}H{WIDTH}" />{/each}
-      {#if mark !== undefined}<path class="scale" d="M{x(mark)} 0V{HEIGHT}" />{/if}
+      {#each marks as mark, place (place)}<path class="scale" d="M{x(mark.at)} 0V{HEIGHT}" />{/each}
       {#each series as one, place (place)}<path class={one.look} d={path(one)} />{/each}
     </svg>
     <div class="labels muted" aria-hidden="true">
@@ -78,7 +84,8 @@
 
   svg {
     width: 100%;
-    height: 180px;
+    height: var(--chart-height, 180px);
+    overflow: visible;
   }
 
   .sample {
@@ -90,24 +97,26 @@
     fill: none;
     stroke: var(--link);
     stroke-width: 2;
+    stroke-linecap: round;
+    stroke-linejoin: round;
     vector-effect: non-scaling-stroke;
   }
 
   .dashed {
     stroke: var(--good);
-    stroke-dasharray: 6 3;
+    stroke-dasharray: 4 5;
   }
 
   .dotted {
     stroke: var(--warning);
     stroke-width: 1;
-    stroke-dasharray: 2 2;
+    stroke-dasharray: 1 3;
   }
 
   .scale {
-    stroke: var(--control);
+    stroke: color-mix(in srgb, var(--control) 60%, transparent);
     stroke-width: 1;
-    stroke-dasharray: 3 3;
+    stroke-dasharray: 2 4;
   }
 
   .labels {
@@ -117,6 +126,21 @@
   .labels span {
     position: absolute;
     transform: translateY(-50%);
+    white-space: nowrap;
+  }
+
+  .letters {
+    position: relative;
+    height: 20px;
+    margin-right: 64px;
+  }
+
+  .letters span {
+    position: absolute;
+    padding: 0 5px;
+    background: var(--panel);
+    font-weight: 600;
+    transform: translateX(-50%);
   }
 
   .axis {

@@ -21,7 +21,7 @@ export function plural(value: number, noun: string, nouns = `${noun}s`): string 
 }
 
 /** A message of the server as a sentence. It can begin with a name, which must stay as it is. */
-export const sentence = (text: string): string => `${text.replace(/^[a-z](?=[a-z]* )/, (letter) => letter.toUpperCase())}${text.endsWith('?') ? '' : '.'}`;
+export const sentence = (text: string): string => `${text.replace(/^[a-z](?=[a-z]* )/, (letter) => letter.toUpperCase())}${/[.?]$/.test(text) ? '' : '.'}`;
 
 /** An actor for those who decide about their change: a name from an identity provider can be freely chosen, so its subject follows it. */
 export const identityOf = (actor: string): string => actor.replace(/^user:/, '').replace(/(, issued by | through )user:/g, '$1');
@@ -77,6 +77,10 @@ export const date = (unixMs: number): string => day.format(unixMs);
 const minute = new Intl.DateTimeFormat('en-GB', { timeStyle: 'short' });
 /** `14:05`. */
 export const clockTime = (unixMs: number): string => minute.format(unixMs);
+
+const second = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' });
+/** `14:05:30`. */
+export const clockSecond = (unixMs: number): string => second.format(unixMs);
 
 export function time(unixMs: number): string {
   return absolute.format(unixMs);

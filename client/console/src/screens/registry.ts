@@ -18,8 +18,11 @@ export interface ScreenEntry {
   needs?: Question[];
   /** For a feature that must be set up: whether it is. Until then, the screen is listed under "More". */
   isUsed?: (signal: AbortSignal) => Promise<boolean>;
-  /** Whether the screen depends on the environment. */
-  hasEnvironment?: boolean;
+  /**
+   * `subject`: the screen shows the chosen environment. `context`: only some of its parts use it. Without either, no environment
+   * applies, and none can be chosen.
+   */
+  environment?: 'subject' | 'context';
   load: () => Promise<{ default: Component }>;
 }
 
@@ -41,10 +44,37 @@ function usedIf<T>(path: string, test: (answer: T) => unknown): ScreenEntry['isU
   return async (signal) => !!test(await get<T>(path, { signal }));
 }
 
+const OPERATION: ScreenEntry[] = [
+  { name: 'cluster', title: 'Cluster', icon: 'cluster', letter: 'c', needs: CLUSTER, load: () => import('./cluster/Cluster.svelte') },
+  {
+    name: 'regions',
+    title: 'Regions',
+    icon: 'regions',
+    letter: 'r',
+    needs: CLUSTER,
+    isUsed: usedIf<Api['GetPlacementResponse']>('/v1/placement', (placement) => placement.policy),
+    load: () => import('./regions/Regions.svelte'),
+  },
+  {
+    name: 'backups',
+    title: 'Backups',
+    icon: 'backups',
+    letter: 'b',
+    needs: [...CLUSTER, { verb: 'backup.create', scope: { cluster: true } }],
+    isUsed: usedIf<Api['BackupStatusResponse']>('/v1/backup', (status) => status.setting?.location),
+    load: () => import('./backups/Backups.svelte'),
+  },
+];
+
+const KEYS: ScreenEntry[] = [
+  { name: 'keys', title: 'Keys', icon: 'keys', letter: 'k', needs: [onKeys('list'), onKeys('read')], load: () => import('./keys/Keys.svelte') },
+  { name: 'live', title: 'Live changes', icon: 'live', letter: 'l', needs: [onKeys('watch')], load: () => import('./live/Live.svelte') },
+];
+
 const APPLICATIONS: ScreenEntry[] = [
-  { name: 'applications', hasEnvironment: true, title: 'Applications', icon: 'applications', letter: 'p', needs: [below('list')], load: () => import('./applications/Applications.svelte') },
-  { name: 'documents', hasEnvironment: true, title: 'Documents', icon: 'documents', letter: 'd', needs: CONFIGURATION, load: () => import('./documents/Documents.svelte') },
-  { name: 'instances', hasEnvironment: true, title: 'Instances', icon: 'instances', letter: 'i', needs: [below('read')], load: () => import('./instances/Instances.svelte') },
+  { name: 'applications', environment: 'subject', title: 'Applications', icon: 'applications', letter: 'p', needs: [below('list')], load: () => import('./applications/Applications.svelte') },
+  { name: 'documents', environment: 'subject', title: 'Documents', icon: 'documents', letter: 'd', needs: CONFIGURATION, load: () => import('./documents/Documents.svelte') },
+  { name: 'instances', environment: 'subject', title: 'Instances', icon: 'instances', letter: 'i', needs: [below('read')], load: () => import('./instances/Instances.svelte') },
   {
     name: 'service-levels',
     title: 'Service levels',
@@ -66,9 +96,10 @@ const APPLICATIONS: ScreenEntry[] = [
 ];
 
 const FLAGS: ScreenEntry[] = [
-  { name: 'flags', hasEnvironment: true, title: 'Flags', icon: 'flags', letter: 'f', needs: [below('read')], load: () => import('./flags/Flags.svelte') },
+  { name: 'flags', environment: 'subject', title: 'Flags', icon: 'flags', letter: 'f', needs: [below('read')], load: () => import('./flags/Flags.svelte') },
   {
     name: 'experiments',
+    environment: 'context',
     title: 'Experiments',
     icon: 'experiments',
     letter: 'x',
@@ -79,7 +110,7 @@ const FLAGS: ScreenEntry[] = [
 ];
 
 const CHANGES: ScreenEntry[] = [
-  { name: 'changes', title: 'Changes', icon: 'changes', letter: 'h', needs: [...CONFIGURATION, below('propose'), below('approve'), below('apply')], load: () => import('./changes/Changes.svelte') },
+  { name: 'changes', environment: 'context', title: 'Changes', icon: 'changes', letter: 'h', needs: [...CONFIGURATION, below('propose'), below('approve'), below('apply')], load: () => import('./changes/Changes.svelte') },
   {
     name: 'rollouts',
     title: 'Rollouts',
@@ -89,7 +120,7 @@ const CHANGES: ScreenEntry[] = [
     isUsed: usedIf<Api['ListRolloutsResponse']>('/v1/rollouts?all=true', (all) => all.rollouts.length),
     load: () => import('./rollouts/Rollouts.svelte'),
   },
-  { name: 'freezes', title: 'Freeze windows', icon: 'environments', letter: 'z', needs: CONFIGURATION, load: () => import('./freezes/Freezes.svelte') },
+  { name: 'freezes', environment: 'context', title: 'Freeze windows', icon: 'environments', letter: 'z', needs: CONFIGURATION, load: () => import('./freezes/Freezes.svelte') },
 ];
 
 const ALERTS: ScreenEntry[] = [
@@ -98,40 +129,19 @@ const ALERTS: ScreenEntry[] = [
 ];
 
 const ADMINISTRATION: ScreenEntry[] = [
-  { name: 'environments', title: 'Environments', icon: 'environments', letter: 'e', needs: CONFIGURATION, load: () => import('./environments/Environments.svelte') },
+  { name: 'environments', environment: 'context', title: 'Environments', icon: 'environments', letter: 'e', needs: CONFIGURATION, load: () => import('./environments/Environments.svelte') },
   { name: 'access', title: 'Access', icon: 'access', letter: 'a', load: () => import('./access/Access.svelte') },
   { name: 'audit', title: 'Audit', icon: 'audit', letter: 'u', needs: [{ verb: 'audit.read' }, { verb: 'audit.read', scope: { cluster: true } }], load: () => import('./audit/Audit.svelte') },
   { name: 'compliance', title: 'Compliance', icon: 'compliance', letter: 'q', needs: [{ verb: 'compliance.read' }], load: () => import('./compliance/Compliance.svelte') },
-  { name: 'cluster', title: 'Cluster', icon: 'cluster', letter: 'c', needs: CLUSTER, load: () => import('./cluster/Cluster.svelte') },
-  {
-    name: 'regions',
-    title: 'Regions',
-    icon: 'regions',
-    letter: 'r',
-    needs: CLUSTER,
-    isUsed: usedIf<Api['GetPlacementResponse']>('/v1/placement', (placement) => placement.policy),
-    load: () => import('./regions/Regions.svelte'),
-  },
-  {
-    name: 'backups',
-    title: 'Backups',
-    icon: 'backups',
-    letter: 'b',
-    needs: [...CLUSTER, { verb: 'backup.create', scope: { cluster: true } }],
-    isUsed: usedIf<Api['BackupStatusResponse']>('/v1/backup', (status) => status.setting?.location),
-    load: () => import('./backups/Backups.svelte'),
-  },
   { name: 'tenants', title: 'Tenants', icon: 'tenants', letter: 't', needs: TENANTS, load: () => import('./tenants/Tenants.svelte') },
   { name: 'costs', title: 'Costs', icon: 'costs', letter: '$', needs: TENANTS, isUsed: usedIf<{ currency: string }>('/v1/costs', (costs) => costs.currency), load: () => import('./costs/Costs.svelte') },
-  { name: 'keys', title: 'Keys', icon: 'keys', letter: 'k', needs: [onKeys('list'), onKeys('read')], load: () => import('./keys/Keys.svelte') },
-  { name: 'live', title: 'Live changes', icon: 'live', letter: 'l', needs: [onKeys('watch')], load: () => import('./live/Live.svelte') },
 ];
 
 /** The page after signing in, which everybody may see. */
-const HOME: ScreenEntry = { name: 'home', title: 'Home', icon: 'home', letter: 'm', load: () => import('./home/Home.svelte') };
+const HOME: ScreenEntry = { name: 'home', environment: 'context', title: 'Home', icon: 'home', letter: 'm', load: () => import('./home/Home.svelte') };
 const SECRETS: ScreenEntry = {
   name: 'secrets',
-  hasEnvironment: true,
+  environment: 'subject',
   title: 'Secrets',
   icon: 'secrets',
   letter: 's',
@@ -141,6 +151,8 @@ const SECRETS: ScreenEntry = {
 
 export const SECTIONS: Section[] = [
   { title: 'Home', icon: 'home', screens: [HOME] },
+  { title: 'Cluster', icon: 'cluster', screens: OPERATION },
+  { title: 'Keys', icon: 'keys', screens: KEYS },
   { title: 'Applications', icon: 'applications', screens: APPLICATIONS },
   { title: 'Flags', icon: 'flags', screens: FLAGS },
   { title: 'Secrets', icon: 'secrets', screens: [SECRETS] },

@@ -7,6 +7,7 @@
   import { provideEnvironment } from '../api/environment.svelte';
   import { rememberVisit } from '../api/recent';
   import { pending } from '../api/resource.svelte';
+  import { sentence } from '../parts/format';
   import { shortcuts } from '../parts/shortcuts.svelte';
   import { router } from '../router.svelte';
   import { type ScreenEntry, screenOf, SCREENS } from '../screens/registry';
@@ -129,8 +130,8 @@
             <h1 tabindex="-1">{entry.title} cannot be loaded now</h1>
             <p class="muted">The member does not answer. The screen appears when the connection is back.</p>
           </div>
-        {:else if shown?.entry === entry && environment.isKnown}
-          {#if entry.hasEnvironment && environment.isHidden}<HiddenEnvironment />{/if}
+        {:else if shown?.entry === entry && (environment.isKnown || !entry.environment)}
+          {#if entry.environment === 'subject' && environment.isHidden}<HiddenEnvironment />{/if}
           <svelte:boundary>
             <shown.Screen />
             {#snippet failed(error, reset)}
@@ -151,8 +152,14 @@
   <SignIn hasEnded={access.ended} />
 {:else if access.state === 'unreachable'}
   <main class="missing" role="alert">
-    <h1>The member does not answer</h1>
-    <p class="muted">Check that it runs and that you can reach it. This page tries again by itself. What you have typed is kept.</p>
+    {#if access.reason}
+      <h1>The member cannot sign you in now</h1>
+      <p class="data">{sentence(access.reason)}</p>
+      <p class="muted">It runs, and <code>meridian status</code> shows its state. This page tries again by itself. What you have typed is kept.</p>
+    {:else}
+      <h1>The member does not answer</h1>
+      <p class="muted">Check that it runs and that you can reach it. This page tries again by itself. What you have typed is kept.</p>
+    {/if}
   </main>
 {/if}
 

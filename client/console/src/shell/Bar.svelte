@@ -7,7 +7,7 @@
   import { probe } from '../api/probe.svelte';
   import { repeat, Resource } from '../api/resource.svelte';
   import { clock } from '../parts/clock.svelte';
-  import { duration, personOf, time } from '../parts/format';
+  import { duration, personOf, sentence, time } from '../parts/format';
   import State from '../parts/State.svelte';
   import { router } from '../router.svelte';
 
@@ -19,7 +19,10 @@
   const asksCluster = $derived(may.isWorthAsking('cluster'));
   const asksHalts = $derived(may.isWorthAsking('halts'));
   const cluster = new Resource(() => (asksCluster ? readCluster : undefined), ['cluster']);
-  const isWritable = $derived(cluster.data?.writable ?? true);
+  const verdict = $derived(cluster.data?.verdict);
+  const isWritable = $derived(verdict?.health !== 'CLUSTER_HEALTH_NO_WRITES');
+  /** These screens begin with the verdict. */
+  const isVerdictShown = $derived(router.screen === 'home' || router.screen === 'cluster');
   const halts = new Resource(() => (asksHalts ? readHalts : undefined), ['changes', 'cluster']);
   const halt = $derived(halts.data?.cluster ?? halts.data?.tenant ?? undefined);
   let isLost = $state(false);
@@ -31,12 +34,14 @@
     return () => clearTimeout(timer);
   });
 
-  repeat(cluster, POLL_MS, () => !isWritable);
+  // A member without a leader ends the stream of events, although it still answers. Its verdict then explains the interruption.
+  repeat(cluster, POLL_MS, () => !cluster.problem && (!isWritable || connection.lostAt > 0));
+  const isExplained = $derived(!isWritable && !cluster.problem);
   probe.start();
 </script>
 
 <div role="status">
-  {#if isLost}
+  {#if isLost && !isExplained}
     <p>
       <State tone="warning">Connection lost</State>
       <span>
@@ -49,10 +54,10 @@
       <State tone="warning">No answer</State>
       <span>This member has not answered since {time(probe.silentSince)}. What you see may be outdated.</span>
     </p>
-  {:else if !isWritable}
+  {:else if verdict && !isWritable && !isVerdictShown}
     <p>
       <State tone="bad">No writes</State>
-      <span>The cluster has no leader that can write. Reading may fail, too. <a href={router.to('cluster')}>Who is missing?</a></span>
+      <span class="data">{sentence(verdict.cause)} {isLost ? `What you see is from ${time(connection.lostAt)}.` : ''} <a href={router.to('cluster')}>What to do</a></span>
     </p>
   {:else if cluster.data?.muted}
     <p>

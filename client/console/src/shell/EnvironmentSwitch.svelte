@@ -6,8 +6,10 @@
   import Picker, { type Entry } from '../parts/Picker.svelte';
   import { shortcuts } from '../parts/shortcuts.svelte';
   import { router } from '../router.svelte';
+  import { screenOf } from '../screens/registry';
 
   const environment = chosenEnvironment();
+  const applies = $derived(!!screenOf(router.screen)?.environment);
   const isProtected = $derived(approvalsOf(environment.current) > 0);
   let isOpen = $state(false);
   let text = $state('');
@@ -37,7 +39,7 @@
   }
 
   function press(event: KeyboardEvent): void {
-    if (isOpen || shortcuts.letter(event) !== 'v') return;
+    if (isOpen || !applies || shortcuts.letter(event) !== 'v') return;
     event.preventDefault();
     open();
   }
@@ -45,7 +47,10 @@
 
 <svelte:window onkeydown={press} />
 
-{#if environment.all && environment.all.length > 0}
+{#if environment.all?.length && !applies}
+  <!-- It takes the place of the button, so that the navigation does not move between two screens. -->
+  <p class="none muted">No environment applies here</p>
+{:else if environment.all?.length}
   <button
     class="environment"
     class:isProtected
@@ -90,6 +95,17 @@
     font-weight: 600;
     text-align: left;
     cursor: pointer;
+  }
+
+  .none {
+    min-height: max(30px, var(--target));
+    padding: 0 8px;
+    font-size: 12px;
+    line-height: max(30px, var(--target));
+
+    @media (width < 860px) {
+      display: none;
+    }
   }
 
   .environment:hover {

@@ -1,4 +1,4 @@
-<!-- All keys of the console. -->
+<!-- All keyboard shortcuts of the console. -->
 <script lang="ts">
   import Dialog from '../parts/Dialog.svelte';
   import { shortcuts } from '../parts/shortcuts.svelte';
@@ -26,7 +26,7 @@
   ];
 </script>
 
-<Dialog title="Keys" {onclose} wide>
+<Dialog title="Keyboard shortcuts" {onclose} wide>
   <div class="columns">
     <dl>
       {#each KEYS as [keys, meaning] (meaning)}
@@ -41,7 +41,7 @@
   </div>
   <label class="row">
     <input type="checkbox" bind:checked={shortcuts.areOn} />
-    Keys without Ctrl are on
+    Shortcuts without Ctrl are on
   </label>
   <p class="licences"><a href={LICENCES}>Licences of the libraries</a></p>
 </Dialog>

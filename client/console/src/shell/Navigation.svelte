@@ -119,7 +119,7 @@
           <State tone="warning">Authentication is off</State>
         </a>
       {/if}
-      <button class="button quiet small" type="button" aria-label="Keys" title="Keys (?)" onclick={onhelp}>?</button>
+      <button class="button quiet small" type="button" aria-label="Keyboard shortcuts" title="Keyboard shortcuts (?)" onclick={onhelp}>?</button>
     </div>
   </div>
 </header>
@@ -273,7 +273,11 @@
     }
 
     .environment {
-      margin: 8px 0 0;
+      margin: 0;
+    }
+
+    .environment:has(:global(button)) {
+      margin-top: 8px;
     }
 
     .brand {

@@ -1,34 +1,49 @@
 - main:
   - heading "Cluster" [level=1]
-  - strong: The cluster accepts writes
-  - paragraph: "It has one member: if this member fails, the cluster stops."
+  - region "State of the cluster":
+    - status:
+      - strong: Healthy
+    - paragraph: m1, the only member, accepts writes.
+  - region "Regions and members":
+    - list "Regions":
+      - listitem:
+        - paragraph: No region 1 voter
+        - list:
+          - listitem:
+            - paragraph: m1 leader
+            - paragraph: answers , no lag
+            - paragraph: this member
+    - paragraph:
+      - text: Production needs three members or more.
+      - code: meridian dev --nodes 3
+      - text: starts a local cluster;
+      - code: meridian member add
+      - text: adds members to this one.
+  - heading "Last minutes" [level=2]
+  - heading "Members" [level=2]
   - table:
     - rowgroup:
-      - row "Member State Role Region Version Disk Memory Running for":
+      - row "Member State Role Region Version Entries behind Disk Memory Running for":
         - columnheader "Member"
         - columnheader "State"
         - columnheader "Role"
         - columnheader "Region"
         - columnheader "Version"
+        - columnheader "Entries behind"
         - columnheader "Disk"
         - columnheader "Memory"
         - columnheader "Running for"
     - rowgroup:
-      - row "m1 URL up to date leader none VERSION AMOUNT AMOUNT AMOUNT":
+      - row "m1 URL answers leader none VERSION 0 AMOUNT AMOUNT AMOUNT":
         - cell "m1 URL"
-        - cell "up to date"
+        - cell "answers"
         - cell "leader"
         - cell "none"
         - cell "VERSION"
+        - cell "0"
         - cell "AMOUNT"
         - cell "AMOUNT"
         - cell "AMOUNT"
-  - paragraph:
-    - text: Production needs three members or more.
-    - code: meridian dev --nodes 3
-    - text: starts a local cluster;
-    - code: meridian member add
-    - text: adds members to this one.
   - term: Term
   - definition: "1"
   - term: Epoch

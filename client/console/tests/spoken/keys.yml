@@ -1,5 +1,6 @@
 - main:
   - heading "Keys" [level=1]
+  - button "Restore folder…"
   - button "New key"
   - navigation "Folders":
     - link "all keys":
@@ -7,8 +8,9 @@
     - link "/app/":
       - /url: "#/keys?prefix=%2Fapp%2F&env=prod"
   - searchbox "Find in names"
+  - status
   - listbox "Keys in /app/":
-    - option "greeting AMOUNT REVISION"
+    - option "greeting AMOUNT revision REVISION"
   - text: "The same on the command line:"
   - code: meridian kv get --prefix /app/ --keys-only
   - button "Copy command"

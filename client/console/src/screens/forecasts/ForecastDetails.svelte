@@ -68,7 +68,7 @@
               lines={[{ value: 0, label: '0' }, ...(highest > 0 ? [{ value: highest, label: measure(highest) }] : [])]}
               {from}
               {until}
-              {...now !== undefined && { mark: now }}
+              marks={now === undefined ? [] : [{ at: now }]}
               caption="The measured values{now === undefined ? '' : ` until ${day.format(now)}`}, and the forecast until {until}. The highest value is {measure(highest)}."
             />
           </section>

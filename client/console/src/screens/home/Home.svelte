@@ -8,8 +8,8 @@
   import { below, everywhere, May, on } from '../../api/may.svelte';
   import { probe } from '../../api/probe.svelte';
   import { readVisits } from '../../api/recent';
-  import { get } from '../../api/request';
-  import { Resource } from '../../api/resource.svelte';
+  import { get, type Problem } from '../../api/request';
+  import { repeat, Resource } from '../../api/resource.svelte';
   import FirstDialog from '../../configuration/first/FirstDialog.svelte';
   import FirstSteps from '../../configuration/first/FirstSteps.svelte';
   import type { Pending } from '../../configuration/pending';
@@ -28,6 +28,7 @@
   import Decided from '../changes/Decided.svelte';
   import { type Decision, isReady } from '../changes/decision';
   import WaitingList from '../changes/WaitingList.svelte';
+  import Verdict from '../cluster/Verdict.svelte';
   import { toneOf } from '../incidents/incident';
   import KillSwitches from './KillSwitches.svelte';
 
@@ -35,6 +36,8 @@
   const CHANGES_SHOWN = 10;
   /** Of each kind of task. The others are on the screen of that kind. */
   const TASKS_SHOWN = 5;
+  /** A follower fails without an event. */
+  const CLUSTER_POLL_MS = 5_000;
 
   const may = new May(() => ({
     list: below('list'),
@@ -54,7 +57,8 @@
   tasks.refreshIfOld();
   const mayList = $derived(may.is('list'));
   const mayRead = $derived(may.is('history'));
-  const maySeeCluster = $derived(may.is('cluster'));
+  // Without a majority, the member cannot say what the user may do, but it still reports the state of the cluster.
+  const asksCluster = $derived(may.isWorthAsking('cluster'));
   const applications = new Resource(() => (mayList ? readApplications : undefined), ['config']);
   const hasProtected = $derived(environment.isProtected('defaults'));
   const timeline = new Resource(() => {
@@ -68,7 +72,13 @@
     return ids.length > 0 ? (signal) => Promise.all(ids.map((id) => readApplied(id, signal).catch(() => undefined))) : undefined;
   });
   const changes = $derived((timeline.data?.changes ?? []).map((entry) => reviewed.data?.find((one) => one?.revision === entry.revision) ?? entry));
-  const cluster = new Resource(() => (maySeeCluster ? readCluster : undefined), ['cluster']);
+  const cluster = new Resource(() => (asksCluster ? readCluster : undefined), ['cluster']);
+  const isClusterHidden = $derived(!asksCluster || cluster.problem?.isTemporary === false);
+  repeat(cluster, CLUSTER_POLL_MS, () => !isClusterHidden);
+  const verdict = $derived(cluster.problem || probe.silentSince > 0 ? undefined : cluster.data?.verdict);
+  const isClusterFine = $derived(isClusterHidden || verdict?.health === 'CLUSTER_HEALTH_HEALTHY');
+  /** During an outage, each part of the page would repeat the verdict. */
+  const isWorthShowing = (problem: Problem) => problem.status !== 403 && !(problem.isTemporary && verdict?.health === 'CLUSTER_HEALTH_NO_WRITES');
   const maySeeIncidents = $derived(may.is('incidents'));
   const readIncidents = (signal: AbortSignal) => get<Api['ListIncidentsResponse']>('/v1/incidents', { signal });
   const unresolved = new Resource(() => (maySeeIncidents ? readIncidents : undefined), ['changes', 'config']);
@@ -104,17 +114,12 @@
 <Screen title="Home" command={command('change', 'list')}>
   {#if mayList && may.is('write', 'propose', 'bypass') && !environment.isHidden}<div class="switches"><KillSwitches recent={changes} /></div>{/if}
   <div class="stack">
-    {#if cluster.data && !cluster.problem && probe.silentSince === 0}
-      {@const answering = cluster.data.members.filter((one) => one.answered).length}
-      <p>
-        <State tone={cluster.data.writable ? 'good' : 'bad'}>{cluster.data.writable ? 'The cluster accepts writes' : 'The cluster does not accept writes'}</State>,
-        <a href={router.to('cluster')}>{answering} of {plural(cluster.data.members.length, 'member')} {answering === 1 ? 'answers' : 'answer'}</a>
-      </p>
-    {/if}
+    {#if verdict}<Verdict {verdict} isBrief />{/if}
+    {#if timeline.problem?.isTemporary && !isWorthShowing(timeline.problem)}<p class="muted">Tasks and recent changes cannot be read now, and may be outdated.</p>{/if}
 
     {#if decided}{#key decided}<Decided {...decided} />{/key}{/if}
 
-    {#if exceptions.problem && exceptions.problem.status !== 403}<ProblemNote problem={exceptions.problem} />{/if}
+    {#if exceptions.problem && isWorthShowing(exceptions.problem)}<ProblemNote problem={exceptions.problem} />{/if}
 
     {#if needsUser}
       <section>
@@ -166,7 +171,7 @@
           {/if}
         </ul>
       </section>
-    {:else if isRead && !isNothing && applications.data?.length !== 0}
+    {:else if isRead && isClusterFine && !isNothing && applications.data?.length !== 0}
       <p class="muted">Nothing needs you now.</p>
     {/if}
 
@@ -207,7 +212,7 @@
       <p><State tone="neutral"><span><a href={router.to('compliance')}>{plural(tasks.failingControls, 'compliance control fails', 'compliance controls fail')}</a>. This does not affect programs.</span></State></p>
     {/if}
 
-    {#if timeline.problem && timeline.problem.status !== 403}<ProblemNote problem={timeline.problem} />{/if}
+    {#if timeline.problem && isWorthShowing(timeline.problem)}<ProblemNote problem={timeline.problem} />{/if}
     {#if changes.length > 0 || timeline.data?.hasMore}
       <section>
         <div class="row">

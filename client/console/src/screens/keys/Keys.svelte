@@ -2,7 +2,7 @@
 <script lang="ts">
   import { untrack } from 'svelte';
 
-  import { fromParameter, readable, toBase64, toParameter, toText } from '../../api/bytes';
+  import { fromParameter, fromText, readable, toBase64, toParameter, toText } from '../../api/bytes';
   import { connection } from '../../api/connection.svelte';
   import { May } from '../../api/may.svelte';
   import { command, program } from '../../parts/command';
@@ -12,11 +12,14 @@
   import Icon from '../../parts/Icon.svelte';
   import ProblemNote from '../../parts/ProblemNote.svelte';
   import Screen from '../../parts/Screen.svelte';
+  import State from '../../parts/State.svelte';
   import VirtualList from '../../parts/VirtualList.svelte';
   import { router } from '../../router.svelte';
+  import { keyAddress, keyCommand } from './address';
   import KeyDetails from './KeyDetails.svelte';
   import { Level } from './level.svelte';
   import NewKey from './NewKey.svelte';
+  import Restore from './Restore.svelte';
 
   const tenant = $derived(router.tenant);
   const prefix = $derived(fromParameter(router.get('prefix')));
@@ -60,7 +63,7 @@
     }));
   });
   const shownCommand = $derived.by(() => {
-    if (chosen !== undefined) return command('kv', 'get', readable(chosen));
+    if (chosen !== undefined) return keyCommand(chosen);
     const words = text.split(/\s+/).filter(Boolean);
     if (words.length > 0) return [command('kv', 'get', '', '--from-key', '--keys-only'), ...words.map((word) => program('grep', '-i', '-e', word))].join(' | ');
     return prefix === '' ? command('kv', 'get', '', '--from-key', '--keys-only') : command('kv', 'get', '--prefix', readable(prefix), '--keys-only');
@@ -69,15 +72,25 @@
   function open(index: number): void {
     const entry = level?.row(index);
     if (!entry) return;
-    const name = toParameter(entry.name);
     takesFocus = entry.keys > 0;
-    router.open(entry.keys > 0 ? router.to('keys', { prefix: name }) : router.with({ key: name }));
+    router.open(entry.keys > 0 ? router.to('keys', { prefix: toParameter(entry.name) }) : keyAddress(entry.name));
   }
+
+  /** The result of the last restore. It is shown while the user stays with that key or folder. */
+  let restored = $state.raw<{ text: string; place: string }>();
+  const place = $derived(JSON.stringify([tenant, prefix, chosen]));
+
+  function finishRestore(result: string): void {
+    router.change({ do: undefined, back: undefined, at: undefined, from: undefined, to: undefined });
+    restored = { text: result, place };
+  }
+  const cancelRestore = () => router.change({ do: undefined, back: undefined });
 </script>
 
 <Screen title="Keys" command={shownCommand} fills>
   {#snippet actions()}
     {#if may.is('write')}
+      <button class="button" type="button" onclick={() => router.change({ do: 'restore-folder' })}>Restore folder…</button>
       <button class="button primary" type="button" onclick={() => router.change({ do: 'new' })}><Icon name="plus" />New key</button>
     {/if}
   {/snippet}
@@ -93,9 +106,15 @@
     </div>
   {/snippet}
 
+  <div role="status">
+    {#if restored?.place === place}<p class="note"><State tone="good">{restored.text}</State></p>{/if}
+  </div>
   <div class="parts" class:hasChosen={chosen !== undefined}>
     <div class="list">
       {#if level?.problem}<ProblemNote problem={level.problem} />{/if}
+      {#if text && level && !level.isLoading && level.find(fromText(text)) < 0}
+        <p class="note deleted muted">Deleted keys are not listed. <a class="data" href={keyAddress(fromText(text), { view: 'history' })}>History of the key “{text}”</a></p>
+      {/if}
       {#if level && level.count > 0}
         <VirtualList
           label={text ? `Keys that contain ${text}` : `Keys in ${readable(prefix) || 'the store'}`}
@@ -113,7 +132,7 @@
               {#if entry.keys > 0}<span class="muted number">{plural(entry.keys, 'key')}</span>
               {:else}
                 <span class="muted number size">{entry.valueBytes === undefined ? 'hidden' : size(entry.valueBytes)}</span>
-                <span class="muted number revision" title="Revision of the last change">{count(entry.revision)}</span>
+                <span class="muted number revision" title="The revision of the last change">revision {count(entry.revision)}</span>
               {/if}
             {:else}<span class="muted">Loading…</span>{/if}
           {/snippet}
@@ -139,6 +158,11 @@
 </Screen>
 
 {#if router.get('do') === 'new'}<NewKey prefix={toText(prefix) ?? ''} onclose={() => router.change({ do: undefined })} />{/if}
+{#if router.get('do') === 'restore-folder'}
+  <Restore name={prefix} isPrefix ondone={finishRestore} onclose={cancelRestore} />
+{:else if router.get('do') === 'restore' && chosen !== undefined}
+  <Restore name={chosen} isPrefix={false} ondone={finishRestore} onclose={cancelRestore} />
+{/if}
 
 <style>
   nav {
@@ -150,6 +174,14 @@
     min-width: 160px;
   }
 
+  .note {
+    padding-bottom: 12px;
+  }
+
+  .deleted {
+    padding-inline: 8px;
+  }
+
   .parts {
     display: flex;
     flex: 1;
@@ -159,7 +191,7 @@
 
   .list {
     display: flex;
-    flex: 1 1 55%;
+    flex: 1 1 45%;
     flex-direction: column;
     min-width: 0;
     margin: 0 -8px;
@@ -178,7 +210,7 @@
   }
 
   .revision {
-    min-width: 56px;
+    min-width: 96px;
   }
 
   @media (width < 640px) {

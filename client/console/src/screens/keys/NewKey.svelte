@@ -1,12 +1,13 @@
 <!-- Creates a key. -->
 <script lang="ts">
-  import { fromText, toParameter } from '../../api/bytes';
+  import { fromText } from '../../api/bytes';
   import { writeKey } from '../../api/keys';
   import { Problem } from '../../api/request';
   import { command } from '../../parts/command';
   import { Fields } from '../../parts/fields.svelte';
   import FormDialog from '../../parts/FormDialog.svelte';
   import { router } from '../../router.svelte';
+  import { keyAddress } from './address';
 
   const { prefix, onclose }: { prefix: string; onclose: () => void } = $props();
 
@@ -21,7 +22,7 @@
       const message = 'This key exists already. Choose another name, or open the key to change it.';
       throw new Problem({ status: 409, code: 'KEY_EXISTS', message });
     }
-    router.open(router.with({ do: undefined, key: toParameter(name) }));
+    router.open(keyAddress(name));
   }
 </script>
 
