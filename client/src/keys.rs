@@ -59,6 +59,11 @@ impl Keys {
         self.range_end.is_empty()
     }
 
+    /// The key, or the start of the range.
+    pub fn start(&self) -> &[u8] {
+        &self.key
+    }
+
     /// Returns `key` and `range_end` for etcd's messages.
     pub(crate) fn to_wire(&self) -> (Bytes, Bytes) {
         (self.key.clone(), self.range_end.clone())

@@ -36,14 +36,22 @@
 )]
 //!
 //! The crate has no blocking calls, no discovery of members and no global state.
+//!
+//! # Features
+//!
+//! | feature | adds |
+//! |---|---|
+//! | none | keys and their versions, transactions, watches, leases, locks, elections, registrations, logins and tenants |
+//! | `tls` | endpoints with `https://` |
+//! | `full` (default) | `tls`, configuration, secrets, flags, the cache on disk, and the administration of a cluster |
+//! | `tower` | `full`, and layers with live parameters |
 
-pub mod access;
-pub mod alert;
+// Parts of the connection only serve the other modules. The default build finds what nothing uses.
+#![cfg_attr(not(feature = "full"), allow(dead_code, unused_imports, unused_macros))]
 
 mod connect;
 mod connection_problem;
 mod error;
-mod flush;
 mod locality;
 mod options;
 mod request_count;
@@ -53,84 +61,119 @@ mod retry;
 mod time;
 
 mod contender;
-mod deleted_secret;
 mod election;
 mod keys;
 mod kv;
 mod lease;
 mod lock;
 mod registration;
-pub mod relay;
+mod renamed;
+mod tenant;
 mod watch;
 
+#[cfg(feature = "full")]
+pub mod access;
+#[cfg(feature = "full")]
+pub mod alert;
+#[cfg(feature = "full")]
 pub mod audit;
+#[cfg(feature = "full")]
 mod backup;
+#[cfg(feature = "full")]
 mod break_glass;
+#[cfg(feature = "full")]
 pub mod compliance;
+#[cfg(feature = "full")]
 pub mod config;
+#[cfg(feature = "full")]
 pub mod cost;
+#[cfg(feature = "full")]
+mod deleted_secret;
+#[cfg(feature = "full")]
 mod encryption;
+#[cfg(feature = "full")]
 pub mod experiment;
+#[cfg(feature = "full")]
 pub mod flags;
+#[cfg(feature = "full")]
+mod flush;
+#[cfg(feature = "full")]
 pub mod forecast;
+#[cfg(feature = "full")]
 pub mod incident;
 #[cfg(feature = "tower")]
 pub mod layers;
+#[cfg(feature = "full")]
 mod maintenance;
+#[cfg(feature = "full")]
 mod member;
+#[cfg(feature = "full")]
 pub mod people;
+#[cfg(feature = "full")]
 mod placement;
-mod renamed;
+#[cfg(feature = "full")]
+pub mod relay;
+#[cfg(feature = "full")]
 pub mod rollout;
+#[cfg(feature = "full")]
 pub mod rotation;
+#[cfg(feature = "full")]
 pub mod secret;
+#[cfg(feature = "full")]
 pub mod segment;
+#[cfg(feature = "full")]
 pub mod service_level;
+#[cfg(feature = "full")]
 mod snapshot;
+#[cfg(feature = "full")]
 pub mod subject;
-mod tenant;
 
-pub use backup::{
-    BackupChange, BackupKeyPeriod, BackupList, BackupPoint, BackupRetention, BackupSetting,
-    BackupStatus, FullBackup,
-};
-pub use break_glass::{BreakGlassSession, SharesStatus};
 pub use connect::Client;
 pub use connect::GuardOptions;
 pub use connection_problem::ConnectionProblem;
-pub use deleted_secret::DeletedSecret;
 pub use election::{Election, Leadership, Observe};
-pub use encryption::{
-    EncryptedFiles, EncryptionStatus, KeySecret, KeySlot, LostKeys, LostSecrets, NewKeySlot,
-    Unsealed,
-};
 pub use error::{Error, Kind, Result};
 pub use keys::Keys;
 pub use kv::{
     Compact, Compare, CompareNumber, CompareValue, Delete, DeleteResult, Get, Op, OpAnswer, Order,
-    Pages, Put, PutResult, Range, RangeResult, SortBy, Swap, Txn, TxnAnswer,
+    Pages, Put, PutResult, Range, RangeResult, SortBy, Swap, Txn, TxnAnswer, versions,
 };
 pub use lease::{Grant, KeepAlive, Lease, LeaseStatus};
 pub use locality::Locality;
 pub use lock::{Lock, LockBuilder};
-pub use maintenance::{
-    Alarm, AlarmKind, ClusterStatusResponse, FailingJob, FinishUpgradeResponse, GrowthForecast,
-    HashKv, MemberStatus, MeridianStatus, MissingForProduction, SpaceWarning, UpgradeStatus,
-};
-pub use member::{Member, Membership};
 pub use meridian_core::kv::KeyValue;
 pub use meridian_core::tenant::{Quota, Retention, Usage};
 pub use options::{Login, Options, Prefer, Tls};
-pub use placement::{
-    FailureDomain, Placement, PlacementPolicy, PlacementProgress, PlacementShortfall,
-    PlacementStep, PlannedStep,
-};
 pub use registration::{Registration, RegistrationState};
 pub use renamed::*;
 pub use retry::Policy;
-pub use snapshot::{Chunk, Snapshot};
-pub use tenant::{Tenant, TenantPart, TenantSizes};
+pub use tenant::{Shred, Tenant, TenantPart, TenantSizes};
 pub use watch::{
     Changes, Event, KeyBatch, KeyBatches, KeySnapshot, KeysStatus, LiveKeys, LiveKeysBuilder,
     ResetReason, Watch, WatchBuilder,
+};
+
+#[cfg(feature = "full")]
+pub use {
+    backup::{
+        BackupChange, BackupKeyPeriod, BackupList, BackupPoint, BackupRetention, BackupSetting,
+        BackupStatus, FullBackup,
+    },
+    break_glass::{BreakGlassSession, SharesStatus},
+    deleted_secret::DeletedSecret,
+    encryption::{
+        EncryptedFiles, EncryptionStatus, KeySecret, KeySlot, LostKeys, LostSecrets, NewKeySlot,
+        Unsealed,
+    },
+    maintenance::{
+        Alarm, AlarmKind, ClusterHealth, ClusterOverviewResponse, ClusterStatusResponse,
+        ClusterVerdict, FailingJob, FinishUpgradeResponse, GrowthForecast, HashKv, MemberStatus,
+        MeridianStatus, MissingForProduction, SpaceWarning, UpgradeStatus,
+    },
+    member::{Member, Membership},
+    placement::{
+        FailureDomain, Placement, PlacementPolicy, PlacementProgress, PlacementShortfall,
+        PlacementStep, PlannedStep,
+    },
+    snapshot::{Chunk, Snapshot},
 };

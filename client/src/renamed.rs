@@ -1,6 +1,5 @@
 //! The former names of types.
 
-use crate::break_glass::BreakGlassSession;
 use crate::kv::{DeleteResult, PutResult, RangeResult};
 
 /// The former name of [`RangeResult`].
@@ -15,6 +14,7 @@ pub type Written = PutResult;
 #[deprecated(note = "renamed to `DeleteResult`")]
 pub type Deleted = DeleteResult;
 
-/// The former name of [`BreakGlassSession`].
+/// The former name of [`BreakGlassSession`](crate::BreakGlassSession).
+#[cfg(feature = "full")]
 #[deprecated(note = "renamed to `BreakGlassSession`")]
-pub type Opened = BreakGlassSession;
+pub type Opened = crate::break_glass::BreakGlassSession;

@@ -19,6 +19,8 @@ use meridian_audit::verifier_key::{VerifierKey, signers_of_text};
 use crate::audit::verify::signature_is_valid;
 use crate::connect::{Call, Client};
 use crate::error::Result;
+pub use crate::tenant::Shred;
+use crate::tenant::shred;
 use crate::time::time;
 
 /// An erasure compacts the history, and the storage of the backups may be slow.
@@ -48,19 +50,6 @@ pub struct Erasure {
     pub author: String,
     /// The number of deleted values.
     pub values: u64,
-}
-
-/// A requested deletion of all data of a tenant.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Shred {
-    /// Who requested it.
-    pub author: String,
-    /// When it was requested.
-    pub requested: SystemTime,
-    /// The time between the confirmation and the deletion.
-    pub wait: Duration,
-    /// Who confirmed it, and when the cluster deletes the data. `None` if nobody has confirmed it.
-    pub confirmed: Option<(String, SystemTime)>,
 }
 
 /// Why a certificate is not valid.
@@ -206,16 +195,6 @@ impl Client {
         let call = Call::change("subject certificate").within(ERASE_TIMEOUT);
         let answer = self.call(call, request, subject_methods::CERTIFICATE).await?;
         Ok(certificate(answer.certificate))
-    }
-}
-
-pub(crate) fn shred(shred: api::Shred) -> Shred {
-    let due = time(shred.due_unix_ms);
-    Shred {
-        author: shred.author,
-        requested: time(shred.requested_unix_ms),
-        wait: Duration::from_secs(shred.wait_seconds),
-        confirmed: (!shred.confirmed_by.is_empty()).then_some((shred.confirmed_by, due)),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Tenants: isolated stores, each with its own keyspace, revision counter, quota and history. Meridian only.
 
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use meridian_api::v1 as api;
@@ -9,7 +9,6 @@ use meridian_core::tenant::{Quota, Retention, Usage};
 
 use crate::connect::{Call, Client};
 use crate::error::{Error, Kind, Result};
-use crate::subject::{Shred, shred};
 use crate::time::time;
 
 /// A tenant.
@@ -35,6 +34,19 @@ pub struct Tenant {
     pub shred: Option<Shred>,
     /// Whether it is protected against its deletion.
     pub is_protected: bool,
+}
+
+/// A requested deletion of all data of a tenant.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Shred {
+    /// Who requested it.
+    pub author: String,
+    /// When it was requested.
+    pub requested: SystemTime,
+    /// The time between the confirmation and the deletion.
+    pub wait: Duration,
+    /// Who confirmed it, and when the cluster deletes the data. `None` if nobody has confirmed it.
+    pub confirmed: Option<(String, SystemTime)>,
 }
 
 /// A part of the content of two tenants, for [`Client::tenant_swap_part`].
@@ -215,6 +227,16 @@ fn quota_to_wire(quota: Quota) -> api::Quota {
 
 fn retention_to_wire(retention: Retention) -> api::Retention {
     api::Retention { revisions: retention.revisions, seconds: retention.seconds }
+}
+
+pub(crate) fn shred(shred: api::Shred) -> Shred {
+    let due = time(shred.due_unix_ms);
+    Shred {
+        author: shred.author,
+        requested: time(shred.requested_unix_ms),
+        wait: Duration::from_secs(shred.wait_seconds),
+        confirmed: (!shred.confirmed_by.is_empty()).then_some((shred.confirmed_by, due)),
+    }
 }
 
 fn with_sizes(

@@ -8,8 +8,8 @@
 //!
 //! This module does not know the meaning of the calls and does not resolve names itself.
 
-mod authorities;
 mod call;
+#[cfg(feature = "full")]
 mod counting;
 mod credentials;
 mod epoch;
@@ -30,6 +30,8 @@ mod ranking;
 mod session;
 mod shared;
 mod socket;
+#[cfg_attr(not(feature = "tls"), path = "tls/absent.rs")]
+mod tls;
 mod unreachable;
 mod variables;
 
@@ -42,7 +44,6 @@ use meridian_runtime::task;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 pub(crate) use call::{Answered, Call, Destination};
-use counting::Counting;
 use credentials::{Credentials, CurrentCredentials, TokenFile};
 pub use guard::GuardOptions;
 pub(crate) use heartbeat::{Heartbeat, HeartbeatGuard};
@@ -60,7 +61,7 @@ use crate::error::{Error, Result};
 use crate::options::{Login, Options};
 use crate::request_count::RequestCount;
 use crate::request_id::RequestIds;
-use crate::retry::Budget;
+use crate::retry::{Budget, Effect};
 
 /// A client of a cluster. Cloning is cheap; all clones share connections, session and watches.
 ///
@@ -98,7 +99,8 @@ pub(crate) struct Inner {
     /// The requests that the program has served or sent, for rollouts.
     pub(crate) requests: RequestCount,
     /// The requests of this client, for the service levels of the store.
-    counting: Counting,
+    #[cfg(feature = "full")]
+    counting: counting::Counting,
     pub(crate) shared: SharedState,
     /// The cluster id that the members reported last. Zero if unknown.
     cluster: AtomicU64,
@@ -169,7 +171,8 @@ impl Client {
                 budget: Budget::new(),
                 session: Session::default(),
                 requests: RequestCount::default(),
-                counting: Counting::default(),
+                #[cfg(feature = "full")]
+                counting: counting::Counting::default(),
                 shared: SharedState::default(),
                 cluster: AtomicU64::new(0),
                 changed: AtomicI64::new(0),
@@ -275,6 +278,16 @@ impl Client {
     /// The endpoint of the leader, according to the last probe.
     pub fn leader_endpoint(&self) -> Option<String> {
         self.inner.pool.members().iter().find(|m| m.is_leader()).map(|m| m.url().to_string())
+    }
+
+    /// Asks the member at `endpoint` whether it has recent contact with its cluster. If not, it may lack acknowledged writes.
+    /// Needs no permission. Servers that do not report it, such as etcd, count as current.
+    pub async fn is_current(&self, endpoint: &str) -> Result<bool> {
+        let member = self.member_at("status", endpoint)?;
+        probe::probe(self.pool(), &member).await.map_err(|status| {
+            Error::from_status("status", status, Effect::Read, Some(member.url().clone()))
+        })?;
+        Ok(!member.is_cut_off())
     }
 
     /// Returns the id of the cluster. Asks a member each time, because the id can change when the cluster is restored

@@ -7,10 +7,9 @@ use std::time::Duration;
 use arc_swap::ArcSwapOption;
 use meridian_api::rpc::Channel;
 use tokio::sync::Notify;
-use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity};
+use tonic::transport::Endpoint;
 
 use crate::connect::Member;
-use crate::connect::authorities;
 use crate::connect::epoch::EpochCheck;
 use crate::connect::heartbeat::Traffic;
 use crate::connect::http1::{Http1Fallback, Origin};
@@ -18,6 +17,7 @@ use crate::connect::member::{Channels, Link};
 use crate::connect::near::{self, Near};
 use crate::connect::ranking::Ranking;
 use crate::connect::socket::{Connector, Route};
+use crate::connect::tls;
 use crate::error::{Error, Result, innermost};
 use crate::options::{Options, Prefer, Tls};
 
@@ -192,7 +192,7 @@ impl<'o> Certificates<'o> {
             return Ok(None);
         }
         if self.complete.is_none() {
-            let ca = authorities::trusted(self.given)?;
+            let ca = tls::trusted(self.given)?;
             self.complete = Some(Tls { ca, ..self.given.cloned().unwrap_or_default() });
         }
         Ok(self.complete.as_ref())
@@ -280,14 +280,7 @@ fn create_channels(url: &str, options: &Options, tls: Option<&Tls>) -> Result<Ch
         .initial_stream_window_size(1 << 20)
         .initial_connection_window_size(8 << 20);
     if let Some(tls) = tls {
-        let mut config = ClientTlsConfig::new().ca_certificate(Certificate::from_pem(&tls.ca));
-        if let Some((cert, key)) = &tls.identity {
-            config = config.identity(Identity::from_pem(cert, key));
-        }
-        if let Some(name) = &tls.server_name {
-            config = config.domain_name(name);
-        }
-        endpoint = endpoint.tls_config(config).map_err(|e| {
+        endpoint = tls::enable(endpoint, tls).map_err(|e| {
             misuse("the certificates", e)
                 .with_connection_problem(crate::ConnectionProblem::UnusableCertificates)
         })?;

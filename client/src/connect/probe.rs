@@ -6,9 +6,7 @@ use std::time::{Duration, Instant};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use meridian_api::etcdserverpb::{StatusRequest, StatusResponse, maintenance_methods};
-use meridian_api::rpc::method;
-use meridian_api::v1::ClusterStatusRequest;
-use meridian_api::v1::cluster_service_client::ClusterServiceClient;
+use meridian_api::rpc::{self, method};
 use rand::seq::SliceRandom as _;
 use tokio_util::sync::CancellationToken;
 use tonic::metadata::MetadataValue;
@@ -109,7 +107,7 @@ pub(crate) async fn first_answer(pool: &Pool, timeout: Duration) -> Result<()> {
 
 /// Asks a member for its status and records the result. An error status from the server also shows that it is
 /// reachable.
-async fn probe(pool: &Pool, member: &Arc<Member>) -> Result<(), Status> {
+pub(super) async fn probe(pool: &Pool, member: &Arc<Member>) -> Result<(), Status> {
     let started = Instant::now();
     let answer = match tokio::time::timeout(PROBE_TIMEOUT, ask_status(member)).await {
         Ok(answer) => answer,
@@ -198,8 +196,9 @@ async fn detect_server_kind(pool: &Pool, member: &Arc<Member>) -> Option<ServerK
     if let Some(known) = pool.server_kind() {
         return Some(known);
     }
-    let mut client = ClusterServiceClient::new(member.channel());
-    let request = client.status(ClusterStatusRequest {});
+    // Only the status code matters, so a client for keys needs no messages of this service.
+    let mut client = rpc::client::Client::new(member.channel());
+    let request = client.unary::<(), ()>("/meridian.v1.ClusterService/Status", Request::new(()));
     let flavour = match tokio::time::timeout(PROBE_TIMEOUT, request).await.ok()? {
         Ok(_) => ServerKind::Meridian,
         Err(status) if Delivery::of(&status) != Delivery::Answered => return None,

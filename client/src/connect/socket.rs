@@ -11,14 +11,13 @@ use futures::future::{BoxFuture, poll_fn};
 use http::Uri;
 use hyper_util::client::legacy::connect::{Connected, Connection, HttpConnector};
 use hyper_util::rt::TokioIo;
-use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::UnixStream;
-use tokio_rustls::TlsConnector;
 use tonic::codegen::{Service, StdError};
 
 use crate::connect::heartbeat::Traffic;
 use crate::connect::proxy::{self, ProxyConnector};
+use crate::connect::tls::Handshake;
 use crate::options::Options;
 
 /// The way to an endpoint.
@@ -69,7 +68,7 @@ pub(super) struct Connector {
     /// Set when the endpoint has shown that it only speaks HTTP/1.
     pub(super) is_http1: Arc<AtomicBool>,
     /// Only for HTTP/1. For HTTP/2, tonic adds TLS.
-    pub(super) tls: Option<(TlsConnector, ServerName<'static>)>,
+    pub(super) tls: Option<Handshake>,
 }
 
 impl Service<Uri> for Connector {
@@ -85,8 +84,8 @@ impl Service<Uri> for Connector {
         let Self { route, traffic, is_http1, tls } = self.clone();
         Box::pin(async move {
             let mut io = route.open(uri).await?;
-            if let Some((tls, name)) = tls {
-                io = Box::new(Box::pin(tls.connect(name, io)).await?);
+            if let Some(handshake) = tls {
+                io = Box::new(Box::pin(handshake.run(io)).await?);
             }
             Ok(TokioIo::new(Socket { io, traffic, is_http1: Some(is_http1) }))
         })

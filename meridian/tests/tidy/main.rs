@@ -208,7 +208,8 @@ fn rust_files() -> Vec<PathBuf> {
             if path.is_dir() {
                 // Packages for Node can contain Rust, and so do the results of a build of the fuzz targets.
                 let is_foreign = path.ends_with("node_modules") || path.ends_with("fuzz/target");
-                folders.extend(Some(path).filter(|_| !is_foreign));
+                let is_generated = path.ends_with("proto/api/keys");
+                folders.extend(Some(path).filter(|_| !is_foreign && !is_generated));
             } else if path.extension().is_some_and(|e| e == "rs") {
                 found.push(path);
             }
@@ -229,16 +230,19 @@ fn check(faults: &[String]) {
     assert!(faults.is_empty(), "\n{}", faults.join("\n"));
 }
 
-/// The dependencies of a crate, without dev-dependencies and without optional ones, which are for the simulator.
+/// The dependencies of a crate, without dev-dependencies. Of the optional ones, only those of the feature `full`: the others
+/// are for the simulator and for layers.
 fn dependencies(krate: &str) -> Vec<String> {
     let manifest = std::fs::read_to_string(root().join(krate).join("Cargo.toml")).unwrap();
     let table: toml::Table = manifest.parse().unwrap();
+    let full = table.get("features").and_then(|all| all.get("full")?.as_array());
+    let is_in_full = |name: &str| full.is_some_and(|it| it.contains(&format!("dep:{name}").into()));
     table
         .get("dependencies")
         .and_then(|d| d.as_table())
         .map(|d| {
             let is_optional = |value: &toml::Value| value.get("optional").is_some();
-            let always = d.iter().filter(|(_, value)| !is_optional(value));
+            let always = d.iter().filter(|(name, value)| !is_optional(value) || is_in_full(name));
             always.map(|(name, _)| name.clone()).collect()
         })
         .unwrap_or_default()
@@ -321,7 +325,8 @@ fn only_the_simulator_has_the_feature_simulation() {
             assert!(!enables, "{krate} enables the feature simulation");
         }
         let defaults = table.get("features").and_then(|all| all.get("default"));
-        assert!(defaults.is_none(), "{krate} has default features");
+        let expected = (krate == "client").then(|| toml::Value::from(vec!["full"]));
+        assert_eq!(defaults, expected.as_ref(), "the default features of {krate}");
     }
 }
 
@@ -357,14 +362,30 @@ fn dependencies_point_one_way() {
 /// The number of crates that a program compiles for the client, with build tools and the client itself.
 const CLIENT_CRATES_MAX: usize = 175;
 
-#[test]
-fn the_client_is_light() {
+/// The same without its default features.
+const KEY_CLIENT_CRATES_MAX: usize = 95;
+
+/// The names and versions of these crates.
+fn crates_of_client(flags: &[&str]) -> BTreeSet<String> {
     let tree = "tree --offline --package meridian-client --edges normal,build --prefix none --target x86_64-unknown-linux-gnu";
     let mut cargo = std::process::Command::new(env!("CARGO"));
-    let done = cargo.args(tree.split(' ')).current_dir(root()).output().unwrap();
+    let done = cargo.args(tree.split(' ')).args(flags).current_dir(root()).output().unwrap();
     assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
     let text = String::from_utf8(done.stdout).unwrap();
-    let all: BTreeSet<&str> = text.lines().map(|line| line.split(" (").next().unwrap()).collect();
+    text.lines().map(|line| line.split(" (").next().unwrap().to_owned()).collect()
+}
+
+#[test]
+fn a_client_for_keys_compiles_no_other_feature() {
+    let all = crates_of_client(&["--no-default-features"]);
+    assert!(all.len() <= KEY_CLIENT_CRATES_MAX, "it needs {} crates: {all:?}", all.len());
+    let ours = all.iter().filter_map(|name| name.strip_prefix("meridian-")?.split(' ').next());
+    assert_eq!(ours.collect::<Vec<_>>(), ["api", "client", "core", "runtime"]);
+}
+
+#[test]
+fn the_client_is_light() {
+    let all = crates_of_client(&[]);
     assert!(all.len() <= CLIENT_CRATES_MAX, "the client needs {} crates: {all:?}", all.len());
     let allowed = ALLOWED_DEPENDENCIES.iter().find(|(name, _)| *name == "client").unwrap().1;
     let ours = all.iter().filter_map(|name| name.strip_prefix("meridian-")?.split(' ').next());

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use prost_build::Service;
-use protox::prost_reflect::{DescriptorPool, Kind};
+use protox::prost_reflect::{Kind, MethodDescriptor};
 
 use super::services::{PACKAGE, path, snake_case};
 
@@ -26,18 +26,17 @@ pub fn constants(service: &Service) -> String {
 }
 
 /// The implementations of `HasRevision`.
-pub fn revisions(pool: &DescriptorPool) -> String {
+pub fn revisions(methods: &[MethodDescriptor]) -> String {
     let mut implementations = BTreeSet::new();
-    for service in pool.services().filter(|service| service.package_name() == PACKAGE) {
-        for response in service.methods().map(|method| method.output()) {
-            if response.get_field_by_name("revision").is_some_and(|f| f.kind() == Kind::Int64) {
-                implementations.insert(format!(
-                    "impl HasRevision for crate::v1::{} {{
-                        fn revision(&self) -> i64 {{ self.revision }}
-                    }}\n",
-                    response.name()
-                ));
-            }
+    for method in methods.iter().filter(|it| it.parent_service().package_name() == PACKAGE) {
+        let response = method.output();
+        if response.get_field_by_name("revision").is_some_and(|f| f.kind() == Kind::Int64) {
+            implementations.insert(format!(
+                "impl HasRevision for crate::v1::{} {{
+                    fn revision(&self) -> i64 {{ self.revision }}
+                }}\n",
+                response.name()
+            ));
         }
     }
     implementations.into_iter().collect()

@@ -3,53 +3,55 @@
 use std::fmt::Write as _;
 
 use prost_build::{Comments, Method, Service, ServiceGenerator};
-use protox::prost_reflect::DescriptorPool;
+use protox::prost_reflect::MethodDescriptor;
 
 /// The package of Meridian's own services. Only their clients use `src/rpc`: programs know those of etcd as tonic's.
 pub const PACKAGE: &str = "meridian.v1";
 
-/// Generates the code of all services.
-pub struct Services {
-    /// For services that receive streams.
-    pub tonic: Box<dyn ServiceGenerator>,
-    /// For the clients of other packages.
-    pub tonic_clients: Box<dyn ServiceGenerator>,
+/// Generates the code of services.
+pub enum Services {
+    /// Servers and clients.
+    All,
+    /// Only clients, for the services with streams. A client for keys calls other methods by their constants.
+    Keys,
 }
 
 impl ServiceGenerator for Services {
     fn generate(&mut self, service: Service, code: &mut String) {
         code.push_str(&super::methods::constants(&service));
         let receives_streams = service.methods.iter().any(|m| m.client_streaming);
-        if receives_streams {
-            self.tonic.generate(service, code);
-            return;
-        }
-        code.push_str(&server(&service));
-        if service.package == PACKAGE {
-            code.push_str(&client(&service));
-        } else {
-            self.tonic_clients.generate(service, code);
+        let tonic = tonic_prost_build::configure();
+        match self {
+            Self::Keys if receives_streams => code.push_str(&client(&service)),
+            Self::Keys => {}
+            Self::All if receives_streams => tonic.service_generator().generate(service, code),
+            Self::All => {
+                code.push_str(&server(&service));
+                if service.package == PACKAGE {
+                    code.push_str(&client(&service));
+                } else {
+                    tonic.build_server(false).service_generator().generate(service, code);
+                }
+            }
         }
     }
 }
 
 /// The elements of `rpc::METHODS`.
-pub fn method_list(pool: &DescriptorPool) -> String {
+pub fn method_list(methods: &[MethodDescriptor]) -> String {
     let mut list = String::from("&[\n");
-    for service in pool.services() {
-        for method in service.methods() {
-            let kind = match (method.is_client_streaming(), method.is_server_streaming()) {
-                (false, false) => "Unary",
-                (false, true) => "ServerStream",
-                (true, false) => "ClientStream",
-                (true, true) => "BidirectionalStream",
-            };
-            let (service, name) = (service.full_name(), method.name());
-            let _ = writeln!(
-                list,
-                "MethodName {{ service: {service:?}, name: {name:?}, kind: MethodKind::{kind} }},"
-            );
-        }
+    for method in methods {
+        let kind = match (method.is_client_streaming(), method.is_server_streaming()) {
+            (false, false) => "Unary",
+            (false, true) => "ServerStream",
+            (true, false) => "ClientStream",
+            (true, true) => "BidirectionalStream",
+        };
+        let (service, name) = (method.parent_service().full_name(), method.name());
+        let _ = writeln!(
+            list,
+            "MethodName {{ service: {service:?}, name: {name:?}, kind: MethodKind::{kind} }},"
+        );
     }
     list + "]"
 }
@@ -137,6 +139,11 @@ fn client(service: &Service) -> String {
         let (path, kind) = (path(service, method), kind(method));
         let (call, comment) = (&method.name, comment(&method.comments));
         let (request, response) = (&method.input_type, &method.output_type);
+        let (request, conversion) = if method.client_streaming {
+            (format!("IntoStreamingRequest<Message = super::{request}>"), "into_streaming_request")
+        } else {
+            (format!("IntoRequest<super::{request}>"), "into_request")
+        };
         let response = if method.server_streaming {
             format!("tonic::Streaming<super::{response}>")
         } else {
@@ -146,10 +153,10 @@ fn client(service: &Service) -> String {
             methods,
             "
             {comment}
-            pub async fn {call}(&mut self, request: impl tonic::IntoRequest<super::{request}>)
+            pub async fn {call}(&mut self, request: impl tonic::{request})
                 -> Result<tonic::Response<{response}>, tonic::Status>
             {{
-                self.0.{kind}({path:?}, request.into_request()).await
+                self.0.{kind}({path:?}, request.{conversion}()).await
             }}
             "
         );
@@ -186,7 +193,11 @@ fn client(service: &Service) -> String {
 
 /// The function of `src/rpc` for methods of this kind.
 fn kind(method: &Method) -> &'static str {
-    if method.server_streaming { "server_streaming" } else { "unary" }
+    match (method.client_streaming, method.server_streaming) {
+        (true, _) => "streaming",
+        (false, true) => "server_streaming",
+        (false, false) => "unary",
+    }
 }
 
 pub fn path(service: &Service, method: &Method) -> String {

@@ -22,14 +22,12 @@ use http_body_util::{BodyExt as _, Full};
 use hyper_util::client::legacy::Client as HttpClient;
 use hyper_util::rt::TokioExecutor;
 use meridian_api::rpc::{Fallback, METHODS, MethodKind};
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use tokio_rustls::TlsConnector;
 use tonic::body::Body;
 use tonic::codegen::{Service as _, StdError};
 use tonic::{ConnectError, Status, transport};
 
 use crate::connect::socket::Connector;
+use crate::connect::tls::Handshake;
 use crate::error::innermost;
 use crate::options::Tls;
 
@@ -138,7 +136,7 @@ impl Http1Fallback {
         let client = match self.client.get() {
             Some(client) => client,
             None => {
-                let tls = self.origin.tls.as_ref().map(|tls| tls_for(&self.origin.uri, tls));
+                let tls = self.origin.tls.as_ref().map(|tls| Handshake::new(&self.origin.uri, tls));
                 let connector = Connector { tls: tls.transpose()?, ..self.connector.clone() };
                 let mut builder = HttpClient::builder(TokioExecutor::new());
                 builder.pool_max_idle_per_host(IDLE_CONNECTIONS_MAX);
@@ -189,25 +187,4 @@ fn needs_http2(reason: &str) -> StdError {
         "the proxy at this endpoint does not pass HTTP/2 on, and {reason}; connect to a member, or \
          enable gRPC in the proxy (nginx: grpc_pass)"
     )))
-}
-
-/// TLS with the certificates that tonic uses for HTTP/2, and the name that the server must have.
-fn tls_for(uri: &Uri, tls: &Tls) -> Result<(TlsConnector, ServerName<'static>), StdError> {
-    let certificates = |pem| CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>();
-    let mut roots = rustls::RootCertStore::empty();
-    roots.add_parsable_certificates(certificates(&tls.ca)?);
-
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let config = rustls::ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()?
-        .with_root_certificates(roots);
-    let config = match &tls.identity {
-        Some((chain, key)) => config
-            .with_client_auth_cert(certificates(chain)?, PrivateKeyDer::from_pem_slice(key)?)?,
-        None => config.with_no_client_auth(),
-    };
-
-    let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
-    let name = tls.server_name.as_deref().unwrap_or(host).to_owned();
-    Ok((Arc::new(config).into(), name.try_into()?))
 }

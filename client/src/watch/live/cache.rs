@@ -19,21 +19,74 @@ use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use crate::config::live::cache::{CacheEntry, CacheFile};
-use crate::connect::Client;
+use crate::connect::{Client, START_PATIENCE, Unreachable};
+use crate::error::Error;
 use crate::keys::Keys;
-use crate::watch::live::Shared;
+use crate::watch::live::follow::Source;
 use crate::watch::live::snapshot::{Entries, KeySnapshot};
+use crate::watch::live::{LiveKeys, MapState, ResetReason, Shared};
 
 /// In place of an application, which cannot have this name.
 const KEYS: &str = "$keys";
 /// The pause after a write. Each one contains all keys.
 const WRITE_PAUSE: Duration = Duration::from_secs(1);
 
+/// Opens a map with a cache in `folder`.
+pub(super) async fn open(source: Source, folder: &Path) -> Result<LiveKeys, Error> {
+    let cache = KeysCache::new(&source.client, folder, &source.keys);
+    let (state, reset) = first_state(&source, &cache).await?;
+
+    let (shared, stop) = (Shared::new(state), CancellationToken::new());
+    if reset.is_none() {
+        shared.unsaved.notify_one();
+    }
+    task::spawn(cache.keep_current(Arc::clone(&shared), stop.clone()));
+    LiveKeys::start(source, shared, reset, stop).await
+}
+
+/// Reads the keys from a member, or else from the cache. Also returns why they have to be read again.
+async fn first_state(
+    source: &Source,
+    cache: &KeysCache,
+) -> Result<(MapState, Option<ResetReason>), Error> {
+    let unreachable = Unreachable::of(&source.client);
+    let patience = if unreachable.is_known() { Duration::ZERO } else { START_PATIENCE };
+
+    let mut listed = source.list(patience, true).await;
+    let has_answered = listed.is_ok();
+    if let Ok(snapshot) = &listed
+        && cache.read().await.is_ok_and(|stored| snapshot.revision < stored.revision)
+    {
+        // Only a current member may replace newer keys, as after a restore.
+        listed = source.list(patience, false).await;
+    }
+    let error = match listed {
+        Ok(snapshot) => return Ok((MapState::listed(snapshot), None)),
+        Err(error) if error.is_permanent() => return Err(error),
+        Err(error) => error,
+    };
+
+    // Only a real wait counts. Otherwise each map would extend the time.
+    if !patience.is_zero() && !has_answered {
+        unreachable.set(true);
+    }
+    tracing::warn!(%error, "live keys start from the cache, and are stale");
+    let mut state = MapState { trouble: Some(error), has_tried: true, ..MapState::default() };
+    match cache.read().await {
+        Ok(snapshot) => state.snapshot = snapshot,
+        Err(why) => {
+            tracing::warn!(%why, "the cached keys are not used");
+            state.cache_trouble = Some(why);
+        }
+    }
+    Ok((state, Some(ResetReason::Cached)))
+}
+
 /// The cache file of a map.
-pub(super) struct KeysCache(CacheFile);
+struct KeysCache(CacheFile);
 
 impl KeysCache {
-    pub(super) fn new(client: &Client, folder: &Path, keys: &Keys) -> Self {
+    fn new(client: &Client, folder: &Path, keys: &Keys) -> Self {
         let (key, range_end) = keys.to_wire();
         let tenant = client.inner().options.tenant.as_deref();
         let names = [KEYS.to_owned(), STANDARD.encode(key), STANDARD.encode(range_end)];
@@ -41,7 +94,7 @@ impl KeysCache {
     }
 
     /// Reads the stored keys; none if there is no file.
-    pub(super) async fn read(&self) -> Result<KeySnapshot, String> {
+    async fn read(&self) -> Result<KeySnapshot, String> {
         let file = self.0.clone();
         let read = task::spawn_blocking(move || {
             let Some(entry) = file.read()? else {
@@ -56,7 +109,7 @@ impl KeysCache {
     }
 
     /// Stores the keys after changes, and the last ones when the map or its runtime ends.
-    pub(super) fn keep_current(
+    fn keep_current(
         self,
         shared: Arc<Shared>,
         stop: CancellationToken,

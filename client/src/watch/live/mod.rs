@@ -10,6 +10,7 @@
 //! a cache, it can start during an outage.
 
 mod batches;
+#[cfg(feature = "full")]
 mod cache;
 mod follow;
 mod snapshot;
@@ -27,11 +28,10 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use batches::Queue;
 pub use batches::{KeyBatch, KeyBatches, ResetReason};
-use cache::KeysCache;
 use follow::Source;
 pub use snapshot::KeySnapshot;
 
-use crate::connect::{Client, START_PATIENCE, Unreachable};
+use crate::connect::Client;
 use crate::error::{Error, Kind, Result};
 use crate::keys::Keys;
 use crate::restart;
@@ -80,23 +80,34 @@ impl LiveKeysBuilder {
 
     /// Sets the folder of the [cache](crate::config::Configuration::cache). If no member answers within two seconds, the map then starts
     /// with the keys that it has stored last, or without keys, and is stale.
+    #[cfg(feature = "full")]
     pub fn cache(mut self, folder: impl Into<PathBuf>) -> Self {
         self.cache = Some(folder.into());
         self
     }
 
     async fn open(self) -> Result<LiveKeys> {
-        let Self { source, cache } = self;
-        let cache = cache.map(|folder| KeysCache::new(&source.client, &folder, &source.keys));
-        let (state, reset) = first_state(&source, cache.as_ref()).await?;
-        let shared = Arc::new(Shared { state: Mutex::new(state), ..Shared::default() });
-        let stop = CancellationToken::new();
-        if let Some(cache) = cache {
-            if reset.is_none() {
-                shared.unsaved.notify_one();
-            }
-            task::spawn(cache.keep_current(Arc::clone(&shared), stop.clone()));
+        if let Some(folder) = self.cache {
+            #[cfg(feature = "full")]
+            return cache::open(self.source, &folder).await;
+            #[cfg(not(feature = "full"))]
+            tracing::warn!(?folder, "the cache needs the feature `full` of meridian-client");
         }
+
+        let snapshot = self.source.list(Duration::MAX, true).await?;
+        let shared = Shared::new(MapState::listed(snapshot));
+        LiveKeys::start(self.source, shared, None, CancellationToken::new()).await
+    }
+}
+
+impl LiveKeys {
+    /// Follows the keys until `stop` is cancelled. `reset` says why they have to be read again first.
+    async fn start(
+        source: Source,
+        shared: Arc<Shared>,
+        reset: Option<ResetReason>,
+        stop: CancellationToken,
+    ) -> Result<Self> {
         // A member that is cut off opens no watch.
         let is_cut_off = source.client.pool().pick(None, false, &[]).is_cut_off();
         let wait = if is_cut_off { Duration::ZERO } else { WATCH_WAIT };
@@ -107,60 +118,12 @@ impl LiveKeysBuilder {
             let start = || source.follow(&followed, reset.replace(ResetReason::Overflow));
             stopped.run_until_cancelled(restart::after_panics("keys", start)).await;
         });
-        let map = LiveKeys { shared, _stop: Arc::new(stop.drop_guard()) };
+        let map = Self { shared, _stop: Arc::new(stop.drop_guard()) };
         let _ = tokio::time::timeout(wait, map.shared.first_attempt()).await;
         match map.status().trouble.filter(is_refusal) {
             Some(error) => Err(error),
             None => Ok(map),
         }
-    }
-}
-
-/// Reads the keys from a member, or else from the cache. Also returns why they have to be read again.
-async fn first_state(
-    source: &Source,
-    cache: Option<&KeysCache>,
-) -> Result<(MapState, Option<ResetReason>)> {
-    let unreachable = Unreachable::of(&source.client);
-    let patience = match cache {
-        Some(_) if unreachable.is_known() => Duration::ZERO,
-        Some(_) => START_PATIENCE,
-        None => Duration::MAX,
-    };
-
-    let mut listed = source.list(patience, true).await;
-    let has_answered = listed.is_ok();
-    if let (Ok(snapshot), Some(cache)) = (&listed, cache)
-        && cache.read().await.is_ok_and(|stored| snapshot.revision < stored.revision)
-    {
-        // Only a current member may replace newer keys, as after a restore.
-        listed = source.list(patience, false).await;
-    }
-
-    match (listed, cache) {
-        (Ok(snapshot), _) => {
-            let trouble =
-                Some(Error::of(Kind::Unavailable, OPERATION, "no member has opened the watch"));
-            Ok((MapState { snapshot, trouble, ..MapState::default() }, None))
-        }
-        (Err(error), Some(cache)) if !error.is_permanent() => {
-            // Only a real wait counts. Otherwise each map would extend the time.
-            if !patience.is_zero() && !has_answered {
-                unreachable.set(true);
-            }
-            tracing::warn!(%error, "live keys start from the cache, and are stale");
-            let mut state =
-                MapState { trouble: Some(error), has_tried: true, ..MapState::default() };
-            match cache.read().await {
-                Ok(snapshot) => state.snapshot = snapshot,
-                Err(why) => {
-                    tracing::warn!(%why, "the cached keys are not used");
-                    state.cache_trouble = Some(why);
-                }
-            }
-            Ok((state, Some(ResetReason::Cached)))
-        }
-        (Err(error), _) => Err(error),
     }
 }
 
@@ -224,7 +187,19 @@ struct MapState {
     next_reader: u64,
 }
 
+impl MapState {
+    /// The state after the keys were read, and before the watch is open.
+    fn listed(snapshot: KeySnapshot) -> Self {
+        let trouble = Error::of(Kind::Unavailable, OPERATION, "no member has opened the watch");
+        Self { snapshot, trouble: Some(trouble), ..Self::default() }
+    }
+}
+
 impl Shared {
+    fn new(state: MapState) -> Arc<Self> {
+        Arc::new(Self { state: Mutex::new(state), ..Self::default() })
+    }
+
     fn state(&self) -> MutexGuard<'_, MapState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }

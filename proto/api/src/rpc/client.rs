@@ -3,6 +3,7 @@
 use std::pin::Pin;
 
 use bytes::Bytes;
+use futures::Stream;
 use prost::Message;
 use tonic::client::Grpc;
 use tonic::codegen::http::uri::PathAndQuery;
@@ -68,6 +69,21 @@ impl Client {
         let path = PathAndQuery::from_static(path);
         let codec = ProstCodec::<Q, A>::default();
         self.0.server_streaming(request, path, codec).await
+    }
+
+    /// Calls a method that takes and returns a stream of messages.
+    pub async fn streaming<Q, A>(
+        &mut self,
+        path: &'static str,
+        request: Request<impl Stream<Item = Q> + Send + 'static>,
+    ) -> Result<Response<Streaming<A>>, Status>
+    where
+        Q: Message + 'static,
+        A: Message + Default + 'static,
+    {
+        self.ready().await?;
+        let path = PathAndQuery::from_static(path);
+        self.0.streaming(request, path, ProstCodec::<Q, A>::default()).await
     }
 
     async fn ready(&mut self) -> Result<(), Status> {

@@ -30,7 +30,7 @@ pub trait HasRevision {
     fn revision(&self) -> i64;
 }
 
-include!(concat!(env!("OUT_DIR"), "/revisions.rs"));
+include!(concat!(env!("GENERATED"), "/revisions.rs"));
 
 impl<Q: Message, A: Message + Default> Unary<Q, A> {
     pub(crate) const fn new(path: &'static str) -> Self {

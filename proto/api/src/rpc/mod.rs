@@ -6,12 +6,14 @@
 //! method.
 //!
 //! `build/services.rs` generates the code that uses this module. tonic generates the servers that receive streams, and
-//! the clients of etcd's services.
+//! the clients of etcd's services. Without the feature `full`, tonic generates nothing.
 
 mod channel;
 pub mod client;
 pub mod method;
+#[cfg(feature = "full")]
 pub mod server;
+#[cfg(feature = "full")]
 mod unary;
 
 #[cfg(test)]
@@ -25,7 +27,7 @@ use tonic::codec::{BufferSettings, Codec, DecodeBuf, Decoder, EncodeBuf, Encoder
 pub use self::channel::{Channel, Fallback};
 
 /// All methods of all services. The [descriptors](crate::DESCRIPTORS) have them too, but need several MB of memory.
-pub const METHODS: &[MethodName] = include!(concat!(env!("OUT_DIR"), "/methods.rs"));
+pub const METHODS: &[MethodName] = include!(concat!(env!("GENERATED"), "/methods.rs"));
 
 /// A method of a service.
 #[derive(Clone, Copy, Debug)]
