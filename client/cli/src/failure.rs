@@ -407,6 +407,9 @@ fn connection_step(error: &Error) -> String {
     };
     let endpoint = endpoint(error);
     match error.connection_problem() {
+        Some(_) if let Some(host) = endpoint.strip_suffix(":2380") => {
+            format!("members usually use port 2380 among themselves; clients connect to {host}:2379")
+        }
         Some(ConnectionProblem::MemberWithoutTls) => {
             format!("{endpoint} does not use TLS: connect with http://")
         }
@@ -422,10 +425,10 @@ fn connection_step(error: &Error) -> String {
             )
         }
         Some(ConnectionProblem::Closed) => {
-            // A TLS port may close a plain-text connection before its answer is read.
+            // A peer port closes the connection. A TLS port may do so before its answer is read.
             format!(
-                "if the members use TLS, connect with https://; otherwise {status}: without a majority of members, nothing can \
-                 be written"
+                "check that {endpoint} is a client URL and not a peer URL; if the members use TLS, connect with https://\n\
+                 otherwise {status}: without a majority of members, nothing can be written"
             )
         }
         Some(ConnectionProblem::WrongName) => {

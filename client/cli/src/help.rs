@@ -1,12 +1,19 @@
-//! Completes the help of all commands: groups them, adds examples, and hides empty defaults.
+//! Completes the help of all commands: groups them, adds examples, and hides empty defaults and the
+//! common options. `meridian help options` lists those.
 //!
 //! This takes longer than most commands run, so it is only done when help is printed.
 
+use std::ffi::OsStr;
 use std::sync::LazyLock;
 
-use clap::Command;
+use clap::{Args as _, Command};
 
-use crate::overview;
+use crate::global_options::GlobalOptions;
+use crate::{EXIT_CODES, overview};
+
+/// Stands for the common options in the help of a command.
+const POINTER: &str =
+    "Common options (--endpoints, --tenant, --output, ...) and exit codes: `meridian help options`";
 
 /// Comments, each above a command line. The help of a command shows those that begin with its name.
 const EXAMPLES: &str = include_str!("examples.txt");
@@ -17,9 +24,57 @@ static ALL_EXAMPLES: LazyLock<Vec<(&str, &str)>> = LazyLock::new(|| {
     std::iter::from_fn(|| lines.next().zip(lines.next())).collect()
 });
 
+/// The help that the arguments ask for. clap returns it as an error.
+pub(super) fn requested(whole: Command, arguments: &[impl AsRef<OsStr>]) -> Option<clap::Error> {
+    let words: Vec<&OsStr> = arguments.iter().map(AsRef::as_ref).collect();
+    let mut whole = complete(whole);
+    if !words.ends_with(&["--help", "--all"].map(OsStr::new)) {
+        whole = without_common_options(whole);
+    }
+    whole.try_get_matches_from(words).err()
+}
+
+/// The page `meridian help options`, if the arguments ask for it.
+pub(super) fn common_options(arguments: &[impl AsRef<OsStr>]) -> Option<clap::Error> {
+    let words: Vec<&OsStr> = arguments.iter().map(AsRef::as_ref).collect();
+    if !words.ends_with(&["help", "options"].map(OsStr::new)) {
+        return None;
+    }
+    let page = GlobalOptions::augment_args(Command::new("meridian"))
+        .about(
+            "Every command except server, dev and completion accepts these options, also before its name.\n\
+             `meridian COMMAND --help --all` shows them together with its own.",
+        )
+        .override_usage("meridian [OPTIONS] COMMAND [OPTIONS]")
+        .after_help(EXIT_CODES);
+    page.try_get_matches_from(["meridian", "--help"]).err()
+}
+
 /// Completes the help of the whole program.
-pub(super) fn complete(whole: Command) -> Command {
+fn complete(whole: Command) -> Command {
     overview::grouped(complete_below(whole, ""))
+}
+
+/// Replaces the common options and the exit codes by [`POINTER`] in all commands that have them.
+fn without_common_options(whole: Command) -> Command {
+    let common = GlobalOptions::augment_args(Command::new("meridian"));
+    let is_common = |arg: &clap::Arg| {
+        arg.is_global_set() && common.get_arguments().any(|it| it.get_id() == arg.get_id())
+    };
+    whole.mut_subcommands(|command| {
+        if !command.get_arguments().any(is_common) {
+            return command;
+        }
+        // The commands below inherit the hidden options.
+        with_pointer(command.mut_args(|arg| if is_common(&arg) { arg.hide(true) } else { arg }))
+    })
+}
+
+fn with_pointer(command: Command) -> Command {
+    let after = command.get_after_help().map(ToString::to_string).unwrap_or_default();
+    let own = after.trim_end_matches(EXIT_CODES).trim_end();
+    let text = format!("{own}\n\n{POINTER}");
+    command.after_help(text.trim_start().to_owned()).mut_subcommands(with_pointer)
 }
 
 /// Completes the help of the commands below `command`. `parent` is its name with a space, or empty for the program.
@@ -81,6 +136,28 @@ mod tests {
             let name = subcommand.get_name();
             assert!(examples(name).is_some() || name == "completion", "{name}");
         }
+    }
+
+    #[test]
+    fn common_options_are_listed_in_one_place() {
+        let help = |line: &str| {
+            let words: Vec<&str> = line.split(' ').collect();
+            let error = command().try_get_matches_from(&words).unwrap_err();
+            let help = crate::complete_error(error, command(), &words);
+            assert_eq!(help.exit_code(), 0, "{help}");
+            help.to_string()
+        };
+        let has_common = |text: &str| text.contains("--cacert") && text.contains("Exit codes:");
+
+        for line in ["meridian kv put --help", "meridian help kv put", "meridian watch -h"] {
+            let text = help(line);
+            assert!(text.contains("--prev-kv") && text.contains(POINTER), "{text}");
+            assert!(!text.contains("--cacert") && !text.contains("Exit codes:"), "{text}");
+        }
+        assert!(help("meridian kv put --help").lines().count() <= 24);
+        assert!(has_common(&help("meridian help options")));
+        assert!(has_common(&help("meridian watch --help --all")));
+        assert!(!help("meridian completion --help").contains(POINTER));
     }
 
     #[test]

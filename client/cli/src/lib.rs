@@ -119,7 +119,7 @@ use failure::Failure;
 use global_options::GlobalOptions;
 use out::Out;
 
-/// Exit codes, shown in the help of every command.
+/// Exit codes, shown by `meridian help options`.
 pub const EXIT_CODES: &str = "\
 Exit codes:
   0  success
@@ -133,10 +133,10 @@ Exit codes:
 #[derive(Debug, Subcommand)]
 #[allow(clippy::large_enum_variant, reason = "there is one per process")]
 enum Commands {
-    /// Put, get, delete and compact key-value pairs, as etcdctl does
+    /// Put, get and delete keys; list, compare and restore their versions
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Kv(WithGlobalOptions<kv::Kv>),
-    /// Watch keys
+    /// Print the changes of keys as they happen
     Watch(WithGlobalOptions<watch::Watch>),
     /// Run a transaction on keys
     ///
@@ -397,12 +397,12 @@ enum Commands {
 
 /// All commands by their heading in `meridian --help` and in the reference.
 pub const GROUPS: [(&str, &[&str]); 8] = [
-    ("Start", &["dev", "login", "logout", "status", "completion"]),
-    ("Use", &["config", "secret", "flag", "env", "app", "schema"]),
+    ("Everyday", &["kv", "watch", "status", "dev", "config", "flag", "secret", "login", "logout"]),
+    ("Coordinate", &["txn", "lease", "lock", "elect"]),
+    ("Organise", &["tenant", "env", "app", "schema"]),
     ("Review and release", &["change", "rollout", "freeze", "label"]),
     ("Keep in files", &["validate", "plan", "apply", "export", "import"]),
     ("Run programs", &["run", "agent", "instances", "drift"]),
-    ("Connect", &["kv", "watch", "txn", "lease", "lock", "elect"]),
     (
         "Operate",
         &[
@@ -416,7 +416,6 @@ pub const GROUPS: [(&str, &[&str]); 8] = [
             "access",
             "break-glass",
             "audit",
-            "tenant",
             "keys",
             "backup",
             "snapshot",
@@ -426,6 +425,7 @@ pub const GROUPS: [(&str, &[&str]); 8] = [
             "alarm",
             "defrag",
             "hashkv",
+            "completion",
         ],
     ),
     (

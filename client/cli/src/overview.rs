@@ -27,9 +27,9 @@ pub(super) fn grouped(command: Command) -> Command {
         "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{text}{style}Options:{style:#}\n{{options}}{{after-help}}"
     );
     command.help_template(template).after_help(
-            "Commands that use a cluster accept --endpoints, --tenant, --user, --token and others, also before the command.\n\
-             `meridian COMMAND --help` describes them, with environment variables and exit codes.",
-        )
+        "`meridian COMMAND --help` describes a command.\n\
+         `meridian help options` lists the common options, such as --endpoints, and the exit codes.",
+    )
 }
 
 #[cfg(test)]

@@ -31,7 +31,7 @@ const SYNONYMS: &[(&str, &[&str], &str)] = &[
     (
         "",
         &["rollback", "restore", "reset"],
-        "`meridian config rollback --to WHEN` restores configuration, `meridian snapshot restore FILE` a cluster",
+        "`meridian kv restore` restores keys, `meridian config rollback --to WHEN` configuration, and `meridian snapshot restore FILE` a cluster",
     ),
     (
         "",
@@ -52,12 +52,12 @@ const SYNONYMS: &[(&str, &[&str], &str)] = &[
     (
         "",
         &["history", "log", "logs"],
-        "use `meridian config history` for configuration changes, `meridian audit tail` for the audit trail",
+        "use `meridian kv history KEY` for a key, `meridian config history` for configuration changes, `meridian audit tail` for the audit trail",
     ),
     (
         "",
         &["diff"],
-        "use `meridian plan -f DIR` for files, `meridian config diff` for environments",
+        "use `meridian kv diff` for keys, `meridian plan -f DIR` for files, `meridian config diff` for environments",
     ),
     (
         "",
@@ -71,7 +71,17 @@ const SYNONYMS: &[(&str, &[&str], &str)] = &[
     ("", &["whoami"], "use `meridian access whoami`"),
     ("", &["can", "can-i"], "use `meridian access can`"),
     ("", &["endpoint", "health", "info", "ping", "top"], "use `meridian status`"),
-    ("", &["cluster-info"], "use `meridian status --cluster`"),
+    (
+        "",
+        &["cluster", "cluster-info"],
+        "use `meridian status` for the state of the cluster, `meridian member list` for its members",
+    ),
+    (
+        "",
+        &["ui", "console", "web", "dashboard"],
+        "every member serves the web console below /ui/, for example http://127.0.0.1:2379/ui/",
+    ),
+    ("", &["options"], "use `meridian help options`"),
     (
         "",
         &["operator"],
@@ -107,8 +117,15 @@ const SYNONYMS: &[(&str, &[&str], &str)] = &[
     ("kv", &["txn"], "use `meridian txn`"),
     (
         "kv",
-        &["undo", "rollback", "history"],
-        "use `meridian kv get KEY --rev REVISION` to read an older value",
+        &["undo", "rollback", "revert", "undelete"],
+        "`meridian kv restore` brings back an earlier version; `meridian kv history KEY` lists them",
+    ),
+    ("kv", &["versions", "log"], "use `meridian kv history KEY`"),
+    (
+        "keys",
+        &["list", "ls", "get", "put", "set", "del", "delete"],
+        "`meridian kv get PREFIX --prefix --keys-only` lists stored keys, and `meridian kv` changes them; `meridian keys status` \
+         shows the keys that encrypt the data",
     ),
     (
         "config",
@@ -247,11 +264,27 @@ const OPTIONS: &[(&str, &str)] = &[
     ("-y", "yes"),
 ];
 
+/// What replaces an option of other tools: the command, the options, and the suggestion.
+const ABSENT_OPTIONS: &[(&str, &[&str], &str)] = &[(
+    "kv put",
+    &["--ttl", "--expire", "--expires"],
+    "a key expires with its lease: `meridian lease grant SECONDS` prints an ID for `meridian kv put KEY VALUE --lease ID`",
+)];
+
 /// What to do with a value that a command does not accept without an option.
 const MISPLACED_VALUES: &[(&str, &str)] = &[
     (
         "secret put",
         "pass the value on standard input or with --file, so that it does not stay in the history of the shell",
+    ),
+    (
+        "config rollback",
+        "--to names a time, revision or label, and --application limits the rollback; `meridian change revert CHANGE` undoes one \
+         change of a document, and `meridian config history` lists them",
+    ),
+    (
+        "config diff",
+        "name the environments with options: `meridian config diff APPLICATION/DOCUMENT --env staging --against prod`",
     ),
     ("flag evaluate", "--targeting-key names the user or service"),
     ("flag explain", "--targeting-key names the user or service"),
@@ -266,11 +299,15 @@ pub fn complete_error(
     whole: Command,
     arguments: &[impl AsRef<OsStr>],
 ) -> clap::Error {
+    if error.kind() == ErrorKind::InvalidSubcommand
+        && let Some(page) = help::common_options(arguments)
+    {
+        return page;
+    }
     let error = variables::name_source(error, &whole, arguments);
     match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
-            let parsed = help::complete(whole).try_get_matches_from(arguments);
-            parsed.err().unwrap_or(error)
+            help::requested(whole, arguments).unwrap_or(error)
         }
         ErrorKind::InvalidValue => suggest_format(error, whole, arguments),
         _ => complete_message(error, whole, arguments),
@@ -301,7 +338,11 @@ fn complete_message(
     match error.kind() {
         ErrorKind::InvalidSubcommand => suggest_command(error, &name, command, arguments),
         ErrorKind::UnknownArgument => {
-            let error = show_whole_usage(error, command);
+            let mut error = show_whole_usage(error, command);
+            if let Some(text) = absent_option(&name, arguments) {
+                error.remove(ContextKind::SuggestedArg);
+                return with_tip(error, text.into());
+            }
             match quoted_time(&error, arguments) {
                 Some(text) => with_tip(error, text),
                 None => suggest_argument(error, &name, command),
@@ -342,6 +383,10 @@ fn suggest_command(
     };
     let after_object = next.and_then(|object| {
         let object = named(parent, object)?;
+        // `meridian keys` is about encryption, but `list keys` hardly is.
+        if object.get_name() == "keys" {
+            return suggestion("keys", &typed).map(Into::into);
+        }
         let verb = with_same_meaning(object, &typed)?;
         let command = path(&[object.get_name(), verb]);
         Some(format!("the object comes before the verb: `{command}`"))
@@ -404,6 +449,15 @@ fn missing_separator(
     let name = words.skip_while(|word| *word != "--propose").nth(1)?;
     let is_surplus = error.kind() == ErrorKind::UnknownArgument && !name.starts_with('-');
     is_surplus.then(|| format!("the name of a change needs an equals sign: --propose={name}"))
+}
+
+/// The suggestion from [`ABSENT_OPTIONS`]. The error may be about another word, because a value can begin with hyphens.
+fn absent_option(command: &str, arguments: &[impl AsRef<OsStr>]) -> Option<&'static str> {
+    let mut names = arguments.iter().filter_map(|word| word.as_ref().to_str()?.split('=').next());
+    names.find_map(|name| {
+        let found = ABSENT_OPTIONS.iter().find(|it| it.0 == command && it.1.contains(&name));
+        found.map(|(_, _, text)| *text)
+    })
 }
 
 /// The suggestion for a time such as `--to 2h ago` without quotation marks.
@@ -594,6 +648,10 @@ mod tests {
             ("meridian access grant list", "the commands are add, remove"),
             ("meridian environments", "exists: 'env'"),
             ("meridian secrets list", "exists: 'secret'"),
+            ("meridian keys list", "`meridian kv get PREFIX --prefix --keys-only`"),
+            ("meridian list keys", "`meridian kv get PREFIX --prefix --keys-only`"),
+            ("meridian cluster status", "`meridian status`"),
+            ("meridian ui", "/ui/"),
         ] {
             let message = error_message(line);
             assert!(message.contains(suggested), "{line}: {message}");
@@ -621,6 +679,11 @@ mod tests {
                 "`meridian env create prod-eu --parent prod`",
             ),
             ("meridian config get a/b -o yaml", "use --format yaml"),
+            ("meridian config rollback shop/settings", "`meridian change revert CHANGE`"),
+            ("meridian config diff a/b staging prod", "--env staging --against prod"),
+            ("meridian kv put k v --ttl 60", "`meridian lease grant SECONDS`"),
+            ("meridian kv put k --ttl 60", "`meridian lease grant SECONDS`"),
+            ("meridian kv put --ttl 60 k v", "`meridian lease grant SECONDS`"),
         ] {
             let message = error_message(line);
             assert!(message.contains(suggested), "{line}: {message}");
@@ -673,7 +736,8 @@ mod tests {
                 let words =
                     words.take_while(|word| word.starts_with(|c: char| c.is_ascii_lowercase()));
                 let path = words.collect::<Vec<_>>().join(" ");
-                let known = ["server", "dev"].contains(&&*path) || find(&path).is_some();
+                let known =
+                    ["server", "dev", "help options"].contains(&&*path) || find(&path).is_some();
                 assert!(known, "{suggestion_text}: {path}");
             }
         }

@@ -108,4 +108,5 @@ def _knows(sandbox: Sandbox, name: str, option: str) -> bool:
 
 def _ask(sandbox: Sandbox, name: str, *words: str) -> Outcome:
     # An option may take `--help` for its value, and none has more than two values.
-    return sandbox.run([*name.split()[1:], *words, *["--help"] * (3 if words else 1)])
+    # `--all` adds the common options. Earlier releases always show them, and ignore it.
+    return sandbox.run([*name.split()[1:], *words, *["--help"] * (3 if words else 1), "--all"])
