@@ -102,10 +102,7 @@ impl KeyVerb {
                 let text = match (files.first(), client.endpoints().first()) {
                     (Some(file), Some(endpoint)) => {
                         // The lock takes effect at once, so the member would reject every read until it is unlocked.
-                        let key = read_key(file)?;
-                        for endpoint in client.endpoints() {
-                            client.secret_keys_unlock(&endpoint, key.clone().into()).await?;
-                        }
+                        unlock_all(client, file).await?;
                         format!(
                             "locked; keep the key files safe. Unlock every member after each start, for example: meridian \
                              --endpoints {endpoint} secret key unlock {}",
@@ -117,10 +114,7 @@ impl KeyVerb {
                 (json!({"ok": true}), text)
             }
             Self::Unlock { file } => {
-                let key = read_key(file)?;
-                for endpoint in client.endpoints() {
-                    client.secret_keys_unlock(&endpoint, key.clone().into()).await?;
-                }
+                unlock_all(client, file).await?;
                 (json!({"ok": true}), "unlocked".into())
             }
             Self::Destroy { tenant, yes, permanently } => {
@@ -163,6 +157,24 @@ async fn destroy_keys(
         counted(secrets, "secret")
     );
     Ok((json!({"secrets": secrets}), text))
+}
+
+/// Gives the key to the members at all endpoints. One that fails does not keep the others locked.
+async fn unlock_all(client: &Client, file: &Path) -> Result<(), Failure> {
+    let key = read_key(file)?;
+    let (mut unlocked, mut first_error) = (vec![], None);
+    for endpoint in client.endpoints() {
+        match client.secret_keys_unlock(&endpoint, key.clone().into()).await {
+            Ok(()) => unlocked.push(endpoint),
+            Err(error) => first_error = first_error.or(Some(error)),
+        }
+    }
+
+    match first_error.map(Failure::from) {
+        None => Ok(()),
+        Some(failure) if unlocked.is_empty() => Err(failure),
+        Some(failure) => Err(failure.add_hint(format!("unlocked: {}", unlocked.join(", ")))),
+    }
 }
 
 /// Reads a key file.

@@ -33,7 +33,10 @@ pub(super) struct Snapshot {
 
 #[derive(Debug, Subcommand)]
 enum Verb {
-    /// Save a snapshot from the first endpoint to a file
+    /// Save a snapshot of the cluster to a file
+    ///
+    /// It comes from the first endpoint that answers and has contact with a majority. If there is none, the first endpoint gives
+    /// the state that it has, with a warning: the latest writes may be missing.
     Save {
         /// The file to write; an existing file is replaced after the complete download
         file: PathBuf,

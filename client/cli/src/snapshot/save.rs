@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use meridian_client::{Client, Kind, Snapshot};
 use serde_json::json;
 
 use crate::download::Download;
@@ -9,11 +10,75 @@ use crate::failure::Failure;
 use crate::global_options::GlobalOptions;
 use crate::out::{Out, size};
 
-/// Downloads a snapshot to a temporary file, flushes it and renames it to `path`.
+/// Saves a snapshot of the first member that is current.
 pub(super) async fn run(global: &GlobalOptions, out: &mut Out, path: &Path) -> Result<(), Failure> {
     let client = global.client()?;
-    let endpoint = client.endpoints().swap_remove(0);
-    let mut snapshot = client.snapshot(&endpoint).await?;
+    let mut endpoints = client.endpoints();
+    let mut cut_off = vec![];
+    let mut last_failure = None;
+    for endpoint in &endpoints {
+        match client.is_current(endpoint).await {
+            Ok(true) => {}
+            Ok(false) => {
+                cut_off.push(endpoint.clone());
+                continue;
+            }
+            Err(_) => continue,
+        }
+        match save_if_current(&client, endpoint, path).await {
+            Ok(Some(bytes)) => return report(out, path, bytes, endpoint),
+            Ok(None) => cut_off.push(endpoint.clone()),
+            Err(failure) if endpoints.len() > 1 && is_of_member(&failure) => {
+                last_failure = Some(failure);
+            }
+            Err(failure) => return Err(failure),
+        }
+    }
+    if let Some(failure) = last_failure {
+        return Err(failure);
+    }
+
+    // The last copy of the data can be on a member without a majority. Only the first endpoint
+    // counts as chosen for that: moving on must not replace a good backup by an older state.
+    let first = endpoints.swap_remove(0);
+    let snapshot = client.snapshot(&first).await.map_err(|error| match cut_off.first() {
+        Some(other) if *other != first => Failure::from(error).hint(format!(
+            "{other} has no contact with a majority, and may lack the latest writes; to save its \
+             state anyway, use --endpoints {other}"
+        )),
+        _ => error.into(),
+    })?;
+    let bytes = download(snapshot, path).await?;
+    if client.is_current(&first).await.is_ok_and(|it| !it) || cut_off.contains(&first) {
+        eprintln!(
+            "meridian: {first} has no contact with a majority, so the snapshot may lack the latest writes"
+        );
+    }
+    report(out, path, bytes, &first)
+}
+
+/// Returns the size of the file. `None` if the member has lost its cluster; then nothing is written.
+async fn save_if_current(
+    client: &Client,
+    endpoint: &str,
+    path: &Path,
+) -> Result<Option<u64>, Failure> {
+    // A member that was just cut off waits for the others in vain, and then sends what it has.
+    let snapshot = client.snapshot(endpoint).await?;
+    if client.is_current(endpoint).await.is_ok_and(|it| !it) {
+        return Ok(None);
+    }
+    download(snapshot, path).await.map(Some)
+}
+
+/// Whether another member may succeed.
+fn is_of_member(failure: &Failure) -> bool {
+    use Kind::{Busy, Damaged, Internal, TimedOut, Unavailable};
+    matches!(failure.kind(), Some(Unavailable | TimedOut | Busy | Damaged | Internal))
+}
+
+/// Writes a temporary file, flushes it and renames it to `path`. Returns its size.
+async fn download(mut snapshot: Snapshot, path: &Path) -> Result<u64, Failure> {
     let mut file = Download::begin(path).await?;
     let progress_bar = super::progress_bar("saving");
     let mut written = 0;
@@ -25,7 +90,11 @@ pub(super) async fn run(global: &GlobalOptions, out: &mut Out, path: &Path) -> R
     }
     file.finish().await?;
     progress_bar.finish_and_clear();
+    Ok(written)
+}
+
+fn report(out: &mut Out, path: &Path, bytes: u64, endpoint: &str) -> Result<(), Failure> {
     let file = path.display().to_string();
-    let json = json!({"file": file, "bytes": written, "endpoint": endpoint});
-    out.done(&json, format!("Snapshot saved at {file} ({})", size(written)))
+    let json = json!({"file": file, "bytes": bytes, "endpoint": endpoint});
+    out.done(&json, format!("Snapshot saved at {file} ({})", size(bytes)))
 }

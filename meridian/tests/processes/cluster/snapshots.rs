@@ -14,7 +14,7 @@ use tokio::process::{Child, Command};
 use tonic::transport::{Channel, Endpoint};
 
 use crate::cluster::ctl::{etcdctl, run};
-use crate::cluster::members::{Cluster, TIMEOUT, get, put};
+use crate::cluster::members::{Cluster, TIMEOUT, get, put, until};
 
 /// Writes through one member: puts, a deletion and a compaction. Returns the last revision.
 async fn write(cluster: &Cluster, i: usize) -> i64 {
@@ -88,6 +88,32 @@ async fn a_snapshot_etcdctl_saved_becomes_a_cluster_of_three() {
     let save = ["snapshot", "save", &file];
     etcdctl(&old.members[0].endpoint, &save).await.ok();
     restore_to_three_members(&old, last, &file, 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_snapshot_comes_from_the_next_member_unless_that_is_cut_off() {
+    let mut cluster = Cluster::start(3, &[]).await;
+    let (file, all) = (cluster.path("saved.snapshot"), cluster.endpoints());
+    let [first, last] = [0, 2].map(|i| format!("http://{}", cluster.members[i].endpoint));
+    let save = async |endpoints: &str| {
+        let mut save = Command::new(test_support::program());
+        run(save.args(["snapshot", "save", &file, "-o", "json", "--endpoints", endpoints])).await
+    };
+
+    cluster.kill(0);
+    let saved = until("a snapshot is saved", || async {
+        Some(save(&all).await).filter(|saved| saved.code == 0)
+    });
+    assert_ne!(saved.await.json()["endpoint"], first);
+
+    cluster.kill(1);
+    let refused = until("the last member is known to be cut off", || async {
+        Some(save(&all).await).filter(|saved| saved.code != 0)
+    });
+    let refused = refused.await;
+    assert!(refused.err.contains(&format!("--endpoints {last}")), "{refused:?}");
+    let stale = save(&last).await;
+    assert!(stale.code == 0 && stale.err.contains("may lack the latest writes"), "{stale:?}");
 }
 
 /// Waits until a member has applied all acknowledged writes, because a snapshot contains only applied ones.
