@@ -209,6 +209,11 @@ impl GlobalOptions {
         own.client()
     }
 
+    /// The same for another tenant, in which the credentials of the options are not valid.
+    pub(super) fn anonymous_client_for_tenant(&self, name: &str) -> Result<Client, Failure> {
+        Self { tenant: Some(name.to_owned()), ..self.clone() }.client_without_login()
+    }
+
     /// Like [`Self::client`]. If `filtered`, ranges and watches contain only the keys that the caller may read, instead
     /// of being rejected.
     pub(super) fn client_with_filter(&self, filtered: bool) -> Result<Client, Failure> {

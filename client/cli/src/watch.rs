@@ -3,19 +3,21 @@
 use std::process::ExitCode;
 
 use clap::Args;
-use meridian_client::{Changes, Client, Event};
+use meridian_client::config::api::ListDocumentsRequest;
+use meridian_client::{Changes, Client, Event, Keys};
+use meridian_runtime::task;
 use serde_json::{Map, Value, json};
 
 use super::failure::Failure;
 use super::kv::KeysArgs;
-use super::out::Out;
+use super::out::{Out, plain};
 
 /// Watches keys until interrupted, and reconnects if a member fails.
 #[derive(Debug, Args)]
 pub(super) struct Watch {
     #[command(flatten)]
     keys: KeysArgs,
-    /// Start at this revision instead of the current one
+    /// Show the changes since this revision first, and then wait for new ones
     #[arg(long, default_value_t = 0, value_name = "REVISION")]
     rev: i64,
     /// Show the previous version of each changed key
@@ -51,6 +53,12 @@ impl Watch {
         watch = if self.no_delete { watch.no_delete() } else { watch };
         watch = if self.progress_notify { watch.progress() } else { watch };
         let mut watch = watch.await?;
+
+        out.notes(|_| {
+            self.advise(client);
+            Ok(())
+        })?;
+
         let mut left = self.count.unwrap_or(u64::MAX);
         while let Some(changes) = watch.next().await {
             let mut changes = changes?;
@@ -63,6 +71,42 @@ impl Watch {
         }
         Ok(ExitCode::SUCCESS)
     }
+
+    /// Says on standard error why the command may wait longer than the user expects.
+    fn advise(&self, client: &Client) {
+        if self.rev > 0 && self.count.is_none() {
+            eprintln!(
+                "meridian: shows the changes since revision {}, and then waits for more until Ctrl-C; \
+                 `meridian kv history KEY` only lists past versions",
+                self.rev
+            );
+        }
+
+        // The lookup must not delay the changes.
+        let (client, keys) = (client.clone(), self.keys.keys());
+        task::spawn(async move {
+            if let Some(name) = document_named(&client, &keys).await {
+                eprintln!(
+                    "meridian: there is no key {name}, but a document; `meridian config watch {name}` follows it"
+                );
+            }
+        });
+    }
+}
+
+/// The name of the document, if the user has named one instead of a key, and would wait in vain.
+async fn document_named(client: &Client, keys: &Keys) -> Option<String> {
+    let name = std::str::from_utf8(keys.start()).ok()?;
+    let (application, document) = name.split_once('/')?;
+    let could_be_document = !document.is_empty() && !document.contains('/');
+    if !could_be_document || client.range(keys.clone()).count_only().await.ok()?.count > 0 {
+        return None;
+    }
+
+    let request = ListDocumentsRequest { application: application.to_owned() };
+    let all = client.config_documents(request).await.ok()?;
+    all.layers.into_iter().filter_map(|it| it.layer).find(|it| it.document == document)?;
+    Some(plain(name))
 }
 
 /// Prints the events of a response, or its revision if there are none.
@@ -78,7 +122,13 @@ fn show_events(out: &mut Out, changes: &Changes) -> Result<(), Failure> {
     if changes.events.is_empty() {
         out.line(format!("progress notify: {}", changes.revision))?;
     }
+    let mut shown = None;
     for event in &changes.events {
+        // The changes of a transaction have one revision.
+        let revision = event.revision();
+        if shown.replace(revision) != Some(revision) {
+            out.for_people(|out| Ok(out.line(format!("revision {revision}:"))?))?;
+        }
         match event {
             Event::Put { kv, prev_kv } => {
                 out.line("PUT")?;
@@ -152,6 +202,12 @@ mod tests {
             printed(OutputFormat::Simple, |out| show(out, &progress)),
             "progress notify: 9\n"
         );
+    }
+
+    #[test]
+    fn people_see_the_revisions() {
+        let text = printed(OutputFormat::Table, |out| show(out, &changes()));
+        assert_eq!(text, "revision 2:\nPUT\nk\nv\nrevision 3:\nDELETE\nk\nv\nk\n\n");
     }
 
     #[test]

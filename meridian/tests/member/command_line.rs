@@ -8,7 +8,7 @@ use crate::test_member::TestMember;
 use crate::tls;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::Command;
 
 /// The output and exit code of a command.
@@ -102,6 +102,24 @@ async fn keys_are_put_got_watched_and_deleted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_watch_says_that_it_waits_and_that_its_key_is_a_document() {
+    let member = TestMember::start().await;
+    run(&member, "app create shop").await.ok();
+    run(&member, "config set shop/settings /size 1").await.ok();
+    let mut watch = command(&member.authority(), &["watch", "shop/settings", "--rev", "1"]);
+    let mut watch = watch.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+
+    let mut notes = BufReader::new(watch.stderr.take().unwrap()).lines();
+    for expected in ["`meridian kv history KEY`", "`meridian config watch shop/settings`"] {
+        let note = tokio::time::timeout(Duration::from_mins(1), notes.next_line()).await;
+        let note = note.unwrap().unwrap().unwrap();
+        assert!(note.contains(expected), "{note}");
+    }
+    watch.kill().await.unwrap();
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn transactions_are_read_from_flags_and_from_input() {
     let member = TestMember::start().await;
     let text = "mod(\"k\") > \"0\"\n\nput k again\n\nput k first\nget k\n";
@@ -171,7 +189,8 @@ async fn a_signal_stops_the_command_and_releases_the_lock() {
 #[tokio::test(flavor = "multi_thread")]
 async fn tenants_are_created_limited_shown_and_deleted() {
     let member = TestMember::start().await;
-    assert_eq!(run(&member, "tenant create a --keys 1").await.code, 0);
+    let created = run(&member, "tenant create a --keys 1").await;
+    assert_eq!((created.code, created.err.as_str()), (0, ""));
     run(&member, "kv put k 1 --tenant a").await.ok();
     assert_eq!(run(&member, "kv get k").await.code, 3, "another tenant's key");
     let over = run(&member, "kv put l 1 --tenant a -o json").await;
@@ -292,18 +311,18 @@ async fn help_says_what_the_program_is_and_groups_its_commands() {
     assert_eq!(
         headings,
         [
-            "Start",
-            "Use",
+            "Everyday",
+            "Coordinate",
+            "Organise",
             "Review and release",
             "Keep in files",
             "Run programs",
-            "Connect",
             "Operate",
             "Further features",
             "Options"
         ]
     );
-    let secret = command("", &["kv", "get", "--help"])
+    let secret = command("", &["help", "options"])
         .env("MERIDIAN_USER", "root:s3cret")
         .env("MERIDIAN_PASSWORD", "s3cret")
         .output();
@@ -335,6 +354,8 @@ async fn authentication_is_enabled_and_every_command_logs_in() {
     run(&member, &format!("kv put k v --user root --password-file {file}")).await.ok();
     run(&member, "--user root --password s3cret status").await.ok();
     run(&member, "--user root:s3cret member list").await.ok();
+    let open = run(&member, "--user root:s3cret tenant create open").await;
+    assert!(open.err.contains("`meridian auth enable --tenant open`"), "{open:?}");
     run_with_input(&member, "kv get k --user root", "s3cret\n").await.ok();
     let by_variables = command(&member.authority(), &["watch", "k", "--rev", "2", "--count", "1"])
         .env("MERIDIAN_USER", "root")

@@ -217,12 +217,13 @@ impl Tenant {
                 };
                 out.done(&json!({"name": name, "protected": !off}), text)?;
             }
-            _ => self.manage(&global.client()?, out).await?,
+            _ => self.manage(global, out).await?,
         }
         Ok(ExitCode::SUCCESS)
     }
 
-    async fn manage(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
+    async fn manage(&self, global: &GlobalOptions, out: &mut Out) -> Result<(), Failure> {
+        let client = &global.client()?;
         match &self.verb {
             Verb::Restore(_)
             | Verb::Diff { .. }
@@ -238,6 +239,9 @@ impl Tenant {
                     "tenant {name} created; use it with --tenant {name} or MERIDIAN_TENANT"
                 );
                 out.done(&to_json(&tenant), text)?;
+                if admin.is_empty() {
+                    warn_if_open(global, client, name).await;
+                }
             }
             Verb::List => list(out, &client.tenants_with_sizes().await?)?,
             Verb::Show { name } => {
@@ -287,6 +291,23 @@ impl Tenant {
             }
         }
         Ok(())
+    }
+}
+
+/// In development mode, each tenant has its own switch for authentication. Somebody who had to log in
+/// to create a tenant would expect that it is protected, too.
+async fn warn_if_open(global: &GlobalOptions, client: &Client, name: &str) {
+    if !client.access_whoami().await.is_ok_and(|caller| caller.authenticated) {
+        return;
+    }
+    let Ok(anonymous) = global.anonymous_client_for_tenant(name) else {
+        return;
+    };
+    if anonymous.auth_status().await.is_ok_and(|status| !status.enabled) {
+        eprintln!(
+            "meridian: tenant {name} has no authentication: anybody can read and write in it until \
+             `meridian auth enable --tenant {name}`"
+        );
     }
 }
 
