@@ -14,7 +14,7 @@ type KeyVersion struct {
 	Deleted bool
 	// Time is zero if it is not recorded.
 	Time time.Time
-	// Author is such as "user:ann"; empty if it is not recorded, or the caller may not read the audit trail.
+	// Author is such as "user:ann"; empty if it is not recorded, or the caller lacks read_meta on the key.
 	Author string
 }
 

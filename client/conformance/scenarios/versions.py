@@ -116,7 +116,7 @@ def expect_history(adapter: Adapter, keys: Keys, compacted: int) -> None:
     expect(history["compacted"], compacted, "compacted revision")
 
     newest = history["versions"][0]
-    expect((newest["entry"]["version"], newest["author"]), (4, None), "version, and author without the audit trail")
+    expect((newest["entry"]["version"], newest["author"]), (4, None), "version, and author without read_meta")
     ensure(abs(newest["unix_ms"] / 1_000 - time.time()) < 600, f"the time of the write is {newest['unix_ms']}")
     expect(adapter.do("kv_history", key=keys.name("never"))["versions"], [], "history of an unknown key")
 

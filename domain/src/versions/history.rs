@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 use meridian_access::authorize::authorize;
+use meridian_access::permissions::keys::on_range;
 use meridian_access::principal::Caller;
 use meridian_access::request::{Call, Read, Required};
 use meridian_core::kv::RecordedVersion;
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::{Requirement, Target};
 use meridian_core::revision::Revision;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
@@ -32,7 +32,7 @@ pub struct HistoryPage {
     pub next: Revision,
     /// Versions that were replaced up to this revision are gone.
     pub compacted: Revision,
-    /// Whether the actors were removed. Who did what is for readers of the audit trail.
+    /// Whether the actors were removed. They need `read_meta`, as in the history of configuration.
     pub hides_actors: bool,
 }
 
@@ -52,10 +52,10 @@ impl Read for History {
     fn answer(&self, call: Call<'_>) -> Result<HistoryPage, Rejection> {
         self.selection().check()?;
         let view = call.view;
-        let audit = Requirement::new(Verb::AuditRead, Target::Tenant);
+        let metadata = on_range(Verb::ReadMeta, SPACE, self.selection().range());
         let mut page = HistoryPage {
             compacted: view.compacted(),
-            hides_actors: authorize(view, call.principal, &audit).is_err(),
+            hides_actors: authorize(view, call.principal, &metadata).is_err(),
             ..HistoryPage::default()
         };
 

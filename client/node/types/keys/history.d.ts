@@ -12,7 +12,7 @@ export type KeyVersion = {
      */
     time: Date | undefined;
     /**
-     * such as `user:ann`; only if it is recorded, and you may read the audit trail
+     * such as `user:ann`; only if it is recorded, and you have `read_meta` on the key
      */
     author: string | undefined;
 };
@@ -22,7 +22,7 @@ export type KeyVersion = {
  * @property {number} revision
  * @property {Entry | undefined} entry undefined for a deletion
  * @property {Date | undefined} time undefined if it is not recorded
- * @property {string | undefined} author such as `user:ann`; only if it is recorded, and you may read the audit trail
+ * @property {string | undefined} author such as `user:ann`; only if it is recorded, and you have `read_meta` on the key
  */
 /** The versions of a key, the newest first, for `for await`. Further pages are read when they are needed. */
 export class KeyHistory {

@@ -21,7 +21,7 @@ class KeyVersion:
     time: datetime | None
     """None if it is not recorded."""
     author: str | None
-    """Such as ``user:ann``; None if it is not recorded, or the caller may not read the audit trail."""
+    """Such as ``user:ann``; None if it is not recorded, or the caller lacks ``read_meta`` on the key."""
 
     @property
     def is_deleted(self) -> bool:

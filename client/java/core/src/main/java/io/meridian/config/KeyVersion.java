@@ -9,6 +9,6 @@ import java.util.Optional;
  * @param revision that of the change
  * @param entry empty for a deletion
  * @param time empty if it is not recorded
- * @param author such as {@code user:ann}; empty if it is not recorded, or the caller may not read the audit trail
+ * @param author such as {@code user:ann}; empty if it is not recorded, or the caller lacks read_meta on the key
  */
 public record KeyVersion(long revision, Optional<KeyEntry> entry, Optional<Instant> time, Optional<String> author) {}
