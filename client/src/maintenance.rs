@@ -11,8 +11,8 @@ use meridian_api::etcdserverpb::maintenance_methods;
 use meridian_api::v1 as api;
 
 pub use meridian_api::v1::{
-    ClusterStatusResponse, FailingJob, FinishUpgradeResponse, GrowthForecast, MissingForProduction,
-    SpaceWarning, UpgradeStatus,
+    ClusterHealth, ClusterOverviewResponse, ClusterStatusResponse, ClusterVerdict, FailingJob,
+    FinishUpgradeResponse, GrowthForecast, MissingForProduction, SpaceWarning, UpgradeStatus,
 };
 
 use crate::connect::{Call, Client, Destination};
@@ -189,6 +189,15 @@ impl Client {
             Err(error) if *error.kind() == Kind::Unsupported => Ok(None),
             Err(error) => Err(error),
         }
+    }
+
+    /// Returns all members as the one at an endpoint sees them, and its verdict on the cluster. Also works without a majority.
+    pub async fn cluster_overview(&self, endpoint: &str) -> Result<ClusterOverviewResponse> {
+        // The member waits for those that do not answer, which takes longer than a usual read.
+        let member = Destination::Member(self.member_at("status", endpoint)?);
+        let read = Call::planned_read("status").to(member);
+        self.call(read, api::ClusterOverviewRequest::default(), api::cluster_methods::OVERVIEW)
+            .await
     }
 
     /// Finishes an upgrade: the features of the new version become available, and the earlier version cannot be started again. Has

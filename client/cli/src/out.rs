@@ -225,6 +225,16 @@ impl Out {
         self.sink.flush()
     }
 
+    /// Writes a line of prose. In a terminal it is wrapped between words; elsewhere it stays one line, for `grep`.
+    pub(crate) fn paragraph(&mut self, text: impl AsRef<str>) -> io::Result<()> {
+        const COLUMNS_MAX: u16 = 100;
+        if !self.is_terminal {
+            return self.line(text);
+        }
+        let width = self.width.unwrap_or(COLUMNS_MAX).min(COLUMNS_MAX);
+        self.line(table::wrap(text.as_ref(), width.into()))
+    }
+
     /// Writes a key or value and a line break.
     pub fn bytes(&mut self, bytes: &[u8]) -> io::Result<()> {
         if self.hex {
@@ -297,7 +307,7 @@ impl Out {
     }
 
     /// A value for a cell of a table. In a terminal, only the beginning of a long value is shown.
-    fn excerpt(&self, value: &[u8]) -> String {
+    pub(crate) fn excerpt(&self, value: &[u8]) -> String {
         const CHARS_MAX: usize = 400;
         let cell = self.cell(value);
         match cell.char_indices().nth(CHARS_MAX) {

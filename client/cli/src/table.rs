@@ -44,6 +44,26 @@ pub(super) fn format(header: &[&str], rows: &[Vec<String>], width: Option<u16>) 
     table.to_string()
 }
 
+/// Wraps a line between words. Further lines are indented a little more than the first one.
+pub(super) fn wrap(line: &str, width: usize) -> String {
+    let words = line.trim_start_matches(' ');
+    let indent = line.len() - words.len();
+    let (mut wrapped, mut column) = (" ".repeat(indent), indent);
+    for (index, word) in words.split(' ').enumerate() {
+        let length = word.chars().count();
+        if index > 0 && column + 1 + length > width {
+            column = indent + 2;
+            wrapped += &format!("\n{:column$}", "");
+        } else if index > 0 {
+            column += 1;
+            wrapped.push(' ');
+        }
+        wrapped += word;
+        column += length;
+    }
+    wrapped
+}
+
 fn shorten(cell: &str) -> String {
     let lines = cell.split('\n').map(|line| match line.char_indices().nth(LINE_CHARS_MAX) {
         Some((end, _)) => format!("{}… (see -o json)", line.split_at(end).0),
@@ -98,6 +118,12 @@ mod tests {
             let widest = text.lines().map(|line| line.chars().count()).max();
             assert_eq!(widest, Some(usize::from(width)), "{text}");
         }
+    }
+
+    #[test]
+    fn prose_is_wrapped_between_words_below_its_indentation() {
+        assert_eq!(wrap("  Next: start it again", 13), "  Next: start\n    it again");
+        assert_eq!(wrap("unbreakable", 4), "unbreakable");
     }
 
     #[test]

@@ -25,6 +25,7 @@ mod put;
 mod range;
 mod swap;
 mod txn;
+pub mod versions;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;

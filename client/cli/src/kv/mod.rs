@@ -1,10 +1,16 @@
-//! `meridian kv`: reads, writes, deletes and compacts keys.
+//! `meridian kv`: reads, writes, deletes and compacts keys, and shows and restores their versions.
 
-use std::ffi::OsString;
+mod diff;
+mod history;
+mod restore;
+
+use std::ffi::{OsStr, OsString};
 use std::io::{IsTerminal as _, Read as _};
 use std::process::ExitCode;
 use std::time::Duration;
 
+use bytes::Bytes;
+use clap::builder::RangedI64ValueParser;
 use clap::{Args, Subcommand, ValueEnum};
 use meridian_client::{
     Client, Delete, DeleteResult, Keys, Order, Put, PutResult, Range, RangeResult, SortBy,
@@ -31,8 +37,34 @@ enum Verb {
     /// Delete a key or a range of keys
     #[command(visible_alias = "delete")]
     Del(DelArgs),
+    /// List the versions and deletions of a key, the newest first
+    History(history::HistoryArgs),
+    /// Show how a key or a prefix differs between two revisions
+    Diff(diff::DiffArgs),
+    /// Give a key or a prefix the values of an earlier revision
+    Restore(restore::RestoreArgs),
     /// Delete versions that were replaced before a revision
     Compact(CompactArgs),
+}
+
+fn key_bytes(key: &OsStr) -> Bytes {
+    Bytes::copy_from_slice(key.as_encoded_bytes())
+}
+
+/// The hint of the member is meant for watches, which restart.
+fn explain_compaction(failure: Failure) -> Failure {
+    if failure.error_code() != Some("COMPACTED") {
+        return failure;
+    }
+    failure.hint(
+        "`meridian kv history KEY` lists the remaining versions and the oldest revision; \
+         earlier states are only in snapshots and backups",
+    )
+}
+
+/// Parses a revision. Zero would silently mean another one.
+fn revision() -> RangedI64ValueParser {
+    RangedI64ValueParser::new().range(1..)
 }
 
 /// A key or a range of keys.
@@ -117,7 +149,9 @@ impl PutArgs {
             }
         }
         let put = client.put(self.key.as_encoded_bytes(), value);
-        show_written(out, &self.with_flags(put).await?)
+        let written = self.with_flags(put).await?;
+        show_written(out, &written)?;
+        out.for_people(|out| Ok(out.line(format!("revision {}", written.revision))?))
     }
 }
 
@@ -244,9 +278,14 @@ impl GetArgs {
 
         if found.count == 0 && self.keys.keys().is_one() && !self.count_only {
             let key = out.cell(self.keys.key.as_encoded_bytes());
+            if self.rev > 0 {
+                let text = format!("key \"{key}\" did not exist at revision {}", self.rev);
+                let hint = "revisions count all writes of the tenant; `meridian kv history KEY` lists those of a key";
+                return Err(Failure::not_found(text).hint(hint));
+            }
             let text = format!("key \"{key}\" does not exist");
             return Err(Failure::not_found(text).hint(
-                "`meridian kv get PREFIX --prefix --keys-only` lists the keys that begin with a prefix",
+                "`meridian kv get PREFIX --prefix --keys-only` lists keys, and `meridian kv history KEY` shows a deleted one",
             ));
         }
         self.show(out, &found)
@@ -353,6 +392,9 @@ impl Kv {
             Verb::Put(put) => put.run(client, out).await?,
             Verb::Get(get) => get.run(client, out).await?,
             Verb::Del(del) => del.run(client, out).await?,
+            Verb::History(history) => history.run(client, out).await?,
+            Verb::Diff(diff) => diff.run(client, out).await.map_err(explain_compaction)?,
+            Verb::Restore(restore) => restore.run(client, out).await.map_err(explain_compaction)?,
             Verb::Compact(compact) => compact.run(client, out).await?,
         }
         Ok(ExitCode::SUCCESS)
