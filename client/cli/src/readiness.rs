@@ -13,11 +13,16 @@ use super::rules_age::RulesAges;
 use super::time::rfc3339_ms;
 use super::upgrade;
 
+/// The checks that also matter to users of `meridian dev`, because they would not expect these findings.
+const CHECKS_FOR_DEV: [&str; 2] = ["open-tenants", "missing-writes"];
+
 /// What the members say about their cluster. Those of earlier versions say nothing.
 #[derive(Default)]
 pub(super) struct Readiness<'a> {
     /// The number of members that have run the checks.
     members: usize,
+    /// Whether `meridian dev` has started them.
+    is_development: bool,
     /// Each finding once, with the names of the members that have it.
     missing: Vec<(&'a MissingForProduction, Vec<&'a str>)>,
     upgrade: Option<&'a UpgradeStatus>,
@@ -36,6 +41,7 @@ impl<'a> Readiness<'a> {
         for answer in answers.filter(|answer| answer.upgrade.is_some()) {
             let member = answer.member.as_ref();
             all.members += 1;
+            all.is_development = answer.development;
             all.rules_ages.add(answer);
             let name = member.map_or("", |member| member.name.as_str());
             all.failing_jobs.extend(answer.failing_jobs.iter().map(|job| (name, job)));
@@ -111,47 +117,55 @@ impl<'a> Readiness<'a> {
         for (member, job) in &self.failing_jobs {
             let since = rfc3339_ms(job.since_unix_ms);
             out.line("")?;
-            out.line(format!(
+            out.paragraph(format!(
                 "Job {} fails on {member} since {since}: {}.",
                 job.name, job.problem
             ))?;
-            out.line(format!("  Cause: {}", job.cause))?;
-            out.line(format!("  Next: {}", job.next_step))?;
+            out.paragraph(format!("  Cause: {}", job.cause))?;
+            out.paragraph(format!("  Next: {}", job.next_step))?;
         }
 
-        self.rules_ages.print(out)?;
+        if !self.is_development {
+            self.rules_ages.print(out)?;
+        }
         if self.audit_trail_bytes > 0 {
             let size = size(self.audit_trail_bytes);
             out.line("")?;
-            out.line(format!("Audit trails have about {size}, beside DB SIZE."))?;
+            out.paragraph(format!("Audit trails have about {size}, beside DB SIZE."))?;
         }
         for warning in &self.space_warnings {
             out.line("")?;
-            out.line(format!("Low on space: {}.", warning.problem))?;
-            out.line(format!("  Next: {}", warning.next_step))?;
+            out.paragraph(format!("Low on space: {}.", warning.problem))?;
+            out.paragraph(format!("  Next: {}", warning.next_step))?;
         }
         if let Some(full) = self.full {
             out.line("")?;
-            out.line(format!("At the present rate, {}.", full.problem))?;
-            out.line(format!("  Next: {}", full.next_step))?;
+            out.paragraph(format!("At the present rate, {}.", full.problem))?;
+            out.paragraph(format!("  Next: {}", full.next_step))?;
         }
         if let Some(status) = self.upgrade.filter(|status| !upgrade::is_finished(status)) {
             out.line("")?;
             upgrade::print(out, status)?;
         }
-        if !self.missing.is_empty() {
+        self.print_missing(out)
+    }
+
+    fn print_missing(&self, out: &mut Out) -> io::Result<()> {
+        let matters = |check: &str| !self.is_development || CHECKS_FOR_DEV.contains(&check);
+        let mut missing = self.missing.iter().filter(|(found, _)| matters(&found.check)).peekable();
+        if missing.peek().is_some() {
             out.line("")?;
             out.line("Missing for production:")?;
         }
-        for (found, names) in &self.missing {
+        for (found, names) in missing {
             let MissingForProduction { check, problem, next_step } = found;
             let only = if (1..self.members).contains(&names.len()) {
                 format!(" ({})", names.join(", "))
             } else {
                 String::new()
             };
-            out.line(format!("  {check}{only}: {problem}"))?;
-            out.line(format!("    Next: {next_step}"))?;
+            out.paragraph(format!("  {check}{only}: {problem}"))?;
+            out.paragraph(format!("    Next: {next_step}"))?;
         }
         Ok(())
     }

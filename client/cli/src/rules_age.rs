@@ -44,7 +44,7 @@ impl<'a> RulesAges<'a> {
                     age(*ms)
                 )
             };
-            out.line(format!("If cut off ({}): {choice}.", names.join(", ")))?;
+            out.paragraph(format!("If cut off ({}): {choice}.", names.join(", ")))?;
         }
         Ok(())
     }

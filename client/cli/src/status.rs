@@ -1,4 +1,4 @@
-//! `meridian status`: the state of each endpoint.
+//! `meridian status`: the verdict on the cluster, and the state of each endpoint.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -6,8 +6,8 @@ use std::time::Duration;
 use clap::Args;
 use futures::future::join_all;
 use meridian_client::{
-    Client, ClusterStatusResponse, ConnectionProblem, Error, Member, MemberStatus, MeridianStatus,
-    MissingForProduction,
+    Client, ClusterHealth, ClusterStatusResponse, ClusterVerdict, ConnectionProblem, Error, Member,
+    MemberStatus, MeridianStatus, MissingForProduction,
 };
 use serde_json::{Value, json};
 
@@ -16,7 +16,7 @@ use super::global_options::GlobalOptions;
 use super::host_records;
 use super::init::outdated_files;
 use super::one_cluster;
-use super::out::{Out, member_id, size};
+use super::out::{Out, member_id, plain, size};
 use super::readiness::Readiness;
 
 /// Shows the status of each endpoint. Fails if one of them does not respond, or if they are not one cluster.
@@ -67,7 +67,8 @@ impl Status {
             },
         };
         let answers = join_all(client.endpoints().into_iter().map(|it| ask(&client, it))).await;
-        show(out, &answers, files.as_ref())?;
+        let verdict = verdict(&client, &answers).await;
+        show(out, &answers, verdict.as_ref(), files.as_ref())?;
 
         for Answer { endpoint, status, .. } in &answers {
             if let Err(error) = status {
@@ -102,10 +103,11 @@ impl Status {
         let hint =
             next_step(error.code(), error.connection_problem(), is_without_login(&error), leader);
         let failure = Failure::from(error);
-        Err(match hint {
-            Some(hint) => failure.hint(hint),
-            None => failure,
-        })
+        let Some(hint) = hint else { return Err(failure) };
+
+        // A member names its last leader for a while after the majority is gone.
+        let outage = verdict.filter(|verdict| verdict.health() == ClusterHealth::NoWrites);
+        Err(failure.hint(outage.filter(|_| has_leader).map_or(hint.into(), |it| it.next_step)))
     }
 }
 
@@ -124,6 +126,17 @@ async fn ask(client: &Client, endpoint: String) -> Answer {
     };
     let status = status.await;
     Answer { endpoint, status, is_denied, whole }
+}
+
+/// The verdict of the member that knows the newest leader, and so is not cut off if any is not.
+/// `None` for etcd, for earlier versions, and for users who may not see the cluster.
+async fn verdict(client: &Client, answers: &[Answer]) -> Option<ClusterVerdict> {
+    let known = answers.iter().filter_map(|answer| Some((answer, answer.whole.as_ref()?)));
+    let (answer, _) = known.max_by_key(|(_, it)| {
+        let is_leader = it.member.as_ref().is_some_and(|member| member.id == it.leader_id);
+        (it.leader_id != 0, it.term, is_leader)
+    })?;
+    client.cluster_overview(&answer.endpoint).await.ok()?.verdict
 }
 
 /// Whether a password could not be checked.
@@ -182,38 +195,86 @@ fn with_urls_of(client: &Client, members: Vec<Member>) -> Result<Client, Failure
 fn show(
     out: &mut Out,
     answers: &[Answer],
+    verdict: Option<&ClusterVerdict>,
     files: Option<&MissingForProduction>,
 ) -> Result<(), Failure> {
     let endpoints: Vec<_> = answers.iter().map(to_json).collect();
+    let verdict_json = verdict.map(|it| {
+        let health = health(it).replace(' ', "_");
+        json!({"health": health, "cause": it.cause, "next_step": it.next_step})
+    });
     let readiness =
         Readiness::of(answers.iter().filter_map(|answer| answer.whole.as_ref())).with(files);
-    let json = readiness.add_to(json!({"endpoints": endpoints}));
+    let json = readiness.add_to(json!({"endpoints": endpoints, "verdict": verdict_json}));
+
     let lines = answers.iter().map(|answer| cells(answer).join(", "));
-    let row = |answer| {
-        let mut row = cells(answer);
-        row.insert(3, place(answer));
-        row.insert(row.len().saturating_sub(1), staleness(answer));
-        row
-    };
-    let rows = answers.iter().map(row).collect();
-    let header = [
-        "ENDPOINT",
-        "ID",
-        "NAME",
-        "REGION",
-        "VERSION",
-        "DB SIZE",
-        "ROLE",
-        "TERM",
-        "INDEX",
-        "APPLIED",
-        "STALENESS",
-        "ERRORS",
-    ];
     out.show_table(&json, lines, |out| {
-        out.table(&header, rows)?;
+        if let Some(verdict) = verdict {
+            print_verdict(out, verdict)?;
+        }
+
+        // Positions in the log and ids are in the other formats, so that this one fits 100 columns.
+        let header = ["ENDPOINT", "NAME", "REGION", "ROLE", "VERSION", "DB SIZE", "STALENESS"];
+        out.table(&header, answers.iter().map(row).collect())?;
+        for answer in answers {
+            for error in errors(answer) {
+                out.paragraph(format!("{}: {}", answer.endpoint, plain(error.trim())))?;
+            }
+        }
         Ok(readiness.print(out)?)
     })
+}
+
+fn health(verdict: &ClusterVerdict) -> &'static str {
+    match verdict.health() {
+        ClusterHealth::Healthy => "healthy",
+        ClusterHealth::AtRisk => "at risk",
+        ClusterHealth::NoWrites => "no writes",
+        ClusterHealth::Unspecified => "unknown",
+    }
+}
+
+fn print_verdict(out: &mut Out, verdict: &ClusterVerdict) -> std::io::Result<()> {
+    let health = out.colour(health(verdict), verdict.health() == ClusterHealth::Healthy);
+    out.paragraph(format!("{health}: {}", plain(&verdict.cause)))?;
+    if !verdict.next_step.is_empty() {
+        out.paragraph(format!("  Next: {}", plain(&verdict.next_step)))?;
+    }
+    Ok(())
+}
+
+/// The row of the table.
+fn row(answer: &Answer) -> Vec<String> {
+    let endpoint = answer.endpoint.clone();
+    let Ok((status, own)) = &answer.status else {
+        let rest = ["", "", "unknown", "", "", ""].map(str::to_owned);
+        return std::iter::once(endpoint).chain(rest).collect();
+    };
+    let (name, version) = match own {
+        // Without the commit.
+        Some((own, _)) => (own.name.clone(), own.version.split('+').take(1).collect()),
+        None => (member_id(status.member_id), version(answer, status)),
+    };
+    let role = role(status).to_owned();
+    vec![endpoint, name, place(answer), role, version, db_size(status), staleness(answer)]
+}
+
+fn errors(answer: &Answer) -> Vec<&str> {
+    match &answer.status {
+        Ok((status, _)) => status.errors.iter().map(String::as_str).collect(),
+        // The message of a login is about the member that was asked last.
+        Err(error) if is_without_login(error) => vec!["cannot log in"],
+        Err(error) => vec![error.message()],
+    }
+}
+
+/// The version of an endpoint that has not sent the status of Meridian.
+fn version(answer: &Answer, status: &MemberStatus) -> String {
+    if answer.is_denied { "meridian".into() } else { format!("etcd {}", status.version) }
+}
+
+fn db_size(status: &MemberStatus) -> String {
+    size(u64::try_from(status.db_size).unwrap_or(0))
 }
 
 /// Region and zone of a member, as far as they are set.
@@ -241,36 +302,30 @@ fn role(status: &MemberStatus) -> &'static str {
     }
 }
 
+/// The columns of the simple format.
 fn cells(answer: &Answer) -> Vec<String> {
-    let (status, own) = match &answer.status {
-        Ok((status, own)) => (status, own.as_ref()),
-        Err(error) => {
-            let mut row = vec![String::new(); 9];
-            row.insert(0, answer.endpoint.clone());
-            row.truncate(9);
-            // The message of a login is about the member that was asked last.
-            let text = if is_without_login(error) { "cannot log in" } else { error.message() };
-            row.push(text.to_owned());
-            return row;
-        }
+    let errors = errors(answer).join("; ").trim().to_owned();
+    let Ok((status, own)) = &answer.status else {
+        let mut row = vec![answer.endpoint.clone()];
+        row.resize(9, String::new());
+        row.push(errors);
+        return row;
     };
-    let version = match own {
-        Some((own, _)) => format!("meridian {}", own.version),
-        None if answer.is_denied => "meridian".into(),
-        None => format!("etcd {}", status.version),
+    let (name, version) = match own {
+        Some((own, _)) => (own.name.clone(), format!("meridian {}", own.version)),
+        None => (String::new(), version(answer, status)),
     };
-    let db_size = u64::try_from(status.db_size).unwrap_or(0);
     vec![
         answer.endpoint.clone(),
         member_id(status.member_id),
-        own.map_or_else(String::new, |(own, _)| own.name.clone()),
+        name,
         version,
-        size(db_size),
+        db_size(status),
         role(status).to_owned(),
         status.raft_term.to_string(),
         status.raft_index.to_string(),
         status.raft_applied_index.to_string(),
-        status.errors.join("; ").trim().to_owned(),
+        errors,
     ]
 }
 
@@ -345,7 +400,7 @@ mod tests {
 
     #[test]
     fn a_row_contains_role_and_log_position() {
-        let text = printed(OutputFormat::Simple, |out| show(out, &answers(), None));
+        let text = printed(OutputFormat::Simple, |out| show(out, &answers(), None, None));
         assert_eq!(text, "http://a:2379, a1, , etcd 3.5.21, 2.00 KiB, leader, 3, 17, 16, \n");
     }
 
@@ -360,13 +415,13 @@ mod tests {
             };
             *own = Some((status, None));
         }
-        let text = printed(OutputFormat::Table, |out| show(out, &answers, None));
+        let text = printed(OutputFormat::Table, |out| show(out, &answers, None, None));
         assert!(text.contains("eu/b"), "{text}");
     }
 
     #[test]
     fn programs_get_numbers_and_hexadecimal_ids() {
-        let text = printed(OutputFormat::Json, |out| show(out, &answers(), None));
+        let text = printed(OutputFormat::Json, |out| show(out, &answers(), None, None));
         let value: Value = serde_json::from_str(&text).expect("json");
         let first = &value["endpoints"][0];
         assert_eq!((&first["role"], &first["db_size"]), (&json!("leader"), &json!(2048)));
