@@ -37,6 +37,7 @@ mod http;
 mod incidents;
 mod instances;
 mod invalid_input;
+mod key_versions;
 mod kv;
 mod large_directories;
 mod layer_files;

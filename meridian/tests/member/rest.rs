@@ -158,6 +158,8 @@ fn body(operation: &str) -> &'static str {
         "post_accounts_create" => r#"{"target":"db"}"#,
         "post_accounts_revoke" => r#"{"name":"none"}"#,
         "post_halt_resume" => r#"{"reason":"it is over"}"#,
+        "post_keys_history" | "post_keys_diff" => r#"{"key":"YQ=="}"#,
+        "post_keys_restore" => r#"{"key":"YQ==","to_revision":1}"#,
         "post_incidents" => r#"{"title":"Slow","severity":2}"#,
         "post_incidents_incident" => r#"{"status":"acknowledged","note":"I look into it"}"#,
         "post_runs" => r#"{"kind":"runbook","document":"ops/recovery","name":"restart"}"#,

@@ -21,6 +21,7 @@ mod methods;
 mod people;
 mod permissions;
 mod persons;
+mod program_keys;
 mod protocols;
 mod public_tokens;
 mod pull_requests;
