@@ -1,7 +1,11 @@
-//! The commands that `meridian dev` suggests work as they are printed.
+//! The commands that `meridian dev` suggests work as they are printed, and its cluster survives their faults.
 
+use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader};
-use std::process::{Command, Stdio};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
 
 /// The output of the suggested commands and of further ones. `None` if the ports were taken in between.
 fn try_suggestions(options: &[&str], further: &[&str]) -> Option<String> {
@@ -73,4 +77,134 @@ fn the_programs_of_the_demo_evaluate_its_flags() {
 
     let output = suggestions(&["--demo"], &["flag usage shop 2>&1"]);
     assert!(output.contains("--env NAME shows the others"), "{output}");
+}
+
+/// `meridian dev` with all its files in one folder. It gets SIGKILL when dropped.
+struct Dev<'a> {
+    child: Child,
+    folder: &'a Path,
+    port: u16,
+}
+
+impl Drop for Dev<'_> {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+impl<'a> Dev<'a> {
+    fn start(folder: &'a Path, options: &str) -> Self {
+        let port = test_support::ports::consecutive(40);
+        let log = File::create(folder.join("output")).unwrap();
+        let mut command = Self::command(folder, &format!("dev --port {port} {options}"));
+        command.envs([crate::SMALL_LOG]).stdout(log.try_clone().unwrap()).stderr(log);
+
+        let dev = Self { child: command.spawn().unwrap(), folder, port };
+        dev.wait_for_output("Ctrl-C");
+        dev
+    }
+
+    fn command(folder: &Path, line: &str) -> Command {
+        let mut command = Command::new(test_support::program());
+        command.current_dir(folder).env("TMPDIR", folder).env("XDG_STATE_HOME", folder);
+        command.args(line.split_whitespace());
+        command
+    }
+
+    fn output(&self) -> String {
+        fs::read_to_string(self.folder.join("output")).unwrap()
+    }
+
+    fn wait_for_output(&self, text: &str) {
+        assert!(eventually(|| self.output().contains(text)), "{text}: {}", self.output());
+    }
+
+    /// Runs a command with the member of this number as its endpoint.
+    fn run(&self, member: u16, line: &str) -> Result<String, String> {
+        let endpoint = format!("127.0.0.1:{}", self.port + 10 * (member - 1));
+        let mut command = Self::command(self.folder, line);
+        let output = command.env("MERIDIAN_ENDPOINTS", endpoint).output().unwrap();
+        let text = |bytes| String::from_utf8(bytes).unwrap();
+        if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }
+    }
+
+    /// Runs `meridian dev`, and returns the number of the leader that it names.
+    fn inject(&self, line: &str) -> u16 {
+        let answer = self.run(1, &format!("dev {line}")).unwrap();
+        answer.split_once("the leader is m").expect(&answer).1[..1].parse().unwrap()
+    }
+
+    fn refuses(&self, line: &str, reason: &str) {
+        let error = self.run(1, &format!("dev {line}")).unwrap_err();
+        assert!(error.contains(reason), "{line}: {error}");
+    }
+}
+
+fn eventually(condition: impl Fn() -> bool) -> bool {
+    let deadline = Instant::now() + Duration::from_secs(90);
+    while !condition() && Instant::now() < deadline {
+        std::thread::sleep(Duration::from_millis(50));
+    }
+    condition()
+}
+
+/// The number of processes whose command line names the folder.
+fn processes_in(folder: &Path) -> usize {
+    let processes = fs::read_dir("/proc").unwrap().flatten();
+    let lines =
+        processes.filter_map(|process| fs::read_to_string(process.path().join("cmdline")).ok());
+    lines.filter(|line| line.contains(folder.to_str().unwrap())).count()
+}
+
+#[test]
+fn the_global_cluster_survives_faults_ends_with_dev_and_returns_from_a_snapshot() {
+    const GET: &str = "--tenant acme kv get limits/rps --print-value-only";
+    let put = |value| format!("--tenant acme kv put limits/rps {value}");
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let dev = Dev::start(folder, "--global");
+    dev.refuses("kill m9", "the members are m1, m2, m3, m4");
+    dev.refuses("cut mars", "the regions are eu-west");
+    dev.refuses("start", "every member runs already");
+    dev.refuses("heal", "no region is cut off");
+
+    // The region of the leader neither receives nor sends.
+    let old = dev.inject("cut us-east");
+    dev.refuses("cut us-east", "cut off already");
+    let new =
+        dev.inject(&format!("cut {}", ["eu-west", "eu-central", "eu-north"][usize::from(old) - 1]));
+    assert_ne!(new, old);
+    dev.run(new, &put(200)).unwrap();
+    dev.run(old, "--timeout 1s kv put lost write").unwrap_err();
+    for member in [old, 4] {
+        assert_eq!(dev.run(member, &format!("{GET} --serializable")).unwrap(), "100\n");
+    }
+    dev.inject("heal");
+    dev.wait_for_output("watcher in us-east: acme: limits/rps = 200");
+
+    let new = dev.inject("kill leader");
+    assert_eq!(processes_in(folder), 3);
+    dev.run(new, &put(300)).unwrap();
+    dev.wait_for_output("watcher in us-east: acme: limits/rps = 300");
+    dev.inject("start");
+    for member in 1..=4 {
+        assert_eq!(dev.run(member, GET).unwrap(), "300\n");
+    }
+
+    // Another user could have put a socket into a folder that is not private.
+    let sockets = folder.join(format!("meridian-dev-{}", rustix::process::geteuid().as_raw()));
+    fs::set_permissions(&sockets, fs::Permissions::from_mode(0o777)).unwrap();
+    dev.refuses("kill leader", "not a private folder");
+
+    dev.run(new, "snapshot save saved").unwrap();
+    assert_eq!(processes_in(folder), 4);
+    drop(dev);
+    assert!(eventually(|| processes_in(folder) == 0));
+
+    let dev = Dev::start(folder, "--snapshot saved");
+    assert_eq!(dev.run(1, GET).unwrap(), "300\n");
+    assert!(
+        dev.run(1, "secret get shop/db --env prod").unwrap().contains("example-for-production")
+    );
 }

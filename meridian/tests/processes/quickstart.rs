@@ -1,14 +1,14 @@
 //! Runs the console transcripts of the documents and compares the output with what they show.
 //!
 //! A transcript consists of the `console` blocks below the comment `<!-- transcript -->`. Its commands run in order, from the top
-//! of the repository, against members started by `meridian dev`.
+//! of the repository, against members started by `meridian dev`. That of the README creates a file, so it runs in a temporary folder.
 //!
 //! - `...` in the output matches any text. Alone in a line, it matches any number of lines.
 //! - The output of a background command (`&`) stands below the command that caused it. `kill %NAME` ends it.
 //! - If a command fails, its standard error is compared as well. README and tutorial always show it, as a terminal does.
 //!
-//! The default ports may be in use, so the ports of the transcript are replaced. Its first endpoint is the leader;
-//! watchers therefore run on members that are not killed.
+//! The default ports may be in use, so the ports of the transcript are replaced. Without regions, its first endpoint is
+//! the leader; watchers therefore run on members that are not killed.
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -89,12 +89,19 @@ fn compare(lines: &[String], shown: &[String], what: &str) {
     );
 }
 
+/// The members of a transcript.
+#[derive(Clone, Copy, PartialEq)]
+enum Layout {
+    Nodes(usize),
+    Global,
+}
+
 /// `meridian dev`, stopped when dropped.
 struct Cluster {
     child: Child,
-    /// Client endpoint and process of each member.
-    members: Vec<(String, String)>,
-    _dir: tempfile::TempDir,
+    /// The client endpoint of each member.
+    members: Vec<String>,
+    dir: tempfile::TempDir,
 }
 
 impl Drop for Cluster {
@@ -106,17 +113,24 @@ impl Drop for Cluster {
 }
 
 /// Starts a cluster on free ports, and tries again with others if one of them was taken in between.
-fn start(nodes: usize) -> Cluster {
-    let started = (0..5).find_map(|_| try_start(nodes));
+fn start(layout: Layout) -> Cluster {
+    let started = (0..5).find_map(|_| try_start(layout));
     started.expect("`meridian dev` showed its members")
 }
 
-fn try_start(nodes: usize) -> Option<Cluster> {
+fn try_start(layout: Layout) -> Option<Cluster> {
     let dir = tempfile::tempdir().unwrap();
+    let (nodes, options) = match layout {
+        Layout::Nodes(nodes) => (
+            nodes,
+            vec![format!("--nodes={nodes}"), format!("--data-dir={}", dir.path().display())],
+        ),
+        Layout::Global => (4, vec!["--global".into()]),
+    };
     let port = test_support::ports::consecutive(10 * nodes as u16);
     let mut child = Command::new(test_support::program())
-        .args(["dev", "--nodes", &nodes.to_string(), "--port", &port.to_string(), "--data-dir"])
-        .arg(dir.path())
+        .args(["dev", "--port", &port.to_string()])
+        .args(options)
         .envs([crate::SMALL_LOG])
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
@@ -128,10 +142,10 @@ fn try_start(nodes: usize) -> Option<Cluster> {
     for line in lines.by_ref() {
         let line = line.unwrap();
         let words: Vec<&str> = line.split_whitespace().collect();
-        if let [_, clients, _, process, _] = words[..]
+        if let [_, clients, _, _, _] = words[..]
             && let Some(endpoint) = clients.strip_prefix("http://")
         {
-            members.push((endpoint.to_owned(), process.to_owned()));
+            members.push(endpoint.to_owned());
         }
         if members.len() == nodes {
             break;
@@ -144,13 +158,13 @@ fn try_start(nodes: usize) -> Option<Cluster> {
     }
     // Reads all further output, so that the process never blocks on a full pipe.
     std::thread::spawn(move || lines.for_each(drop));
-    Some(Cluster { child, members, _dir: dir })
+    Some(Cluster { child, members, dir })
 }
 
-async fn leader(members: &[(String, String)]) -> usize {
+async fn leader(members: &[String]) -> usize {
     let deadline = Instant::now() + TIMEOUT;
     while Instant::now() < deadline {
-        for (i, (endpoint, _)) in members.iter().enumerate() {
+        for (i, endpoint) in members.iter().enumerate() {
             let Ok(mut client) = MaintenanceClient::connect(format!("http://{endpoint}")).await
             else {
                 continue;
@@ -167,12 +181,12 @@ async fn leader(members: &[(String, String)]) -> usize {
 }
 
 /// A shell with the transcript's variables.
-fn shell(command: &str, variables: &[(&str, String)]) -> Command {
+fn shell(command: &str, folder: &Path, variables: &[(&str, String)]) -> Command {
     let binaries = Path::new(test_support::program()).parent().unwrap();
     let path = format!("{}:{}", binaries.display(), std::env::var("PATH").unwrap());
     let mut shell = Command::new("sh");
     shell
-        .current_dir(repository_root())
+        .current_dir(folder)
         .args(["-c", command])
         .env("PATH", path)
         .env("PYTHONDONTWRITEBYTECODE", "1")
@@ -191,24 +205,23 @@ impl Drop for Watcher {
     }
 }
 
-/// Runs the transcript of a document on a cluster with `nodes` members.
-async fn run_transcript(document: &str, nodes: usize) {
-    let cluster = start(nodes);
-    let leads = leader(&cluster.members).await;
+/// Runs the transcript of a document on a new cluster.
+async fn run_transcript(document: &str, layout: Layout) {
+    let cluster = start(layout);
     let mut members = cluster.members.clone();
-    members.swap(0, leads);
+    if layout != Layout::Global {
+        members.swap(0, leader(&cluster.members).await);
+    }
+    let folder = if layout == Layout::Global { cluster.dir.path() } else { repository_root() };
     let map = |text: &str| {
         // Longer ports are replaced first, because the shortest one is part of them.
-        let ports = ["127.0.0.1:2379", "127.0.0.1:22379", "127.0.0.1:32379"];
+        let ports = ["127.0.0.1:2379", "127.0.0.1:22379", "127.0.0.1:32379", "127.0.0.1:42379"];
         let all = ports.iter().zip(&members).rev();
-        all.fold(text.to_owned(), |text, (port, (endpoint, _))| text.replace(port, endpoint))
+        all.fold(text.to_owned(), |text, (port, endpoint)| text.replace(port, endpoint))
     };
-    let survivors = members.iter().skip(1).map(|(endpoint, _)| endpoint.clone());
-    let mut variables = vec![
-        ("MERIDIAN_ENDPOINTS", members[0].0.clone()),
-        ("LEADER", members[0].1.clone()),
-        ("SURVIVORS", survivors.collect::<Vec<_>>().join(",")),
-    ];
+    let mut variables =
+        vec![("MERIDIAN_ENDPOINTS", members[0].clone()), ("SURVIVORS", members[1..].join(","))];
+    let redirect = if FIRST_STEPS.contains(&document) { "exec 2>&1; " } else { "" };
     let mut watcher: Option<Watcher> = None;
     let seen: Arc<Mutex<Vec<String>>> = Arc::default();
     let mut expected_of_watcher: Vec<String> = vec![];
@@ -232,7 +245,8 @@ async fn run_transcript(document: &str, nodes: usize) {
             continue;
         }
         if let Some(command) = command.strip_suffix(" &") {
-            let mut child = shell(&format!("exec {command}"), &variables).spawn().unwrap();
+            let mut child =
+                shell(&format!("{redirect}exec {command}"), folder, &variables).spawn().unwrap();
             let lines = BufReader::new(child.stdout.take().unwrap()).lines();
             let sink = Arc::clone(&seen);
             std::thread::spawn(move || {
@@ -241,8 +255,7 @@ async fn run_transcript(document: &str, nodes: usize) {
             watcher = Some(Watcher(child));
             expected_of_watcher.extend(output);
         } else {
-            let redirect = if FIRST_STEPS.contains(&document) { "exec 2>&1; " } else { "" };
-            let mut shell = shell(&format!("{redirect}{command}"), &variables);
+            let mut shell = shell(&format!("{redirect}{command}"), folder, &variables);
             let done = shell.stderr(Stdio::piped()).output().unwrap();
             let mut output_bytes = done.stdout;
             if !done.status.success() {
@@ -325,15 +338,14 @@ fn created_certificates_start_a_member_in_production_mode() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "with tools: python3"]
 async fn first_commands_of_the_readme_print_what_it_shows() {
-    run_transcript("README.md", 1).await;
+    run_transcript("README.md", Layout::Global).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "with tools: python3"]
 async fn the_tutorial_prints_what_it_shows() {
-    run_transcript("docs/tutorial.md", 1).await;
+    run_transcript("docs/tutorial.md", Layout::Nodes(1)).await;
 }
 
 #[test]
@@ -353,27 +365,32 @@ fn readme_and_tutorial_show_the_program_that_they_run() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "with tools: etcd and etcdctl"]
 async fn etcdctl_transcript_prints_what_it_shows() {
-    run_transcript("docs/etcd-compatibility.md", 3).await;
+    run_transcript("docs/etcd-compatibility.md", Layout::Nodes(3)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn configuration_transcript_prints_what_it_shows() {
-    run_transcript("docs/configuration.md", 1).await;
+    run_transcript("docs/configuration.md", Layout::Nodes(1)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn flags_transcript_prints_what_it_shows() {
-    run_transcript("docs/flags.md", 1).await;
+    run_transcript("docs/flags.md", Layout::Nodes(1)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn experiments_transcript_prints_what_it_shows() {
-    run_transcript("docs/experiments.md", 1).await;
+    run_transcript("docs/experiments.md", Layout::Nodes(1)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn secrets_transcript_prints_what_it_shows() {
-    run_transcript("docs/secrets.md", 1).await;
+    run_transcript("docs/secrets.md", Layout::Nodes(1)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn keys_transcript_prints_what_it_shows() {
+    run_transcript("docs/keys.md", Layout::Nodes(1)).await;
 }
 
 #[test]
