@@ -4,7 +4,7 @@
 //! obeys schemas and quotas, and reaches watchers. [`Preview`] is its plan without the proposal.
 //!
 //! Keys with a lease stand for a running program. So a restore neither revives the key of an
-//! ended lease, nor deletes a key that has a lease now: that could give a lock to two holders.
+//! ended lease, nor takes a key from its present lease: that could give a lock to two holders.
 
 use bytes::Bytes;
 use meridian_access::authorize::authorize;
@@ -70,7 +70,7 @@ impl SkipReason {
     pub const fn text(self) -> &'static str {
         match self {
             Self::EndedLease => "the restored version belongs to a lease that has ended",
-            Self::HeldByLease => "it belongs to a running lease, and is deleted when that ends",
+            Self::HeldByLease => "it now belongs to a running lease that it did not have then",
         }
     }
 
@@ -79,7 +79,12 @@ impl SkipReason {
             (_, Some(old)) if old.lease != 0 && view.lease(old.lease).is_none() => {
                 Some(Self::EndedLease)
             }
-            (Some(present), None) if present.lease != 0 => Some(Self::HeldByLease),
+            (Some(present), old)
+                if present.lease != 0
+                    && old.as_ref().is_none_or(|old| old.lease != present.lease) =>
+            {
+                Some(Self::HeldByLease)
+            }
             _ => None,
         }
     }

@@ -195,18 +195,21 @@ async fn a_restore_leaves_the_keys_of_programs_to_their_leases() {
     let client = connect(&member).await;
     let ended = client.grant(Duration::from_secs(600)).await.unwrap();
     let running = client.grant(Duration::from_secs(600)).await.unwrap();
+    client.put("a/taken", "plain").await.unwrap();
     client.put("a/ended", "x").lease(ended.id()).await.unwrap();
     let good = client.put("a/running", "x").lease(running.id()).await.unwrap().revision;
     ended.revoke().await.unwrap();
     client.delete(Keys::one("a/running")).await.unwrap();
-    client.put("a/new", "x").lease(running.id()).await.unwrap();
+    for key in ["a/new", "a/taken"] {
+        client.put(key, "x").lease(running.id()).await.unwrap();
+    }
 
     let restored = client.restore_keys(restore("a/", good)).await.unwrap();
     let skipped: Vec<_> = restored.skipped.iter().map(|it| &it.key[..]).collect();
-    assert_eq!(skipped, [&b"a/ended"[..], b"a/new"]);
+    assert_eq!(skipped, [&b"a/ended"[..], b"a/new", b"a/taken"]);
     let kvs = client.range(Keys::prefix("a/")).await.unwrap().kvs;
     let kvs: Vec<_> = kvs.iter().map(|kv| (&kv.key[..], kv.lease)).collect();
-    assert_eq!(kvs, [(&b"a/new"[..], running.id()), (b"a/running", running.id())]);
+    assert_eq!(kvs, [&b"a/new"[..], b"a/running", b"a/taken"].map(|key| (key, running.id())));
 
     let refused = run(&member, &format!("kv restore a/ended --to {good}")).await;
     assert!(refused.err.contains("a lease that has ended"), "{refused:?}");
