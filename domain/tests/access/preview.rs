@@ -53,6 +53,12 @@ fn unassign(name: &str, role: &str) -> AccessChange {
 }
 
 #[test]
+fn a_reader_does_not_lose_the_names_of_its_keys() {
+    let tenant = tenant_with_grants(1, &[("list", "a"), ("list", "x"), ("read", "a..c")]);
+    assert_eq!(effect(&tenant, role("role", &[], &[("read", "a..c")])), "user:eve -list@raw:x");
+}
+
+#[test]
 fn a_preview_shows_who_gains_and_loses_permissions() {
     let mut tenant = tenant_with_grants(1, &[("list", "a..b")]);
     // `eve` has the role `role`.

@@ -6,12 +6,12 @@ use bytes::Bytes;
 use meridian_core::key::Space;
 use meridian_core::rejection::Rejection;
 use meridian_core::txn::{Op, Txn};
-use meridian_core::verb::Verbs;
+use meridian_core::verb::{Verb, Verbs};
 use meridian_core::view::View;
 
 use crate::change::HeldGrant;
 use crate::document::{self, Location};
-use crate::grant::Conditions;
+use crate::grant::{Conditions, Effect};
 use crate::identity::{Binding, Subject};
 use crate::inheritance;
 use crate::role::{Assignment, Role};
@@ -125,6 +125,24 @@ pub(crate) fn difference(all: &[HeldGrant], others: &[HeldGrant]) -> Vec<HeldGra
         (!rest.grant.verbs.is_empty()).then_some(rest)
     });
     remaining.collect()
+}
+
+/// The permissions that a subject loses. It keeps `list` on raw keys that it may still read.
+pub(crate) fn lost_grants(before: &[HeldGrant], after: &[HeldGrant]) -> Vec<HeldGrant> {
+    let reading = |effect| {
+        after.iter().filter(move |it| it.grant.effect == effect && it.grant.verbs.has(Verb::Read))
+    };
+    let has_denials = reading(Effect::Deny).next().is_some();
+
+    let mut lost = difference(before, after);
+    for held in &mut lost {
+        let is_raw = regions(held).iter().all(|region| matches!(region, Region::In(Space::RAW, _)));
+        if is_raw && !has_denials && reading(Effect::Allow).any(|read| includes(read, held)) {
+            held.grant.verbs = held.grant.verbs.without(Verbs::of(&[Verb::List]));
+        }
+    }
+    lost.retain(|held| !held.grant.verbs.is_empty());
+    lost
 }
 
 /// Whether a grant applies wherever and whenever another one does, regardless of their verbs.

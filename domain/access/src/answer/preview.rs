@@ -17,7 +17,7 @@ use meridian_core::view::View;
 
 use super::departure::departure;
 use super::inherited_secrets;
-use crate::amend::difference::{ChangedDocuments, difference, held_grants};
+use crate::amend::difference::{ChangedDocuments, difference, held_grants, lost_grants};
 use crate::amend::{plan_change, roles_including};
 use crate::change::{AccessChange, Preview, RightsChange};
 use crate::document::{self, Location};
@@ -136,7 +136,7 @@ impl Comparison<'_> {
             let limit = limits::PREVIEW_COMPARISONS_MAX;
             return Err(Rejection::AccessTooLarge { what, limit });
         }
-        let (mut gained, mut lost) = (difference(&after, &before), difference(&before, &after));
+        let (mut gained, mut lost) = (difference(&after, &before), lost_grants(&before, &after));
         let counts = (gained.len(), lost.len());
         gained.truncate(limits::PREVIEW_GRANTS_MAX);
         lost.truncate(limits::PREVIEW_GRANTS_MAX);
