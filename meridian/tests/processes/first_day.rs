@@ -321,7 +321,7 @@ fn a_grown_cluster_renews_all_hosts_and_replaces_the_disk_of_its_first() {
         "rm -r meridian-setup/m?; meridian init; grep https://m3.example:2379 meridian-setup/env
         grep m3.example meridian-setup/recovery.toml
         for host in m1 m2 m3; do ssh $host sudo sh < meridian-setup/$host/install.sh; done
-        meridian status --cluster > status; test -z \"$(grep -E 'setup-files|join' status)\"
+        meridian status --cluster > status; test -z \"$(grep -E '^  (setup-files|join)' status)\"
         on m1 stop; rm -r m1/var/lib/meridian m1/log; on m1 start
         until grep 'ready to serve' m1/log; do sleep 0.2; done
         export MERIDIAN_ENDPOINTS=https://m1.example:2379; {SECRET_IS_READ}"

@@ -131,6 +131,16 @@ tests:
         eval_time: 2h
         exp_samples:
           - {labels: '{alertname="MeridianNoAuthentication"}', value: 1}
+  - name: the check open-tenants fails
+    interval: 1h
+    input_series:
+      - {series: 'meridian_node_build_info{job="m", instance="a"}', values: 1x3}
+      - {series: 'meridian_production_missing{job="m", instance="a", check="open-tenants"}', values: 1x3}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2h
+        exp_samples:
+          - {labels: '{alertname="MeridianOpenTenant"}', value: 1}
   - name: the check administrator fails
     interval: 1h
     input_series:

@@ -380,6 +380,14 @@ groups:
         annotations:
           summary: "Everybody who reaches {{ $labels.job }} has all permissions"
           description: "Run `meridian auth enable`."
+      - alert: MeridianOpenTenant
+        expr: max by (job, namespace) (meridian_production_missing{check="open-tenants"}) == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "A tenant of {{ $labels.job }} accepts anonymous reads and writes"
+          description: "Run `meridian auth enable --tenant NAME` for each tenant, or start the members with `--mode production`."
       - alert: MeridianNoLastingAdministrator
         expr: max by (job, namespace) (meridian_production_missing{check="administrator"}) == 1
         for: 1h

@@ -19,8 +19,10 @@ use std::sync::Arc;
 use meridian_domain::access::document;
 use meridian_domain::access::grant::{Address, AuthMethod};
 use meridian_domain::audit::record::{AuditAction, Outcome};
+use meridian_domain::rejection::Rejection;
 use meridian_storage::store::Tenant;
 
+use crate::metrics;
 use crate::pipeline::Pipeline;
 use crate::request::RequestContext;
 use crate::status::RequestError;
@@ -90,4 +92,14 @@ impl<'a> Logins<'a> {
         self.pipeline.journal.write(record).await?;
         outcome
     }
+}
+
+/// Counts a login in the metrics.
+fn count(outcome: &Result<LoggedIn, RequestError>) {
+    let label = match outcome {
+        Ok(_) => "ok",
+        Err(RequestError::Rejection(Rejection::AuthFailed | Rejection::NoPasswordUser)) => "failed",
+        Err(_) => "refused",
+    };
+    metrics::LOGINS.with_label_values(&[label]).inc();
 }

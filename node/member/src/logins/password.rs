@@ -24,12 +24,11 @@ use meridian_domain::view::View;
 use meridian_raft::unavailable::{Delay, Unavailable};
 use meridian_storage::store::Tenant;
 
-use super::{LoggedIn, Logins};
+use super::{LoggedIn, Logins, count};
 use crate::authn::failures::{Attempt, Lock};
 use crate::authn::password::{BYTES_MAX, Owner, PasswordError, Verified};
 use crate::authn::session::{self, Holder, Session};
 use crate::authn::{jwt, unix_ms};
-use crate::metrics;
 use crate::request::RequestContext;
 use crate::status::{EtcdError, RequestError};
 
@@ -55,14 +54,7 @@ impl Logins<'_> {
             AuthMethod::Password
         };
         let outcome = self.try_log_in(ctx, name.clone(), password, from).await;
-        let label = match &outcome {
-            Ok(_) => "ok",
-            Err(RequestError::Rejection(Rejection::AuthFailed | Rejection::NoPasswordUser)) => {
-                "failed"
-            }
-            Err(_) => "refused",
-        };
-        metrics::LOGINS.with_label_values(&[label]).inc();
+        count(&outcome);
         self.audit_login(ctx, &name, auth_method, from, outcome).await
     }
 

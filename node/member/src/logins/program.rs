@@ -7,13 +7,14 @@
 use meridian_domain::access::grant::{Address, AuthMethod};
 use meridian_domain::rejection::Rejection;
 
-use super::{LoggedIn, Logins};
+use super::{LoggedIn, Logins, count};
 use crate::request::RequestContext;
 use crate::status::RequestError;
 
 impl Logins<'_> {
     /// Verifies the token that is also the credential of `ctx`. The attempt is recorded in the
-    /// audit trail.
+    /// audit trail. In a tenant without authentication, a token only names the tenant, here as in
+    /// every request.
     pub async fn log_in_program(
         self,
         ctx: &RequestContext,
@@ -21,6 +22,7 @@ impl Logins<'_> {
         from: Option<Address>,
     ) -> Result<LoggedIn, RequestError> {
         let outcome = self.verify_program(ctx, token).await;
+        count(&outcome);
         self.audit_login(ctx, "", AuthMethod::Token, from, outcome).await
     }
 

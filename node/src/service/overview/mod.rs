@@ -19,6 +19,7 @@ use meridian_proto::api::v1::{
     ClusterActivity, ClusterHealth, ClusterMember, ClusterOverviewRequest, ClusterOverviewResponse,
     ClusterStatusResponse, MemberOverview,
 };
+use meridian_raft::Unavailable;
 use prost::Message as _;
 use tokio::time::Instant;
 
@@ -72,7 +73,7 @@ pub async fn collect(
     let evidence = Evidence {
         members: &members,
         responder: &responder_id,
-        is_fenced: status.fenced,
+        refusal: pipeline.replica.cut_off().or(status.fenced.then_some(Unavailable::Fenced)),
         leader: members.iter().find(|member| is_confirmed && member.id == leader_id),
         alarms: &cluster.alarms().into_iter().map(|(_, kind)| kind).collect::<Vec<_>>(),
         space_warnings: &space_warnings(pipeline, false),

@@ -5,6 +5,7 @@
 
 use meridian_domain::command::AlarmKind;
 use meridian_proto::api::v1::{ClusterHealth, ClusterVerdict, MemberOverview, Role, SpaceWarning};
+use meridian_raft::Unavailable;
 
 /// A member whose data is older than this does not keep up, in milliseconds. The shipped alert
 /// rule has the same limit.
@@ -17,8 +18,8 @@ pub(super) struct Evidence<'a> {
     pub members: &'a [MemberOverview],
     /// The id of the responding member.
     pub responder: &'a str,
-    /// Whether its state differs from that of the others, so that it serves no requests.
-    pub is_fenced: bool,
+    /// Why it refuses all writes although the cluster may take them, if it does.
+    pub refusal: Option<Unavailable>,
     /// The leader, if it has answered and said that it leads.
     pub leader: Option<&'a MemberOverview>,
     pub alarms: &'a [AlarmKind],
@@ -70,11 +71,8 @@ impl Evidence<'_> {
             return finding(&cause, next_step);
         }
 
-        if self.is_fenced {
-            return finding(
-                "the state of this member differs from that of the others",
-                "use another member, and replace this one with an empty data directory and `--join`",
-            );
+        if let Some(refusal) = self.refusal {
+            return finding(refusal.to_string().trim_start_matches("meridian: "), refusal.hint());
         }
         if self.alarms.contains(&AlarmKind::Corrupt) {
             return finding(
@@ -245,7 +243,7 @@ mod tests {
         let evidence = Evidence {
             members: &members,
             responder,
-            is_fenced: false,
+            refusal: None,
             leader: members.first().filter(|leader| leader.answered),
             alarms,
             space_warnings: &[],
