@@ -3145,7 +3145,7 @@ export interface components {
         };
         /** @description A page of the history of a key. It is empty if the key has never existed, or if compaction has removed all of its versions. */
         KeyHistoryResponse: {
-            /** @description Whether authors are left out, because the caller may not read the audit trail. */
+            /** @description Whether authors are left out, because the caller lacks `read_meta` on the key. */
             authors_hidden: boolean;
             /**
              * Format: int64

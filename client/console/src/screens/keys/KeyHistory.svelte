@@ -109,7 +109,7 @@
     {#if next === 0 && compacted > 0}
       <p class="muted">The history is compacted up to revision {count(compacted)}: versions that were replaced or deleted by then are gone.</p>
     {/if}
-    {#if areAuthorsHidden && versions.length > 0}<p class="muted">Authors are shown to those who may read the audit trail.</p>{/if}
+    {#if areAuthorsHidden && versions.length > 0}<p class="muted">Authors are shown to users with the permission read_meta.</p>{/if}
   {/snippet}
 </Loaded>
 
