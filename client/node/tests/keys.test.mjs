@@ -120,13 +120,15 @@ test('the result of a write whose answer is no longer kept is read from the hist
   const member = await startMember(context, ({ path, body }, response) => {
     const kvs = [{ key: body.key, value: 'MQ==', mod_revision: '7' }];
     if (path === '/v3/kv/range') return response.end(JSON.stringify(body.revision === 6 ? { count: '3' } : { kvs }));
+    // Only the answer of a branch without operations is small enough to be kept.
+    if (body.compare?.[0].mod_revision === 4 && body.failure.length === 0) return response.end('{}');
     const message = 'meridian: the write was already applied at revision 7; its answer is no longer kept';
     response.writeHead(409, { 'Grpc-Metadata-Meridian-Code': 'ALREADY_APPLIED' });
     return response.end(JSON.stringify({ code: 6, message }));
   });
   const { kv } = connect(context, { endpoints: member.url }).client;
   assert.deepEqual([await kv.put('a', '1'), await kv.deletePrefix('a')], [7, 3]);
-  const swaps = [await kv.compareAndSwap('a', 5, '1'), await kv.compareAndSwap('a', 5, '2')];
+  const swaps = [await kv.compareAndSwap('a', 5, '1'), await kv.compareAndSwap('a', 4, '1')];
   assert.deepEqual(
     swaps.map(({ swapped }) => swapped),
     [true, false],

@@ -71,13 +71,17 @@ class RepeatedWrites(WithMember):
         member = self.member()
         message = "meridian: the write was already applied at revision 7; its answer is no longer kept"
         applied = Reply(409, {"code": 6, "message": message}, {"Grpc-Metadata-Meridian-Code": "ALREADY_APPLIED"})
-        for path in ("put", "deleterange", "txn"):
+        for path in ("put", "deleterange"):
             member.replies[f"/v3/kv/{path}"] = lambda _: applied
+        # Only the answer of a branch without operations is small enough to be kept.
+        member.replies["/v3/kv/txn"] = lambda body: (
+            Reply(200, {"header": {}}) if body["compare"][0]["mod_revision"] == "4" and not body["failure"] else applied
+        )
         entry = {"key": base64.b64encode(b"a").decode(), "value": base64.b64encode(b"1").decode(), "mod_revision": "7"}
         member.replies["/v3/kv/range"] = lambda body: Reply(
-            200, {"kvs": [entry], "count": {6: 3, 7: 0}[body["revision"]]}
+            200, {"kvs": [entry], "count": {6: 3, 7: 0}[body["revision"] or 7]}
         )
         keys = self.connect(member).kv
         self.assertEqual((keys.put("a", "1"), keys.delete_prefix("a")), (7, 3))
         self.assertTrue(keys.compare_and_swap("a", 5, "1"))
-        self.assertFalse(keys.compare_and_swap("a", 5, "2"))
+        self.assertFalse(keys.compare_and_swap("a", 4, "1"))

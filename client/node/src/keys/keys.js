@@ -114,13 +114,13 @@ class Keys {
     const request = requestOf({
       when: [{ key, revision: expectedRevision }],
       then: [{ put: key, value, lease: leaseOf('compareAndSwap', options) }, { get: key }],
-      otherwise: [{ get: key }],
     });
     const { revision, json } = await write(this.#session, 'kv/txn', request);
-    if (json) return { swapped: Boolean(json.succeeded), entry: resultOf(json).entries[0] };
+    // The answer to a failed comparison is empty and always kept. So a lost one was that of a success.
+    if (!json) return { swapped: true, entry: await this.get(key, { revision }) };
 
-    const entry = await this.get(key, { revision });
-    return { swapped: entry?.revision === revision && encodeValue(entry.value) === encodeValue(value), entry };
+    const { succeeded, entries } = resultOf(json);
+    return { swapped: succeeded, entry: succeeded ? entries[0] : await this.get(key) };
   }
 
   /**

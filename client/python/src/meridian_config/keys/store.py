@@ -7,7 +7,7 @@ from ..awaiting import awaitable, in_thread
 from ..callback import Callback
 from ..errors import InvalidArgument, LockTimeout, MeridianError
 from ..settings import Folder, known_options
-from .entry import Batch, Entry, Swap, Text, to_bytes
+from .entry import Batch, Entry, Swap, Text
 from .gateway import PAGE_SIZE, Gateway, Page, Range, applied_at, first_entry, revision_of
 from .history import KeyHistory
 from .key_watch import BatchQueue, KeyWatch
@@ -90,12 +90,11 @@ class Keys:
         """Writes a key only if its last change has this revision. Zero means that the key must not exist."""
         unchanged = Compare.revision(key, "==", expected_revision)
         try:
-            result = self.transaction(when=[unchanged], then=[Put(key, value, lease), Get(key)], otherwise=[Get(key)])
+            result = self.transaction(when=[unchanged], then=[Put(key, value, lease), Get(key)])
         except MeridianError as error:
-            revision = applied_at(error)
-            entry = self.get(key, revision=revision)
-            return Swap(entry is not None and (entry.revision, entry.value) == (revision, to_bytes(value)), entry)
-        return Swap(result.succeeded, result.entries[0])
+            # The answer to a failed comparison is empty and always kept. So the lost one was that of a success.
+            return Swap(True, self.get(key, revision=applied_at(error)))
+        return Swap(result.succeeded, result.entries[0] if result.succeeded else self.get(key))
 
     compare_and_swap_async = awaitable(compare_and_swap)
 

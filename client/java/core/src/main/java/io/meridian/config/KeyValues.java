@@ -189,7 +189,7 @@ public final class KeyValues {
   /** Like {@link #compareAndSwap(String, long, String)}. */
   public Swap compareAndSwap(byte[] key, long expectedRevision, byte[] value) {
     require(expectedRevision >= 0, "a revision cannot be negative; zero means that the key does not exist");
-    return writes.compareAndSwap(key, expectedRevision, value);
+    return writes.compareAndSwap(KeyRange.of(key), expectedRevision, value);
   }
 
   /** Begins a transaction. Nothing is sent before {@link Transaction#commit}. */

@@ -1,6 +1,6 @@
 package io.meridian.config;
 
-import java.util.Arrays;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.regex.Matcher;
@@ -37,16 +37,29 @@ final class KeyWrites {
     }
   }
 
-  Swap compareAndSwap(byte[] key, long expected, byte[] value) {
-    Transaction swap = new Transaction(this).when(Compare.revision(key, Compare.Operator.EQUAL, expected));
+  Swap compareAndSwap(KeyRange key, long expected, byte[] value) {
+    Map<String, Object> comparison = key.json(Map.of("target", "MOD", "result", "EQUAL", "mod_revision", Long.toString(expected)));
+    Map<String, Object> put = Map.of("request_put", key.json(Map.of("value", KeyRange.encoded(value))));
+    // Without the value, the answer is small enough for members to keep it.
+    Map<String, Object> read = Map.of("request_range", key.json(Map.of("keys_only", true)));
+    Map<String, String> answer;
     try {
-      Transaction.Result result = swap.then(Operation.put(key, value), Operation.get(key)).otherwise(Operation.get(key)).commit();
-      return new Swap(result.succeeded(), result.entries().get(0));
+      answer = send("txn", Map.of("compare", List.of(comparison), "success", List.of(put, read)));
     } catch (MeridianException error) {
-      long revision = appliedAt(error);
-      Optional<KeyEntry> found = KeyPage.read(members, KeyRange.of(key), Map.of("revision", revision)).entries().stream().findFirst();
-      return new Swap(found.filter(entry -> entry.revision() == revision && Arrays.equals(entry.value(), value)).isPresent(), found);
+      // The answer to a failed comparison is empty and always kept. So the lost one was that of a success with a long key.
+      return new Swap(true, read(key, Map.of("revision", appliedAt(error))));
     }
+
+    if (!"true".equals(answer.get("succeeded"))) {
+      return new Swap(false, read(key, Map.of()));
+    }
+    Map<String, String> range = Json.members(Json.members(Json.items(answer.get("responses")).get(1)).get("response_range"));
+    KeyEntry bare = KeyEntry.of(Json.items(range.get("kvs")).get(0));
+    return new Swap(true, Optional.of(new KeyEntry(bare.rawKey, value.clone(), bare.revision(), bare.createRevision(), bare.version(), 0)));
+  }
+
+  private Optional<KeyEntry> read(KeyRange key, Map<String, Object> options) {
+    return KeyPage.read(members, key, options).entries().stream().findFirst();
   }
 
   Map<String, String> send(String call, Map<String, Object> body) {
