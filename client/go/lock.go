@@ -3,11 +3,15 @@ package meridian
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"time"
 )
 
 // CodeLeaseLost means that a program has lost its place in the queue of a lock.
 const CodeLeaseLost = "LEASE_LOST"
+
+// lockCheckInterval is how often a waiting contender checks that it may still watch the queue.
+const lockCheckInterval = 500 * time.Millisecond
 
 // Lock is a lock that this program holds until it is closed or lost. A program that was paused can act before it notices a loss. So guard
 // writes with [Lock.Held], and give [Lock.Token] to other systems.
@@ -105,13 +109,19 @@ func (l *Lock) await(ctx context.Context, waits bool) error {
 	if waits {
 		decided = l.first
 	}
-	select {
-	case <-decided:
-	case <-l.lost:
-	case <-l.closing.Done():
-		return errClosed
-	case <-ctx.Done():
-		return ctx.Err()
+	for !isDone(decided) && !isDone(l.lost) {
+		select {
+		case <-decided:
+		case <-l.lost:
+		case <-l.closing.Done():
+			return errClosed
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(lockCheckInterval):
+			if trouble := l.queue.Status().Trouble; trouble != nil && asError(trouble).Status == http.StatusForbidden {
+				return trouble
+			}
+		}
 	}
 
 	if isDone(l.lost) || !l.lease.confirmed.isAlive() {

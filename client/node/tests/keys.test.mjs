@@ -153,3 +153,30 @@ test('a cluster that went back to a lower revision is listed again', async (cont
   await eventually(() => batches.length === 2);
   assert.deepEqual([batches[1]?.reason, changes(batches[1])], ['restore', [['a', '2', '1']]]);
 });
+
+/**
+ * A member with one contender for a lock, whose key has the revision 7. It confirms no renewal.
+ * @param {import('node:test').TestContext} context
+ * @param {boolean} isTaken puts a holder before the contender, and refuses watches after the first one
+ */
+async function lockMember(context, isTaken) {
+  const header = { revision: '7' };
+  const kvs = isTaken ? [{ key: 'YS8x', create_revision: '5' }] : [];
+  let watches = 0;
+  const member = await startMember(context, ({ path, body }, response) => {
+    if (path === '/v3/kv/put') kvs.push({ key: body.key, create_revision: '7' });
+    if (path === '/v3/lease/keepalive') return response.writeHead(503).end('{}');
+    if (path !== '/v3/watch') return response.end(JSON.stringify({ header, kvs }));
+    if (isTaken && watches++ > 0) return response.writeHead(403).end('{"code": "PERMISSION_DENIED"}');
+    response.write(`${JSON.stringify({ result: { header, created: true } })}\n`);
+    return isTaken && setTimeout(() => response.end(), 100);
+  });
+  const { kv } = connect(context, { endpoints: member.url }).client;
+  return { kv, isRevoked: () => member.asked.some(({ path }) => path === '/v3/lease/revoke') };
+}
+
+test('a waiter whose watch is refused leaves the queue', async (context) => {
+  const { kv, isRevoked } = await lockMember(context, true);
+  await assert.rejects(kv.lock('a', { ttl: 60, signal: AbortSignal.timeout(10_000) }), { status: 403 });
+  assert.ok(isRevoked());
+});

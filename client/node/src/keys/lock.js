@@ -16,6 +16,9 @@ const { bytesOf } = require('./entry.js');
 /** @typedef {import('./entry.js').Bytes} Bytes */
 /** @typedef {import('./live-keys.js').LiveKeys} LiveKeys */
 
+// How often a waiting contender checks that it may still watch the queue.
+const CHECK_MS = 500;
+
 /**
  * A lock that this program holds until `close`. A program that was paused can act before it notices a loss. So guard
  * writes with `held`, and give `token` to other systems.
@@ -112,9 +115,12 @@ class Lock {
   /** @param {boolean} waits */
   async #awaitTurn(waits) {
     while (!this.signal.aborted && (this.#isFirst === undefined || (waits && !this.#isFirst))) {
+      const trouble = this.#queue?.status().trouble;
+      if (trouble?.status === 403) throw trouble;
+
       await new Promise((resolve) => {
         // Streams do not keep a program running, but waiting for a lock must.
-        const running = after(Infinity, () => resolve(undefined));
+        const running = after(CHECK_MS, () => resolve(undefined));
         this.#wake = () => resolve(clearTimeout(running));
       });
     }

@@ -1,7 +1,5 @@
 export type Bytes = import("./entry.js").Bytes;
 export type LiveKeys = import("./live-keys.js").LiveKeys;
-/** @typedef {import('./entry.js').Bytes} Bytes */
-/** @typedef {import('./live-keys.js').LiveKeys} LiveKeys */
 /**
  * A lock that this program holds until `close`. A program that was paused can act before it notices a loss. So guard
  * writes with `held`, and give `token` to other systems.
