@@ -208,12 +208,16 @@ def failover(run: Run) -> None:
     cluster = run.own_cluster(3)
     service = Service(run, cluster, cluster.store)
     keys, leader = service.keys, cluster.leader()
-    leader_first = ",".join(member.url for member in sorted(cluster.members, key=lambda member: member is not leader))
-    holder, waiter = service.start(leader_first), service.start(leader_first)
+    # Clients choose their member at random. Both programs must use the leader, so the others are out of reach at first.
+    followers = [run.relay(member) for member in cluster.members if member is not leader]
+    for relay in followers:
+        relay.stop()
+    holder, waiter = (service.start(f"{leader.url},{endpoints(followers)}") for _ in range(2))
     backup = run.scratch / "backup.snapshot"
     cluster.store.run("snapshot", "save", str(backup))
 
-    ttl = 8 + int(4 * PATIENCE)
+    # The lock must outlast the longest failover that this scenario permits.
+    ttl = int(60 * PATIENCE)
     token = holder.do("lock", id="a", key="svc/lock", ttl=ttl)["token"]
     holder.do("watch_after", id="w", key=keys.prefix, prefix=True, revision=token, sleep=0.05)
     waiting = waiter.send("lock", id="b", key="svc/lock", ttl=ttl)
@@ -222,6 +226,8 @@ def failover(run: Run) -> None:
     written = keys.write({"a": "0"})
     with repeating(lambda number: written.extend(keys.write({"a": str(number), "b": str(number)})), 0.02):
         wait_for_revision(holder, written[0].revision + 3, 10.0)
+        for relay in followers:
+            relay.unblock()
         leader.kill()
         before = len(written)
         eventually(20.0, "the members accept writes", lambda: len(written) > before + 20)
