@@ -2,6 +2,7 @@ package meridian
 
 import (
 	"context"
+	"encoding/json"
 	"math/rand/v2"
 	"net/http"
 	"time"
@@ -45,8 +46,8 @@ func (kv KV) Lease(ctx context.Context, ttl time.Duration) (*Lease, error) {
 	lease.lost, lease.done = make(chan struct{}), make(chan struct{})
 	if time.Since(began) > lease.ttl/3 {
 		// The search for a member has used too much of the time.
-		began = time.Now()
-		if _, err := lease.renew(ctx); err != nil {
+		var err error
+		if began, _, err = lease.renew(ctx, 0); err != nil {
 			cancel()
 			return nil, err
 		}
@@ -101,33 +102,35 @@ func (l *Lease) run(ctx context.Context, renewed time.Time) {
 	}
 }
 
-// renewUntil returns when the successful request began, or that there was none.
-func (l *Lease) renewUntil(ctx context.Context, expiry time.Time) (began time.Time, isAlive bool) {
+// renewUntil returns when the successful attempt began, or that there was none.
+func (l *Lease) renewUntil(ctx context.Context, expiry time.Time) (time.Time, bool) {
 	ctx, cancel := context.WithDeadline(ctx, expiry)
 	defer cancel()
 	for failures := 0; ; failures++ {
-		began = time.Now()
-		// A short attempt, so that its start is close to the renewal.
-		attempt, end := context.WithTimeout(ctx, max(l.ttl/3, shortestAttempt))
-		isAlive, err := l.renew(attempt)
-		end()
+		// A slow member can answer, and two silent ones leave time for a third.
+		sent, isAlive, err := l.renew(ctx, l.ttl/4)
 		if err == nil || !sleep(ctx, pauseAfter(failures)) {
-			return began, isAlive
+			return sent, isAlive
 		}
 	}
 }
 
-func (l *Lease) renew(ctx context.Context) (isAlive bool, err error) {
+func (l *Lease) renew(ctx context.Context, attemptMin time.Duration) (sent time.Time, isAlive bool, err error) {
 	call := jsonRequest(http.MethodPost, "/v3/lease/keepalive", wireLease{ID: l.id})
-	call.isUrgent = true
-	var found struct {
+	call.isUrgent, call.attemptMin = true, attemptMin
+	found, err := l.kv.client.members.do(ctx, call)
+	if err != nil {
+		return sent, false, err
+	}
+
+	var line struct {
 		Result *wireLease `json:"result"`
 	}
-	if err := l.kv.send(ctx, call, &found); err != nil {
-		return false, err
+	if err := json.Unmarshal(found.body, &line); err != nil {
+		return sent, false, unreadable(err)
 	}
-	if found.Result == nil {
-		return false, errEnded
+	if line.Result == nil {
+		return sent, false, errEnded
 	}
-	return found.Result.TTL > 0, nil
+	return found.sent, line.Result.TTL > 0, nil
 }

@@ -45,6 +45,8 @@ type request struct {
 	isUrgent, isImpatient bool
 	// allowsStale lets a member that is cut off from its cluster answer from its own data.
 	allowsStale bool
+	// attemptMin is for slow answers: each member gets half of the remaining time, and at least this.
+	attemptMin time.Duration
 }
 
 func jsonRequest(method, path string, body any) request {
@@ -58,6 +60,8 @@ type answer struct {
 	status  int
 	headers http.Header
 	body    []byte
+	// sent is when the successful attempt began.
+	sent time.Time
 }
 
 // members sends requests to the best member of its ranking.
@@ -348,7 +352,10 @@ func (m *members) attemptLimit(ctx context.Context) time.Duration {
 // attempt sends a request to one member and reads the answer.
 func (m *members) attempt(ctx context.Context, r request) (*answer, error) {
 	m.ranking.settle(ctx, m.attemptLimit(ctx))
-	limit := m.attemptLimit(ctx)
+	sent, limit := time.Now(), m.attemptLimit(ctx)
+	if deadline, isLimited := ctx.Deadline(); isLimited && r.attemptMin > 0 {
+		limit = max(limit, deadline.Sub(sent)/2, r.attemptMin)
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	// Only until the answer begins: a large document on a slow network needs longer.
@@ -376,7 +383,7 @@ func (m *members) attempt(ctx context.Context, r request) (*answer, error) {
 		}
 		m.answered()
 	}
-	return &answer{status: response.StatusCode, headers: response.Header, body: body}, nil
+	return &answer{status: response.StatusCode, headers: response.Header, body: body, sent: sent}, nil
 }
 
 // do sends a request until a member answers it. All requests of this client can be repeated: writes have an id.

@@ -24,7 +24,7 @@ const { Transport } = require('./transport.js');
  * @typedef {object} Repetition
  * @property {number} [timeoutMs] default: that of the client
  * @property {number} [began] when this time has begun, by `performance.now`; default: now
- * @property {number} [attemptMs] how long to wait for one member at first
+ * @property {number} [attemptMsMin] for slow answers: each member gets half of the remaining time, and at least this
  * @property {boolean} [cannotWait] asks each member once at most, and waits for no refusal to end
  * @property {boolean} [isUrgent] is sent although members have asked for a pause
  * @property {boolean} [isWrite] the error says if the outcome is unknown
@@ -166,7 +166,8 @@ class Members {
     const endpoint = this.#rotation.choose();
     // Leaves time to ask another member, also if the caller has little of it.
     const isDivided = this.size > 1 && totalMs >= SHORTEST_ATTEMPT_MS;
-    const headMs = Math.min(isDivided ? totalMs / 2 : totalMs, this.#headMs(failures, call.attemptMs));
+    const usualMs = Math.min(isDivided ? totalMs / 2 : totalMs, this.#headMs(failures));
+    const headMs = call.attemptMsMin ? Math.min(totalMs, Math.max(usualMs, totalMs / 2, call.attemptMsMin)) : usualMs;
     const request = { ...call, headers: { ...this.cluster.headers(), ...call.headers } };
     let error;
     try {
@@ -194,7 +195,8 @@ class Members {
    * How long to wait for the beginning of an answer: longer each time that all members were too slow.
    * @param {number} failures
    */
-  #headMs(failures, firstMs = this.size > 1 ? ATTEMPT_MS : ATTEMPT_MS_MAX) {
+  #headMs(failures) {
+    const firstMs = this.size > 1 ? ATTEMPT_MS : ATTEMPT_MS_MAX;
     return Math.min(firstMs * 2 ** Math.floor(failures / this.size), ATTEMPT_MS_MAX);
   }
 

@@ -9,7 +9,6 @@ const { call, write } = require('./gateway.js');
 /** @typedef {import('../session.js').Session} Session */
 
 const REVOKE_MS = 2_000;
-const ATTEMPT_MS_MAX = 2_000;
 
 /** A lease. Its keys are deleted when it ends. */
 class Lease {
@@ -112,12 +111,11 @@ class Lease {
       this.#expiry = after(this.#expiresAt - performance.now(), expire).unref();
       await pause(waitMs, signal);
       try {
-        const attemptMs = Math.min(this.#periodMs / 2, ATTEMPT_MS_MAX);
-        renewedAt = await this.#renew({
-          signal,
-          attemptMs,
-          timeoutMs: Math.min(ttlMs, this.#session.settings.timeoutMs),
-        });
+        // A slow member can answer, and two silent ones leave time for a third.
+        const attemptMsMin = ttlMs / 4;
+        const leftMs = Math.max(this.#expiresAt - performance.now(), attemptMsMin);
+        const timeoutMs = Math.min(leftMs, this.#session.settings.timeoutMs);
+        renewedAt = await this.#renew({ signal, attemptMsMin, timeoutMs });
         waitMs = renewedAt + this.#periodMs - performance.now();
         pauses = new Pauses();
         onRenewed?.();

@@ -40,9 +40,9 @@ export class Reports {
          */
         began?: number | undefined;
         /**
-         * how long to wait for one member at first
+         * for slow answers: each member gets half of the remaining time, and at least this
          */
-        attemptMs?: number | undefined;
+        attemptMsMin?: number | undefined;
         /**
          * asks each member once at most, and waits for no refusal to end
          */

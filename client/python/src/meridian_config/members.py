@@ -159,8 +159,11 @@ class Members:
                 continue
             # Leaves time to ask another member, also if the caller has little of it.
             share = left / 2 if len(self) > 1 and left >= _SHORTEST_ATTEMPT_SECONDS else max(left, 0.05)
+            seconds = min(share, self.answer_seconds(failures))
+            if request.attempt_seconds_min:
+                seconds = max(seconds, left / 2, min(left, request.attempt_seconds_min))
             try:
-                return self._attempt(endpoint, request, min(share, self.answer_seconds(failures)))
+                return self._attempt(endpoint, request, seconds)
             except Unavailable as error:
                 last = error
             except MeridianError as error:
@@ -284,8 +287,9 @@ class Members:
         unused: Connection | None = connection
         try:
             connection.set_timeout(seconds)
+            sent_at = time.monotonic()
             response = connection.send(request.method, request.path, content, self.headers(request))
-            answer = Answer(response.status, headers_of(response), response.read())
+            answer = Answer(response.status, headers_of(response), response.read(), sent_at)
             with self._lock:
                 if not response.will_close and not self._closed.is_set():
                     # The oldest one yields, because it may lead to a member that is no longer used.

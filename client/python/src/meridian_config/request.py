@@ -2,6 +2,7 @@
 
 import json
 import re
+import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
@@ -35,6 +36,8 @@ class Request:
     """Each member is asked at most once, without pauses."""
     is_urgent: bool = False
     """It is sent although the members have asked for a pause."""
+    attempt_seconds_min: float = 0.0
+    """For slow answers: each member gets half of the remaining time, and at least this."""
 
     def content(self) -> bytes | None:
         """The body as JSON, unless it is encoded already."""
@@ -48,6 +51,8 @@ class Answer:
     status: int
     headers: Mapping[str, str]
     body: bytes = field(repr=False)
+    sent_at: float = field(default_factory=time.monotonic, compare=False)
+    """When the attempt that got this answer began."""
 
     def fields(self) -> dict[str, Any] | None:
         """The object in the body, if there is one."""

@@ -23,6 +23,8 @@ from .gateway import Gateway
 log = logging.getLogger("meridian")
 
 _RETRY_SECONDS = 0.5
+# Limits how long a silent member delays the renewal of a long lease.
+_RENEWAL_SECONDS_MAX = 10.0
 
 
 def whole_seconds(ttl: float) -> int:
@@ -99,7 +101,7 @@ class Lease(Closing):
         if time.monotonic() - began > self.ttl / 3:
             # The search for a member has used too much of the time.
             began = time.monotonic()
-            self._keep_alive(self._session.settings.timeout)
+            began = self._keep_alive(self._session.settings.timeout) or began
         self._expires = began + self.ttl
         with self._session.lock:
             is_late = self._session.is_closed
@@ -143,13 +145,20 @@ class Lease(Closing):
     def __repr__(self) -> str:
         return f"<Lease {self.id:x} ttl={self.ttl} lost={self.is_lost}>"
 
-    def _keep_alive(self, timeout: float) -> bool:
-        """Returns whether the lease exists."""
-        request = Request("POST", "/v3/lease/keepalive", {"ID": str(self.id)}, expects="result", is_urgent=True)
-        result = self._session.request(request, timeout).json().get("result")
-        if result is None:
+    def _keep_alive(self, timeout: float, attempt_seconds_min: float = 0.0) -> float | None:
+        """Returns when the confirmed renewal was sent; None if the lease does not exist."""
+        request = Request(
+            "POST",
+            "/v3/lease/keepalive",
+            {"ID": str(self.id)},
+            expects="result",
+            is_urgent=True,
+            attempt_seconds_min=attempt_seconds_min,
+        )
+        answer = self._session.request(request, timeout)
+        if (result := answer.json().get("result")) is None:
             raise MeridianError("the member has not renewed the lease", code="INVALID_ANSWER")
-        return int(result.get("TTL", 0)) > 0
+        return answer.sent_at if int(result.get("TTL", 0)) > 0 else None
 
     def _renewed(self, began: float) -> None:
         self._expires = began + self.ttl
@@ -163,23 +172,24 @@ class Lease(Closing):
 
     def _verify(self) -> None:
         """Finds out now whether the lease exists."""
-        if not self._keep_alive(self._session.settings.timeout):
+        if self._keep_alive(self._session.settings.timeout) is None:
             self._lose("it has expired or was revoked")
 
     def _renew(self) -> None:
-        began = time.monotonic()
+        left = self._expires - time.monotonic()
         if self.is_lost or self._is_closed:
             return
         try:
-            exists = self._keep_alive(self._expires - began)
+            # A slow member can answer, and two silent ones leave time for a third.
+            sent_at = self._keep_alive(min(left, _RENEWAL_SECONDS_MAX), self.ttl / 4)
         except MeridianError as error:
             log.debug("lease %x is not renewed: %s", self.id, error)
             self._session.renewals.submit(self, self._renew, min(_RETRY_SECONDS, self.ttl / 10))
             return
-        if not exists:
+        if sent_at is None:
             self._lose("it has expired or was revoked")
         elif not self.is_lost and not self._is_closed:
-            self._renewed(began)
+            self._renewed(sent_at)
 
     def _lose(self, why: str) -> None:
         with self._lock:

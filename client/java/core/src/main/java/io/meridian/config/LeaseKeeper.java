@@ -44,7 +44,7 @@ final class LeaseKeeper implements KeyTasks.Task {
     }
     keeper.extend(start, granted);
     // After a slow grant, little or nothing of the time would be left.
-    if (keeper.renewal.leftMillis() <= 0 && !keeper.renew(Members.REQUEST_MILLIS)) {
+    if (keeper.renewal.leftMillis() <= 0 && !keeper.renew(Members.REQUEST_MILLIS, 0)) {
       throw new MeridianException(NOT_FOUND, "the lease has ended before a member confirmed it", "choose a longer time to live", 0, null);
     }
     return keeper;
@@ -61,8 +61,8 @@ final class LeaseKeeper implements KeyTasks.Task {
   }
 
   /** Returns false if the lease has ended. */
-  private boolean renew(long millis) {
-    Members.Answer answer = client.members().send(request("keepalive"), millis);
+  private boolean renew(long millis, long attemptMillisMin) {
+    Members.Answer answer = client.members().send(request("keepalive"), millis, attemptMillisMin);
     // The answer is a stream with one line.
     Map<String, String> line = Json.membersOrNone(answer.body().lines().filter(text -> !text.isBlank()).findFirst().orElse(""));
     if (!line.containsKey("result")) {
@@ -99,7 +99,8 @@ final class LeaseKeeper implements KeyTasks.Task {
     String reason = "its time has passed without a renewal";
     while (awaitRenewal()) {
       try {
-        if (!renew(Math.max(1, Math.min(end.leftMillis(), Members.REQUEST_MILLIS)))) {
+        // A slow member can answer, and two silent ones leave time for a third.
+        if (!renew(Math.max(1, Math.min(end.leftMillis(), Members.REQUEST_MILLIS)), ttlMillis / 4)) {
           reason = "a member says that it has ended";
           break;
         }

@@ -280,12 +280,17 @@ final class Members implements AutoCloseable {
 
   /** Sends a request until a member answers it. */
   Answer send(Request request, long millis) {
+    return send(request, millis, 0);
+  }
+
+  /** For slow answers: each member gets half of the remaining time, and at least {@code attemptMillisMin}, unless that is zero. */
+  Answer send(Request request, long millis, long attemptMillisMin) {
     Deadline deadline = Deadline.after(millis);
     boolean hasNewToken = false;
     boolean mayBeApplied = false;
     for (int failures = 1; ; failures++) {
       try {
-        return attempt(request, deadline);
+        return attempt(request, deadline, attemptMillisMin);
       } catch (MeridianException error) {
         if (error.status() == 401 && !hasNewToken) {
           hasNewToken = true;
@@ -307,13 +312,16 @@ final class Members implements AutoCloseable {
     }
   }
 
-  private Answer attempt(Request request, Deadline deadline) {
+  private Answer attempt(Request request, Deadline deadline, long attemptMillisMin) {
     ranking.settle(deadline.leftMillis() / 2);
     Deadline sent = Deadline.after(0);
     long left = deadline.leftMillis();
     // Leaves time to ask another member, also if the caller has little of it.
-    long limit = count() > 1 && left >= SHORTEST_ATTEMPT_MILLIS ? left / 2 : left;
-    try (Stream found = open(request, Math.max(1, Math.min(ATTEMPT_MILLIS, limit)))) {
+    long limit = Math.min(ATTEMPT_MILLIS, count() > 1 && left >= SHORTEST_ATTEMPT_MILLIS ? left / 2 : left);
+    if (attemptMillisMin > 0) {
+      limit = Math.max(Math.max(limit, left / 2), Math.min(left, attemptMillisMin));
+    }
+    try (Stream found = open(request, Math.max(1, limit))) {
       // A large document on a slow network needs longer than an attempt.
       return new Answer(found.headers, found.text(Math.max(1, deadline.leftMillis())), found.generation, sent);
     }
