@@ -95,6 +95,10 @@ func (l *Lease) run(ctx context.Context, renewed time.Time) {
 		}
 	}
 	l.confirmed.stop()
+	l.revoke()
+}
+
+func (l *Lease) revoke() {
 	ending, cancel := context.WithTimeout(context.Background(), revokeTimeout)
 	defer cancel()
 	if err := l.kv.write(ending, "/v3/lease/revoke", wireLease{ID: l.id}, &struct{}{}); err != nil && asError(err).Code != codeLeaseNotFound {

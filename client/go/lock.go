@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"sync"
 	"time"
 )
 
@@ -32,6 +33,8 @@ type Lock struct {
 	// closing ends when the lock or its client is closed.
 	closing context.Context
 	cancel  context.CancelFunc
+	// revocation is that of a lost lease.
+	revocation sync.Once
 }
 
 // Lock waits for a lock, in the order of arrival. If the context ends first, it leaves the queue and returns the cause; later, the context
@@ -83,7 +86,15 @@ func (l *Lock) Close() {
 		l.queue.Close()
 	}
 	if l.lease != nil {
-		l.lease.Close()
+		l.leave()
+	}
+}
+
+// leave also revokes a lost lease: members can keep it longer than this program trusts it, and its key would block the queue.
+func (l *Lock) leave() {
+	l.lease.Close()
+	if isDone(l.lease.lost) {
+		l.revocation.Do(l.lease.revoke)
 	}
 }
 
@@ -156,7 +167,7 @@ func (l *Lock) follow() {
 	if l.closing.Err() == nil {
 		close(l.lost)
 		l.queue.Close()
-		l.lease.Close()
+		l.leave()
 	}
 }
 

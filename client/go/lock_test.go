@@ -70,3 +70,13 @@ func TestWaiterWhoseWatchIsRefusedLeavesTheQueue(t *testing.T) {
 		t.Errorf("%v, with %d revocations", err, member.revocations.Load())
 	}
 }
+
+func TestLockThatIsLostForLackOfRenewalsIsRevoked(t *testing.T) {
+	member := &lockMember{}
+	lock, err := connectTo(t, member).Lock(t.Context(), "a", 2*time.Second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	<-lock.Lost()
+	eventually(t, "the lease is revoked", func() bool { return member.revocations.Load() > 0 })
+}

@@ -180,3 +180,10 @@ test('a waiter whose watch is refused leaves the queue', async (context) => {
   await assert.rejects(kv.lock('a', { ttl: 60, signal: AbortSignal.timeout(10_000) }), { status: 403 });
   assert.ok(isRevoked());
 });
+
+test('a lock that is lost for lack of renewals is revoked', async (context) => {
+  const { kv, isRevoked } = await lockMember(context, false);
+  const lock = await kv.lock('a', { ttl: 2 });
+  await eventually(isRevoked);
+  assert.equal(lock.signal.reason.code, 'LEASE_LOST');
+});

@@ -4,6 +4,8 @@ import asyncio
 import logging
 import unittest
 
+from scripted import eventually
+
 import meridian_config as meridian
 from meridian_config import Compare, Delete, Get, Put
 
@@ -52,6 +54,12 @@ class Versions(unittest.IsolatedAsyncioTestCase):
         with await waiting as second:
             self.assertGreater(second.token, first.token)
             self.assertEqual([bool(self.kv.transaction(when=[one.held])) for one in (first, second)], [False, True])
+
+    def test_a_lock_that_is_lost_for_lack_of_renewals_leaves_the_queue(self) -> None:
+        lock = self.kv.lock("lock")
+        lock._expires = 0
+        self.assertTrue(lock.is_lost)
+        eventually(lambda: not list(self.kv.list("lock/")))
 
     def test_invalid_arguments_are_not_sent(self) -> None:
         self.assertRaises(meridian.InvalidArgument, self.kv.get, "a/1", revision=0)

@@ -51,6 +51,8 @@ class Lock {
     lease.signal.addEventListener('abort', () => {
       const { code, message } = lease.signal.reason;
       this.#end(code === 'CLOSED' ? closed('the lock') : this.#lost(message));
+      // Members can keep a lease longer than this program trusts it, and its key would block the queue.
+      if (code !== 'CLOSED') void lease.close();
     });
   }
 

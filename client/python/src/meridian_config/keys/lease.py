@@ -222,6 +222,9 @@ class Lease(Closing):
                 return
             self._is_closed = True
             self._finish()
+        self._revoke(timeout)
+
+    def _revoke(self, timeout: float | None = None) -> None:
         try:
             self._gateway.write(
                 "lease/revoke", {"ID": str(self.id)}, timeout or min(self.ttl, self._session.settings.timeout)

@@ -125,6 +125,9 @@ class Lock(Lease):
         super()._finish()
         self._queue.close()
         self._moved.set()
+        if not self._is_closed:
+            # Members can keep a lease longer than this program trusts it, and its key would block the queue.
+            self._session.background.submit((self, "revoke"), self._revoke)
 
 
 def _deadline(timeout: float | None) -> float:
