@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -70,5 +71,27 @@ func TestRegistrationFailsForAPermanentError(t *testing.T) {
 	server.Fail(http.StatusForbidden, "PERMISSION_DENIED")
 	if _, err := server.Client(t).KV().Register(t.Context(), "a", nil, time.Second); codeOf(err) != "PERMISSION_DENIED" {
 		t.Error(err)
+	}
+}
+
+func TestOldCopyOfAnAgentIsNoRestore(t *testing.T) {
+	var reads atomic.Int32
+	kv := connectTo(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Meridian-Agent", "true")
+		if r.URL.Path == "/v3/watch" {
+			fmt.Fprintln(w, `{"result": {"header": {"revision": "5"}, "created": true}}`)
+			fmt.Fprintln(w, `{"result": {"events": [{"kv": {"key": "YQ==", "mod_revision": "8"}}]}}`)
+		} else if reads.Add(1) == 1 {
+			w.Header().Set("Meridian-Source", "memory")
+			fmt.Fprint(w, `{"header": {"revision": "5"}}`)
+		} else {
+			fmt.Fprint(w, `{"header": {"revision": "8"}}`)
+		}
+	}))
+	for batch, err := range kv.WatchAfter(t.Context(), "a", 7) {
+		if err != nil || batch.Revision != 8 {
+			t.Errorf("%+v, %v", batch, err)
+		}
+		break
 	}
 }

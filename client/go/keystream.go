@@ -165,11 +165,14 @@ func (s *keyStream) begin(ctx context.Context, header wireHeader, known int64) e
 
 	if header.Revision < known {
 		// This member can be behind, but a linearizable read cannot.
-		current, err := s.kv.CurrentRevision(ctx, string(s.watched.Key))
+		current, err := s.kv.read(ctx, rangeRequest{keyRange: keyRange{Key: s.watched.Key}})
 		if err != nil {
 			return err
 		}
-		if current < known {
+		if current.source != "" && current.source != "member" {
+			return &Error{Code: CodeUnavailable, Message: "the agent has no contact with the cluster, and its copy of the keys may be old"}
+		}
+		if current.Header.Revision < known {
 			return s.restored()
 		}
 	}

@@ -86,6 +86,8 @@ type rangeResponse struct {
 	Header  wireHeader  `json:"header"`
 	Entries []wireEntry `json:"kvs"`
 	More    bool        `json:"more"`
+	// source is the header Meridian-Source.
+	source string
 }
 
 func (r rangeResponse) first() *Entry {
@@ -113,6 +115,7 @@ func (kv KV) send(ctx context.Context, call request, response any) error {
 	}
 	if page, isRange := response.(*rangeResponse); isRange {
 		page.Header.isFromCutOffMember = isFromCutOffMember(found.headers)
+		page.source = found.headers.Get("Meridian-Source")
 	}
 	if err := json.Unmarshal(found.body, response); err != nil {
 		return &Error{Code: CodeUnavailable, Message: "the answer of the member cannot be read", cause: err}
