@@ -94,6 +94,37 @@ export function keys(visit) {
     await visit.close(page);
   });
 
+  test('a restore names a key that has got a lease since the preview', async () => {
+    const { member } = context;
+    const { revision } = (await member.put('-leased', 'old')).header;
+    await member.put('-leased', 'new');
+    const page = await visit.open(`keys?key=-leased&do=restore&back=${revision}`);
+    await page.getByText('1 key will change').waitFor();
+    await page.locator('[data-command="meridian kv get -- -leased"]').waitFor();
+
+    const [, lease] = /lease (\w+)/.exec(await member.cli(['lease', 'grant', '600']));
+    await member.cli(['kv', 'put', '--lease', lease, '--', '-leased', 'held']);
+    await page.getByRole('button', { name: 'Restore', exact: true }).click();
+    await page.locator('.warning', { hasText: /1 key was skipped.*: -leased/ }).waitFor();
+    await visit.close(page);
+  });
+
+  test('the preview of a restore does not stay when the tenant changes', async () => {
+    const { member } = context;
+    await member.cli(['tenant', 'create', 'next']);
+    const { revision } = (await member.put('/mine/key', 'old')).header;
+    await member.put('/mine/key', 'new');
+    const address = `keys?key=/mine/key&do=restore&back=${revision}`;
+    const page = await visit.open(address);
+    await page.getByText('1 key will change').waitFor();
+
+    await go(page, `${address}&tenant=next`);
+    await page.locator('dialog [data-command$="--tenant next"]').waitFor();
+    assert.equal(await page.getByText('1 key will change').count(), 0);
+    assert.ok(await page.getByRole('button', { name: 'Restore', exact: true }).isDisabled());
+    await visit.close(page);
+  });
+
   test('live changes appear, and wait while the list is paused', async () => {
     // A tenant of its own, because other tests write, too.
     await context.member.cli(['tenant', 'create', 'live']);

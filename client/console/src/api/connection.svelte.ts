@@ -41,8 +41,12 @@ const SIGN_OUT = 'sign-out';
 /** Renewing a session takes one request. */
 const RENEWAL_MS_MAX = 3_000;
 
+const STARTING: Access = { state: 'starting' };
+
 class Connection {
-  access = $state.raw<Access>({ state: 'starting' });
+  #told = $state.raw<{ tenant: string; access: Access }>();
+  /** Begins anew with each tenant, so that neither the session nor the screen of the previous one is used. */
+  readonly access = $derived(this.#told?.tenant === router.tenant ? this.#told.access : STARTING);
   /** The name of the user who is or was signed in; empty without authentication. */
   actor = $state('');
   isConnected = $state(true);
@@ -146,7 +150,8 @@ class Connection {
   #receive(message: FromHub): void {
     switch (message.kind) {
       case 'access':
-        this.access = message.access;
+        // The hub of an earlier version, which other pages may keep running, names no tenant.
+        this.#told = { tenant: message.tenant ?? router.tenant, access: message.access };
         if (message.access.state === 'signed-in') this.actor = message.access.actor;
         if (message.access.state === 'open') this.actor = '';
         for (const done of this.#waiting) done();

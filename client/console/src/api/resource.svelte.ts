@@ -143,8 +143,12 @@ export class Resource<T> {
 
 /** Requests data again and again while the page is visible, for numbers whose changes are not reported. */
 export function repeat(resource: Resource<unknown>, periodMs: number, isNeeded: () => boolean = () => true): void {
+  let wasHidden = false;
   $effect(() => {
+    if (!connection.isVisible) wasHidden = true;
     if (!connection.isVisible || !isNeeded()) return;
+    if (wasHidden) resource.refresh();
+    wasHidden = false;
     const timer = setInterval(() => resource.refresh(), periodMs);
     return () => clearInterval(timer);
   });

@@ -118,7 +118,7 @@ export class Hub {
     for (const [port, view] of this.#views) {
       if (view.tenant !== tenant || view.told === text) continue;
       view.told = text;
-      post(port, { kind: 'access', access });
+      post(port, { kind: 'access', tenant, access });
     }
     if (access.state === 'unreachable') {
       clearTimeout(this.#retry);

@@ -68,7 +68,7 @@ export type FromPage =
   | { kind: 'close' };
 
 export type FromHub =
-  | { kind: 'access'; access: Access }
+  | { kind: 'access'; tenant?: string; access: Access }
   /** `heardAt`: when the member was last heard, in milliseconds since 1970. */
   | { kind: 'stream'; connected: boolean; heardAt: number }
   | { kind: 'changed'; topics: readonly Topic[]; revision: number }

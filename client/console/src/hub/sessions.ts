@@ -62,18 +62,21 @@ export class Sessions {
   }
 
   /**
-   * A member without a majority cannot say who the user is, but it still shows the state of the cluster. It answers a local read
-   * if authentication is off, and renews existing sessions.
+   * A member without a majority cannot say who the user is, but it still shows the state of the cluster. It renews existing
+   * sessions, and answers a local read if it needs no credentials.
    */
   async #accessWithoutCluster(tenant: string, problem: ProblemBody): Promise<Access> {
     // An error without a code comes from a proxy.
     if (problem.code.startsWith('HTTP_')) return { state: 'unreachable' };
 
-    const local = await askIn(tenant, '/v3/kv/range', { key: 'AA==', serializable: true, count_only: true });
-    if (local?.ok) return this.#opened(tenant);
+    // Each renewal makes the hub ask for the access again, so sessions that it has are not renewed here.
+    if (this.#sessions.length === 0) await this.renew();
+    const known = this.known(tenant);
+    if (known) return known;
 
-    await this.renew();
-    return this.known(tenant) ?? { state: 'unreachable', reason: problem.message };
+    // This is a guess and is not remembered: `meridian dev --as` also answers when authentication is on.
+    const local = await askIn(tenant, '/v3/kv/range', { key: 'AA==', serializable: true, count_only: true });
+    return local?.ok ? { state: 'open' } : { state: 'unreachable', reason: problem.message };
   }
 
   #opened(tenant: string): Access {

@@ -7,8 +7,8 @@
 
   interface Props {
     title: string;
-    /** The equivalent command line. */
-    command: string;
+    /** The equivalent command line, if there is one. */
+    command: string | undefined;
     /** Buttons beside the title. */
     actions?: Snippet;
     /** Filters below the title. */
@@ -29,11 +29,13 @@
   </header>
   {#if tools}<div class="tools">{@render tools()}</div>{/if}
   <div class="content">{@render children()}</div>
-  <footer>
-    <span class="unseen">The same on the command line:</span>
-    <code data-command={command}><span class="prompt" aria-hidden="true">$</span>{command}</code>
-    <Copy text={command} what="command" />
-  </footer>
+  {#if command !== undefined}
+    <footer>
+      <span class="unseen">The same on the command line:</span>
+      <code data-command={command}><span class="prompt" aria-hidden="true">$</span>{command}</code>
+      <Copy text={command} what="command" />
+    </footer>
+  {/if}
 </div>
 
 <style>

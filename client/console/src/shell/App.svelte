@@ -87,6 +87,11 @@
 
   $effect(() => void (isAdmitted && rememberVisit()));
 
+  // Another tenant gets a new page, so the element with the focus is gone.
+  $effect(() => {
+    if (main && untrack(() => shown) && document.activeElement === document.body) main.focus();
+  });
+
   function press(event: KeyboardEvent): void {
     if ((event.ctrlKey || event.metaKey) && event.key.toLowerCase() === 'k' && isAdmitted) {
       event.preventDefault();

@@ -36,7 +36,8 @@
 
   // A member without a leader ends the stream of events, although it still answers. Its verdict then explains the interruption.
   repeat(cluster, POLL_MS, () => !cluster.problem && (!isWritable || connection.lostAt > 0));
-  const isExplained = $derived(!isWritable && !cluster.problem);
+  // Home also shows tasks, and its verdict does not say how old they are.
+  const isExplained = $derived(!isWritable && !cluster.problem && router.screen !== 'home');
   probe.start();
 </script>
 

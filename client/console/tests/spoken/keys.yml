@@ -12,5 +12,5 @@
   - listbox "Keys in /app/":
     - option "greeting AMOUNT revision REVISION"
   - text: "The same on the command line:"
-  - code: meridian kv get --prefix /app/ --keys-only
+  - code: meridian kv get /app/ --prefix --keys-only
   - button "Copy command"

@@ -1,17 +1,16 @@
 <!-- The versions and deletions of a key, and the difference between two of them. -->
 <script lang="ts">
-  import { fromBase64, readable, toBase64 } from '../../api/bytes';
+  import { fromBase64, toBase64 } from '../../api/bytes';
   import { compareKey, type KeyVersion, readHistory } from '../../api/keys';
   import { May } from '../../api/may.svelte';
   import { Resource } from '../../api/resource.svelte';
-  import { command } from '../../parts/command';
   import Copy from '../../parts/Copy.svelte';
   import { count, personOf } from '../../parts/format';
   import Loaded from '../../parts/Loaded.svelte';
   import Paging from '../../parts/Paging.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
-  import { keyAddress } from './address';
+  import { keyAddress, kvCommand } from './address';
   import KeyDifferences from './KeyDifferences.svelte';
   import { excerpt } from './text';
 
@@ -37,7 +36,7 @@
     const [first, second] = [from, to];
     return first > 0 ? (signal) => compareKey(name, first, second, signal) : undefined;
   });
-  const diffCommand = $derived(command('kv', 'diff', readable(name), '--from', String(from), '--to', String(to)));
+  const diffCommand = $derived(kvCommand('diff', name, '--from', String(from), '--to', String(to)));
 </script>
 
 <Loaded of={history}>
@@ -50,7 +49,9 @@
             {#if found.length > 0}<KeyDifferences of={found} />{:else}<p class="muted">No difference</p>{/if}
           {/snippet}
         </Loaded>
-        <div class="command muted"><code class="data" data-command={diffCommand}>{diffCommand}</code><Copy text={diffCommand} what="command" /></div>
+        {#if diffCommand}
+          <div class="command muted"><code class="data" data-command={diffCommand}>{diffCommand}</code><Copy text={diffCommand} what="command" /></div>
+        {/if}
       </div>
     {/if}
 
@@ -90,7 +91,7 @@
                 {/if}
                 <span class="muted data">
                   {#if version.written_unix_ms > 0}<When unixMs={version.written_unix_ms} />{/if}
-                  {#if version.author}by <bdi>{personOf(version.author)}</bdi>{/if}
+                  {#if version.author}by <bdi>{personOf(version.author_name || version.author)}</bdi>{/if}
                   {#if version.lease}with lease <span class="mono">{version.lease}</span>{/if}
                 </span>
               </p>

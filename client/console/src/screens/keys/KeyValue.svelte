@@ -7,7 +7,6 @@
   import { Problem } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
   import Editor from '../../editor/Editor.svelte';
-  import { command } from '../../parts/command';
   import Copy from '../../parts/Copy.svelte';
   import { download } from '../../parts/download';
   import { draftKey, keepDraft, readDraft } from '../../parts/draft';
@@ -18,7 +17,7 @@
   import { shortcuts } from '../../parts/shortcuts.svelte';
   import State from '../../parts/State.svelte';
   import { router } from '../../router.svelte';
-  import { keyAddress } from './address';
+  import { keyAddress, kvCommand } from './address';
   import { hexDump } from './hex';
 
   const { name }: { name: string } = $props();
@@ -252,7 +251,7 @@
     title="Delete this key?"
     action="Delete"
     isDangerous
-    commands={[command('kv', 'del', readable(name))]}
+    commands={[kvCommand('del', name)].filter((one) => one !== undefined)}
     submit={remove}
     onclose={() => router.change({ do: undefined })}
   >

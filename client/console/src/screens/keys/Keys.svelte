@@ -15,13 +15,12 @@
   import State from '../../parts/State.svelte';
   import VirtualList from '../../parts/VirtualList.svelte';
   import { router } from '../../router.svelte';
-  import { keyAddress, keyCommand } from './address';
+  import { keyAddress, keyCommand, kvCommand } from './address';
   import KeyDetails from './KeyDetails.svelte';
   import { Level } from './level.svelte';
   import NewKey from './NewKey.svelte';
   import Restore from './Restore.svelte';
 
-  const tenant = $derived(router.tenant);
   const prefix = $derived(fromParameter(router.get('prefix')));
   const text = $derived(router.get('search').trim());
   const chosen = $derived(router.get('key') ? fromParameter(router.get('key')) : undefined);
@@ -32,7 +31,6 @@
   let takesFocus = $state(false);
 
   $effect(() => {
-    void tenant;
     const [shown, wanted] = [prefix, text];
     const opened = untrack(() => new Level(shown, wanted));
     level = opened;
@@ -66,7 +64,7 @@
     if (chosen !== undefined) return keyCommand(chosen);
     const words = text.split(/\s+/).filter(Boolean);
     if (words.length > 0) return [command('kv', 'get', '', '--from-key', '--keys-only'), ...words.map((word) => program('grep', '-i', '-e', word))].join(' | ');
-    return prefix === '' ? command('kv', 'get', '', '--from-key', '--keys-only') : command('kv', 'get', '--prefix', readable(prefix), '--keys-only');
+    return prefix === '' ? command('kv', 'get', '', '--from-key', '--keys-only') : kvCommand('get', prefix, '--prefix', '--keys-only');
   });
 
   function open(index: number): void {
@@ -77,12 +75,12 @@
   }
 
   /** The result of the last restore. It is shown while the user stays with that key or folder. */
-  let restored = $state.raw<{ text: string; place: string }>();
-  const place = $derived(JSON.stringify([tenant, prefix, chosen]));
+  let restored = $state.raw<{ text: string; tone: 'good' | 'warning'; place: string }>();
+  const place = $derived(JSON.stringify([prefix, chosen]));
 
-  function finishRestore(result: string): void {
+  function finishRestore(result: string, tone: 'good' | 'warning'): void {
     router.change({ do: undefined, back: undefined, at: undefined, from: undefined, to: undefined });
-    restored = { text: result, place };
+    restored = { text: result, tone, place };
   }
   const cancelRestore = () => router.change({ do: undefined, back: undefined });
 </script>
@@ -107,7 +105,7 @@
   {/snippet}
 
   <div role="status">
-    {#if restored?.place === place}<p class="note"><State tone="good">{restored.text}</State></p>{/if}
+    {#if restored?.place === place}<p class="note data"><State tone={restored.tone}>{restored.text}</State></p>{/if}
   </div>
   <div class="parts" class:hasChosen={chosen !== undefined}>
     <div class="list">
@@ -152,7 +150,7 @@
       {/if}
     </div>
     {#if chosen !== undefined}
-      {#key `${router.tenant} ${chosen}`}<KeyDetails name={chosen} />{/key}
+      {#key chosen}<KeyDetails name={chosen} />{/key}
     {/if}
   </div>
 </Screen>

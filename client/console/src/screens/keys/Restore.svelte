@@ -6,13 +6,13 @@
   import { previewRestore, readLevel, restoreKeys } from '../../api/keys';
   import { Problem } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
-  import { command } from '../../parts/command';
   import { Fields } from '../../parts/fields.svelte';
   import { count, plural } from '../../parts/format';
   import FormDialog from '../../parts/FormDialog.svelte';
   import Loaded from '../../parts/Loaded.svelte';
   import { Settled } from '../../parts/settled.svelte';
   import { router } from '../../router.svelte';
+  import { kvCommand } from './address';
   import KeyDifferences from './KeyDifferences.svelte';
 
   interface Props {
@@ -20,10 +20,12 @@
     name: string;
     isPrefix: boolean;
     /** Called with the result in words. */
-    ondone: (result: string) => void;
+    ondone: (result: string, tone: 'good' | 'warning') => void;
     onclose: () => void;
   }
   const { name, isPrefix, ondone, onclose }: Props = $props();
+
+  const SKIPPED_NAMED_MAX = 10;
 
   // One key is restored to the version that the user has chosen in its history, so it needs no fields.
   const form = untrack(() => (isPrefix ? new Fields(`restore ${toParameter(name)}`, { prefix: toParameter(name), revision: '' }) : undefined));
@@ -44,14 +46,20 @@
     return wanted.revision > 0 ? (signal) => previewRestore(wanted, signal) : undefined;
   });
   const isReviewed = $derived(typedPrefix.isCurrent && typedRevision.isCurrent && !preview.isOther && !!preview.data?.changes.length);
-  const restoreCommand = $derived(command('kv', 'restore', readable(restore.name), isPrefix ? '--prefix' : undefined, '--to', String(restore.revision)));
+  const restoreCommand = $derived(kvCommand('restore', restore.name, isPrefix ? '--prefix' : undefined, '--to', String(restore.revision)));
 
   async function submit(): Promise<void> {
     if (!preview.data) return;
     const confirmed = restore;
+    const announced = new Set(preview.data.skipped.map(({ key }) => key));
     try {
-      const { changes } = await restoreKeys(confirmed, preview.data);
-      ondone(`Restored ${plural(changes.length, 'key')} to revision ${count(confirmed.revision)}.`);
+      const { changes, skipped } = await restoreKeys(confirmed, preview.data);
+      const result = `Restored ${plural(changes.length, 'key')} to revision ${count(confirmed.revision)}.`;
+      const names = skipped.filter(({ key }) => !announced.has(key)).map(({ key }) => readable(fromBase64(key)));
+      if (names.length === 0) return ondone(result, 'good');
+
+      const named = names.slice(0, SKIPPED_NAMED_MAX).join(', ') + (names.length > SKIPPED_NAMED_MAX ? ', …' : '');
+      ondone(`${result} ${plural(names.length, 'key was', 'keys were')} skipped because a lease has changed since the preview: ${named}`, 'warning');
     } catch (error) {
       if (!(error instanceof Problem) || error.code !== 'KEYS_CHANGED') throw error;
       conflicts += 1;
@@ -82,7 +90,7 @@
   title={isPrefix ? 'Restore a folder' : `Restore revision ${count(restore.revision)}`}
   action="Restore"
   isComplete={isReviewed}
-  commands={restore.revision > 0 ? [restoreCommand] : []}
+  commands={restore.revision > 0 && restoreCommand ? [restoreCommand] : []}
   children={form && fields}
   {form}
   {submit}
