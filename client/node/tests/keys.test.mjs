@@ -168,6 +168,7 @@ async function lockMember(context, isTaken) {
     if (path === '/v3/lease/keepalive') return response.writeHead(503).end('{}');
     if (path !== '/v3/watch') return response.end(JSON.stringify({ header, kvs }));
     if (isTaken && watches++ > 0) return response.writeHead(403).end('{"code": "PERMISSION_DENIED"}');
+    response.setHeader('Meridian-Heartbeat-Ms', 15_000);
     response.write(`${JSON.stringify({ result: { header, created: true } })}\n`);
     return isTaken && setTimeout(() => response.end(), 100);
   });
