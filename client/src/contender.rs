@@ -10,7 +10,11 @@
 //! queue. The create revision is the fencing token. It grows from holder to holder, so a resource that rejects lower
 //! tokens than it has seen is protected from a holder that was paused and does not know yet that it lost its place.
 
+use std::time::Duration;
+
 use bytes::Bytes;
+use meridian_runtime::task;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::connect::Client;
 use crate::error::{Error, Kind, Result};
@@ -20,6 +24,10 @@ use crate::lease::{KeepAlive, Lease};
 
 /// How often a step with an unknown outcome is repeated. All steps are idempotent.
 const REPEATS_MAX: usize = 5;
+
+/// The pause before a holder looks at its key again after a failure.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+const KEY_DELETED: &str = "the key was deleted: its lease ended, or a client deleted it";
 
 /// A contender: a key in the queue and the lease that keeps it there.
 #[derive(Debug)]
@@ -34,6 +42,10 @@ pub(crate) struct Contender {
     owns_lease: bool,
     /// Whether the key may still be in the queue.
     may_be_queued: bool,
+    /// Cancelled when the key of a holder is deleted.
+    deleted: CancellationToken,
+    /// Ends the task that notices this.
+    watching: Option<DropGuard>,
 }
 
 impl Contender {
@@ -60,6 +72,8 @@ impl Contender {
             keep_alive,
             owns_lease,
             may_be_queued: true,
+            deleted: CancellationToken::new(),
+            watching: None,
         };
         let mut repeats = 0;
         let answer = loop {
@@ -96,7 +110,7 @@ impl Contender {
         let answer = self.client.txn().then(before).then(own).await?;
         let own = answer.range(1).and_then(|found| found.kvs.first());
         if own.is_none_or(|own| own.create_revision != self.create_revision) {
-            return Err(self.lost("the key was deleted: its lease ended, or a client deleted it"));
+            return Err(self.lost(KEY_DELETED));
         }
         let before = answer.range(0).and_then(|found| found.kvs.first());
         Ok(before.map(|before| (before.key.clone(), answer.revision)))
@@ -127,6 +141,35 @@ impl Contender {
         tokio::select! {
             outcome = first => outcome,
             lost = self.keep_alive.lost() => Err(lost),
+        }
+    }
+
+    /// Begins to watch the key of a contender that is the first. If somebody deletes it, the next
+    /// contender takes over although the lease still runs.
+    pub(crate) fn hold(&mut self) {
+        let stop = CancellationToken::new();
+        let deletion = deletion(self.client.clone(), self.key.to_vec(), self.create_revision);
+        let (stopped, deleted) = (stop.clone(), self.deleted.clone());
+        task::spawn(async move {
+            if stopped.run_until_cancelled(deletion).await == Some(true) {
+                deleted.cancel();
+            }
+        });
+        self.watching = Some(stop.drop_guard());
+    }
+
+    /// Why a holder has lost its place, if it knows that it has.
+    pub(crate) fn loss(&self) -> Option<Error> {
+        let deleted = || self.deleted.is_cancelled().then(|| self.lost(KEY_DELETED));
+        self.keep_alive.is_lost().or_else(deleted)
+    }
+
+    /// Waits until a holder loses its place. Cancel-safe.
+    pub(crate) async fn wait_for_loss(&self) -> Error {
+        tokio::select! {
+            biased;
+            lost = self.keep_alive.lost() => lost,
+            () = self.deleted.cancelled() => self.lost(KEY_DELETED),
         }
     }
 
@@ -173,6 +216,29 @@ impl Contender {
 
     pub(crate) fn lost(&self, reason: &str) -> Error {
         Error::lost(self.operation, reason)
+    }
+}
+
+/// Waits until the key that was created at a revision is deleted. Returns false if the caller may
+/// not watch it, which released programs did not need: then only the lease reports a loss.
+async fn deletion(client: Client, key: Vec<u8>, create_revision: i64) -> bool {
+    let check_and_wait = || async {
+        let found = client.range(Keys::one(key.clone())).keys_only().await?;
+        let is_there = found.kvs.iter().any(|kv| kv.create_revision == create_revision);
+        if !is_there && found.revision >= create_revision {
+            return Ok(true);
+        }
+
+        let mut watch =
+            client.watch(key.clone()).start_revision(found.revision + 1).no_put().await?;
+        Ok::<_, Error>(watch.next_event().await.transpose()?.is_some())
+    };
+    loop {
+        match check_and_wait().await {
+            Ok(true) => return true,
+            Err(error) if *error.kind() == Kind::Denied => return false,
+            Ok(false) | Err(_) => tokio::time::sleep(RETRY_PAUSE).await,
+        }
     }
 }
 

@@ -10,12 +10,18 @@ use crate::contender::Contender;
 use crate::error::{Error, Kind, Result};
 use crate::keys::Keys;
 use crate::kv::{Compare, Order, Put, SortBy};
+use crate::lease::Lease;
 use crate::watch::Watch;
 
 impl Client {
     /// Returns a handle for the election `name`. Sends nothing.
     pub fn election(&self, name: impl Into<Vec<u8>>) -> Election {
-        Election { client: self.clone(), name: name.into(), ttl: Duration::from_secs(10) }
+        Election {
+            client: self.clone(),
+            name: name.into(),
+            ttl: Duration::from_secs(10),
+            lease: None,
+        }
     }
 }
 
@@ -25,6 +31,7 @@ pub struct Election {
     client: Client,
     name: Vec<u8>,
     ttl: Duration,
+    lease: Option<Lease>,
 }
 
 impl Election {
@@ -35,14 +42,25 @@ impl Election {
         self
     }
 
+    /// Campaigns with an existing lease instead of a new one. The same lease identifies the same candidate.
+    #[must_use]
+    pub fn lease(mut self, lease: Lease) -> Self {
+        self.lease = Some(lease);
+        self
+    }
+
     /// Waits until this candidate is elected. Candidates lead in the order of their requests. Dropping the future
     /// withdraws the candidacy.
     pub async fn campaign(&self, value: impl AsRef<[u8]>) -> Result<Leadership> {
-        let lease = self.client.grant(self.ttl).await?;
-        let value = value.as_ref();
-        let contender =
-            Contender::join(&self.client, "elect", &self.name, value, &lease, true).await?;
+        let lease = match &self.lease {
+            Some(lease) => lease.clone(),
+            None => self.client.grant(self.ttl).await?,
+        };
+        let (value, owned) = (value.as_ref(), self.lease.is_none());
+        let mut contender =
+            Contender::join(&self.client, "elect", &self.name, value, &lease, owned).await?;
         contender.wait().await?;
+        contender.hold();
         Ok(Leadership { contender })
     }
 
@@ -109,12 +127,12 @@ impl Leadership {
 
     /// Returns why the leadership was lost, or `None` if it is held as far as this program knows.
     pub fn is_lost(&self) -> Option<Error> {
-        self.contender.keep_alive().is_lost()
+        self.contender.loss()
     }
 
-    /// Waits until the leadership is lost because its lease is lost, and returns the reason. Cancel-safe.
+    /// Waits until the leadership is lost, because its lease is lost or its key is deleted, and returns the reason. Cancel-safe.
     pub async fn lost(&self) -> Error {
-        self.contender.keep_alive().lost().await
+        self.contender.wait_for_loss().await
     }
 
     /// Resigns.

@@ -73,15 +73,17 @@ impl LockBuilder {
     /// Waits for the lock. Waiting clients acquire it in the order of their requests. Dropping the future leaves the
     /// queue.
     pub async fn acquire(self) -> Result<Lock> {
-        let lock = self.join().await?;
+        let mut lock = self.join().await?;
         lock.contender.wait().await?;
+        lock.contender.hold();
         Ok(lock)
     }
 
     /// Acquires the lock if it is free. Otherwise returns `None`.
     pub async fn try_acquire(self) -> Result<Option<Lock>> {
-        let lock = self.join().await?;
+        let mut lock = self.join().await?;
         if lock.contender.is_first().await? {
+            lock.contender.hold();
             return Ok(Some(lock));
         }
         lock.unlock().await?;
@@ -113,12 +115,12 @@ impl Lock {
 
     /// Returns why the lock was lost, or `None` if it is held as far as this program knows.
     pub fn is_lost(&self) -> Option<Error> {
-        self.contender.keep_alive().is_lost()
+        self.contender.loss()
     }
 
-    /// Waits until the lock is lost because its lease is lost, and returns the reason. Cancel-safe.
+    /// Waits until the lock is lost, because its lease is lost or its key is deleted, and returns the reason. Cancel-safe.
     pub async fn lost(&self) -> Error {
-        self.contender.keep_alive().lost().await
+        self.contender.wait_for_loss().await
     }
 
     /// Releases the lock.

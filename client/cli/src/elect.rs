@@ -1,15 +1,15 @@
 //! `meridian elect`: leader election.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use meridian_client::{Client, KeyValue};
+use meridian_client::{Client, Election, KeyValue};
 use serde_json::json;
 
 use super::failure::Failure;
-use super::lock::interrupted;
+use super::lock::{interrupted, leave_queue};
 use super::out::Out;
 
 /// Campaigns and leads until interrupted, or observes the leader.
@@ -31,13 +31,20 @@ pub(super) struct Elect {
 impl Elect {
     pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
         let election = client.election(self.name.as_encoded_bytes());
-        let election = election.ttl(Duration::from_secs(self.ttl));
         let Some(value) = &self.value else {
             let mut observe = election.observe();
             loop {
                 show(out, &observe.next().await?)?;
             }
         };
+
+        let lease = client.grant(Duration::from_secs(self.ttl)).await?;
+        let outcome = Self::lead(&election.lease(lease.clone()), value, out).await;
+        leave_queue(&lease).await;
+        outcome
+    }
+
+    async fn lead(election: &Election, value: &OsStr, out: &mut Out) -> Result<ExitCode, Failure> {
         let leadership = tokio::select! {
             elected = election.campaign(value.as_encoded_bytes()) => elected?,
             () = interrupted() => return Ok(ExitCode::from(130)),

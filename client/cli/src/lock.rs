@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use meridian_client::{Client, Lock as AcquiredLock};
+use meridian_client::{Client, Lease, Lock as AcquiredLock, LockBuilder};
 use serde_json::json;
 
 use super::child;
@@ -14,6 +14,7 @@ use super::out::Out;
 
 /// After SIGTERM, the time for the processes that outlive the command.
 const GRACE: Duration = Duration::from_secs(10);
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Args)]
 pub(super) struct Lock {
@@ -32,8 +33,18 @@ pub(super) struct Lock {
 
 impl Lock {
     pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
-        let name = self.name.as_encoded_bytes();
-        let lock = client.lock(name).ttl(Duration::from_secs(self.ttl));
+        let lease = client.grant(Duration::from_secs(self.ttl)).await?;
+        let lock = client.lock(self.name.as_encoded_bytes()).lease(lease.clone());
+        let outcome = self.acquire_and_hold(lock, out).await;
+        leave_queue(&lease).await;
+        outcome
+    }
+
+    async fn acquire_and_hold(
+        &self,
+        lock: LockBuilder,
+        out: &mut Out,
+    ) -> Result<ExitCode, Failure> {
         let held = if self.no_wait {
             let free = lock.try_acquire().await?;
             free.ok_or_else(|| Failure::general("the lock is held by another client"))?
@@ -96,6 +107,13 @@ async fn hold(held: &AcquiredLock, out: &mut Out) -> Result<ExitCode, Failure> {
         lost = held.lost() => Err(lost.into()),
         () = interrupted() => Ok(ExitCode::SUCCESS),
     }
+}
+
+/// Revokes the lease of a contender. One that is dropped leaves its queue in the background, but the
+/// process would end first, and others would wait until the lease expires.
+pub(super) async fn leave_queue(lease: &Lease) {
+    // If this fails, the lease expires. After Ctrl-C, nobody wants to wait for an outage to end.
+    let _ = tokio::time::timeout(LEAVE_TIMEOUT, lease.revoke()).await;
 }
 
 /// Waits for SIGINT (Ctrl-C) or SIGTERM.
