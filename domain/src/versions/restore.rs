@@ -15,7 +15,7 @@ use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
 use meridian_configuration::validation::raw_keys;
 use meridian_core::key::KeyRange;
-use meridian_core::kv::Put;
+use meridian_core::kv::{KeyValue, Put};
 use meridian_core::limits::{KEYS_SEARCHED_MAX, TENANT_SWAP_KEYS_MAX};
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
@@ -64,6 +64,7 @@ pub struct Effect {
 pub enum SkipReason {
     EndedLease,
     HeldByLease,
+    ReleasedLock,
 }
 
 impl SkipReason {
@@ -71,6 +72,7 @@ impl SkipReason {
         match self {
             Self::EndedLease => "the restored version belongs to a lease that has ended",
             Self::HeldByLease => "it now belongs to a running lease that it did not have then",
+            Self::ReleasedLock => "it is a lock or a candidacy that was given up",
         }
     }
 
@@ -85,9 +87,16 @@ impl SkipReason {
             {
                 Some(Self::HeldByLease)
             }
+            // The session can outlive its lock, and would never release it a second time.
+            (None, Some(old)) if is_contender(old) => Some(Self::ReleasedLock),
             _ => None,
         }
     }
+}
+
+/// Whether a key is in the queue of a lock or an election: it is named after its lease.
+fn is_contender(kv: &KeyValue) -> bool {
+    kv.lease != 0 && kv.key.ends_with(format!("/{:x}", kv.lease).as_bytes())
 }
 
 impl Restore {

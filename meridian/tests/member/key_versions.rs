@@ -196,9 +196,12 @@ async fn a_restore_leaves_the_keys_of_programs_to_their_leases() {
     let ended = client.grant(Duration::from_secs(600)).await.unwrap();
     let running = client.grant(Duration::from_secs(600)).await.unwrap();
     client.put("a/taken", "plain").await.unwrap();
+    let lock = client.lock("a/job").lease(running.clone()).acquire().await.unwrap();
+    let released = lock.key().clone();
     client.put("a/ended", "x").lease(ended.id()).await.unwrap();
     let good = client.put("a/running", "x").lease(running.id()).await.unwrap().revision;
     ended.revoke().await.unwrap();
+    lock.unlock().await.unwrap();
     client.delete(Keys::one("a/running")).await.unwrap();
     for key in ["a/new", "a/taken"] {
         client.put(key, "x").lease(running.id()).await.unwrap();
@@ -206,7 +209,7 @@ async fn a_restore_leaves_the_keys_of_programs_to_their_leases() {
 
     let restored = client.restore_keys(restore("a/", good)).await.unwrap();
     let skipped: Vec<_> = restored.skipped.iter().map(|it| &it.key[..]).collect();
-    assert_eq!(skipped, [&b"a/ended"[..], b"a/new", b"a/taken"]);
+    assert_eq!(skipped, [&b"a/ended"[..], &released, b"a/new", b"a/taken"]);
     let kvs = client.range(Keys::prefix("a/")).await.unwrap().kvs;
     let kvs: Vec<_> = kvs.iter().map(|kv| (&kv.key[..], kv.lease)).collect();
     assert_eq!(kvs, [&b"a/new"[..], b"a/running", b"a/taken"].map(|key| (key, running.id())));
@@ -264,5 +267,25 @@ async fn a_repeated_restore_has_the_answer_of_the_first_and_no_second_effect() {
     client.put("k", "newer").await.unwrap();
     assert_eq!(send().await.json(), first);
     assert_eq!(client.get("k").await.unwrap().unwrap().value, "newer");
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn holders_notice_that_their_keys_are_deleted() {
+    let member = TestMember::start().await;
+    let client = connect(&member).await;
+    let ttl = Duration::from_secs(600);
+    let waited = client.lock("a/1").ttl(ttl).acquire().await.unwrap();
+    let tried = client.lock("a/2").ttl(ttl).try_acquire().await.unwrap().unwrap();
+    let leader = client.election("a/3").ttl(ttl).campaign("me").await.unwrap();
+    let other = client.lock("b").ttl(ttl).acquire().await.unwrap();
+    leader.proclaim("still me").await.unwrap();
+    assert!(waited.is_lost().is_none() && leader.is_lost().is_none());
+
+    client.delete(Keys::prefix("a/")).await.unwrap();
+    let losses = futures::future::join3(waited.lost(), tried.lost(), leader.lost());
+    let (lost, ..) = crate::access::within_timeout(losses).await;
+    assert_eq!(lost.kind(), &meridian_client::Kind::Lost);
+    assert!(tried.is_lost().is_some() && other.is_lost().is_none());
     member.stop().await;
 }

@@ -48,12 +48,17 @@ impl RestoreArgs {
             let text = format!("key \"{key}\" is not restored: {}", skipped.reason);
             return Err(Failure::general(text).hint("write or delete it with `meridian kv`"));
         }
-        out.notes(|out| print_effect(out, &effect))?;
 
-        if !self.dry_run && !effect.changes.is_empty() {
-            if !self.yes && !out.is_json() && can_ask() {
+        let writes = !self.dry_run && !effect.changes.is_empty();
+        out.notes(|out| {
+            print_effect(out, &effect)?;
+            if writes && !self.yes && can_ask() {
                 confirm_reading(&format!("Restore {}", keys(effect.changes.len())))?;
             }
+            Ok(())
+        })?;
+
+        if writes {
             // Nothing is overwritten that was not shown.
             let unchanged_since = self.unchanged_since.unwrap_or(effect.read_revision);
             let request = RestoreKeysRequest { dry_run: false, unchanged_since, ..request };
