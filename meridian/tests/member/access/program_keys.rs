@@ -4,7 +4,7 @@ use meridian_proto::etcdserverpb as pb;
 use serde_json::Value;
 
 use super::configuration::{run, run_all};
-use super::team::expect;
+use super::team::{expect, join};
 use super::{SecuredMember, enable_authentication, log_in, log_in_as, with};
 
 /// Returns the session of root in the tenant `acme`, and a token with these grants.
@@ -82,5 +82,22 @@ async fn versions_need_the_permissions_of_the_same_reads_and_writes() {
     ];
     expect(&secured, &steps).await;
     assert!(!run(&secured, token, "kv history svc/a -o json").await.1.contains("root"));
+    secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_search_of_the_audit_trail_finds_the_write_of_a_key_that_it_does_not_list() {
+    let secured = SecuredMember::start().await;
+    let auditor = &*join(&secured, "auditor", &["meridian:auditor"]).await;
+    let puts = (10..50).map(|number| {
+        let put = pb::PutRequest { key: format!("big/{number}").into(), ..Default::default() };
+        pb::RequestOp { request: Some(pb::request_op::Request::RequestPut(put)) }
+    });
+    let txn = pb::TxnRequest { success: puts.collect(), ..Default::default() };
+    secured.member.kv().await.txn(with(&secured.root, txn)).await.unwrap();
+    run_all(&secured, &["kv put small 1"]).await;
+
+    let (_, found) = run(&secured, auditor, "audit search --key-prefix big/49").await;
+    assert!(found.contains("big/10") && !found.contains("small"), "{found}");
     secured.member.stop().await;
 }
