@@ -52,7 +52,7 @@ use crate::run::member::{Member, OnFault};
 /// The log line of a member that serves clients. The text is etcd's, because scripts wait for it.
 pub const READY_LINE: &str = "ready to serve client requests";
 
-/// A hidden flag: the process ends when its parent process ends.
+/// A hidden flag: the process ends with the `meridian dev` that has started it.
 pub const END_WITH_PARENT: &str = "end-with-parent";
 
 /// After a member has stopped, its threads that still wait for a file system get this time to end.
@@ -124,9 +124,6 @@ pub fn command() -> Command {
 
 /// Runs `meridian server` until the process is stopped.
 pub fn server(matches: &ArgMatches) -> ExitCode {
-    if matches.get_flag(END_WITH_PARENT) {
-        end_with_parent();
-    }
     let outcome = match settings(matches) {
         Ok(loaded) => {
             systemd::report_start();
@@ -237,25 +234,6 @@ fn end_the_process(fault: Fault) {
     let failure = Failure::Fault(fault);
     tracing::error!(%failure, "disk error: the process stops, and the next start runs recovery");
     std::process::exit(i32::from(failure.code()));
-}
-
-#[cfg(target_os = "linux")]
-fn end_with_parent() {
-    // If the kernel does not support this, the parent stops its members itself.
-    let _ = rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::TERM));
-}
-
-/// Other systems have no signal for it, but give an orphan another parent.
-#[cfg(not(target_os = "linux"))]
-fn end_with_parent() {
-    use rustix::process::{Signal, getpid, getppid, kill_process};
-    let parent = getppid();
-    let _ = std::thread::Builder::new().name("parent".into()).spawn(move || {
-        while getppid() == parent {
-            std::thread::sleep(std::time::Duration::from_secs(1));
-        }
-        let _ = kill_process(getpid(), Signal::TERM);
-    });
 }
 
 /// Raises the limit of open files to the hard limit, because each connection needs a file descriptor.
