@@ -87,10 +87,12 @@ impl Lock {
     }
 }
 
-/// After SIGTERM, a shell ends before its programs, which still need the lock.
+/// After a signal, a shell ends before its programs, which still need the lock.
 async fn wait_for_end(supervisor: &mut child::Supervisor) -> Result<ExitCode, Failure> {
+    const FIRST_CODE_OF_SIGNALS: u8 = 129;
+
     let code = supervisor.wait().await;
-    if supervisor.is_ending() {
+    if supervisor.is_ending() || code >= FIRST_CODE_OF_SIGNALS {
         supervisor.stop(GRACE).await?;
     }
     Ok(ExitCode::from(code))

@@ -187,6 +187,34 @@ async fn a_signal_stops_the_command_and_releases_the_lock() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn neither_a_waiter_nor_a_program_of_a_holder_outlives_its_signal() {
+    let member = TestMember::start().await;
+    let start = |script| {
+        let mut lock = command(&member.authority(), &["lock", "l", "--", "sh", "-c", script]);
+        lock.stdout(Stdio::piped()).spawn().unwrap()
+    };
+    let signal = |lock: &tokio::process::Child, signal| {
+        let id = i32::try_from(lock.id().unwrap()).unwrap();
+        kill_process(Pid::from_raw(id).unwrap(), signal).unwrap();
+    };
+    let queued = || run(&member, "kv get l/ --prefix --count-only");
+    let mut holder = start("sleep 600 & echo runs; wait");
+    let mut out = holder.stdout.take().unwrap();
+    out.read_exact(&mut [0; 5]).await.unwrap();
+
+    let mut waiter = start("true");
+    crate::access::within_timeout(async { while queued().await.ok() != "2\n" {} }).await;
+    signal(&waiter, Signal::INT);
+    waiter.wait().await.unwrap();
+    assert_eq!(queued().await.ok(), "1\n");
+
+    // The output ends when `sleep` has ended, too.
+    signal(&holder, Signal::HUP);
+    crate::access::within_timeout(out.read_to_end(&mut vec![])).await.unwrap();
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn tenants_are_created_limited_shown_and_deleted() {
     let member = TestMember::start().await;
     let created = run(&member, "tenant create a --keys 1").await;
