@@ -9,7 +9,7 @@ use meridian_client::versions::{DiffKeysRequest, KeyDifference, KeyVersion};
 use meridian_domain::change::diff_lines::{self, Line, Mark};
 use serde_json::{Map, Value, json};
 
-use super::history::{has_value, version_json};
+use super::history::{has_value, require_versions, version_json};
 use super::{key_bytes, revision};
 use crate::failure::Failure;
 use crate::out::{Out, size};
@@ -51,9 +51,8 @@ impl DiffArgs {
         }
 
         let DiffKeysRequest { from_revision: from, to_revision: to, .. } = request;
-        if self.from.is_none() && from == to && differences.is_empty() {
-            let text = format!("key \"{}\" has no versions", out.cell(&request.key));
-            return Err(Failure::not_found(text).hint("for a prefix, add --prefix and --from"));
+        if differences.is_empty() && !self.prefix {
+            require_versions(client, out, request.key).await?;
         }
         let json = |out: &Out| json!({"from_revision": from, "to_revision": to, "differences": to_json(out, &differences)});
         out.show_large(json, |out| {
@@ -97,7 +96,7 @@ pub(super) fn print(out: &mut Out, difference: &KeyDifference) -> io::Result<()>
     Ok(())
 }
 
-/// Texts are compared by line. Of other values, only the size is shown.
+/// Texts are compared by line. Other values get one line each.
 fn lines(before: Option<&KeyVersion>, after: Option<&KeyVersion>) -> Vec<Line> {
     if let (Some(old), Some(new)) = (before.and_then(text), after.and_then(text))
         && (old.contains('\n') || new.contains('\n'))
@@ -110,10 +109,19 @@ fn lines(before: Option<&KeyVersion>, after: Option<&KeyVersion>) -> Vec<Line> {
         let Some(version) = side else { continue };
         match text(version) {
             Some(text) => lines.extend(text.split('\n').map(|it| Line { mark, text: it.into() })),
-            None => lines.push(Line { mark, text: format!("({})", size(version.value_bytes)) }),
+            None => lines.push(Line { mark, text: summary(version) }),
         }
     }
     lines
+}
+
+/// The bytes of a short value, and otherwise its size.
+fn summary(version: &KeyVersion) -> String {
+    const SHOWN_BYTES_MAX: usize = 64;
+    if has_value(version) && version.value.len() <= SHOWN_BYTES_MAX {
+        return version.value.escape_ascii().to_string();
+    }
+    format!("({})", size(version.value_bytes))
 }
 
 fn text(version: &KeyVersion) -> Option<&str> {

@@ -2,6 +2,7 @@
 
 use std::ffi::OsString;
 
+use bytes::Bytes;
 use clap::Args;
 use meridian_client::Client;
 use meridian_client::versions::{KeyHistoryRequest, KeyHistoryResponse, KeyVersion};
@@ -76,6 +77,20 @@ impl HistoryArgs {
         }
         Ok(all)
     }
+}
+
+/// Fails for a key without versions. "No difference" would reassure a user who has meant a prefix.
+pub(super) async fn require_versions(
+    client: &Client,
+    out: &Out,
+    key: Bytes,
+) -> Result<(), Failure> {
+    let text = format!("key \"{}\" has no versions", out.cell(&key));
+    let request = KeyHistoryRequest { key, before: 0, limit: 1, without_values: true };
+    if client.key_history(request).await?.versions.is_empty() {
+        return Err(Failure::not_found(text).hint("for all keys that begin with it, add --prefix"));
+    }
+    Ok(())
 }
 
 fn cut(compacted: i64) -> String {

@@ -3,10 +3,11 @@
 use std::ffi::OsString;
 
 use clap::Args;
-use meridian_client::Client;
 use meridian_client::versions::{RestoreKeysRequest, RestoreKeysResponse, SkippedKey};
+use meridian_client::{Client, GuardOptions};
 use serde_json::{Map, Value, json};
 
+use super::history::require_versions;
 use super::{diff, key_bytes, revision};
 use crate::confirmation::{can_ask, confirm_reading};
 use crate::failure::Failure;
@@ -28,6 +29,9 @@ pub(super) struct RestoreArgs {
     /// Fail instead of overwriting a write after this revision, such as that of a dry run
     #[arg(long, value_name = "REVISION", value_parser = revision())]
     unchanged_since: Option<i64>,
+    /// The reason, for the audit trail
+    #[arg(long, short = 'm', value_name = "TEXT")]
+    reason: Option<String>,
     /// Do not ask in a terminal
     #[arg(long, short)]
     yes: bool,
@@ -48,6 +52,9 @@ impl RestoreArgs {
             let text = format!("key \"{key}\" is not restored: {}", skipped.reason);
             return Err(Failure::general(text).hint("write or delete it with `meridian kv`"));
         }
+        if effect.changes.is_empty() && !self.prefix {
+            require_versions(client, out, request.key.clone()).await?;
+        }
 
         let writes = !self.dry_run && !effect.changes.is_empty();
         out.notes(|out| {
@@ -62,7 +69,9 @@ impl RestoreArgs {
             // Nothing is overwritten that was not shown.
             let unchanged_since = self.unchanged_since.unwrap_or(effect.read_revision);
             let request = RestoreKeysRequest { dry_run: false, unchanged_since, ..request };
-            effect = client.restore_keys(request).await?;
+            let mut options = GuardOptions::default();
+            options.reason = self.reason.clone().unwrap_or_default();
+            effect = client.with_guard(options).restore_keys(request).await?;
         }
         out.done(&to_json(out, &effect), self.summary(&effect))
     }

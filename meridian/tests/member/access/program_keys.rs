@@ -76,7 +76,8 @@ async fn versions_need_the_permissions_of_the_same_reads_and_writes() {
         (token, "kv diff shared/ --prefix --from 1", "ok + 1"),
         (token, "kv restore shared/a --to 1 --dry-run", "no write"),
         (token, "kv restore svc/a --to 1 --dry-run", "no delete"),
-        (token, "kv restore svc/a --to 4", "ok restored 1 key"),
+        (token, "kv restore svc/own/ --to 1", "no add --prefix"),
+        (token, "kv restore svc/a --to 4 --reason mistake", "ok restored 1 key"),
         (token, "kv restore svc/own/ --prefix --to 1", "ok restored 1 key"),
         (root, "kv history svc/own/a", "ok program:svc"),
     ];
