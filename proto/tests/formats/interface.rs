@@ -10,7 +10,7 @@ use prost_reflect::{EnumDescriptor, FieldDescriptor, Kind, MessageDescriptor, Me
 const EXCEPTIONS: &str = include_str!("../interface-exceptions.txt");
 
 /// Methods with these first words change nothing.
-const READS: [&str; 53] = [
+const READS: [&str; 54] = [
     "Answer",
     "Applications",
     "Bindings",
@@ -25,6 +25,7 @@ const READS: [&str; 53] = [
     "Describe",
     "Detection",
     "Detokenize",
+    "Diff",
     "Documents",
     "Edits",
     "Environments",
