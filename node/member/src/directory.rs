@@ -53,8 +53,8 @@ use serde::{Deserialize, Serialize};
 
 /// The format of a new identity file, which all versions read.
 const FORMAT: u32 = 1;
-/// The newest format. It has the same fields, and says that the records are at level 6: see [`exclude_earlier_versions`].
-const NEWEST_FORMAT: u32 = 4;
+/// The newest format. It has the same fields, and says that the records are at level 7: see [`exclude_earlier_versions`].
+const NEWEST_FORMAT: u32 = 5;
 /// A valid identity file has a few hundred bytes.
 const IDENTITY_BYTES_MAX: u64 = 64 << 10;
 

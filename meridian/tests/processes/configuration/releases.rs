@@ -218,12 +218,12 @@ fn the_backup_of_0_1_1_is_restored() {
 
 #[test]
 fn the_data_directory_of_the_preview_of_0_2_0_opens() {
-    opens_and_is_upgraded("0.2.0-preview.tar.gz", "from level 4 to 6");
+    opens_and_is_upgraded("0.2.0-preview.tar.gz", "from level 4 to 7");
 }
 
 #[test]
 fn the_data_directory_of_0_2_0_opens_and_its_host_gets_a_record() {
-    let mut member = opens_and_is_upgraded("0.2.0.tar.gz", "from level 5 to 6");
+    let mut member = opens_and_is_upgraded("0.2.0.tar.gz", "from level 5 to 7");
     member.kill();
     member.flags = &["--encryption", "--region", "us"];
     member.spawn();
