@@ -79,7 +79,8 @@ impl OutcomeKind {
 }
 
 impl Filter {
-    /// Whether a record matches.
+    /// Whether a record matches. A large write lists only its first keys, and any of the others can be the one that is searched, so a
+    /// prefix does not exclude it.
     pub fn matches(&self, record: &Record) -> bool {
         let ms = record.stamp.unix_ms;
         let in_time = ms >= self.since_ms && (self.until_ms == 0 || ms < self.until_ms);
@@ -95,6 +96,7 @@ impl Filter {
             })
             && self.outcome.is_none_or(|result| result == OutcomeKind::from(&record.outcome))
             && (self.key_prefix.is_empty()
+                || record.rows_count > record.rows.len() as u64
                 || record.rows.iter().any(|row| row.key.starts_with(&self.key_prefix)))
     }
 }

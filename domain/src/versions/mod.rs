@@ -41,7 +41,7 @@ rejections! {
         #[error(
             "meridian: key \"{key}\" was changed at revision {changed}, after revision {seen}; nothing was restored"
         )]
-        Changed { key: String, changed: Revision, seen: Revision } => Conflict "KEYS_CHANGED",
+        Changed { key: String, changed: Revision, seen: Revision } => Conflict "RESTORE_CONFLICT",
             "look at the new difference, and restore again";
         #[error(
             "meridian: the restore does not fit into one transaction, which takes {} keys and {bytes_max} bytes; nothing was restored",

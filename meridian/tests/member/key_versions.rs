@@ -183,7 +183,7 @@ async fn a_restore_overwrites_no_write_after_its_preview() {
         client.restore_keys(RestoreKeysRequest { dry_run: true, ..seen.clone() }).await.unwrap();
         run(&member, write).await.ok();
         let before = client.range(Keys::prefix("a/")).await.unwrap().kvs;
-        assert_eq!(client.restore_keys(seen).await.unwrap_err().code(), Some("KEYS_CHANGED"));
+        assert_eq!(client.restore_keys(seen).await.unwrap_err().code(), Some("RESTORE_CONFLICT"));
         assert_eq!(client.range(Keys::prefix("a/")).await.unwrap().kvs, before, "{write}");
     }
     member.stop().await;

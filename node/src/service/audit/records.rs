@@ -8,7 +8,6 @@ use meridian_proto::record::audit::decode;
 use meridian_storage::audit::Trail;
 use meridian_storage::fault::Fault;
 
-use super::search::is_found;
 use super::{AuthorizedTree, read_blocking};
 
 /// Maximum number of records that are scanned for a page.
@@ -41,7 +40,7 @@ pub(super) async fn page(
             for (index, bytes) in read(&trail, from, end)?.into_iter().rev() {
                 // Records that cannot be decoded are omitted. `Tail` still returns them.
                 if let Ok(record) = decode(&bytes)
-                    && is_found(&filter, &record)
+                    && filter.matches(&record)
                 {
                     records.push(wire::readable(index, &record));
                 }

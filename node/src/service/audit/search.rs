@@ -1,7 +1,5 @@
 //! Searches records. Each page scans a limited number of them.
 
-use meridian_domain::audit::record::Record;
-use meridian_domain::audit::search::Filter;
 use meridian_domain::rejection::Rejection;
 use meridian_member::status::RequestError;
 use meridian_proto::api::audit as wire;
@@ -18,15 +16,6 @@ const STEP_RECORDS: usize = 1_000;
 const STEP_BYTES: usize = 1 << 20;
 /// The size in bytes at which a page ends.
 const PAGE_BYTES: usize = 1 << 20;
-
-/// Whether a search returns a record. A large write lists only its first keys, and any of the others
-/// can be the one that is searched, so a prefix does not exclude it.
-pub(super) fn is_found(filter: &Filter, record: &Record) -> bool {
-    if record.rows_count > record.rows.len() as u64 {
-        return Filter { key_prefix: bytes::Bytes::new(), ..filter.clone() }.matches(record);
-    }
-    filter.matches(record)
-}
 
 /// Returns the requested page.
 pub(super) async fn page(
@@ -55,7 +44,7 @@ pub(super) async fn page(
                 }
                 next = index + 1;
                 // Records that cannot be decoded never match. `tail` still returns them.
-                let matches = decode(&record).is_ok_and(|record| is_found(&filter, &record));
+                let matches = decode(&record).is_ok_and(|record| filter.matches(&record));
                 if matches {
                     bytes += record.len();
                     entries.push(api::AuditEntry { index, record });
