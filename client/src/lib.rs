@@ -167,8 +167,8 @@ pub use {
     },
     maintenance::{
         Alarm, AlarmKind, ClusterHealth, ClusterOverviewResponse, ClusterStatusResponse,
-        ClusterVerdict, FailingJob, FinishUpgradeResponse, GrowthForecast, HashKv, MemberStatus,
-        MeridianStatus, MissingForProduction, SpaceWarning, UpgradeStatus,
+        ClusterVerdict, FailingJob, FinishUpgradeResponse, GrowthForecast, HashKv, HistoryReach,
+        MemberStatus, MeridianStatus, MissingForProduction, SpaceWarning, UpgradeStatus,
     },
     member::{Member, Membership},
     placement::{

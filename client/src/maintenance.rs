@@ -12,7 +12,8 @@ use meridian_api::v1 as api;
 
 pub use meridian_api::v1::{
     ClusterHealth, ClusterOverviewResponse, ClusterStatusResponse, ClusterVerdict, FailingJob,
-    FinishUpgradeResponse, GrowthForecast, MissingForProduction, SpaceWarning, UpgradeStatus,
+    FinishUpgradeResponse, GrowthForecast, HistoryReach, MissingForProduction, SpaceWarning,
+    UpgradeStatus,
 };
 
 use crate::connect::{Call, Client, Destination};

@@ -257,12 +257,6 @@ features! {
     /// Rollouts store the numbers of instances of a step. Older members could not read the rows.
     ROLLOUT_ATTENDANCE = 6, "rollouts that remember a dead instance after a restart of members";
 
-    /// The ages of revisions are replicated. Older members cannot read their records.
-    REVISION_AGES = 7, "a retention of versions that continues through restarts and elections";
-
-    /// The oldest versions are dropped when space is short. Older leaders would refuse writes instead.
-    HISTORY_BY_SPACE = 7, "dropping the oldest versions before a write is refused";
-
     /// Snapshots refer to finished parts of audit trails. Older members cannot read such snapshots.
     AUDIT_PARTS = 7, "compressed audit trails that snapshots and backups do not repeat";
 }

@@ -9,9 +9,9 @@ impl Rejection {
         Some(match self {
             Self::Feature(rejection) => return rejection.hint(),
             Self::QuotaExceeded { tenant, kind: kind @ QuotaKind::OldVersions, used, limit } => format!(
-                "tenant {tenant} would use {used} of {limit} {kind}; remove them with `meridian kv compact REVISION` \
-                 (`meridian tenant show {tenant}` has the current revision). An operator of the cluster can make that automatic with \
-                 `meridian tenant quota {tenant} --keep-revisions NUMBER`"
+                "tenant {tenant} would use {used} of {limit} {kind}; an operator of the cluster can keep fewer of them with \
+                 `meridian tenant quota {tenant} --keep-revisions NUMBER`. Or remove them once with `meridian kv compact REVISION`, \
+                 up to the oldest revision that readers and watchers still need"
             ),
             Self::QuotaExceeded {
                 tenant,
@@ -19,7 +19,7 @@ impl Rejection {
                 used,
                 limit,
             } => format!(
-                "tenant {tenant} would use {used} of {limit} {kind}; delete keys, compact, or ask an operator of the cluster \
+                "tenant {tenant} would use {used} of {limit} {kind}; delete keys, or ask an operator of the cluster \
                  to raise the quota with `meridian tenant quota {tenant}`"
             ),
             Self::RateExceeded {
@@ -31,8 +31,8 @@ impl Rejection {
                  `meridian tenant quota {tenant}`"
             ),
             Self::NoSpaceAlarm => {
-                "the cluster has reached its storage quota (--quota-backend-bytes): ask an operator of the cluster. Operators \
-                 delete keys or shorten the history with `meridian config keep`, remove old versions with `meridian kv compact`, then use `meridian alarm disarm`"
+                "the cluster has reached its storage quota (--quota-backend-bytes): ask an operator of the cluster. \
+                 `meridian status` names what fills the store, and the remedy. Writes continue as soon as there is space"
                     .into()
             }
             Self::RequestTooLarge { bytes, limit } => {
