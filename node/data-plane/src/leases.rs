@@ -85,6 +85,9 @@ const EXPIRIES_PER_SWEEP: usize = 1_000;
 /// The interval of checkpoints. A checkpoint replicates the remaining time of leases that last longer than one
 /// interval, so that a new leader does not restart them with the full TTL.
 pub const CHECKPOINT_EVERY: Duration = Duration::from_secs(300);
+/// A new leader writes its first checkpoint after this part of the interval. Otherwise, elections in
+/// every interval would keep an abandoned lease at its full TTL for ever.
+const FIRST_CHECKPOINT_PART: u32 = 10;
 /// Maximum number of leases in one write of a checkpoint.
 const CHECKPOINT_LEASES_MAX: usize = 1_000;
 /// Maximum number of these writes at the same time. Renewals wait for one such group, and not for the whole checkpoint.
@@ -308,8 +311,8 @@ impl Lessor {
     /// Runs until the task is aborted. Follows changes of leadership and expires leases.
     pub async fn run(self: Arc<Self>) {
         let mut leadership = self.pipeline.replica.watch_state();
-        let mut last_checkpoint = Instant::now();
-        let mut next_sweep = last_checkpoint;
+        let mut next_sweep = Instant::now();
+        let mut next_checkpoint = next_sweep;
         loop {
             leadership.mark_unchanged();
             let (is_leader, term) = self.leadership();
@@ -323,8 +326,8 @@ impl Lessor {
                 next_sweep = Instant::now() + SWEEP_INTERVAL_MIN;
             } else if lessor_of != term || self.was_activated() {
                 self.take_over(term).await;
-                last_checkpoint = Instant::now();
-                next_sweep = last_checkpoint;
+                next_sweep = Instant::now();
+                next_checkpoint = next_sweep + self.checkpoint_every / FIRST_CHECKPOINT_PART;
             } else {
                 let began = Instant::now();
                 if began >= next_sweep {
@@ -333,9 +336,9 @@ impl Lessor {
                         Instant::now() + SWEEP_INTERVAL_MIN.max(began.elapsed() * SWEEP_SHARE);
                 }
                 self.expire_leases(term).await;
-                let is_due = last_checkpoint.elapsed() >= self.checkpoint_every;
+                let is_due = Instant::now() >= next_checkpoint;
                 if is_due && !self.deadlines.lock().is_paused() {
-                    last_checkpoint = Instant::now();
+                    next_checkpoint = Instant::now() + self.checkpoint_every;
                     self.checkpoint(term).await;
                 }
             }

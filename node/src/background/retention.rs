@@ -19,7 +19,6 @@ use meridian_domain::intent::Intent;
 use meridian_domain::level;
 use meridian_domain::name::TenantId;
 use meridian_domain::view::ClusterView;
-use meridian_member::authn::unix_ms;
 use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::settings::audit::Sink;
@@ -43,6 +42,8 @@ const JOB: Job = Job::new(
 const CHECK_INTERVAL_MAX: Duration = Duration::from_mins(10);
 /// The shortest interval of the checks.
 const CHECK_INTERVAL_MIN: Duration = Duration::from_secs(1);
+/// The longest pause before the first check, so that frequent restarts do not prevent all of them.
+const FIRST_PAUSE_MAX: Duration = Duration::from_secs(30);
 
 /// Runs until the task is aborted. Does nothing unless this member is the leader.
 pub async fn prune_expired(pipeline: Arc<Pipeline>) {
@@ -50,13 +51,18 @@ pub async fn prune_expired(pipeline: Arc<Pipeline>) {
         return;
     };
     let interval = (retention / 100).clamp(CHECK_INTERVAL_MIN, CHECK_INTERVAL_MAX);
+    let mut pause = interval.min(FIRST_PAUSE_MAX);
     loop {
-        tokio::time::sleep(interval).await;
+        tokio::time::sleep(pause).await;
         let is_leader = pipeline.leadership.borrow().is_leader;
         if !is_leader || pipeline.store.cluster().level() < level::AUDIT {
             continue;
         }
-        let before_ms = unix_ms().saturating_sub(retention.as_millis() as u64);
+
+        // One wrong clock, also that of the leader, must not delete records.
+        let Some(now_ms) = pipeline.replica.cluster_unix_ms() else { continue };
+        pause = interval;
+        let before_ms = now_ms.saturating_sub(retention.as_millis() as u64);
         for tree in trees::all(&pipeline.store) {
             if !pipeline.leadership.borrow().is_leader {
                 break;

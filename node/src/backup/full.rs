@@ -49,6 +49,8 @@ const RETRY_PAUSE: Duration = Duration::from_secs(60);
 const REPLACE_INTERVAL: Duration = Duration::from_hours(1);
 const JOIN_INTERVAL: Duration = Duration::from_mins(10);
 const SWEEP_INTERVAL: Duration = Duration::from_hours(1);
+/// The pause before a new writer first joins and sweeps. With whole intervals, frequent elections would prevent both.
+const FIRST_PAUSE: Duration = Duration::from_mins(2);
 
 /// The work of the writer apart from archiving the log.
 struct Upkeep<'b> {
@@ -98,16 +100,16 @@ pub(super) async fn run(
         upkeep.set_full_problem(&error.to_string());
         tokio::time::sleep(RETRY_PAUSE).await;
     }
-    let (mut joined, mut swept) = (now, now);
+    let (mut next_join, mut next_sweep) = (now + FIRST_PAUSE, now + FIRST_PAUSE);
     loop {
         upkeep.create_if_due().await;
         upkeep.verify_if_due().await;
-        if joined.elapsed() > JOIN_INTERVAL {
-            joined = Instant::now();
+        if Instant::now() >= next_join {
+            next_join = Instant::now() + JOIN_INTERVAL;
             backups.pipeline.jobs.record_for(&JOB, "joining", &join(archive).await);
         }
-        if swept.elapsed() > SWEEP_INTERVAL {
-            swept = Instant::now();
+        if Instant::now() >= next_sweep {
+            next_sweep = Instant::now() + SWEEP_INTERVAL;
             upkeep.delete_old().await;
         }
         tokio::time::sleep(CHECK_INTERVAL).await;

@@ -9,7 +9,7 @@ use meridian_domain::segment::{CleanKeys, is_used};
 use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
 
-use crate::leader;
+use crate::leader::{self, LeaderWork};
 
 const JOB: Job = Job::new(
     "segments",
@@ -23,11 +23,21 @@ const JOB: Job = Job::new(
 /// A tenant that changes its keys every second has some hundred replaced sets after this time.
 const INTERVAL: Duration = Duration::from_mins(5);
 
+struct Cleaner(Arc<Pipeline>);
+
 /// Runs until the task is aborted.
 pub async fn run(pipeline: Arc<Pipeline>) {
-    loop {
-        tokio::time::sleep(INTERVAL).await;
-        leader::while_active(&pipeline, level::CONFIGURATION, clean(&pipeline)).await;
+    leader::work(pipeline, |pipeline| Cleaner(Arc::clone(pipeline))).await;
+}
+
+impl LeaderWork for Cleaner {
+    const LEVEL: u32 = level::CONFIGURATION;
+    /// Shorter than the interval, so that frequent restarts do not prevent every round.
+    const FIRST_PAUSE: Duration = Duration::from_secs(30);
+
+    async fn round(&mut self) -> Duration {
+        clean(&self.0).await;
+        INTERVAL
     }
 }
 
