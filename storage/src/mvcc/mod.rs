@@ -30,6 +30,7 @@ pub mod keyspace;
 pub mod lease;
 pub mod load;
 pub mod range;
+pub mod reclaimable;
 pub mod slot;
 pub mod tree;
 

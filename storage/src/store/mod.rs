@@ -27,15 +27,18 @@ use meridian_core::key::Space;
 use meridian_core::name::{TenantId, TenantName};
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::{LogId, Revision};
+use meridian_core::stamp::Stamp;
 use meridian_core::tenant::{TenantRecord, Usage};
 use meridian_core::view::ClusterView;
 use sha2::{Digest as _, Sha256};
 
 use crate::audit::{self, Trail};
+use crate::fault::Fault;
 use crate::history::History;
 use crate::mvcc::Keyspace;
 use crate::mvcc::decoded::DecodedRows;
 use crate::mvcc::hash::{self, KvHash};
+use crate::row::RowPosition;
 use crate::store::tenants::Roots;
 pub(crate) use crate::store::tenants::Tenants;
 use crate::store::view::TenantView;
@@ -220,6 +223,13 @@ impl Tenant {
         let (root, level) = (self.root.load_full(), self.cluster.load().level);
         let KvHash { hash, compacted, revision } = hash::hash_kv(&root, revision, level)?;
         Ok((hash, compacted, revision))
+    }
+
+    /// The first stored revision at or after `from`, with the time of its write. That time is zero
+    /// for imported versions. May read the disk.
+    pub fn first_stamp_from(&self, from: Revision) -> Result<Option<(Revision, Stamp)>, Fault> {
+        let rows = self.history.rows(self.id, RowPosition { revision: from, sub: 0 }, 1)?;
+        Ok(rows.first().map(|row| (row.at.revision, Stamp { unix_ms: row.stamp_ms })))
     }
 
     /// The cache of configuration rows decoded by readers.

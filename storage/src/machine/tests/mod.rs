@@ -6,6 +6,7 @@ mod audit;
 mod cluster;
 mod model;
 mod naive;
+mod reclaimable;
 mod replicas;
 mod requests;
 mod rules;
