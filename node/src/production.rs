@@ -145,6 +145,11 @@ pub const CHECKS: &[Check] = &[
         next_step: "start members with --auto-compaction-retention 72h, unless a client such as Kubernetes compacts",
     },
     Check {
+        name: "history-by-space",
+        find: history_by_space,
+        next_step: "start members with --auto-compaction-by-space, which drops the oldest versions instead",
+    },
+    Check {
         name: "audit-retention",
         find: audit_retention,
         next_step: "start members with --audit-retention 400d",
@@ -389,6 +394,12 @@ fn retired_hosts(pipeline: &Pipeline) -> Option<String> {
 fn history_retention(pipeline: &Pipeline) -> Option<String> {
     let is_missing = !growth::tenants(pipeline).are_compacted;
     is_missing.then(|| "old versions of keys are never removed, and count for the quota".into())
+}
+
+fn history_by_space(pipeline: &Pipeline) -> Option<String> {
+    let settings = &pipeline.settings;
+    (!settings.compaction.by_space && settings.quota_bytes().is_some())
+        .then(|| "writes are refused if old versions fill the quota".into())
 }
 
 fn audit_retention(pipeline: &Pipeline) -> Option<String> {

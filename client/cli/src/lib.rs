@@ -65,6 +65,7 @@ pub mod drill;
 mod encryption;
 mod halt;
 mod hashkv;
+mod history_reach;
 mod host_records;
 pub mod init;
 mod login;

@@ -8,6 +8,7 @@ use meridian_client::{
 };
 use serde_json::{Value, json};
 
+use super::history_reach::Reach;
 use super::out::{Out, size};
 use super::rules_age::RulesAges;
 use super::time::rfc3339_ms;
@@ -31,6 +32,7 @@ pub(super) struct Readiness<'a> {
     /// One for each quota.
     space_warnings: Vec<&'a SpaceWarning>,
     rules_ages: RulesAges<'a>,
+    history: Reach<'a>,
     /// Each with the name of its member.
     failing_jobs: Vec<(&'a str, &'a FailingJob)>,
 }
@@ -43,6 +45,7 @@ impl<'a> Readiness<'a> {
             all.members += 1;
             all.is_development = answer.development;
             all.rules_ages.add(answer);
+            all.history.add(answer);
             let name = member.map_or("", |member| member.name.as_str());
             all.failing_jobs.extend(answer.failing_jobs.iter().map(|job| (name, job)));
             for found in &answer.missing {
@@ -109,6 +112,7 @@ impl<'a> Readiness<'a> {
         fields.insert("upgrade".into(), json!(self.upgrade.map(upgrade::to_json)));
         fields.insert("audit_trail_bytes".into(), json!(self.audit_trail_bytes));
         fields.insert("full".into(), json!(full));
+        fields.insert("history".into(), self.history.to_json());
         fields.insert("max_rules_age_ms".into(), self.rules_ages.to_json());
         json
     }
@@ -128,6 +132,7 @@ impl<'a> Readiness<'a> {
         if !self.is_development {
             self.rules_ages.print(out)?;
         }
+        self.history.print(out, self.is_development)?;
         if self.audit_trail_bytes > 0 {
             let size = size(self.audit_trail_bytes);
             out.line("")?;

@@ -59,6 +59,7 @@ mod segments;
 mod service_levels;
 mod sinks;
 mod space;
+mod steady_state;
 mod tenants;
 mod test_member;
 mod tls;

@@ -41,6 +41,7 @@ fn each_step_removes_its_line_and_its_gauge() {
         "backups",
         "voters",
         "history-retention",
+        "history-by-space",
     ];
     assert_eq!(missing(&cluster, &[]), bare);
     assert!(cluster.meridian(0, &["status"]).contains("backups: there are no backups"));
@@ -60,6 +61,7 @@ fn each_step_removes_its_line_and_its_gauge() {
     let key = path(&cluster, "key");
     meridian_private_file::create(key.as_ref(), "5a".repeat(32).as_bytes()).unwrap();
     cluster.flags(0, &[("encryption-key-file", &key), ("auto-compaction-retention", "72h")]);
+    cluster.add_flag(0, "--auto-compaction-by-space");
     cluster.start_member(0);
     let password = path(&cluster, "password");
     std::fs::write(&password, "a long password for root").unwrap();

@@ -1,7 +1,7 @@
 //! How fast the data and the audit trails of this member grow, and when that fills the quota or the disk.
 //!
 //! The rate is the average of the last day, or of the time since the start of the member. What a retention removes again does not grow
-//! for ever, so it only counts if the space ends before the retention begins to remove it.
+//! for ever, so it only counts if the writes of one retention do not fit.
 
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
@@ -10,6 +10,7 @@ use meridian_domain::name::TenantId;
 use meridian_storage::audit::Trail;
 use parking_lot::Mutex;
 
+use crate::old_versions::reach::Reach;
 use crate::shortage::Shortage;
 
 const WINDOW: Duration = Duration::from_hours(24);
@@ -31,6 +32,8 @@ const HASH_BYTES: u64 = 32;
 pub enum Space {
     /// `--quota-backend-bytes`, by keys and their old versions.
     Quota,
+    /// The same if old versions give way, by the data that does not.
+    QuotaByLastingData,
     /// The disk, by the audit trails.
     Disk,
 }
@@ -88,7 +91,12 @@ impl Series {
                 bytes_per_day,
             })
         };
-        full(first.total, now.total, retention)
+
+        // What a retention will remove is part of the way to the steady state, also after a restart.
+        let growth = now.total.saturating_sub(first.total) as f64;
+        let passing = now.total.saturating_sub(now.lasting) as f64;
+        let covered = Duration::try_from_secs_f64(measured.as_secs_f64() * passing / growth);
+        full(first.total, now.total, retention.saturating_sub(covered.unwrap_or_default()))
             .or_else(|| full(first.lasting, now.lasting, HORIZON))
     }
 }
@@ -99,6 +107,8 @@ pub struct Growth {
     full: Mutex<Option<Full>>,
     /// The quotas that are almost used up: that of the store, and then the fullest tenants first.
     pub shortages: Mutex<Vec<Shortage>>,
+    /// How far the history of keys reaches; `None` before the first measurement.
+    pub reach: Mutex<Option<Reach>>,
     /// The average size of the newest records of each trail.
     record_bytes: Mutex<HashMap<TenantId, u64>>,
 }
@@ -161,6 +171,13 @@ mod tests {
         assert_eq!(after(5, HOUR * 72, |hour| (3_600 * hour, 0)), None);
         assert_eq!(after(5, HOUR * 200, |hour| (3_600 * hour, 0)), Some(100));
         assert_eq!(after(5, HOUR * 72, |hour| (3_600 * hour, 1_800 * hour)), Some(200));
+    }
+
+    #[test]
+    fn a_history_that_is_almost_as_long_as_its_retention_fills_nothing() {
+        let after_a_restart = |kept: u64| after(5, HOUR * 200, |hour| (3_600 * (kept + hour), 0));
+        assert_eq!(after_a_restart(190), None);
+        assert_eq!(after_a_restart(50), Some(100));
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The quotas that are almost used up, and what fills them.
+//! The quotas that are almost used up, and what fills them. Versions that give way do not count.
 //!
 //! A background task looks for them, so that the status and the alerts visit no rows. It visits
 //! the rows of a tenant only near a quota, and again when its size has changed by a hundredth.
@@ -11,7 +11,10 @@ use meridian_domain::key::Space;
 use meridian_domain::name::{TenantId, TenantName};
 use meridian_storage::mvcc::Keyspace;
 use meridian_storage::mvcc::tree::Filter;
-use meridian_storage::store::Store;
+use meridian_storage::store::{Store, Tenant};
+
+use crate::old_versions::{Rule, Sizes};
+use crate::settings::Settings;
 
 /// A full store stops all tenants, so its warning comes earlier.
 pub const STORE_PERCENT: u32 = 80;
@@ -28,6 +31,8 @@ pub struct Shortage {
     pub content: Content,
     /// How much of the quota this part uses.
     pub content_percent: u32,
+    /// What removes the old versions of that tenant.
+    pub rule: Rule,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -97,12 +102,23 @@ impl Content {
 impl Shortage {
     /// The remedy. It names no tenant.
     pub fn next_step(&self) -> String {
-        let removal = self.content.removal().map(|it| format!("{it}, then ")).unwrap_or_default();
         let quota = match self.limit {
             Limit::Store => "--quota-backend-bytes",
             Limit::TenantBytes | Limit::TenantKeys => "the quota with `meridian tenant quota`",
         };
-        format!("{removal}remove old versions with `meridian kv compact`; or raise {quota}")
+        let compact = "remove old versions with `meridian kv compact`";
+        let remedy = match (self.content.removal(), self.rule) {
+            (Some(removal), Rule::Space) => removal.to_owned(),
+            (Some(removal), _) => format!("{removal}, then {compact}"),
+            (None, Rule::Space) => "write any key, so that the old versions can be dropped".into(),
+            (None, Rule::ClusterRetention) => {
+                format!("start members with --auto-compaction-by-space, or {compact}")
+            }
+            (None, Rule::OwnRetention) => {
+                format!("shorten the retention with `meridian tenant quota`, or {compact}")
+            }
+        };
+        format!("{remedy}; or raise {quota}")
     }
 }
 
@@ -112,12 +128,15 @@ pub struct Search(HashMap<(TenantId, Limit), (u64, (Content, u64))>);
 
 impl Search {
     /// Finds the shortage of the store, and then those of the fullest tenants. Blocks.
-    pub fn run(&mut self, store: &Store, store_quota: Option<u64>) -> Vec<Shortage> {
+    pub fn run(&mut self, store: &Store, settings: &Settings) -> Vec<Shortage> {
         let known = std::mem::take(&mut self.0);
-        let mut describe = |root: &Keyspace, limit: Limit, used: u64, quota: u64| {
-            let (key, size) = ((root.record().id, limit), root.stored_bytes() + root.usage().bytes);
+        let lasting = |tenant: &Tenant| Sizes::of_tenant(settings, tenant).lasting;
+        let mut describe = |tenant: &Tenant, limit: Limit, used: u64, quota: u64| {
+            let (root, bytes) = (tenant.root(), lasting(tenant));
+            let (key, size) = ((tenant.id(), limit), bytes + root.usage().bytes);
             let recent = known.get(&key).filter(|(then, _)| then.abs_diff(size) <= size / 100);
-            let measured = recent.copied().unwrap_or_else(|| (size, largest_part(root, limit)));
+            let measured =
+                recent.copied().unwrap_or_else(|| (size, largest_part(&root, bytes, limit)));
             self.0.insert(key, measured);
 
             let (_, (content, amount)) = measured;
@@ -127,6 +146,7 @@ impl Search {
                 tenant: root.record().name.clone(),
                 content,
                 content_percent: percent(amount, quota),
+                rule: Rule::of(settings, root.record()),
             }
         };
 
@@ -135,21 +155,22 @@ impl Search {
             let root = tenant.root();
             let quota = root.record().quota;
             let limits = [
-                (Limit::TenantBytes, root.stored_bytes(), quota.bytes),
+                (Limit::TenantBytes, lasting(tenant), quota.bytes),
                 (Limit::TenantKeys, root.usage().keys, quota.keys),
             ];
             let near = limits
                 .into_iter()
                 .find(|(_, used, quota)| percent(*used, *quota) >= TENANT_PERCENT);
-            found.extend(near.map(|(limit, used, quota)| describe(&root, limit, used, quota)));
+            found.extend(near.map(|(limit, used, quota)| describe(tenant, limit, used, quota)));
         }
         found.sort_by_key(|shortage| Reverse(shortage.used_percent));
 
-        let (used, quota) = (store.stored_bytes(), store_quota.unwrap_or(0));
+        let used = Sizes::of_store(settings, store).lasting;
+        let quota = settings.quota_bytes().unwrap_or(0);
         if percent(used, quota) >= STORE_PERCENT
-            && let Some(largest) = tenants.iter().max_by_key(|it| it.root().stored_bytes())
+            && let Some(largest) = tenants.iter().max_by_key(|it| lasting(it))
         {
-            found.insert(0, describe(&largest.root(), Limit::Store, used, quota));
+            found.insert(0, describe(largest, Limit::Store, used, quota));
         }
         found
     }
@@ -161,7 +182,7 @@ fn percent(used: u64, quota: u64) -> u32 {
 }
 
 /// The largest part of a tenant, with its bytes or its number of keys.
-fn largest_part(root: &Keyspace, limit: Limit) -> (Content, u64) {
+fn largest_part(root: &Keyspace, lasting_bytes: u64, limit: Limit) -> (Content, u64) {
     let counts_keys = limit == Limit::TenantKeys;
     let mut parts = BTreeMap::<Content, u64>::new();
     for (space, slots) in root.spaces().filter(|(space, _)| *space != Space::RAW) {
@@ -176,7 +197,7 @@ fn largest_part(root: &Keyspace, limit: Limit) -> (Content, u64) {
     let live = if counts_keys { root.usage().keys } else { root.usage().bytes };
     parts.insert(Content::Keys, live.saturating_sub(parts.values().sum()));
     if !counts_keys {
-        parts.insert(Content::OldVersions, root.stored_bytes().saturating_sub(live));
+        parts.insert(Content::OldVersions, lasting_bytes.saturating_sub(live));
     }
     parts.into_iter().max_by_key(|(_, amount)| *amount).unwrap_or((Content::Keys, 0))
 }

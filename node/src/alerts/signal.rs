@@ -630,6 +630,7 @@ mod tests {
             tenant: name("acme"),
             content: meridian_member::shortage::Content::History,
             content_percent: 70,
+            rule: meridian_member::old_versions::Rule::ClusterRetention,
         });
 
         assert!(quotas(&name("other"), &shortages).conditions.is_empty());

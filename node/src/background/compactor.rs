@@ -1,182 +1,145 @@
-//! Automatic compaction of history by number of revisions and by age.
+//! Automatic compaction of history by number of revisions, by age and by space.
 //!
-//! ```text
-//!   samples of a tenant    (t0,r10) (t1,r25) (t2,r25) (t3,r90)     on every member, oldest first
-//!                                     |<---- seconds ---->| now
-//!   by age       compact to r25: later revisions are younger than the limit
-//!   by number    compact to r90 - revisions
-//! ```
+//! A tenant without a retention of its own has that of the settings. If a retention has both limits,
+//! a revision is kept if either limit keeps it. Space is a further limit: see
+//! [`meridian_member::old_versions`].
 //!
-//! If both limits are set, a revision is kept if either limit keeps it. A tenant without limits of its own has those of
-//! the settings. Every member samples revisions, so that a new leader knows their age; only the leader compacts. A
-//! member that has just started has no samples and therefore keeps history a little longer at first, never shorter.
+//! Only the leader compacts. It needs nothing from its predecessor, because the
+//! [ages of revisions](super::revision_ages) are stored with their versions.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use meridian_domain::intent::Intent;
 use meridian_domain::name::TenantId;
-use meridian_domain::rejection::Rejection;
 use meridian_domain::revision::Revision;
 use meridian_domain::tenant::Retention;
 use meridian_member::jobs::Job;
-use meridian_member::metrics::metric;
-use meridian_member::pipeline::Pipeline;
+use meridian_member::pipeline::{COMPACTIONS_AT_ONCE, Pipeline};
 use meridian_member::settings::AutoCompaction;
-use meridian_member::status::RequestError;
+use meridian_runtime::task;
 use meridian_storage::store::Tenant;
-use prometheus::{IntCounter, register_int_counter};
 use tokio::time::Instant;
 
+use super::revision_ages::{self, RevisionAges};
+
 const JOB: Job = Job::new(
-    "compaction",
-    "old versions are not compacted",
-    "check `meridian status --cluster` for alarms and members that do not answer",
+    "revision-ages",
+    "the ages of old versions cannot be read, so they are compacted late",
+    "check the disk of this member",
 )
 .of_leader()
 .about_tenants();
 
 /// Interval of the checks of all tenants.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// Samples of a tenant within its maximum age: history is kept longer than configured by at most one part in so many.
-const SAMPLES: u32 = 32;
-/// Minimum time between compactions of a tenant.
+/// Minimum time between compactions of a tenant by its retention.
 const PAUSE: Duration = Duration::from_secs(5);
-/// Maximum number of compactions in one check, so that client requests are not delayed.
-const COMPACTIONS_PER_LOOK: usize = 64;
 
-metric!(COMPACTIONS: IntCounter = register_int_counter!(
-    "meridian_node_compactions_total",
-    "Automatic compactions this member proposed."
-));
-
-/// The recent revisions of a tenant.
-struct RevisionSamples {
-    /// The revision of the tenant at several times, oldest first.
-    samples: VecDeque<(Instant, Revision)>,
+/// What a leader knows about a tenant.
+#[derive(Default)]
+struct Past {
+    ages: RevisionAges,
     compacted_at: Option<Instant>,
 }
 
-/// The compactor of this member.
-pub struct Compactor {
+/// The compactor of one leadership.
+struct Compactor {
     pipeline: Arc<Pipeline>,
-    tenants: HashMap<TenantId, RevisionSamples>,
+    /// The first time of the cluster that it has seen, in milliseconds since 1970.
+    first_time: Option<(Instant, u64)>,
+    tenants: HashMap<TenantId, Past>,
+}
+
+/// Runs until the task is aborted. Unlike [`crate::leader::work`], it also works in a muted cluster.
+pub async fn run(pipeline: Arc<Pipeline>) {
+    let leading_term = || {
+        let state = pipeline.leadership.borrow();
+        state.is_leader.then_some(state.term)
+    };
+    loop {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        let Some(term) = leading_term() else { continue };
+
+        let mut compactor = Compactor {
+            pipeline: Arc::clone(&pipeline),
+            first_time: None,
+            tenants: HashMap::new(),
+        };
+        while leading_term() == Some(term) {
+            compactor.compact_expired().await;
+            pipeline.bound_history().await;
+            tokio::time::sleep(CHECK_INTERVAL).await;
+        }
+    }
 }
 
 impl Compactor {
-    /// A compactor without samples; [`Compactor::run`] starts it.
-    pub fn new(pipeline: Arc<Pipeline>) -> Self {
-        Self { pipeline, tenants: HashMap::new() }
-    }
-
-    /// Runs until the task is aborted.
-    pub async fn run(mut self) {
-        loop {
-            tokio::time::sleep(CHECK_INTERVAL).await;
-            let due = self.due_compactions(Instant::now());
-            for (tenant, revision) in due {
-                if !self.pipeline.leadership.borrow().is_leader {
-                    break;
-                }
-                self.compact(&tenant, revision).await;
-            }
-        }
-    }
-
-    /// Samples every tenant. Returns the due compactions: none unless this member is the leader.
-    fn due_compactions(&mut self, now: Instant) -> Vec<(Arc<Tenant>, Revision)> {
-        let tenants = self.pipeline.store.tenants();
-        let leads = self.pipeline.leadership.borrow().is_leader;
-        let cluster = self.pipeline.settings.auto_compaction();
-        if self.tenants.len() > tenants.len() {
-            self.tenants.retain(|id, _| self.pipeline.store.tenant(*id).is_some());
-        }
+    async fn compact_expired(&mut self) {
+        let (now, cluster) = (Instant::now(), self.pipeline.settings.auto_compaction());
+        let mut known = std::mem::take(&mut self.tenants);
         let mut due = vec![];
-        for tenant in tenants {
+        for tenant in self.pipeline.store.tenants() {
+            let Some(retention) = retention(tenant.record().retention, cluster) else { continue };
+            let mut past = known.remove(&tenant.id()).unwrap_or_default();
+            if retention.seconds > 0 {
+                let keep = Duration::from_secs(retention.seconds);
+                self.update_ages(&tenant, &mut past.ages, keep).await;
+            }
+
             let root = tenant.root();
-            let Some(retention) = retention(root.record().retention, cluster) else {
-                self.tenants.remove(&tenant.id());
-                continue;
-            };
-            let past = self.tenants.entry(tenant.id()).or_insert_with(RevisionSamples::new);
-            past.add_sample(now, root.revision(), retention.seconds);
-            if !leads || due.len() == COMPACTIONS_PER_LOOK || past.was_compacted_recently(now) {
-                continue;
-            }
             let counted = root.revision_before(retention.revisions);
-            let target = past.target(now, counted, retention);
-            if target.is_some_and(|target| target > root.compacted()) {
-                past.compacted_at = Some(now);
-                due.extend(target.map(|target| (tenant, target)));
+            let revision = target(retention, counted, past.ages.expired());
+            let is_paused = past.compacted_at.is_some_and(|at| now < at + PAUSE);
+            if revision > root.compacted() && !is_paused {
+                due.push((past.compacted_at, Arc::clone(&tenant), revision));
             }
-        }
-        due
-    }
-
-    async fn compact(&self, tenant: &Tenant, revision: Revision) {
-        let name = tenant.record().name.clone();
-        let ctx = self.pipeline.system_context(name);
-        let written = self.pipeline.write(&ctx, Intent::Compact { revision }).await;
-        if written.is_ok() {
-            COMPACTIONS.inc();
-            tracing::debug!(tenant = %ctx.tenant, revision, "compacted");
+            self.tenants.insert(tenant.id(), past);
         }
 
-        match written {
-            // A client was faster.
-            Err(RequestError::Rejection(Rejection::Compacted { .. })) => {
-                self.pipeline.jobs.clear(&JOB, ctx.tenant.as_str());
+        // Those that have waited longest are first, so that busy tenants cannot take all turns.
+        due.sort_by_key(|(compacted_at, ..)| *compacted_at);
+        for (_, tenant, revision) in due.into_iter().take(COMPACTIONS_AT_ONCE) {
+            if !self.pipeline.leadership.borrow().is_leader {
+                break;
             }
-            written => self.pipeline.record_job(&JOB, ctx.tenant.as_str(), &written),
-        }
-    }
-}
-
-impl RevisionSamples {
-    fn new() -> Self {
-        Self { samples: VecDeque::new(), compacted_at: None }
-    }
-
-    fn was_compacted_recently(&self, now: Instant) -> bool {
-        self.compacted_at.is_some_and(|at| now < at + PAUSE)
-    }
-
-    /// Adds a sample if one is due, and removes samples that are no longer needed.
-    fn add_sample(&mut self, now: Instant, revision: Revision, keep_seconds: u64) {
-        if keep_seconds == 0 {
-            self.samples.clear();
-            return;
-        }
-        let keep = Duration::from_secs(keep_seconds);
-        let due = self.samples.back().is_none_or(|(at, _)| now >= *at + keep / SAMPLES);
-        if due {
-            self.samples.push_back((now, revision));
-        }
-        // Only the newest sample that is old enough is needed; earlier ones are removed.
-        while self.samples.get(1).is_some_and(|(at, _)| is_old(*at, now, keep)) {
-            self.samples.pop_front();
+            self.tenants.entry(tenant.id()).or_default().compacted_at = Some(now);
+            self.pipeline.compact(&tenant, revision).await;
         }
     }
 
-    /// The revision to compact to, if a limit is exceeded. `counted` is the revision `retention.revisions` changes ago.
-    fn target(&self, now: Instant, counted: Revision, retention: Retention) -> Option<Revision> {
-        let by_count = (retention.revisions > 0).then_some(counted);
-        let by_age = (retention.seconds > 0).then(|| {
-            let keep = Duration::from_secs(retention.seconds);
-            let old = self.samples.iter().rev().find(|(at, _)| is_old(*at, now, keep));
-            old.map_or(0, |(_, revision)| *revision)
+    async fn update_ages(&mut self, tenant: &Arc<Tenant>, ages: &mut RevisionAges, keep: Duration) {
+        // The time after the root, so that no revision seems older than it is.
+        let (root, now) = (tenant.root(), Instant::now());
+        ages.observe(now, root.revision(), keep);
+        let Some(revisions) = ages.to_search(now, root.compacted()) else { return };
+        let Some(now_ms) = self.unix_ms(now) else { return };
+
+        let searched = Arc::clone(tenant);
+        let search = task::spawn_blocking(move || {
+            revision_ages::search(revisions, now_ms, keep, |from| searched.first_stamp_from(from))
         });
-        let target = match (by_count, by_age) {
-            (Some(count), Some(age)) => count.min(age),
-            (one, other) => one.or(other)?,
-        };
-        (target > 0).then_some(target)
+        let Ok(found) = search.await else { return };
+        self.pipeline.jobs.record_for(&JOB, root.record().name.as_str(), &found);
+        if let Ok(expired) = found {
+            ages.add_searched(now, expired);
+        }
+    }
+
+    /// The time of the majority, but without its leaps forward during this leadership.
+    fn unix_ms(&mut self, now: Instant) -> Option<u64> {
+        let cluster_ms = self.pipeline.replica.cluster_unix_ms()?;
+        let (at, first_ms) = *self.first_time.get_or_insert((now, cluster_ms));
+        Some(cluster_ms.min(first_ms.saturating_add(now.duration_since(at).as_millis() as u64)))
     }
 }
 
-fn is_old(at: Instant, now: Instant, keep: Duration) -> bool {
-    now.saturating_duration_since(at) >= keep
+/// The revision to compact to. `counted` is the revision `retention.revisions` changes ago, and
+/// `expired` the newest one that is older than `retention.seconds`.
+fn target(retention: Retention, counted: Revision, expired: Revision) -> Revision {
+    let by_count = (retention.revisions > 0).then_some(counted);
+    let by_age = (retention.seconds > 0).then_some(expired);
+    by_count.into_iter().chain(by_age).min().unwrap_or(0)
 }
 
 /// The limits of a tenant: its own, or those of the settings; `None` if there is no automatic compaction.
@@ -203,43 +166,12 @@ mod tests {
     }
 
     #[test]
-    fn retention_by_count_keeps_the_last_revisions() {
-        let past = RevisionSamples::new();
-        let now = Instant::now();
-        assert_eq!(past.target(now, 90, rules(10, 0)), Some(90));
-        assert_eq!(past.target(now, 0, rules(10, 0)), None);
-        assert_eq!(past.target(now, Revision::MIN, rules(u64::MAX, 0)), None);
-    }
-
-    #[test]
-    fn retention_by_age_keeps_young_revisions_and_few_others() {
-        let (mut past, start) = (RevisionSamples::new(), Instant::now());
-        let rules = rules(0, 100);
-        for second in 0..1_000_u64 {
-            let now = start + Duration::from_secs(second);
-            let revision = 2 + second as i64;
-            past.add_sample(now, revision, rules.seconds);
-            let target = past.target(now, revision, rules);
-            assert!(past.samples.len() <= SAMPLES as usize + 2);
-            if second < 100 {
-                assert_eq!(target, None);
-            } else {
-                let target = target.unwrap_or_default();
-                assert!(target <= revision - 100, "{target} at {revision} is too young");
-                assert!(target >= revision - 105, "{target} at {revision} is kept too long");
-            }
-        }
-    }
-
-    #[test]
     fn revisions_are_kept_if_one_of_the_rules_keeps_them() {
-        let (mut past, start) = (RevisionSamples::new(), Instant::now());
-        past.add_sample(start, 50, 10);
-        let later = start + Duration::from_secs(10);
-        past.add_sample(later, 100, 10);
-        assert_eq!(past.target(later, 90, rules(10, 10)), Some(50));
-        assert_eq!(past.target(later, 20, rules(80, 10)), Some(20));
-        assert_eq!(past.target(start, 20, rules(80, 10)), None);
+        assert_eq!(target(rules(10, 0), 90, 0), 90);
+        assert_eq!(target(rules(0, 10), 100, 50), 50);
+        assert_eq!(target(rules(10, 10), 90, 50), 50);
+        assert_eq!(target(rules(80, 10), 20, 50), 20);
+        assert_eq!(target(rules(80, 10), 20, 0), 0);
     }
 
     #[test]

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use meridian_domain::name::TenantId;
-use meridian_domain::tenant::Retention;
 use meridian_domain::time::rfc3339;
 use meridian_member::growth::{Full, Sample, Series, Space, hash_bytes};
+use meridian_member::old_versions::{Rule, Sizes, reach};
 use meridian_member::pipeline::Pipeline;
 use meridian_member::settings::AutoCompaction;
 use meridian_member::shortage;
@@ -34,6 +34,7 @@ struct Measurements {
     quota: Series,
     disk: Series,
     shortages: shortage::Search,
+    reach: reach::Search,
     /// For each trail, its number of records when it was read, and their average size.
     records: HashMap<TenantId, (u64, u64)>,
 }
@@ -73,6 +74,9 @@ pub fn describe(full: Full) -> String {
         Space::Quota => format!(
             "keys and old versions grow by {megabytes} MB a day, and fill the quota on {day}"
         ),
+        Space::QuotaByLastingData => format!(
+            "data that is never dropped grows by {megabytes} MB a day, and fills the quota on {day}"
+        ),
         Space::Disk => {
             format!("audit trails grow by {megabytes} MB a day, and fill the disk on {day}")
         }
@@ -83,7 +87,10 @@ pub fn describe(full: Full) -> String {
 pub fn next_step(space: Space) -> &'static str {
     match space {
         Space::Quota => {
-            "set or lower --auto-compaction-retention, delete keys, shorten the history with `meridian config keep`, or raise --quota-backend-bytes"
+            "start members with --auto-compaction-by-space, delete keys, shorten the history with `meridian config keep`, or raise --quota-backend-bytes"
+        }
+        Space::QuotaByLastingData => {
+            "delete keys, shorten the history with `meridian config keep` or the retentions of tenants with `meridian tenant quota`, or raise --quota-backend-bytes"
         }
         Space::Disk => "set or lower --audit-retention, or enlarge the disk",
     }
@@ -92,7 +99,7 @@ pub fn next_step(space: Space) -> &'static str {
 /// Whether old versions of a tenant are compacted automatically.
 fn is_compacted(pipeline: &Pipeline, tenant: &Tenant) -> bool {
     pipeline.settings.auto_compaction().is_some()
-        || tenant.record().retention != Retention::default()
+        || Rule::of(&pipeline.settings, &tenant.record()) != Rule::ClusterRetention
 }
 
 /// What the last measurement has found in all tenants.
@@ -115,26 +122,32 @@ impl Measurements {
     fn update(&mut self, pipeline: &Pipeline, at: Duration) {
         let found = [self.update_quota(pipeline, at), self.update_disk(pipeline, at)];
         pipeline.growth.set_full(found.into_iter().flatten().min_by_key(|full| full.after));
-        let shortages = self.shortages.run(&pipeline.store, pipeline.settings.quota_bytes());
+        let shortages = self.shortages.run(&pipeline.store, &pipeline.settings);
         *pipeline.growth.shortages.lock() = shortages;
+        let reach = self.reach.run(&pipeline.store);
+        *pipeline.growth.reach.lock() = Some(reach);
         survey_tenants(pipeline, Duration::ZERO);
     }
 
     fn update_quota(&mut self, pipeline: &Pipeline, at: Duration) -> Option<Full> {
-        let limit = pipeline.settings.quota_bytes()?;
+        let settings = &pipeline.settings;
+        let limit = settings.quota_bytes()?;
         let mut sample = Sample { at, ..Sample::default() };
-        let mut longest = match pipeline.settings.auto_compaction() {
-            Some(AutoCompaction::Period(period)) => period,
-            Some(AutoCompaction::Revisions(_)) | None => Duration::ZERO,
+        let mut longest = match settings.auto_compaction() {
+            Some(AutoCompaction::Period(period)) if !settings.compaction.by_space => period,
+            _ => Duration::ZERO,
         };
         for tenant in pipeline.store.tenants() {
-            let root = tenant.root();
+            let (root, stored) = (tenant.root(), Sizes::of_tenant(settings, &tenant).lasting);
             let is_compacted = is_compacted(pipeline, &tenant);
-            sample.total += root.stored_bytes();
-            sample.lasting += if is_compacted { root.usage().bytes } else { root.stored_bytes() };
+            sample.total += stored;
+            sample.lasting += if is_compacted { root.usage().bytes } else { stored };
             longest = longest.max(Duration::from_secs(root.record().retention.seconds));
         }
-        self.quota.add(Space::Quota, sample, limit.saturating_sub(sample.total), longest)
+
+        let space =
+            if settings.compaction.by_space { Space::QuotaByLastingData } else { Space::Quota };
+        self.quota.add(space, sample, limit.saturating_sub(sample.total), longest)
     }
 
     fn update_disk(&mut self, pipeline: &Pipeline, at: Duration) -> Option<Full> {

@@ -4,8 +4,8 @@
 //!
 //! ```text
 //!   leases      expires leases and answers renewals ([`meridian_data_plane::leases`])
-//!   compactor   compacts history by number of revisions and age
-//!   space       raises the alarm NOSPACE
+//!   compactor   compacts history by number of revisions, age and space
+//!   space       raises and ends the alarm NOSPACE (on every member)
 //!   writers     counts the tenants that write (on every member; proposes nothing)
 //!   free_memory returns free memory to the system (on every member)
 //!   checkpoint  signs the heads of audit trails
@@ -47,6 +47,7 @@ pub mod level;
 pub mod muted;
 pub mod placement;
 pub mod retention;
+mod revision_ages;
 pub mod runs;
 pub mod schedule;
 pub mod slot_trial;
@@ -63,7 +64,6 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use self::checkpoint::Signer;
-use self::compactor::Compactor;
 use self::placement::Controller;
 use crate::audit::checkpoints::CheckpointStore;
 use crate::audit::export::Exporter;
@@ -90,7 +90,7 @@ pub fn start(
         });
     };
     spawn(Box::pin(Arc::clone(lessor).run()));
-    spawn(Box::pin(Compactor::new(Arc::clone(pipeline)).run()));
+    spawn(Box::pin(compactor::run(Arc::clone(pipeline))));
     spawn(Box::pin(space::watch(Arc::clone(pipeline))));
     spawn(Box::pin(writers::count(Arc::clone(pipeline))));
     spawn(Box::pin(free_memory::release()));

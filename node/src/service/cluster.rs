@@ -179,7 +179,7 @@ pub(super) fn space_warnings(pipeline: &Pipeline, sees_tenants: bool) -> Vec<Spa
     let visible =
         all.iter().take(WARNINGS_MAX).filter(|it| sees_tenants || it.limit == Limit::Store);
     let warnings = visible.map(|shortage| {
-        let Shortage { limit, used_percent, tenant, content, content_percent } = shortage;
+        let Shortage { limit, used_percent, tenant, content, content_percent, .. } = shortage;
         let part = format!("{content_percent} % for {}", content.name());
         let problem = match limit {
             Limit::Store if sees_tenants => {
@@ -287,8 +287,9 @@ impl ClusterService for Cluster {
         });
         let space_warnings = space_warnings(&self.pipeline, sees_tenants);
         let failing_jobs = failing_jobs(&self.pipeline, sees_tenants);
+        let history = super::history_reach::status(&self.pipeline, sees_tenants);
         let status = self.local.read().await?;
-        Ok(Response::new(ClusterStatusResponse { space_warnings, failing_jobs, ..status }))
+        Ok(Response::new(ClusterStatusResponse { space_warnings, failing_jobs, history, ..status }))
     }
 
     async fn overview(

@@ -28,6 +28,7 @@ mod flag;
 pub mod flag_usage;
 mod forecast;
 pub mod health;
+mod history_reach;
 pub mod http;
 pub mod incident;
 mod incident_alerts;

@@ -56,7 +56,7 @@ pub(super) fn update<T>(pipeline: &Pipeline, gather: impl FnOnce() -> T) -> T {
     AUDIT.set(growth::tenants(pipeline).audit_bytes as i64);
     FULL_IN.reset();
     if let Some(full) = pipeline.growth.full() {
-        let space = if full.space == Space::Quota { "quota" } else { "disk" };
+        let space = if full.space == Space::Disk { "disk" } else { "quota" };
         FULL_IN.with_label_values(&[space]).set(full.after.as_secs() as i64);
     }
     gather()

@@ -12,6 +12,7 @@ use meridian_data_plane::service::etcd::alarms::{alarm_name, all_alarms};
 use meridian_data_plane::service::etcd::maintenance::database_size_bytes;
 use meridian_domain::view::{ClusterView, View};
 use meridian_member::metrics::metric;
+use meridian_member::old_versions::Sizes;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::settings::etcd::gates::GATES;
 use meridian_member::tls::expiry;
@@ -179,7 +180,8 @@ fn update_tenant_metrics(pipeline: &Pipeline) {
     }
     let limited = tenants.iter().filter(|(record, _)| record.quota.bytes > 0);
     let used = limited.filter_map(|(record, _)| {
-        let stored = pipeline.store.tenant(record.id)?.root().stored_bytes();
+        let tenant = pipeline.store.tenant(record.id)?;
+        let stored = Sizes::of_tenant(&pipeline.settings, &tenant).lasting;
         Some(stored as f64 / record.quota.bytes as f64)
     });
     TENANT_QUOTA_USED.set(used.fold(0.0, f64::max));

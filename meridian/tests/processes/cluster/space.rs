@@ -1,4 +1,4 @@
-//! The space quota: the alarm NOSPACE is raised, rejects writes that need space, and is disarmed.
+//! The space quota: the alarm NOSPACE is raised, rejects writes that need space, and ends with its cause.
 
 use meridian_proto::etcdserverpb::{
     CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, lease_client,
@@ -6,7 +6,7 @@ use meridian_proto::etcdserverpb::{
 use tonic::Code;
 
 use crate::cluster::ctl::etcdctl;
-use crate::cluster::members::{Cluster, get, put};
+use crate::cluster::members::{Cluster, get, put, until};
 
 const EXCEEDED: &str = "etcdserver: mvcc: database space exceeded";
 
@@ -56,12 +56,14 @@ async fn old_versions_fill_the_quota_until_they_are_compacted() {
     assert!(disarmed.ok().contains("alarm:NOSPACE"), "{disarmed:?}");
     assert_eq!(overwrite(&cluster, 2).await, 0, "the quota is still exceeded");
 
-    // Compaction frees the space, but the alarm must also be disarmed.
+    // Compaction frees the space. Unlike in etcd, that ends the alarm; etcd's next step does no harm.
     let compaction =
-        CompactionRequest { revision: deleted.header.unwrap().revision, physical: false };
+        CompactionRequest { revision: deleted.header.unwrap().revision, physical: true };
     kv.compact(compaction).await.unwrap();
-    let error = kv.put(put("more", "x")).await.unwrap_err();
-    assert_eq!(error.message(), EXCEEDED);
+    until("the alarm ends", || async {
+        etcdctl(&all, &["alarm", "list"]).await.ok().is_empty().then_some(())
+    })
+    .await;
     etcdctl(&all, &["alarm", "disarm"]).await.ok();
     assert_eq!(overwrite(&cluster, 0).await, 29);
 }

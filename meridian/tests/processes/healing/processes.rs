@@ -110,6 +110,11 @@ impl Processes {
         self.members[at].flags = arguments.collect();
     }
 
+    /// Adds a flag without a value to those of the next start.
+    pub fn add_flag(&mut self, at: usize, flag: &str) {
+        self.members[at].flags.push(flag.to_owned());
+    }
+
     /// Makes the members those of a new cluster, with new data directories.
     pub fn begin_new_cluster(&mut self, token: &'static str) {
         self.token = token;

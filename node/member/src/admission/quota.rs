@@ -1,4 +1,4 @@
-//! The space quota `--quota-backend-bytes`. A write that would exceed it is rejected before it is proposed.
+//! The space quota `--quota-backend-bytes`. A write is proposed only if it fits.
 //!
 //! ```text
 //!   stored (all versions that are not compacted)  +  in flight through this member  +  this write  <  quota
@@ -15,13 +15,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use meridian_domain::command::Command;
+use meridian_domain::limits::TENANTS_MAX;
 use meridian_domain::plan::Plan;
 use meridian_domain::reserve::quota_for_row;
 use meridian_domain::tenant::QuotaKind;
 use meridian_domain::txn::Op;
 use meridian_domain::{level, tenant};
+use meridian_storage::mvcc::Keyspace;
 
 use super::stop_reserve::StopReserve;
+use crate::turns::Turns;
 
 /// The cost of a lease in bytes, as in etcd.
 const LEASE_BYTES: u64 = 64;
@@ -51,6 +54,15 @@ pub struct TenantSpace {
 }
 
 impl TenantSpace {
+    pub fn of(root: &Keyspace) -> Self {
+        Self {
+            stored: root.stored_bytes(),
+            live: root.usage().bytes,
+            quota: root.record().quota.bytes,
+            can_compact: root.compacted() < root.revision(),
+        }
+    }
+
     /// Whether a write of `cost` bytes exceeds the tenant's quota because of old versions. Apply checks the live bytes.
     pub fn has_too_many_old_versions(self, cost: u64) -> bool {
         self.quota > 0
@@ -104,11 +116,29 @@ pub fn exceeded_share(
     (of.stored.saturating_add(cost) > share).then_some(share)
 }
 
-/// The size of writes whose outcome is not known yet, in bytes, and the reserve for kill switches.
-#[derive(Debug, Default)]
+/// What the writes of this member share about space.
+#[derive(Debug)]
 pub struct Quota {
+    /// The size of writes whose outcome is not known yet, in bytes.
     reserved: AtomicU64,
     pub stops: StopReserve,
+    /// One write at a time makes room in the store, and one in each tenant. The others wait in order.
+    pub(crate) store_turn: tokio::sync::Mutex<()>,
+    pub(crate) tenant_turns: Turns,
+    /// The size of the last write for which the store was full; zero if there was none.
+    pub(crate) missed_bytes: AtomicU64,
+}
+
+impl Default for Quota {
+    fn default() -> Self {
+        Self {
+            reserved: AtomicU64::default(),
+            stops: StopReserve::default(),
+            store_turn: tokio::sync::Mutex::default(),
+            tenant_turns: Turns::new(1, TENANTS_MAX),
+            missed_bytes: AtomicU64::default(),
+        }
+    }
 }
 
 /// The space reserved for one write, released on drop.
@@ -131,6 +161,17 @@ impl Quota {
         let reservation = QuotaReservation { quota: Arc::clone(this), bytes: cost };
         let after = stored.saturating_add(before).saturating_add(cost);
         (after < limit).then_some(reservation)
+    }
+
+    /// Reserves `cost` bytes before they are free.
+    pub fn claim(this: &Arc<Self>, cost: u64) -> QuotaReservation {
+        this.reserved.fetch_add(cost, Ordering::Relaxed);
+        QuotaReservation { quota: Arc::clone(this), bytes: cost }
+    }
+
+    /// The sum of all reservations, in bytes.
+    pub fn reserved(&self) -> u64 {
+        self.reserved.load(Ordering::Relaxed)
     }
 }
 

@@ -26,6 +26,8 @@ mod level;
 mod memory_cap;
 mod permit;
 mod read;
+mod space;
+mod space_alarm;
 mod write;
 
 use std::sync::Arc;
@@ -48,6 +50,7 @@ use self::audit::Policies;
 pub use self::heavy::LongWork;
 pub use self::joining::{Joining, Phase};
 pub use self::read::{Consistency, DatedAnswer};
+pub use self::space::COMPACTIONS_AT_ONCE;
 use crate::activity::Activity;
 use crate::admission::Admission;
 use crate::admission::quota::Quota;
@@ -69,7 +72,7 @@ use crate::settings::Settings;
 use crate::status::{EtcdError, RequestError};
 use crate::survey::Survey;
 
-/// Interval at which a compaction with `--physical` checks whether space was freed.
+/// Interval at which a request that waits for space checks whether it was freed.
 const RECLAIM_POLL: Duration = Duration::from_millis(10);
 
 /// The parts of a member that serve requests. Shared as `Arc<Pipeline>`; every method may be called from any task at any

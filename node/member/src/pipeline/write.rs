@@ -19,10 +19,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use meridian_domain::access::{Action, Principal};
 use meridian_domain::answer::Answer;
-use meridian_domain::command::{AdminCommand, AlarmKind, Applied, Command, Receipt};
+use meridian_domain::command::{Applied, Command, Receipt};
 use meridian_domain::intent::{AnsweredWrite, Intent};
 use meridian_domain::limits;
-use meridian_domain::name::{TenantId, TenantName};
+use meridian_domain::name::TenantId;
 use meridian_domain::plan::{Plan, plan, stop_reserve};
 use meridian_domain::rejection::Rejection;
 use meridian_domain::service_level::Signal;
@@ -35,7 +35,7 @@ use tracing::Instrument;
 use super::Pipeline;
 use super::allowance::Allowance;
 use super::heavy::{LongTurn, LongWork, next_attempt};
-use crate::admission::quota::{self, Quota, QuotaReservation};
+use crate::admission::quota::{self, QuotaReservation};
 use crate::admission::{Lane, WritePermit};
 use crate::authn::rule_locks::RuleLock;
 use crate::authn::{Requester, unix_ms};
@@ -50,9 +50,6 @@ const RECORD_OVERHEAD_BYTES: usize = 26;
 
 /// How long a write is planned again because others change what it depends on. Plans with a low priority can take seconds each.
 const PLANNING_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// Interval at which a write over the quota checks whether compaction has freed space.
-const RECLAIM_POLL: Duration = Duration::from_millis(10);
 
 /// Steps that happen once for each request, however often it is planned.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -166,14 +163,10 @@ impl Request<'_> {
         };
         if let Some(reserve) = stop_reserve {
             // The reserve must be complete at the moment when the store becomes full.
-            let Pipeline { settings, store, quota, .. } = self.pipeline;
-            let limit = settings.quota_bytes().unwrap_or(u64::MAX);
-            if self.pipeline.exceeded_space(&self.ctx, tenant, cost, false, limit).is_none()
-                && let Some(reservation) = Quota::reserve(quota, store.stored_bytes(), cost, limit)
-            {
+            if let Some(reservation) = self.pipeline.try_reserve(&self.ctx, tenant, cost, false) {
                 return Ok(Some(reservation));
             }
-            if quota.stops.take(tenant.id(), cost, reserve) {
+            if self.pipeline.quota.stops.take(tenant.id(), cost, reserve) {
                 return Ok(None);
             }
         }
@@ -347,16 +340,18 @@ impl Pipeline {
             planning: PlanningTime::default(),
         };
         let outcome = run(&mut request, &intent).await;
-        if let Err(RequestError::Rejection(Rejection::LevelTooLow { needed, .. })) = outcome
-            && !matches!(ctx.requester, Requester::Cluster)
-        {
-            (request.lock, request.turn) = (None, None);
-            request.planning = PlanningTime::default();
-            if self.wait_for_level(ctx, needed).await {
-                return run(&mut request, &intent).await;
-            }
-        }
-        outcome
+        let Err(RequestError::Rejection(rejection)) = &outcome else { return outcome };
+
+        // Two reasons for a rejection can be about to end.
+        (request.lock, request.turn) = (None, None);
+        request.planning = PlanningTime::default();
+        let has_ended = match rejection {
+            _ if matches!(ctx.requester, Requester::Cluster) => false,
+            Rejection::LevelTooLow { needed, .. } => self.wait_for_level(ctx, *needed).await,
+            Rejection::NoSpaceAlarm => self.wait_for_end_of_alarm(ctx).await,
+            _ => false,
+        };
+        if has_ended { run(&mut request, &intent).await } else { outcome }
     }
 
     /// Plans on one view, so that the caller's rights and the plan are based on the same rules revision.
@@ -416,101 +411,6 @@ impl Pipeline {
             return Err(Rejection::RequestTooLarge { bytes, limit }.into());
         }
         Ok(record)
-    }
-
-    /// Reserves space below `--quota-backend-bytes`. A write that would exceed the quota is rejected and raises the alarm
-    /// `NOSPACE`, as in etcd, unless only its own tenant has used up its space. While compaction is removing versions, the write
-    /// waits for the space.
-    async fn reserve_quota(
-        &self,
-        ctx: &RequestContext,
-        tenant: &Tenant,
-        cost: u64,
-        has_reserve: bool,
-    ) -> Result<Option<QuotaReservation>, RequestError> {
-        if cost == 0 {
-            return Ok(None);
-        }
-        let limit = self.settings.quota_bytes().unwrap_or(u64::MAX);
-        let mut is_final = false;
-        loop {
-            let stored = self.store.stored_bytes();
-            let exceeded = self.exceeded_space(ctx, tenant, cost, has_reserve, limit);
-            if exceeded.is_none()
-                && let Some(reservation) = Quota::reserve(&self.quota, stored, cost, limit)
-            {
-                return Ok(Some(reservation));
-            }
-            if let Some(exceeded) = exceeded.filter(|_| is_final) {
-                return Err(exceeded.into());
-            }
-            if is_final {
-                tracing::warn!(
-                    stored,
-                    cost,
-                    limit,
-                    "a write would exceed --quota-backend-bytes: no more puts until history is compacted, or keys are \
-                     deleted and compacted, and the alarm is disarmed"
-                );
-                self.raise_no_space().await?;
-                return Err(Rejection::NoSpaceAlarm.into());
-            }
-            // This looks at all tenants, so only writes that need it wait for it. The last attempt is after it, because compaction
-            // may have ended in the meantime.
-            is_final = !self.store.is_reclaiming() || Instant::now() >= ctx.deadline;
-            if !is_final {
-                tokio::time::sleep(RECLAIM_POLL).await;
-            }
-        }
-    }
-
-    /// The rejection of a write for which its tenant would exceed its quota by old versions, or use space that is reserved for the others.
-    fn exceeded_space(
-        &self,
-        ctx: &RequestContext,
-        tenant: &Tenant,
-        cost: u64,
-        has_reserve: bool,
-        limit: u64,
-    ) -> Option<Rejection> {
-        if matches!(ctx.requester, Requester::Cluster) {
-            return None;
-        }
-        let (root, stored) = (tenant.root(), self.store.stored_bytes());
-        let space = quota::TenantSpace {
-            stored: root.stored_bytes(),
-            live: root.usage().bytes,
-            quota: root.record().quota.bytes,
-            can_compact: root.compacted() < root.revision(),
-        };
-        let limit = if !has_reserve && space.has_too_many_old_versions(cost) {
-            space.quota
-        } else if quota::needs_reserve(stored, cost, limit) {
-            let free = limit.saturating_sub(stored);
-            quota::exceeded_share(space, self.store.tenants().len(), cost, limit, free)?
-        } else {
-            return None;
-        };
-        let (tenant, kind) = (root.record().name.clone(), space.exceeded(limit));
-        Some(Rejection::QuotaExceeded { tenant, kind, used: space.stored + cost, limit })
-    }
-
-    /// Raises the alarm `NOSPACE` for this member. The future is boxed because it is part of another write.
-    pub fn raise_no_space(
-        &self,
-    ) -> Pin<Box<dyn Future<Output = Result<(), RequestError>> + Send + '_>> {
-        Box::pin(async {
-            let Ok(tenant) = TenantName::new(TenantName::DEFAULT) else {
-                return Ok(());
-            };
-            let intent = Intent::Admin(AdminCommand::Alarm {
-                member: self.ids.member,
-                kind: AlarmKind::NoSpace,
-                raised: true,
-            });
-            let ctx = self.system_context(tenant);
-            self.write(&ctx, intent).await.map(drop)
-        })
     }
 
     async fn propose(

@@ -290,6 +290,8 @@ pub struct Compaction {
     pub mode: String,
     /// The history to keep: hours or a duration if periodic, otherwise a number of revisions; `0` is off.
     pub retention: String,
+    /// Whether the oldest versions are dropped before their retention ends if a quota is short.
+    pub by_space: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -429,7 +431,7 @@ impl Default for Limits {
 
 impl Default for Compaction {
     fn default() -> Self {
-        Self { mode: "periodic".into(), retention: "0".into() }
+        Self { mode: "periodic".into(), retention: "0".into(), by_space: false }
     }
 }
 

@@ -302,6 +302,11 @@ pub const SETTINGS: &[Setting] = &[
         "auto-compaction-retention",
         "History to keep: hours or a duration, or a number of revisions; 0 keeps all",
     ),
+    setting(
+        "compaction.by-space",
+        "auto-compaction-by-space",
+        "Drop the oldest versions when a quota is short, instead of refusing writes",
+    ),
     with_alias(
         setting(
             "watch.progress-notify-interval",
