@@ -158,9 +158,12 @@ fn init_drops_no_host_and_no_option() {
         learners = [\"l.test\"]' > answers.toml; meridian init -f answers.toml --backups /b
         grep -x 'join-as-learner = true' meridian-setup/l/node.toml
         test -z \"$(grep -r max-rules-age meridian-setup)\"
+        grep -x 'by-space = true' meridian-setup/l/node.toml
+        sed -i /by-space/d meridian-setup/recovery.toml    # as from an earlier version
         meridian init member u.test --region us --learner | grep 'add u .* --learner --region us'
         rm -r meridian-setup/u; meridian init member u
         grep -x 'max-rules-age = \"24h\"' meridian-setup/u/node.toml
+        test -z \"$(grep by-space meridian-setup/u/node.toml)\"
         meridian init member l --retire; cp meridian-setup/recovery.toml before",
     );
 

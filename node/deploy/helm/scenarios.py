@@ -172,6 +172,7 @@ def upgrade(release: Release) -> None:
     release.settle()
     expect(release.member_pods(), pods, "the pods after a change of the size")
     expect_in('retention = "72h"', release.settings_file())
+    expect_in("by-space = true", release.settings_file())
 
 
 class Slack(BaseHTTPRequestHandler):
@@ -285,6 +286,7 @@ def earlier(release: Release) -> None:
         release.upgrade(current)
         release.settle()
     expect("retention" in release.settings_file(), False, "whether the upgrade has set a retention")
+    expect("by-space" in release.settings_file(), False, "whether the upgrade has bounded the history by space")
     with release.writing("rolling back to the earlier chart"):
         release.helm("rollback", "meridian", "1")
         release.settle()

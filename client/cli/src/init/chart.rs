@@ -112,8 +112,10 @@ fn values(file: &RecoveryFile, name: &str) -> Result<String, Failure> {
     if file.backups.credentials.is_some() {
         lines.push(format!("backup:\n  credentialsSecretName: {name}-backup"));
     }
-    lines
-        .push(format!("config:\n  compaction: {{mode: periodic, retention: {HISTORY_RETENTION}}}"));
+    let by_space = if file.compacts_by_space() { ", by-space: true" } else { "" };
+    lines.push(format!(
+        "config:\n  compaction: {{mode: periodic, retention: {HISTORY_RETENTION}{by_space}}}"
+    ));
     lines.push(format!("  audit: {{retention: {AUDIT_RETENTION}}}"));
     let hosts = file.jwt_key_hosts()?;
     if !hosts.is_empty() {

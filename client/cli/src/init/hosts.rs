@@ -121,6 +121,7 @@ fn settings(file: &RecoveryFile, member: &Member) -> Result<String, Failure> {
         administrator = SETUP_ID,
         jwt_key_hosts = json!(file.jwt_key_hosts()?),
         history = HISTORY_RETENTION,
+        by_space = if file.compacts_by_space() { "by-space = true\n" } else { "" },
         audit = AUDIT_RETENTION,
         backup_credentials = path(&file.backups.credentials, BACKUP_CREDENTIALS),
         backup_ca = path(&file.backups.ca, BACKUP_CA),

@@ -41,6 +41,9 @@ pub struct RecoveryFile {
     /// The setting of the members. Clusters that got their regions without `init` have none.
     #[serde(rename = "max-rules-age")]
     pub(super) max_rules_age: Option<String>,
+    /// The setting of the members. Clusters from earlier versions keep their rule without it.
+    #[serde(rename = "auto-compaction-by-space")]
+    compacts_by_space: Option<bool>,
     /// The text of a file for `meridian access apply`.
     pub(super) rules: Option<String>,
     pub(super) chart: Option<Release>,
@@ -148,6 +151,7 @@ impl RecoveryFile {
         let file = Self {
             format: FORMAT,
             max_rules_age: has_regions(&members).then(|| MAX_RULES_AGE.into()),
+            compacts_by_space: Some(true),
             members,
             rules,
             chart,
@@ -165,6 +169,11 @@ impl RecoveryFile {
         private_file::create(path, format!("{HEADER}{text}").as_bytes())
             .map_err(|error| Failure::io(&format!("cannot create {}", path.display()), &error))?;
         Ok(file)
+    }
+
+    /// Whether the members drop their oldest versions when space is short.
+    pub(super) fn compacts_by_space(&self) -> bool {
+        self.compacts_by_space == Some(true)
     }
 
     /// Adds a host that the operator has named.

@@ -42,7 +42,7 @@ cluster:
 
 # The settings file of the members (docs/reference/settings.md), as YAML: {audit: {sinks: [{name: siem, syslog: {address: ...}}]}}
 # `helm install` without existing volumes adds these, and later upgrades keep them; "0" keeps everything:
-#   {compaction: {retention: 72h}, audit: {retention: 400d}}
+#   {compaction: {retention: 72h, by-space: true}, audit: {retention: 400d}}
 config: {}
 
 # Settings by the flags of `meridian server`, which override `config`: {heartbeat-interval: 100, log-level: info}

@@ -16,6 +16,15 @@ Without a connection, as in `helm template`, `lookup` returns nothing, not even 
 {{- end }}
 {{- end }}
 
+{{/* Not empty if the release bounds its history by space. Releases of earlier charts keep their rule. */}}
+{{- define "meridian.hasDefaultBySpace" -}}
+{{- if .Release.IsInstall }}
+{{- include "meridian.hasDefaultRetention" . }}
+{{- else }}
+{{- lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-settings" (include "meridian.name" .)) | dig "metadata" "annotations" "meridian/default-by-space" "" }}
+{{- end }}
+{{- end }}
+
 {{/* Not empty if the values have a setting: as `flag` in `settings`, as its variable in `extraEnv`, or as `section` and `key` in `config`. */}}
 {{- define "meridian.hasSetting" -}}
 {{- if or (get .Values.settings .flag) (dig .section .key "" (.Values.config | default dict)) }}true{{ end }}
@@ -34,6 +43,12 @@ Without a connection, as in `helm template`, `lookup` returns nothing, not even 
 {{- $_ := set $defaults "compaction" (dict "retention" "72h") }}
 {{- end }}
 {{- $config = mustMergeOverwrite $defaults $config }}
+{{- end }}
+{{- /* Somebody who keeps all versions has not asked to lose some. */}}
+{{- $retention := get .Values.settings "auto-compaction-retention" | toString | default (dig "compaction" "retention" "" $config | toString) }}
+{{- if and (include "meridian.hasDefaultBySpace" .) (ne $retention "0") }}
+{{- $compaction := $config.compaction | default dict }}
+{{- if not (hasKey $compaction "by-space") }}{{ $_ := set $config "compaction" (set $compaction "by-space" true) }}{{ end }}
 {{- end }}
 {{- $_ := include "meridian.restoreIntegers" $config }}
 {{- /* Retentions are texts, but `--set config.audit.retention=0` gives a number. */}}

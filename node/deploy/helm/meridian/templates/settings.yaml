@@ -8,6 +8,9 @@ metadata:
   {{- if include "meridian.hasDefaultRetention" . }}
   annotations:
     meridian/default-retention: "true"
+    {{- if include "meridian.hasDefaultBySpace" . }}
+    meridian/default-by-space: "true"
+    {{- end }}
   {{- end }}
 data: {{- include "meridian.settingsFiles" . | trim | nindent 2 }}
 ---
