@@ -70,6 +70,9 @@ pub struct Arguments {
     /// Run only one side: `meridian` or `etcd`.
     #[arg(long)]
     only: Option<Product>,
+    /// Quota of the store in the row `steady-state`, in MB.
+    #[arg(long, default_value_t = 64)]
+    quota_mb: u64,
     /// Number of streams in the rows `streams` and `streams-lost`.
     #[arg(long, default_value_t = 15_000)]
     streams: usize,

@@ -71,6 +71,8 @@ struct Variant<'a> {
     is_production: bool,
     flags: &'a [(&'a str, String)],
     processor: Option<usize>,
+    /// By default, it is larger than any row needs.
+    quota_bytes: Option<u64>,
 }
 
 struct Member {
@@ -124,8 +126,19 @@ impl Cluster {
         arguments: &Arguments,
         processor: usize,
     ) -> Result<Self, BenchError> {
+        let (is_production, processor) = (!arguments.plain, Some(processor));
+        let variant = Variant { is_production, processor, ..Variant::default() };
+        Self::start_members(product, arguments, variant).await
+    }
+
+    /// Starts members as in production, with a quota that a row can fill.
+    pub async fn start_with_quota(
+        product: Product,
+        arguments: &Arguments,
+        bytes: u64,
+    ) -> Result<Self, BenchError> {
         let variant =
-            Variant { is_production: !arguments.plain, flags: &[], processor: Some(processor) };
+            Variant { is_production: true, quota_bytes: Some(bytes), ..Variant::default() };
         Self::start_members(product, arguments, variant).await
     }
 
@@ -156,7 +169,10 @@ impl Cluster {
                 (Some(setup), Product::Meridian) => vec![("--config", setup.install(i, &data)?)],
             };
             flags.push(("--data-dir", data.display().to_string()));
-            flags.push(("--quota-backend-bytes", "8589934592".into()));
+            flags.push((
+                "--quota-backend-bytes",
+                variant.quota_bytes.unwrap_or(8 << 30).to_string(),
+            ));
             let flags = flags.iter().chain(variant.flags).flat_map(|(flag, value)| [*flag, value]);
 
             members.push(Member {

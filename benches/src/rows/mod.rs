@@ -19,6 +19,7 @@ mod restart;
 mod rollout;
 mod spring;
 mod starts;
+mod steady_state;
 pub mod streams;
 mod throughput;
 mod tokens;
@@ -75,6 +76,7 @@ enum Kind {
     WatcherMemory,
     Failover,
     Restart,
+    SteadyState,
     /// Whether a learner is killed.
     Streams(bool),
     /// Their number, and their protocol with Meridian.
@@ -422,6 +424,12 @@ pub const ALL: &[Row] = &[
         kind: Kind::Restart,
     },
     Row {
+        name: "steady-state",
+        description: "overwrites of ten times the quota, with restarts and elections; no etcd",
+        targets: &[("refused", "0 (own)"), ("MB, quarter 4 / 3", "<= 1.05 (own)")],
+        kind: Kind::SteadyState,
+    },
+    Row {
         name: "streams",
         description: "agents with a document stream each, on learners; no etcd",
         targets: &[("KB per stream", "<= 3 (own)"), ("max ms", "<= 2000 (own)")],
@@ -511,6 +519,7 @@ pub async fn run(
         Kind::WatcherMemory => memory::watchers(product, arguments).await,
         Kind::Failover => failover::run(product, arguments).await,
         Kind::Restart => restart::run(product, arguments).await,
+        Kind::SteadyState => steady_state::run(product, arguments).await,
         Kind::Streams(loses_learner) => streams::run(product, arguments, loses_learner).await,
         Kind::Programs(count, protocol) => {
             streams::programs::run(count, protocol, product, arguments).await
