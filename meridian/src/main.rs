@@ -29,6 +29,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 const VERSION: &str = env!("MERIDIAN_VERSION");
 
 fn main() -> ExitCode {
+    meridian_cli::run_if_watchdog();
     // One crypto provider for the whole process. The call fails only if it is installed already.
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     version::set_build(version::Build {

@@ -108,6 +108,7 @@ mod subject;
 #[cfg(test)]
 mod tests;
 
+pub use self::child::run_if_watchdog;
 pub use self::help::examples;
 pub use self::synonyms::complete_error;
 pub use self::usage_error::report_usage;

@@ -211,6 +211,23 @@ async fn neither_a_waiter_nor_a_program_of_a_holder_outlives_its_signal() {
     // The output ends when `sleep` has ended, too.
     signal(&holder, Signal::HUP);
     crate::access::within_timeout(out.read_to_end(&mut vec![])).await.unwrap();
+
+    // Without a handler, also with a program that ignores SIGTERM and one in another session.
+    let mut holder = start("trap '' TERM; setsid sleep 600 & sleep 600 & echo runs; wait");
+    let mut out = holder.stdout.take().unwrap();
+    out.read_exact(&mut [0; 5]).await.unwrap();
+    signal(&holder, Signal::KILL);
+    crate::access::within_timeout(out.read_to_end(&mut vec![])).await.unwrap();
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn under_nohup_the_command_of_a_lock_survives_a_hangup() {
+    let member = TestMember::start().await;
+    let mut lock = tokio::process::Command::new("nohup");
+    lock.arg(test_support::program()).args(["--endpoints", &member.authority(), "lock", "l", "--"]);
+    let output = lock.args(["sh", "-c", "kill -HUP $$ $PPID; echo runs"]).output().await.unwrap();
+    assert_eq!((output.status.code(), &output.stdout[..]), (Some(0), &b"runs\n"[..]));
     member.stop().await;
 }
 

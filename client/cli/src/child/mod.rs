@@ -2,10 +2,12 @@
 //!
 //! They stay in the process group of `meridian`. So input, Ctrl-C, Ctrl-Z and pipelines work as
 //! without it, and a supervisor that kills the group kills them all. To be stopped, they are found
-//! by their parents, which also covers those that have left the group.
+//! by their parents, which also covers those that have left the group. If only `meridian` is
+//! killed, a [`watchdog`] kills them.
 
 mod descendants;
 mod signals;
+mod watchdog;
 
 use std::collections::HashSet;
 use std::process::Command;
@@ -15,6 +17,8 @@ use rustix::process::{Pid, Signal, WaitOptions, kill_process};
 use tokio::time::Instant;
 
 use self::signals::{Received, Signals};
+use self::watchdog::Watchdog;
+pub use self::watchdog::run_if_watchdog;
 use super::failure::Failure;
 
 /// How often the remaining processes are listed while the command stops.
@@ -25,8 +29,9 @@ const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 /// Runs one command at a time. It reaps all children of this process, as process 1 must.
 pub(super) struct Supervisor {
     signals: Signals,
-    /// Children that this process had before, from a script that has ended with `exec meridian`.
+    /// Children that are not part of the command: the watchdog, and those of a script that has ended with `exec meridian`.
     foreign: HashSet<Pid>,
+    watchdog: Option<Watchdog>,
     /// The command itself, until it has ended.
     main: Option<Pid>,
     exit_code: u8,
@@ -43,6 +48,7 @@ impl Supervisor {
         Ok(Self {
             signals: Signals::listen()?,
             foreign: descendants::find(&HashSet::new(), &HashSet::new()),
+            watchdog: None,
             main: None,
             exit_code: 1,
             terminated: HashSet::new(),
@@ -53,11 +59,41 @@ impl Supervisor {
 
     /// Starts a command. The previous one must have been [stopped](Self::stop).
     pub(super) fn start(&mut self, mut command: Command) -> Result<(), Failure> {
+        self.start_watchdog();
         let child =
             command.spawn().map_err(|error| Failure::start(command.get_program(), &error))?;
         self.main = Some(Pid::from_child(&child));
         self.terminated.clear();
-        Ok(())
+        self.guard(self.main.into_iter().collect());
+        self.signals.listen_for_hangup()
+    }
+
+    fn start_watchdog(&mut self) {
+        // When process 1 ends, the kernel kills all others.
+        if self.watchdog.is_some() || std::process::id() == 1 {
+            return;
+        }
+        match Watchdog::start() {
+            Ok(watchdog) => {
+                self.foreign.insert(watchdog.id());
+                self.watchdog = Some(watchdog);
+            }
+            Err(error) => eprintln!(
+                "meridian: cannot start a watchdog ({error}); if this process is killed, end the command yourself"
+            ),
+        }
+    }
+
+    fn guard(&mut self, processes: HashSet<Pid>) {
+        if let Some(watchdog) = &mut self.watchdog {
+            watchdog.guard(processes);
+        }
+    }
+
+    fn dismiss_watchdog(&mut self) {
+        if let Some(watchdog) = self.watchdog.take().filter(|it| self.foreign.remove(&it.id())) {
+            watchdog.dismiss();
+        }
     }
 
     /// Forwards signals until the command itself has ended. Returns its exit code as a shell does:
@@ -85,7 +121,9 @@ impl Supervisor {
             let is_interrupted = self.interrupted_at.is_some_and(|at| at.elapsed() < grace / 2);
             self.is_ending |= is_interrupted;
             remaining = self.processes(&remaining);
+            self.guard(remaining.clone());
             if remaining.is_empty() {
+                self.dismiss_watchdog();
                 // A process without its first thread is not listed, but can still have sockets.
                 if !self.reap() || !self.foreign.is_empty() || began.elapsed() >= grace {
                     return Ok(());
@@ -152,7 +190,18 @@ impl Supervisor {
             if self.main.take_if(|main| *main == process).is_some() {
                 let code = status.exit_status().or(status.terminating_signal().map(|it| 128 + it));
                 self.exit_code = code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1);
+                // Another process can get its id.
+                self.guard(HashSet::new());
             }
+        }
+    }
+}
+
+impl Drop for Supervisor {
+    /// After an error, the command may still run. The watchdog then kills it.
+    fn drop(&mut self) {
+        if self.main.is_none() {
+            self.dismiss_watchdog();
         }
     }
 }

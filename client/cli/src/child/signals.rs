@@ -36,11 +36,18 @@ pub(super) struct Received {
 pub(super) struct Signals(Vec<(Signal, unix::Signal)>);
 
 impl Signals {
+    /// Leaves out a SIGHUP that this process ignores, as under `nohup`: the command inherits that only if there is no handler.
     pub(super) fn listen() -> Result<Self, Failure> {
-        let each = RECEIVED
-            .map(|signal| Ok((signal, unix::signal(SignalKind::from_raw(signal.as_raw()))?)));
-        let all = each.into_iter().collect::<std::io::Result<_>>();
-        all.map(Self).map_err(|error| Failure::io("cannot listen for signals", &error))
+        let signals = RECEIVED.into_iter().filter(|it| *it != Signal::HUP || !is_ignored(*it));
+        signals.map(receiver).collect::<Result<_, _>>().map(Self)
+    }
+
+    /// Adds SIGHUP if it was left out. A command that has started can have a handler of its own.
+    pub(super) fn listen_for_hangup(&mut self) -> Result<(), Failure> {
+        if self.0.iter().all(|(signal, _)| *signal != Signal::HUP) {
+            self.0.insert(0, receiver(Signal::HUP)?);
+        }
+        Ok(())
     }
 
     /// Cancel-safe.
@@ -56,6 +63,21 @@ impl Signals {
             has_reached_command: FROM_TERMINAL.contains(&signal) && is_in_foreground(),
         }
     }
+}
+
+fn receiver(signal: Signal) -> Result<(Signal, unix::Signal), Failure> {
+    match unix::signal(SignalKind::from_raw(signal.as_raw())) {
+        Ok(receiver) => Ok((signal, receiver)),
+        Err(error) => Err(Failure::io("cannot listen for signals", &error)),
+    }
+}
+
+/// Only Linux tells this without unsafe code.
+fn is_ignored(signal: Signal) -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
+    mask.is_some_and(|mask| mask & (1 << (signal.as_raw() - 1)) != 0)
 }
 
 /// Whether this process, and therefore the command, is in the foreground group of a terminal.
