@@ -241,8 +241,14 @@ pub(crate) fn time_needed(
 }
 
 /// The request names what it is based on, which has changed: only another request can succeed.
-const DEFINITE_CONFLICTS: [&str; 5] =
-    ["CONFIG_MOVED", "SECRET_MOVED", "CHANGE_MOVED", "ROLLOUT_MOVED", "SHRED_CHANGED"];
+const DEFINITE_CONFLICTS: [&str; 6] = [
+    "CONFIG_MOVED",
+    "SECRET_MOVED",
+    "CHANGE_MOVED",
+    "ROLLOUT_MOVED",
+    "SHRED_CHANGED",
+    "RESTORE_CONFLICT",
+];
 
 /// Whether another attempt, at this or another member, can have a different result.
 fn is_transient(status: &Status) -> bool {

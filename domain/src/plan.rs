@@ -263,7 +263,7 @@ fn check_compaction(view: &dyn View, revision: Revision) -> Result<(), Rejection
 }
 
 /// Checks whether the active alarms allow a write; `grows` is whether the write could add data.
-fn check_alarms(view: &dyn View, grows: bool) -> Result<(), Rejection> {
+pub(crate) fn check_alarms(view: &dyn View, grows: bool) -> Result<(), Rejection> {
     let alarms = view.cluster().alarms();
     let is_raised = |kind| alarms.iter().any(|(_, raised)| *raised == kind);
     if is_raised(AlarmKind::Corrupt) {

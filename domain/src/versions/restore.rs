@@ -16,16 +16,18 @@ use meridian_access::request::{Call, FeatureWrite, Read, Required};
 use meridian_configuration::validation::raw_keys;
 use meridian_core::key::KeyRange;
 use meridian_core::kv::{KeyValue, Put};
-use meridian_core::limits::{KEYS_SEARCHED_MAX, TENANT_SWAP_KEYS_MAX};
+use meridian_core::limits::{KEYS_SEARCHED_MAX, PUT_OVERHEAD_BYTES, TENANT_SWAP_KEYS_MAX};
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
 use meridian_core::revision::Revision;
+use meridian_core::tenant::{QuotaKind, TenantRecord, Usage};
 use meridian_core::text::excerpt;
 use meridian_core::txn::{Compare, Op, Operand, Txn};
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use super::{Difference, SPACE, Selection, VersionsRejection, check_readable};
+use crate::plan::check_alarms;
 
 /// The maximum number of keys that one restore changes. Other tenants wait while members apply
 /// them, as for a swap of tenants.
@@ -105,7 +107,11 @@ impl Restore {
         self.keys.check()?;
         check_readable(call.view, "to_revision", self.to)?;
         let effect = self.effect(call.view, at)?;
-        let (compares, ops): (Vec<_>, Vec<_>) = effect.changes.iter().map(guarded_write).unzip();
+
+        // Apply checks the quota for each write, so those that make room come first.
+        let mut changes: Vec<_> = effect.changes.iter().collect();
+        changes.sort_by_key(|change| (change.after.is_some(), grows(change)));
+        let (compares, ops): (Vec<_>, Vec<_>) = changes.into_iter().map(guarded_write).unzip();
 
         // Only now is it known which keys are deleted, and to which leases others return.
         let mut required = Requirements::new();
@@ -157,6 +163,36 @@ impl Restore {
 /// The maximum number of keys that were written since the restored revision. Many of them may be
 /// equal again, such as locks that came and went.
 const COMPARED_KEYS_MAX: usize = 10 * KEYS_SEARCHED_MAX;
+
+/// What a version counts towards the quota of its tenant, in bytes.
+fn cost(kv: Option<&KeyValue>) -> u64 {
+    kv.map_or(0, |kv| (kv.key.len() + kv.value.len()) as u64 + PUT_OVERHEAD_BYTES)
+}
+
+fn grows(change: &Difference) -> bool {
+    cost(change.after.as_ref()) > cost(change.before.as_ref())
+}
+
+/// Rejects changes that apply would reject for the quota of the tenant. A tenant above its quota may shrink.
+fn check_quota(view: &dyn View, changes: &[Difference]) -> Result<(), Rejection> {
+    let Usage { mut bytes, mut keys } = view.usage();
+    for Difference { before, after, .. } in changes {
+        bytes = (bytes + cost(after.as_ref())).saturating_sub(cost(before.as_ref()));
+        keys = (keys + u64::from(after.is_some())).saturating_sub(before.is_some().into());
+    }
+
+    let TenantRecord { name, quota, .. } = view.tenant();
+    let adds_keys = changes.iter().any(|change| change.before.is_none());
+    for (kind, adds, used, limit) in [
+        (QuotaKind::Bytes, changes.iter().any(grows), bytes, quota.bytes),
+        (QuotaKind::Keys, adds_keys, keys, quota.keys),
+    ] {
+        if adds && limit > 0 && used > limit {
+            return Err(Rejection::QuotaExceeded { tenant: name.clone(), kind, used, limit });
+        }
+    }
+    Ok(())
+}
 
 /// The write that restores a key, and the condition that nobody has changed the key meanwhile.
 fn guarded_write(Difference { key, before, after }: &Difference) -> (Compare, Op) {
@@ -212,7 +248,12 @@ impl Read for Preview {
     }
 
     fn answer(&self, call: Call<'_>) -> Result<Effect, Rejection> {
-        Ok(self.restore.planned(call, self.at.unwrap_or(call.view.revision()))?.0)
+        let (effect, txn) = self.restore.planned(call, self.at.unwrap_or(call.view.revision()))?;
+        if self.at.is_none() {
+            check_alarms(call.view, txn.adds_data())?;
+            check_quota(call.view, &effect.changes)?;
+        }
+        Ok(effect)
     }
 
     fn takes_turn(&self, _: &dyn View) -> bool {

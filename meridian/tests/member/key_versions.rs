@@ -190,6 +190,25 @@ async fn a_restore_overwrites_no_write_after_its_preview() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_restore_and_its_dry_run_agree_about_the_quota() {
+    let member = TestMember::start().await;
+    run(&member, "tenant create t --keys 2").await.ok();
+    for write in ["put a/1 x", "put a/2 x", "del a/ --prefix", "put a/8 x", "put b x"] {
+        run(&member, &format!("--tenant t kv {write}")).await.ok();
+    }
+
+    // Revision 2 has one key, which fits only after the deletion of a later one. Revision 3 has two.
+    for option in ["--dry-run", "--yes"] {
+        let line = |to| format!("--tenant t kv restore a/ --prefix --to {to} {option} -o json");
+        let refused = run(&member, &line(3)).await;
+        assert!(refused.err.contains("QUOTA_EXCEEDED"), "{refused:?}");
+        run(&member, &line(2)).await.ok();
+    }
+    run(&member, "--tenant t kv get a/1").await.ok();
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_restore_leaves_the_keys_of_programs_to_their_leases() {
     let member = TestMember::start().await;
     let client = connect(&member).await;
