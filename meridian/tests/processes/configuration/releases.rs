@@ -10,7 +10,8 @@
 //! ahead, so that they do not expire.
 //!
 //! `0.2.0-preview` is commit fd9253b3, at level 4. It has the content of 0.1.0, a secret, a layer with a comment, and a
-//! waiting write of a secret. `0.2.0` is commit d11b05a8, at level 5, with the same content.
+//! waiting write of a secret. `0.2.0` is commit d11b05a8, at level 5, with the same content. `0.3.0` is commit 924c1cef, at level 6.
+//! It also has 600 more audit records, and a signed tree head.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -231,6 +232,18 @@ fn the_data_directory_of_0_2_0_opens_and_its_host_gets_a_record() {
     assert!(status.contains("the host is recorded in region \"eu\""), "{status}");
 }
 
+#[test]
+fn the_data_directory_of_0_3_0_opens_and_its_audit_trail_continues() {
+    let member = opens_and_is_upgraded("0.3.0.tar.gz", "from level 6 to 7");
+    let (checkpoint, trail) =
+        (member.dir.path().join("checkpoint"), member.dir.path().join("trail"));
+    member.run_ok("ann", &format!("audit export {}", trail.display()));
+    member.run_ok(
+        "ann",
+        &format!("audit verify {} --checkpoint {}", trail.display(), checkpoint.display()),
+    );
+}
+
 fn opens_and_is_upgraded(archive: &str, upgrade: &str) -> Member {
     let mut member = member();
     member.flags = &["--encryption", "--region", "eu"];
@@ -254,9 +267,13 @@ fn opens_and_is_upgraded(archive: &str, upgrade: &str) -> Member {
 
 #[test]
 fn backups_of_all_releases_are_restored() {
-    for release in
-        ["0.1.0.snapshot", "0.1.0-second.snapshot", "0.2.0-preview.snapshot", "0.2.0.snapshot"]
-    {
+    for release in [
+        "0.1.0.snapshot",
+        "0.1.0-second.snapshot",
+        "0.2.0-preview.snapshot",
+        "0.2.0.snapshot",
+        "0.3.0.snapshot",
+    ] {
         has_everything(&restore(member(), release));
     }
 }
