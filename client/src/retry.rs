@@ -156,6 +156,14 @@ pub(crate) fn timeout_status(after: Duration) -> Status {
     status
 }
 
+/// Names the time of a whole call in the timeout of an attempt, which had only the rest of it.
+pub(crate) fn with_time_of_call(status: Status, time: Duration) -> Status {
+    if !status.metadata().contains_key(TIMEOUT_MARK) {
+        return status;
+    }
+    Status::with_metadata(status.code(), timeout_status(time).message(), status.metadata().clone())
+}
+
 /// Whether a write that ended with `status` may have been applied or may still be applied.
 pub(crate) fn may_be_applied(status: &Status) -> bool {
     match Delivery::of(status) {

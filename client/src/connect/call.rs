@@ -286,7 +286,8 @@ impl Client {
     async fn repeat(&self, call: &Call, send: &SendRequest<'_>) -> Result<Answered<Message>> {
         let inner = self.inner();
         let id = (call.has_request_id && inner.options.request_ids).then(|| inner.ids.next());
-        let deadline = Instant::now() + self.time_limit(call);
+        let (began, time_limit) = (Instant::now(), self.time_limit(call));
+        let deadline = began + time_limit;
         self.wait_for_probes(call).await;
 
         let mut tried_members: Vec<Arc<str>> = vec![];
@@ -312,7 +313,7 @@ impl Client {
                     inner.budget.earn();
                     return Ok(answer);
                 }
-                Err(status) => status,
+                Err(status) => retry::with_time_of_call(status, began.elapsed().min(time_limit)),
             };
             if !has_renewed && !call.is_login {
                 has_renewed = self.forget_session(&session, &status).await
