@@ -162,10 +162,7 @@ pub fn append(request: AppendEntriesRequest<TypeConfig>, reserve: bool) -> peer:
             .collect(),
         leader_commit: log_id(request.leader_commit.as_ref()),
         reserve,
-        content_from: 0,
-        without_quorum: false,
-        full_members: vec![],
-        durable_logs: vec![],
+        ..peer::AppendEntries::default()
     }
 }
 

@@ -1,7 +1,7 @@
-//! The handover of leadership by a member that should not lead: its disk is full, or its clock differs from those of the
+//! The handover of leadership by a member that should not lead: its disk is full or slow, or its clock differs from those of the
 //! majority.
 //!
-//! Such a leader works for replication, so no election replaces it. But writes would fail, and scheduled changes would take
+//! Such a leader works for replication, so no election replaces it. But writes would fail or be slow, and scheduled changes would take
 //! effect at a wrong time, for the whole cluster because of one machine. So it transfers leadership to a member without such
 //! a problem. If there is none, it continues to lead.
 
@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 use crate::clocks::Clocks;
 use crate::leadership::Leadership;
+use crate::log_store::FlushMonitor;
 use crate::membership::Changes;
 use crate::metrics;
 use crate::runtime::watch;
@@ -24,20 +25,31 @@ use crate::wall_clock::{Agreement, DIFFERENCE_MAX};
 /// with new measurements first. Also the pause after each attempt.
 const CLOCK_PATIENCE: Duration = Duration::from_secs(4);
 
+/// How many election timeouts the average flush must take more than half of one.
+const SLOW_TIMEOUTS: u32 = 3;
+/// The pause before leadership is transferred again because of a slow disk.
+const SLOW_PAUSE: Duration = Duration::from_secs(30);
+
 /// Hands over leadership when this member should not lead. Runs until the member stops.
 pub async fn watch(
     suitability: Suitability,
     changes: Arc<Changes>,
+    flushes: Arc<FlushMonitor>,
     leadership: watch::Receiver<Leadership>,
     election_timeout: Duration,
 ) {
-    let Suitability { pressure, clocks } = suitability;
+    let Suitability { pressure, clocks, .. } = suitability;
     let mut clock = ClockWatch::default();
-    let mut full_pause = Instant::now();
+    let (mut full_pause, mut slow_pause) = (Instant::now(), Instant::now());
+    let mut fast_at = Instant::now();
     loop {
         next_tick(election_timeout / 8).await;
         let has_wrong_clock = clock.check(&clocks, Instant::now());
-        if !leadership.borrow().is_local {
+        let leads = leadership.borrow().is_local;
+        if !leads || flushes.average() <= election_timeout / 2 {
+            fast_at = Instant::now();
+        }
+        if !leads {
             pressure.end_hand_over();
             continue;
         }
@@ -60,6 +72,24 @@ pub async fn watch(
             continue;
         }
         pressure.end_hand_over();
+
+        // If the others are not ahead, their disks are no better: all may use the same one.
+        if fast_at.elapsed() > election_timeout * SLOW_TIMEOUTS
+            && Instant::now() >= slow_pause
+            && changes.others_are_ahead(flushes.flushed())
+            && let Some(to) = changes.suitable_successor()
+        {
+            tracing::warn!(
+                flush_ms = flushes.average().as_millis() as u64,
+                "the disk of the log is slow; this member transfers leadership"
+            );
+            metrics::STEPPED_DOWN_FOR_DISK.inc();
+            // If it fails, a slow leader is better than none until the next attempt.
+            let _ = changes.transfer(to, Instant::now() + election_timeout).await;
+            slow_pause = Instant::now() + SLOW_PAUSE;
+            continue;
+        }
+
         if mutant::is_on("leader-with-wrong-clock-stays") {
             continue;
         }

@@ -281,7 +281,7 @@ async fn call(
 ) -> Result<(peer::HelloReply, Body), DialError> {
     let identity = Identity { cluster_id: own_cluster, member_id: 0, instance: 0 };
     let hello = dial::hello(&identity, 0, Lane::Join, 0);
-    let Dialled { mut frames, mut writer, reply } =
+    let Dialled { mut frames, mut writer, reply, .. } =
         dial::dial(url, tls, &hello, Instant::now() + REQUEST_TIMEOUT).await?;
     let exchange = async {
         writer.write_all(&frame::encode(&peer::Envelope { id: 1, body: Some(request) })?).await?;

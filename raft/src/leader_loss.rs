@@ -125,17 +125,9 @@ impl Core {
             .filter(|id| **id != own && **id != question.leader)
             .map(|id| self.ask_leader_loss(*id, question))
             .collect();
-        // In a joint configuration both sets of voters need a majority.
-        let is_quorum = |agreed: &[u64]| {
-            let sets = membership.membership().get_joint_config();
-            let agree = |set: &BTreeSet<u64>| {
-                let count = set.iter().filter(|id| agreed.contains(id)).count();
-                count > set.len() / 2
-            };
-            sets.iter().all(agree)
-        };
+        let is_quorum = |agreed: &BTreeSet<u64>| self.peers.roster().is_quorum(agreed);
         let furthest = (self.last_log_id(), own);
-        let mut agreed = vec![own];
+        let mut agreed = BTreeSet::from([own]);
         let began = Instant::now();
         let mut deadline = began + self.election_timeout;
         while let Ok(Some(answer)) = timeout_at(deadline, requests.next()).await {
@@ -144,7 +136,7 @@ impl Core {
                 // This member agrees and has a more up-to-date log: it will campaign.
                 return;
             }
-            agreed.push(id);
+            agreed.insert(id);
             if is_quorum(&agreed) {
                 // The other members of a lost region, and hung ones, do not answer.
                 let time = (began.elapsed() / 2).max(ANSWER_TIME_MIN);

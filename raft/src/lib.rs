@@ -4,8 +4,8 @@
 //! replica          proposals, read barrier, membership, status: the interface for the node
 //!   pending, propose, read_index, membership, leadership      features that openraft does not provide
 //!   proposal_gate, leader_lease                               hold back writes that the leader cannot append now
-//!   disk_monitor, leader_loss, digest, pressure, clocks       detect stalled disks, dead leaders, divergence, full disks,
-//!                                                             wrong clocks
+//!   progress                                                  whether writes commit; replaces a leader that cannot commit
+//!   leader_loss, digest, pressure, clocks                     detect dead leaders, divergence, full disks, wrong clocks
 //!   suitability, handover, cut_off                            which members should lead, and which cannot serve clients
 //!   runtime, type_config, log_store, state_machine, snapshot  adapters: openraft over storage
 //!   log_retention, log_hold                                   when entries of the log are purged
@@ -58,9 +58,9 @@ mod write_capacity;
 pub mod clocks;
 mod cut_off;
 pub mod digest;
-pub mod disk_monitor;
 mod handover;
 mod leader_loss;
+mod progress;
 mod suitability;
 pub mod wall_clock;
 
@@ -74,6 +74,7 @@ pub mod waiting;
 
 pub use location::Location;
 pub use membership::{MemberProgress, MembershipError, NewMember, VoteChange, VoteChangeError};
+pub use progress::{Cause, Detour, Obstacle, Stall, WriteProgress};
 pub use replica::{Delegate, MemberStorage, PeerSockets, Replica, StartError};
 pub use settings::{MemberAddress, Provenance, Settings, Start};
 pub use staleness::CurrentAt;

@@ -19,7 +19,6 @@ use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::{Stream, stream};
 use meridian_core::revision::LogId;
 use meridian_storage::fault::Fault;
 use meridian_storage::mutant;
@@ -45,6 +44,9 @@ const RECORD_OVERHEAD_BYTES: usize = 48;
 /// The WAL has about this many of the latest entries in memory.
 const RECENT_ENTRIES: u64 = 2048;
 
+/// The longest time for which a slow flush counts after its end.
+const PEAK_TIME_MAX: Duration = Duration::from_secs(5);
+
 /// The log. Cheap to clone.
 #[derive(Clone)]
 pub struct LogStore {
@@ -56,7 +58,7 @@ pub struct LogStore {
     hold: Arc<LogHold>,
 }
 
-/// Waiting time and duration of flushes. A leader must not send heartbeats while its disk is stalled.
+/// Waiting time and duration of flushes.
 #[derive(Default)]
 pub struct FlushMonitor {
     state: Mutex<FlushState>,
@@ -69,10 +71,19 @@ struct FlushState {
     last_progress: Option<Instant>,
     /// The moving average of the duration of a flush.
     average: Duration,
+    /// The longest recent flush: when it ended, and its duration. It counts for as long again.
+    peak: Option<(Instant, Duration)>,
     /// The last appended index that is on disk.
     flushed: u64,
     /// The number of truncations. Entries from before the last one may not be in the log any more.
     truncations: u64,
+}
+
+impl FlushState {
+    fn recent_peak(&self) -> Duration {
+        let peak = self.peak.filter(|(at, time)| at.elapsed() < (*time).min(PEAK_TIME_MAX));
+        peak.map_or(Duration::ZERO, |(_, time)| time)
+    }
 }
 
 impl FlushMonitor {
@@ -93,6 +104,15 @@ impl FlushMonitor {
         state.last_progress = Some(now);
         let elapsed = now - begun;
         state.average = (state.average * 7 + elapsed) / 8;
+        if elapsed >= state.recent_peak() {
+            state.peak = Some((now, elapsed));
+        }
+    }
+
+    /// Whether a flush has waited for longer than `limit`, now or a moment ago.
+    pub fn is_slower_than(&self, limit: Duration) -> bool {
+        let peak = self.state.lock().recent_peak();
+        peak.max(self.stalled()) > limit
     }
 
     /// How long the disk has made no progress although a flush is waiting; zero if none is waiting.
@@ -274,38 +294,6 @@ impl RaftLogReader<TypeConfig> for LogStore {
             }
             entries.extend(more);
         }
-    }
-
-    async fn entries_stream<R>(
-        &mut self,
-        range: R,
-    ) -> impl Stream<Item = Result<Entry, io::Error>> + OptionalSend
-    where
-        R: RangeBounds<u64> + Clone + Debug + OptionalSend,
-    {
-        // In batches: after a restart this may be the whole log.
-        struct Cursor {
-            log: LogStore,
-            at: u64,
-            to: u64,
-            ready: std::vec::IntoIter<Entry>,
-        }
-        let (from, to) = to_half_open(&range);
-        let cursor = Cursor { log: self.clone(), at: from, to, ready: vec![].into_iter() };
-        Box::pin(stream::try_unfold(cursor, |mut cursor| async move {
-            if cursor.ready.len() == 0 {
-                let batch = cursor.log.read(cursor.at, cursor.to, READ_BYTES).await?;
-                cursor.ready = batch.into_iter();
-            }
-            let Some(entry) = cursor.ready.next() else {
-                if cursor.at < cursor.to && cursor.to < u64::MAX - 1 {
-                    return Err(io::Error::other(format!("the log has no entry {}", cursor.at)));
-                }
-                return Ok(None);
-            };
-            cursor.at = entry.log_id.index() + 1;
-            Ok(Some((entry, cursor)))
-        }))
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {

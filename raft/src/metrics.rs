@@ -157,6 +157,13 @@ metric!(
     )
 );
 metric!(
+    /// How often this member gave up leadership because of its links.
+    STEPPED_DOWN_FOR_LINKS: IntCounter = IntCounter::new(
+        "meridian_raft_step_downs_for_links_total",
+        "The number of times this member gave up leadership because it could not exchange entries with a majority."
+    )
+);
+metric!(
     /// How often this member gave up leadership because of its clock.
     STEPPED_DOWN_FOR_CLOCK: IntCounter = IntCounter::new(
         "meridian_raft_step_downs_for_clock_total",

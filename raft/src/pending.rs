@@ -103,7 +103,19 @@ impl PendingWrites {
     }
 
     pub fn has_queued(&self) -> bool {
-        !self.state.lock().queue.is_empty()
+        let mut state = self.state.lock();
+        let State { writes, queue, .. } = &mut *state;
+        while queue.front().is_some_and(|seq| !writes.contains_key(seq)) {
+            queue.pop_front();
+        }
+        !queue.is_empty()
+    }
+
+    /// Removes a write that is not on its way to a leader. Returns whether there was one.
+    pub fn withdraw(&self, seq: u64) -> bool {
+        let mut state = self.state.lock();
+        let is_unsent = state.writes.get(&seq).is_some_and(|write| write.sent.is_none());
+        is_unsent && state.writes.remove(&seq).is_some()
     }
 
     /// Takes queued writes to send them in a term: up to `count_max` writes and `bytes_max` bytes, but at least one if

@@ -24,10 +24,11 @@ use tracing::Span;
 use crate::leader_lease::LeaderLease;
 use crate::leadership::Leadership;
 use crate::metrics;
-use crate::network::connection::CallError;
+use crate::network::connection::{CallError, Connection};
 use crate::network::lanes::Peers;
 use crate::pending::{OutgoingWrite, PendingWrites};
 use crate::pressure::{DiskPressure, WriteSpace};
+use crate::progress::Tracker;
 use crate::proposal_gate::ProposalGate;
 use crate::runtime::{self, watch};
 use crate::state_machine::Raft;
@@ -45,6 +46,8 @@ const FRAME_BYTES: usize = 1024 * 1024;
 pub(crate) const FRAME_TIMEOUT: Duration = Duration::from_secs(2);
 /// The pause before writes are sent again to a leader that could not be reached or did not accept them.
 const PAUSE: Duration = Duration::from_millis(10);
+/// A member that has had no leader for this long is cut off: no election takes that long.
+const CUT_OFF_TIME: Duration = Duration::from_secs(10);
 
 /// Proposes writes of this member.
 pub struct Proposer {
@@ -53,6 +56,7 @@ pub struct Proposer {
     /// Wakes the [`ProposalSender`].
     pub wake: Arc<Notify>,
     pub leadership: watch::Receiver<Leadership>,
+    pub(crate) tracker: Arc<Tracker>,
 }
 
 impl Proposer {
@@ -78,11 +82,23 @@ impl Proposer {
     ) -> Result<Receipt, Unavailable> {
         let _place = self.capacity.reserve(record.len(), urgent)?;
         let began_under = *self.leadership.borrow();
-        let (seq, outcome) = self.waiters.add(record, urgent);
+        let (seq, mut outcome) = self.waiters.add(record, urgent);
         // Removes the write on every exit, also when the caller drops this future.
         let waiting = RemoveOnDrop { waiters: &self.waiters, seq };
         self.wake.notify_one();
-        match timeout_at(deadline, outcome).await {
+
+        // At its deadline, the caller would not learn any more that nothing was written, and why.
+        let now = Instant::now();
+        let halfway = now + deadline.saturating_duration_since(now) / 2;
+        let mut result = timeout_at(halfway, &mut outcome).await;
+        if result.is_err() {
+            if self.tracker.leaderless() > CUT_OFF_TIME && self.waiters.withdraw(seq) {
+                return Err(Unavailable::NoLeader);
+            }
+            result = timeout_at(deadline, outcome).await;
+        }
+
+        match result {
             Ok(Ok(outcome)) => outcome,
             Ok(Err(_)) => Err(Unavailable::Stopped),
             Err(_) => {
@@ -161,6 +177,13 @@ impl ProposalSender {
                 self.waiters.cut_off(Unavailable::LeftBehind, false);
                 continue;
             }
+            // Writes count as sent once they are taken, so they stay queued while the leader is dialled.
+            let connection = if now.is_local { None } else { self.connect(leader).await };
+            if !now.is_local && connection.is_none() {
+                drop(gate_permit);
+                self.pause().await;
+                continue;
+            }
             let writes = self.waiters.take(now.term, FRAME_WRITES, FRAME_BYTES);
             if writes.is_empty() {
                 // An entry of a later term was applied before this member learned of that term's leader.
@@ -168,10 +191,9 @@ impl ProposalSender {
                 self.pause().await;
                 continue;
             }
-            let sent = if now.is_local {
-                self.append(writes, now.term).await
-            } else {
-                self.forward(leader, writes, now.term).await
+            let sent = match connection {
+                None => self.append(writes, now.term).await,
+                Some(connection) => self.forward(&connection, writes, now.term).await,
             };
             drop(gate_permit);
             if !sent {
@@ -223,7 +245,24 @@ impl ProposalSender {
         space != WriteSpace::HandingOver
     }
 
-    async fn forward(&self, leader: u64, writes: Vec<OutgoingWrite>, term: u64) -> bool {
+    /// A working connection to the leader. `None` if there is none in time, or the leader changes.
+    async fn connect(&self, leader: u64) -> Option<Arc<Connection>> {
+        let (link, mut leadership) = (self.peers.link_of(leader)?, self.leadership.clone());
+        let connection = tokio::select! {
+            biased;
+            dialled = self.peers.connection(&link, Lane::Requests, Instant::now() + FRAME_TIMEOUT) => dialled.ok()?,
+            Ok(()) = leadership.changed() => return None,
+        };
+        // The writes would wait in a doubted connection until lost packets are repeated.
+        Some(connection).filter(|connection| !connection.is_doubted())
+    }
+
+    async fn forward(
+        &self,
+        connection: &Connection,
+        writes: Vec<OutgoingWrite>,
+        term: u64,
+    ) -> bool {
         let urgent = writes.first().is_some_and(|write| write.urgent);
         let payloads = writes.iter().map(|w| w.envelope.as_bytes().clone()).collect();
         let body = Body::Propose(peer::Propose {
@@ -232,19 +271,7 @@ impl ProposalSender {
             urgent,
             traces: trace::traceparents(writes.iter().map(|write| &write.span)),
         });
-        let deadline = Instant::now() + FRAME_TIMEOUT;
-        let sent = match self.peers.link_of(leader) {
-            None => Err(CallError::NotSent("the leader is not a member known here".into())),
-            Some(link) => match self.peers.connection(&link, Lane::Requests, deadline).await {
-                // The writes would wait in the connection until lost packets are repeated.
-                Ok(connection) if connection.is_doubted() => {
-                    Err(CallError::NotSent("the leader does not answer".into()))
-                }
-                Ok(connection) => connection.send(body, deadline).await,
-                Err(error) => Err(error),
-            },
-        };
-        match sent {
+        match connection.send(body, Instant::now() + FRAME_TIMEOUT).await {
             Ok(()) => true,
             Err(CallError::NotSent(reason)) => {
                 tracing::debug!(reason, "writes were not forwarded");

@@ -1,6 +1,6 @@
 //! The members of the cluster, as far as this member knows, and the check whether another member may connect.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -165,6 +165,13 @@ impl Roster {
                 }
             })
             .collect()
+    }
+
+    /// Whether these members are a majority of the voters; of both sets, during a change.
+    pub fn is_quorum(&self, members: &BTreeSet<u64>) -> bool {
+        let has_majority =
+            |voters: &BTreeSet<u64>| voters.intersection(members).count() > voters.len() / 2;
+        self.membership().membership().get_joint_config().iter().all(has_majority)
     }
 
     /// Whether the membership has a member with this peer URL.

@@ -119,7 +119,7 @@ impl Unavailable {
     pub fn hint(self) -> &'static str {
         match self {
             Self::NoLeader => {
-                "a majority of the voting members must be up and able to reach each other"
+                "this member is cut off, or too many others are down: a majority of the voting members must be up and able to reach each other"
             }
             Self::NotLeader | Self::LeaderChanged => {
                 "try again; clients find the leader automatically"

@@ -217,6 +217,7 @@ fn create_rare_series() {
         &raft::SLOW_READ_INDEXES,
         &raft::STEPPED_DOWN_FOR_DISK,
         &raft::STEPPED_DOWN_FOR_CLOCK,
+        &raft::STEPPED_DOWN_FOR_LINKS,
         &metrics::RANGES,
         &metrics::TXNS,
         &meter::CHECKPOINTS_REFUSED,

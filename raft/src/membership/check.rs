@@ -116,7 +116,7 @@ impl Changes {
     }
 
     /// The members that answered recently and are still connected, including this one.
-    pub(super) fn connected(&self) -> BTreeSet<u64> {
+    pub(crate) fn connected(&self) -> BTreeSet<u64> {
         self.answered_within(self.election_timeout * 2)
     }
 
@@ -142,7 +142,7 @@ impl Changes {
     }
 
     /// The last index at which a member's log matches the leader's, and the last index of the leader's log.
-    pub(super) fn matched(&self, id: u64) -> (u64, u64) {
+    pub(crate) fn matched(&self, id: u64) -> (u64, u64) {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let matched = metrics.replication.as_ref().and_then(|all| all.get(&id).copied().flatten());

@@ -25,10 +25,11 @@ use std::time::Duration;
 use meridian_record::peer::{self, Lane, envelope::Body, transfer_leader_reply::Outcome};
 use tokio::time::{Instant, timeout_at};
 
-use crate::encoding;
 use crate::membership::successor::{self, Candidate};
 use crate::membership::{Changes, MembershipError};
+use crate::type_config::Vote;
 use crate::unavailable::Unavailable;
+use crate::{encoding, recovery};
 
 /// The interval for checking whether the target has caught up.
 const CHECK_INTERVAL: Duration = Duration::from_millis(5);
@@ -114,6 +115,44 @@ impl Changes {
         timeout_at(give_up, replaced).await.map_err(timed_out)?
     }
 
+    /// Has one of the `successors` campaign, although it may lack entries of this leader. Returns the
+    /// one that does. This needs neither the disk of this member, nor openraft, which may wait for it.
+    pub(crate) async fn abdicate(&self, term: u64, successors: &BTreeSet<u64>) -> Option<u64> {
+        // Entries that still arrive could make the log of another voter longer than the successor's.
+        let settled_at = Instant::now() + self.election_timeout / 4;
+        let _closed = timeout_at(settled_at, self.gate.close()).await;
+        let is_level = |id: &u64| self.matched(*id).0 >= self.last_index();
+        while !successors.iter().all(is_level) && Instant::now() < settled_at {
+            tokio::time::sleep(CHECK_INTERVAL).await;
+        }
+
+        let mut candidates = self.candidates();
+        candidates.retain(|candidate| successors.contains(&candidate.id));
+        let longest = candidates.iter().map(|candidate| candidate.matched).max()?;
+        candidates.retain(|candidate| candidate.matched == longest);
+        let to = successor::choose(&candidates)?;
+
+        // A member campaigns only if the request names the end of its log.
+        let (link, own) = (self.peers.link_of(to)?, self.roster.identity().member_id);
+        let deadline = Instant::now() + self.election_timeout + link.round_trip() * 2;
+        let answer = self.peers.call(&link, Lane::Heartbeat, recovery::question(own), deadline);
+        let Ok(Body::PreVoteResponse(answer)) = answer.await else { return None };
+        let request = Body::Transfer(peer::TransferLeader {
+            from_leader: Some(encoding::vote(&Vote::new_committed(term, own))),
+            to,
+            last_log_id: answer.last_log_id,
+        });
+        if !is_accepted(&self.peers.call(&link, Lane::Heartbeat, request, deadline).await) {
+            return None;
+        }
+
+        // Writes wait for the successor. If it is not elected in time, the caller tries again.
+        let mut leadership = self.leadership.clone();
+        let replaced = leadership.wait_for(|now| !now.is_local || now.term != term);
+        let _ = timeout_at(deadline, replaced).await;
+        Some(to)
+    }
+
     /// The connected voter in the most preferred region whose log is nearly as long as the longest one.
     pub fn successor(&self) -> Option<u64> {
         successor::choose(&self.candidates())
@@ -132,10 +171,7 @@ impl Changes {
         let full = self.suitability.pressure.full_members();
         let mut available = self.connected();
         available.retain(|id| !full.contains(id) && *id != self.roster.identity().member_id);
-        let membership = self.roster.membership();
-        let has_majority =
-            |voters: &BTreeSet<u64>| voters.intersection(&available).count() > voters.len() / 2;
-        if !membership.membership().get_joint_config().iter().all(has_majority) {
+        if !self.roster.is_quorum(&available) {
             return None;
         }
         let mut candidates = self.candidates();

@@ -78,7 +78,7 @@ pub struct MemberProgress {
     pub answers: bool,
     /// How many entries it lacks of those that the leader had one election timeout ago.
     pub lag: u64,
-    /// Whether it may lead: neither a full disk nor a wrong clock is known.
+    /// Whether it may lead: see [`crate::suitability`].
     pub is_suitable: bool,
 }
 

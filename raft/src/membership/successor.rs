@@ -12,7 +12,7 @@ pub struct Candidate {
     pub matched: u64,
     /// The position of its region in the order of preference; the first one is preferred.
     pub rank: u32,
-    /// Whether neither a full disk nor a wrong clock is known: see [`crate::suitability`].
+    /// Whether it should lead: see [`crate::suitability`].
     pub is_suitable: bool,
 }
 

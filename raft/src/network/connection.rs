@@ -73,6 +73,8 @@ pub struct Connection {
     retired: CancellationToken,
     /// When the other member last confirmed entries or the arrival of a part of a frame.
     progressed_at: Mutex<Instant>,
+    /// When it last confirmed the arrival of a part.
+    part_at: Mutex<Option<Instant>>,
     /// The number of received messages and parts of them.
     messages: AtomicU64,
     round_trip: RoundTrip,
@@ -130,6 +132,7 @@ impl Connection {
             retired: ended.child_token(),
             ended,
             progressed_at: Mutex::new(Instant::now()),
+            part_at: Mutex::default(),
             messages: AtomicU64::new(0),
             round_trip,
             reports_parts: AtomicBool::new(true),
@@ -189,13 +192,26 @@ impl Connection {
 
     /// The longest silence of a working connection.
     pub fn silence_max(&self) -> Duration {
-        let silence = SILENCE_MAX + self.round_trip.get() * SILENT_ROUND_TRIPS;
+        SILENCE_MAX + self.round_trip.get() * SILENT_ROUND_TRIPS + self.unreported_time()
+    }
+
+    /// How long frames may be on their way to a member that does not report their parts.
+    pub fn unreported_time(&self) -> Duration {
         if self.reports_parts.load(Ordering::Relaxed) {
-            return silence;
+            return Duration::ZERO;
         }
         let bytes = self.unanswered_bytes.load(Ordering::Relaxed);
         let bytes = bytes.max(self.open_frame_bytes.load(Ordering::Relaxed));
-        silence + Duration::from_millis(bytes * 1000 / BYTES_PER_SECOND_MIN)
+        Duration::from_millis(bytes * 1000 / BYTES_PER_SECOND_MIN)
+    }
+
+    /// Whether a part of a long frame has arrived within the last `time`.
+    pub fn has_moved_within(&self, time: Duration) -> bool {
+        self.part_at.lock().is_some_and(|at| at.elapsed() <= time)
+    }
+
+    pub fn has_open_requests(&self) -> bool {
+        !self.pending.lock().is_empty()
     }
 
     /// Called when another connection has replaced this one: all open requests fail. Messages about forwarded writes are still
@@ -350,7 +366,10 @@ impl Connection {
                 *self.progressed_at.lock() = Instant::now();
             }
 
-            let Some(body) = envelope.body else { continue };
+            let Some(body) = envelope.body else {
+                *self.part_at.lock() = Some(Instant::now());
+                continue;
+            };
             let waiting = {
                 let mut pending = self.pending.lock();
                 let waiting = pending.remove(&envelope.id);

@@ -58,6 +58,9 @@ pub enum DialError {
     /// The connection was not established in time.
     #[error("dialling {0} took too long")]
     TimedOut(String),
+    /// The member that should relay the connection does not.
+    #[error("the detour through {via} to {url} does not work")]
+    Detour { via: String, url: String },
     /// The other member rejected the connection.
     #[error("member {member:x} rejected the connection: {reason}")]
     Refused {
@@ -112,6 +115,10 @@ impl PeerAddress {
         let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();
         Ok(Self { host, authority: authority.to_owned(), tls })
     }
+
+    fn failed(&self, operation: &'static str, source: io::Error) -> DialError {
+        DialError::Io { operation, address: self.authority.clone(), source }
+    }
 }
 
 /// A connection after the handshake.
@@ -119,6 +126,8 @@ pub struct Dialled {
     pub frames: FramedRead<Reader, FrameDecoder>,
     pub writer: Writer,
     pub reply: peer::HelloReply,
+    /// The member that relays it, if any.
+    pub via: Option<u64>,
 }
 
 /// Connects to a peer URL and makes the handshake, all before the deadline.
@@ -143,40 +152,67 @@ pub async fn is_listening(url: &str) -> bool {
     matches!(timeout(ATTEMPT_TIME, connect(&address.authority)).await, Ok(Ok(_)))
 }
 
+/// Makes the handshake with the member at a peer URL over a stream that leads there.
+pub(super) async fn dial_over(
+    (reader, writer): (Reader, Writer),
+    url: &str,
+    tls: Option<&SharedTls>,
+    hello: &peer::Hello,
+) -> Result<Dialled, DialError> {
+    let address = PeerAddress::parse(url)?;
+    let (reader, writer) = if address.tls {
+        secure(&address, tls, tokio::io::join(reader, writer)).await?
+    } else {
+        (reader, writer)
+    };
+    handshake(&address, reader, writer, hello).await
+}
+
+/// Connects to a peer URL, without TLS and the handshake.
+pub(super) async fn open(url: &str) -> Result<(Reader, Writer), DialError> {
+    let (reader, writer) = open_socket(&PeerAddress::parse(url)?).await?.into_split();
+    Ok((Box::new(reader), Box::new(writer)))
+}
+
 async fn dial_address(
     address: &PeerAddress,
     tls: Option<&SharedTls>,
     hello: &peer::Hello,
 ) -> Result<Dialled, DialError> {
-    let failed = |operation| {
-        move |source: io::Error| DialError::Io {
-            operation,
-            address: address.authority.clone(),
-            source,
-        }
-    };
-    let stream = connect(&address.authority).await.map_err(|source| {
-        if source.kind() == io::ErrorKind::ConnectionRefused {
-            DialError::NotListening(address.authority.clone())
-        } else {
-            failed("dialling")(source)
-        }
-    })?;
-    stream.set_nodelay(true).map_err(failed("setting up"))?;
+    let stream = open_socket(address).await?;
     let (reader, writer): (Reader, Writer) = if address.tls {
-        let tls = tls.ok_or_else(|| {
-            failed("TLS with")(io::Error::other("no peer certificates are configured"))
-        })?;
-        let name = ServerName::try_from(address.host.clone())
-            .map_err(|error| failed("TLS with")(io::Error::other(error)))?;
-        let connector = tokio_rustls::TlsConnector::from(tls.load().client.clone());
-        let stream = connector.connect(name, buffered(stream)).await.map_err(failed("TLS with"))?;
-        split(stream)
+        secure(address, tls, stream).await?
     } else {
         let (reader, writer) = stream.into_split();
         (Box::new(reader), Box::new(writer))
     };
     handshake(address, reader, writer, hello).await
+}
+
+async fn open_socket(address: &PeerAddress) -> Result<TcpStream, DialError> {
+    let stream = connect(&address.authority).await.map_err(|source| {
+        if source.kind() == io::ErrorKind::ConnectionRefused {
+            DialError::NotListening(address.authority.clone())
+        } else {
+            address.failed("dialling", source)
+        }
+    })?;
+    stream.set_nodelay(true).map_err(|source| address.failed("setting up", source))?;
+    Ok(stream)
+}
+
+async fn secure(
+    address: &PeerAddress,
+    tls: Option<&SharedTls>,
+    stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
+) -> Result<(Reader, Writer), DialError> {
+    let failed = |source| address.failed("TLS with", source);
+    let tls = tls.ok_or_else(|| failed(io::Error::other("no peer certificates are configured")))?;
+    let name = ServerName::try_from(address.host.clone())
+        .map_err(|error| failed(io::Error::other(error)))?;
+
+    let connector = tokio_rustls::TlsConnector::from(tls.load().client.clone());
+    Ok(split(connector.connect(name, buffered(stream)).await.map_err(failed)?))
 }
 
 /// Connects to `host:port`.
@@ -232,11 +268,7 @@ async fn handshake(
     mut writer: Writer,
     hello: &peer::Hello,
 ) -> Result<Dialled, DialError> {
-    let failed = |source: io::Error| DialError::Io {
-        operation: "greeting",
-        address: address.authority.clone(),
-        source,
-    };
+    let failed = |source| address.failed("greeting", source);
     let bytes = frame::encode(hello).map_err(failed)?;
     writer.write_all(&bytes).await.map_err(failed)?;
     writer.flush().await.map_err(failed)?;
@@ -258,7 +290,7 @@ async fn handshake(
     }
     check_reply(hello, &reply)?;
     frames.decoder_mut().set_bytes_max(frame::FRAME_BYTES_MAX);
-    Ok(Dialled { frames, writer, reply })
+    Ok(Dialled { frames, writer, reply, via: None })
 }
 
 /// Checks that the expected member answered.

@@ -18,7 +18,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -29,11 +29,11 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::network::blockage::Blockage;
 use crate::network::connection::{CallError, Connection, RoundTrip};
 use crate::network::dial::{self, DialError, Dialled, OnPush};
+use crate::network::route::Route;
 use crate::network::tls::SharedTls;
-use crate::network::traffic;
+use crate::network::{traffic, tunnel};
 use crate::recency::Recency;
 use crate::roster::Roster;
 use crate::runtime::{self, HashMap, watch};
@@ -46,7 +46,7 @@ const PAUSE_MIN: Duration = Duration::from_millis(20);
 /// The longest pause before a lane is dialled again. All requests to the member wait for it when the network works again.
 const PAUSE_MAX: Duration = Duration::from_millis(250);
 /// The timeout for dialling and the handshake.
-const DIAL_TIMEOUT: Duration = Duration::from_secs(3);
+pub(super) const DIAL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long one URL of a member is dialled before the next one is dialled beside it.
 const NEXT_URL_DELAY: Duration = Duration::from_millis(500);
@@ -94,6 +94,8 @@ pub struct Peers {
     reached: Mutex<BTreeSet<u64>>,
     /// Notified when a member is added to `reached`.
     has_reached: Notify,
+    /// Notified when the route of a link is doubted.
+    has_doubt: Notify,
     /// Members that reject this one because they know it with another data directory.
     rejected_by: Mutex<BTreeSet<u64>>,
     links: Mutex<HashMap<u64, Arc<Link>>>,
@@ -113,7 +115,11 @@ pub struct Link {
     process: AtomicU64,
     /// The last failure that was logged since the member was reached, and when.
     logged: Mutex<Option<(String, Instant)>>,
-    pub(super) blockage: Mutex<Blockage>,
+    route: Mutex<Route>,
+    /// Whether the route may be broken.
+    is_doubted: AtomicBool,
+    /// Whether the member runs in a region that must get no data.
+    is_barred: AtomicBool,
 }
 
 /// The URLs at which a member may be reached.
@@ -129,7 +135,13 @@ struct Addresses {
 struct LaneState {
     /// Locked while dialling, so that only one task dials.
     retry: tokio::sync::Mutex<Retry>,
-    open: Mutex<Option<Arc<Connection>>>,
+    open: Mutex<Option<Routed>>,
+}
+
+/// A connection, and the member that relays it.
+struct Routed {
+    connection: Arc<Connection>,
+    via: Option<u64>,
 }
 
 #[derive(Default)]
@@ -165,6 +177,7 @@ impl Peers {
             removal_hint: Notify::new(),
             reached: Mutex::default(),
             has_reached: Notify::new(),
+            has_doubt: Notify::new(),
             rejected_by: Mutex::default(),
             links: Mutex::default(),
         }
@@ -182,6 +195,10 @@ impl Peers {
 
     pub fn seniority(&self) -> &Seniority {
         &self.seniority
+    }
+
+    pub(super) fn tls(&self) -> Option<&SharedTls> {
+        self.tls.as_ref()
     }
 
     /// The random number of this process.
@@ -214,9 +231,16 @@ impl Peers {
         lane.is_some_and(|lane| lane.alive().is_some())
     }
 
-    /// The ids of the members whose links meet a condition.
-    pub(super) fn members_where(&self, condition: impl Fn(&Link) -> bool) -> BTreeSet<u64> {
-        self.links.lock().values().filter(|link| condition(link)).map(|link| link.id).collect()
+    /// The links that meet a condition, by the ids of their members.
+    pub(crate) fn links_where(&self, condition: impl Fn(&Link) -> bool) -> Vec<Arc<Link>> {
+        let mut links: Vec<_> =
+            self.links.lock().values().filter(|link| condition(link)).cloned().collect();
+        links.sort_unstable_by_key(|link| link.id);
+        links
+    }
+
+    pub(crate) fn route_to(&self, id: u64) -> Route {
+        self.links.lock().get(&id).map_or(Route::Direct, |link| link.route())
     }
 
     /// Returns the link to a member; `None` if it is not in the newest membership.
@@ -320,18 +344,14 @@ impl Peers {
         if !was_called && retry.not_before.is_some_and(|at| Instant::now() < at) {
             return Err(retry.last_error.clone());
         }
-        let connection = self.attempt(link, lane, &mut retry).await?;
-        *state.open.lock() = Some(connection.clone());
+        let new = self.attempt(link, lane, &mut retry).await?;
+        let connection = new.connection.clone();
+        *state.open.lock() = Some(new);
         Ok(connection)
     }
 
     /// Dials a member once, and remembers a failure.
-    async fn attempt(
-        &self,
-        link: &Link,
-        lane: Lane,
-        retry: &mut Retry,
-    ) -> Result<Arc<Connection>, String> {
+    async fn attempt(&self, link: &Link, lane: Lane, retry: &mut Retry) -> Result<Routed, String> {
         retry.calls = link.calls.load(Ordering::Relaxed);
         match self.dial(link, lane).await {
             Ok(connection) => {
@@ -354,6 +374,9 @@ impl Peers {
                     );
                 if expelled || (!is_starting && link.is_log_due(text.clone())) {
                     self.report(link.id, &error);
+                }
+                if !error.is_answer() {
+                    self.doubt(link);
                 }
                 retry.is_answered =
                     error.is_answer() || matches!(error, DialError::NotListening(_));
@@ -379,7 +402,7 @@ impl Peers {
         };
         let mut retry = state.retry.lock().await;
         let is_current =
-            || state.open.lock().as_ref().is_some_and(|open| Arc::ptr_eq(open, silent));
+            || state.open.lock().as_ref().is_some_and(|open| Arc::ptr_eq(&open.connection, silent));
         if !is_current() {
             return true;
         }
@@ -389,7 +412,7 @@ impl Peers {
         // The network works. A message on the silent connection may still be under way.
         while silent.is_alive() && since.elapsed() < silent.silence_max() {
             if silent.silent_since() != Some(since) {
-                new.end();
+                new.connection.end();
                 return true;
             }
             tokio::time::sleep(RENEWAL_CHECK).await;
@@ -427,10 +450,26 @@ impl Peers {
     pub fn was_called_by(&self, id: u64) {
         let link = self.links.lock().get(&id).cloned();
         if let Some(link) = link {
-            link.calls.fetch_add(1, Ordering::Relaxed);
-            link.called.notify_waiters();
-            self.has_reached(id);
+            self.dial_again(&link);
         }
+    }
+
+    /// Ends the pauses of all lanes to a member, because an attempt is now likely to succeed.
+    pub(super) fn dial_again(&self, link: &Link) {
+        link.calls.fetch_add(1, Ordering::Relaxed);
+        link.called.notify_waiters();
+        self.has_reached(link.id);
+    }
+
+    /// Has the route to a member checked.
+    pub(super) fn doubt(&self, link: &Link) {
+        link.is_doubted.store(true, Ordering::Relaxed);
+        self.has_doubt.notify_one();
+    }
+
+    /// Waits for a call of [`Peers::doubt`].
+    pub(super) async fn doubt_arose(&self) {
+        self.has_doubt.notified().await;
     }
 
     fn has_reached(&self, id: u64) {
@@ -444,7 +483,7 @@ impl Peers {
         std::mem::take(&mut *self.reached.lock())
     }
 
-    fn hello(&self, to: u64, lane: Lane) -> peer::Hello {
+    pub(super) fn hello(&self, to: u64, lane: Lane) -> peer::Hello {
         let index = self.roster.index_for_handshake();
         let hello =
             self.roster.location().greet(dial::hello(&self.roster.identity(), to, lane, index));
@@ -461,8 +500,7 @@ impl Peers {
         };
         let (question, deadline) =
             (self.hello(link.id, Lane::Join), Instant::now() + COPY_CHECK_TIMEOUT);
-        let urls = link.addresses.lock().listed.clone();
-        for url in urls {
+        for url in link.listed_urls() {
             if let Ok(Dialled { reply, .. }) =
                 dial::dial(&url, self.tls.as_ref(), &question, deadline).await
                 && (reply.member_id, reply.instance) == (hello.member_id, hello.instance)
@@ -489,7 +527,7 @@ impl Peers {
         self.roster.admits_location(link.id, &reply.region, &reply.zone)?;
         if matches!(lane, Lane::Entries | Lane::Snapshot) {
             let admitted = self.roster.admits_region(link.id, &reply.region);
-            link.blockage.lock().is_intended = admitted.is_err();
+            link.is_barred.store(admitted.is_err(), Ordering::Relaxed);
             admitted?;
         }
         self.recency.check_own(reply.known_index, link.id);
@@ -526,11 +564,11 @@ impl Peers {
 
     /// Dials the URLs of a member in their order. Each has the whole time, because a distant member
     /// needs three round trips, but a silent one delays the next only briefly.
-    async fn dial(&self, link: &Link, lane: Lane) -> Result<Arc<Connection>, DialError> {
+    async fn dial(&self, link: &Link, lane: Lane) -> Result<Routed, DialError> {
         let urls = self.urls_of(link);
         let mut untried = urls.iter();
         let mut attempts = FuturesUnordered::new();
-        let mut failure: Option<DialError> = None;
+        let mut failure: Option<(u8, DialError)> = None;
         loop {
             if let Some(url) = untried.next() {
                 attempts.push(async move { (url, self.dial_url(link, url, lane).await) });
@@ -548,28 +586,29 @@ impl Peers {
                     link.addresses.lock().reached(url);
                     return Ok(self.connected(link, dialled));
                 }
-                // Another member at one of the further URLs says nothing about this one.
-                Err(DialError::Refused { refusal: HelloRefusal::WrongMember, .. })
-                    if failure.as_ref().is_some_and(DialError::is_answer) => {}
-                // The error of a member that answered is more useful than a timeout.
-                Err(error) if failure.is_none() || error.is_answer() => failure = Some(error),
-                Err(_) => {}
+                Err(error) => {
+                    let rank = relevance(&error, self.roster.is_listed_at(link.id, url));
+                    if failure.as_ref().is_none_or(|(known, _)| rank > *known) {
+                        failure = Some((rank, error));
+                    }
+                }
             }
         }
-        Err(failure.unwrap_or_else(|| DialError::Url(String::new())))
+        Err(failure.map_or_else(|| DialError::Url(String::new()), |(_, error)| error))
     }
 
     /// Dials a URL. If the member connects to this one meanwhile, the network works again: then a second attempt need not wait
     /// until lost packets of the first one are repeated.
     async fn dial_url(&self, link: &Link, url: &str, lane: Lane) -> Result<Dialled, DialError> {
-        let first = self.greet(link.id, url, lane);
+        let via = || link.route().via().filter(|_| self.roster.is_listed_at(link.id, url));
+        let first = self.greet(link.id, via(), url, lane);
         tokio::pin!(first);
         tokio::select! {
             biased;
             result = &mut first => return result,
             () = link.called.notified() => {}
         }
-        let second = self.greet(link.id, url, lane);
+        let second = self.greet(link.id, via(), url, lane);
         tokio::select! {
             biased;
             Ok(dialled) = &mut first => Ok(dialled),
@@ -579,10 +618,15 @@ impl Peers {
 
     /// Makes a handshake at a URL, and learns from a rejection who is there instead of the member
     /// `to`. With zero, any member is expected.
-    async fn greet(&self, to: u64, url: &str, lane: Lane) -> Result<Dialled, DialError> {
+    async fn greet(
+        &self,
+        to: u64,
+        via: Option<u64>,
+        url: &str,
+        lane: Lane,
+    ) -> Result<Dialled, DialError> {
         let hello = self.seniority.greet(self.hello(to, lane), url);
-        let dialled =
-            dial::dial(url, self.tls.as_ref(), &hello, Instant::now() + DIAL_TIMEOUT).await;
+        let dialled = self.dial_via(via, url, &hello).await;
         if let Err(DialError::Refused {
             refusal,
             member,
@@ -603,14 +647,36 @@ impl Peers {
         dialled
     }
 
+    /// Makes a handshake at a URL, directly or through another member.
+    pub(super) async fn dial_via(
+        &self,
+        via: Option<u64>,
+        url: &str,
+        hello: &peer::Hello,
+    ) -> Result<Dialled, DialError> {
+        let deadline = Instant::now() + DIAL_TIMEOUT;
+        let Some(via) = via else {
+            return dial::dial(url, self.tls(), hello, deadline).await;
+        };
+
+        let failed = || DialError::Detour { via: self.roster.name_of(via), url: url.to_owned() };
+        // Boxed, because it would make the state of every attempt larger.
+        let relayed = Box::pin(async {
+            let stream = tunnel::open(self, via, hello.to_member_id, url).await;
+            dial::dial_over(stream.ok_or_else(failed)?, url, self.tls(), hello).await
+        });
+        let dialled = timeout_at(deadline, relayed).await.map_err(|_| failed())??;
+        Ok(Dialled { via: Some(via), ..dialled })
+    }
+
     /// Whether a member answers at all of these URLs.
     pub async fn answers_at(&self, id: u64, urls: &[String]) -> bool {
-        let answers = join_all(urls.iter().map(|url| self.greet(0, url, Lane::Join))).await;
+        let answers = join_all(urls.iter().map(|url| self.greet(0, None, url, Lane::Join))).await;
         answers.into_iter().all(|answer| answer.is_ok_and(|found| found.reply.member_id == id))
     }
 
-    fn connected(&self, link: &Link, dialled: Dialled) -> Arc<Connection> {
-        let Dialled { frames, writer, reply, .. } = dialled;
+    fn connected(&self, link: &Link, dialled: Dialled) -> Routed {
+        let Dialled { frames, writer, reply, via } = dialled;
         let (remote, round_trip) = (link.id, link.round_trip.clone());
         let connection = Connection::start(remote, round_trip, frames, writer, self.pushed.clone());
         connection.set_version(&reply.version);
@@ -621,7 +687,7 @@ impl Peers {
             ended.ended().await;
             traffic::closed(local, remote);
         });
-        connection
+        Routed { connection, via }
     }
 
     /// Whether no process listens at any URL of a member: its process has ended.
@@ -646,7 +712,7 @@ impl Peers {
             expected.extend(link.urls().into_iter().map(|url| (url, link.id)));
         }
 
-        let greetings = expected.iter().map(|(url, id)| self.greet(*id, url, Lane::Requests));
+        let greetings = expected.iter().map(|(url, id)| self.greet(*id, None, url, Lane::Requests));
         let mut answers: FuturesUnordered<_> = greetings.collect();
         while let Some(answer) = answers.next().await {
             let Err(error @ DialError::Refused { member, replacement, .. }) = &answer else {
@@ -744,6 +810,17 @@ impl Peers {
     }
 }
 
+/// How much a failure says about a member. `is_listed`: the URL is its own in the membership. Any
+/// other one may belong to a host that was retired long ago.
+fn relevance(error: &DialError, is_listed: bool) -> u8 {
+    match error {
+        DialError::Refused { refusal: HelloRefusal::WrongMember, .. } if !is_listed => 0,
+        DialError::Refused { refusal: HelloRefusal::WrongMember, .. } => 2,
+        error if error.is_answer() => 3 + u8::from(is_listed),
+        _ => u8::from(is_listed),
+    }
+}
+
 impl Link {
     fn new(id: u64, urls: &[String]) -> Self {
         Self {
@@ -755,7 +832,9 @@ impl Link {
             called: Notify::new(),
             process: AtomicU64::new(0),
             logged: Mutex::default(),
-            blockage: Mutex::default(),
+            route: Mutex::default(),
+            is_doubted: AtomicBool::new(false),
+            is_barred: AtomicBool::new(false),
         }
     }
 
@@ -787,10 +866,59 @@ impl Link {
     }
 
     /// Whether a lane has a connection that has not been silent for too long.
-    pub(super) fn works(&self, lane: Lane) -> bool {
+    pub(crate) fn works(&self, lane: Lane) -> bool {
         self.lane(lane).and_then(LaneState::alive).is_some_and(|connection| {
             connection.silent_since().is_none_or(|since| since.elapsed() < connection.silence_max())
         })
+    }
+
+    /// Whether a snapshot is on its way, or a part of a long frame has arrived within `time`.
+    pub(crate) fn is_transferring(&self, time: Duration) -> bool {
+        let open = |lane| self.lane(lane).and_then(LaneState::alive);
+        open(Lane::Snapshot).is_some_and(|connection| connection.has_open_requests())
+            || open(Lane::Entries).is_some_and(|connection| connection.has_moved_within(time))
+    }
+
+    /// Whether the member runs in a region that must get no data.
+    pub(crate) fn is_barred(&self) -> bool {
+        self.is_barred.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn route(&self) -> Route {
+        *self.route.lock()
+    }
+
+    /// Returns the former route.
+    pub(super) fn set_route(&self, route: Route) -> Route {
+        std::mem::replace(&mut self.route.lock(), route)
+    }
+
+    pub(super) fn is_doubted(&self) -> bool {
+        self.is_doubted.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn forget_doubt(&self) {
+        self.is_doubted.store(false, Ordering::Relaxed);
+    }
+
+    /// Retires the connections that do not follow the route. A snapshot may finish its detour.
+    pub(super) fn retire_other_routes(&self) {
+        let via = self.route().via();
+        for lane in [Lane::Heartbeat, Lane::Entries, Lane::Requests, Lane::Snapshot] {
+            let Some(state) = self.lane(lane) else { continue };
+            let is_spared = |open: &Routed| {
+                lane == Lane::Snapshot && via.is_none() && open.connection.has_open_requests()
+            };
+            let stray = state.open.lock().take_if(|open| open.via != via && !is_spared(open));
+            if let Some(stray) = stray {
+                stray.connection.retire();
+            }
+        }
+    }
+
+    /// The URLs in the newest membership.
+    pub(super) fn listed_urls(&self) -> Vec<String> {
+        self.addresses.lock().listed.clone()
     }
 
     fn lane(&self, lane: Lane) -> Option<&LaneState> {
@@ -812,8 +940,8 @@ impl Link {
 
     fn end(&self) {
         for lane in &self.lanes {
-            if let Some(connection) = lane.open.lock().take() {
-                connection.end();
+            if let Some(open) = lane.open.lock().take() {
+                open.connection.end();
             }
         }
     }
@@ -850,7 +978,8 @@ impl Addresses {
 
 impl LaneState {
     fn alive(&self) -> Option<Arc<Connection>> {
-        self.open.lock().clone().filter(|connection| connection.is_alive())
+        let open = self.open.lock();
+        open.as_ref().map(|open| open.connection.clone()).filter(|connection| connection.is_alive())
     }
 }
 

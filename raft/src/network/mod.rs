@@ -4,6 +4,7 @@
 //! send (openraft's requests)  propose  read_index  membership  digest
 //!        \                        |        |          |        /
 //!         +------------------- lanes: one connection per purpose
+//!                                 | route: directly, or in a tunnel through a voter
 //!                                 | dial: TCP, TLS, hello
 //!  ~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~|~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~
 //!                     replica::receive: TCP, TLS, hello
@@ -25,7 +26,10 @@ pub mod renewal;
 pub mod round_trip;
 pub mod standby;
 
-pub(crate) mod blockage;
+pub(crate) mod probe;
+pub(crate) mod route;
+pub(crate) mod tunnel;
+
 pub mod pipeline;
 pub mod relay;
 pub mod send;

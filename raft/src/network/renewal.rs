@@ -96,6 +96,7 @@ async fn renew(
     // A connection that ended because it was silent is also renewed here, before somebody needs it.
     while (is_silent() || !connection.is_alive()) && peers.has_link(&link) {
         connection.set_doubted(true);
+        peers.doubt(&link);
         if peers.renew(&link, lane, &connection, since).await {
             break;
         }

@@ -33,8 +33,9 @@ use crate::network::connection::{CallError, Connection, TRANSFER_TIME_MAX};
 use crate::network::lanes::{Link, Peers};
 use crate::network::relay::Relays;
 use crate::network::round_trip::Samples;
-use crate::network::{blockage, pipeline, traffic};
+use crate::network::{pipeline, traffic};
 use crate::pressure::DiskPressure;
+use crate::progress::Tracker;
 use crate::runtime;
 use crate::snapshot::{self, Snapshot, SnapshotData, Snapshots};
 use crate::type_config::{self, Address, RaftLogId, TypeConfig, Vote};
@@ -62,6 +63,7 @@ pub struct Senders {
     pub retention: Arc<LogRetention>,
     pub relays: Arc<Relays>,
     pub quorum_loss: QuorumLoss,
+    pub(crate) tracker: Arc<Tracker>,
     pub election_timeout: Duration,
 }
 
@@ -328,12 +330,6 @@ impl Sender {
     }
 
     async fn connect(&self) -> Result<Arc<Connection>, RpcError> {
-        let confirms_leader = self.lane == Lane::Heartbeat && !self.is_for_learner();
-        if confirms_leader && blockage::persists(&self.link) {
-            let withheld = CallError::NotSent("entries do not reach the member".into());
-            return Err(self.append_failed(&withheld));
-        }
-
         let deadline = Instant::now() + self.patience();
         let connection = self.shared.peers.connection(&self.link, self.lane, deadline).await;
         connection.map_err(|error| self.append_failed(&error))
@@ -396,11 +392,12 @@ impl Sender {
         let started = Instant::now();
         let pressure = &self.shared.pressure;
         let mut message = encoding::append(request, pressure.accepts_urgent_only());
+        message.without_quorum = self.shared.quorum_loss.is_known();
         if heartbeat {
             message.full_members = pressure.full_members().into_iter().collect();
             message.durable_logs = self.shared.peers.recency().of_voters();
+            self.shared.tracker.inform(self.link.id, &mut message);
         }
-        message.without_quorum = self.shared.quorum_loss.is_known();
         let (peers, relays) = (&self.shared.peers, &self.shared.relays);
         let is_short = !heartbeat && relays.shorten(peers, self.link.id, &mut message);
 
@@ -424,6 +421,7 @@ impl Sender {
         if heartbeat {
             self.record_heartbeat(started.elapsed());
             peers.recency().record(self.link.id, response.durable_index);
+            self.shared.tracker.record_report(self.link.id, response.report.unwrap_or_default());
         }
         self.shared.pressure.record(self.link.id, response.full);
         parse_outcome(response.outcome, previous, end)
@@ -445,6 +443,8 @@ impl Sender {
         let transfer = runtime::random();
         let header = snapshot_header(&vote, &snapshot, bytes, transfer);
         tracing::info!(to = format_args!("{:x}", self.link.id), bytes, "sending a snapshot");
+        // Chunks have no responses, so nothing else would notice that they are lost.
+        self.shared.peers.doubt(&self.link);
         let deadline = Instant::now() + HEADER_TIMEOUT;
         let connection = self
             .shared

@@ -10,7 +10,6 @@ use futures::future::join_all;
 use meridian_record::peer::Lane;
 use tokio::time::Instant;
 
-use crate::network::blockage;
 use crate::network::lanes::Peers;
 
 /// The interval for checking the connections.
@@ -30,9 +29,6 @@ pub async fn watch(peers: Arc<Peers>) {
             let lanes = links.iter().flat_map(|link| LANES.map(|lane| (link, lane)));
             // Failures are logged by the connections, and tried again in the next interval.
             join_all(lanes.map(|(link, lane)| peers.connection(link, lane, deadline))).await;
-            for link in &links {
-                blockage::observe(&peers, link);
-            }
         }
         tokio::time::sleep(INTERVAL).await;
     }

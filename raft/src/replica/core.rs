@@ -27,6 +27,8 @@ use crate::network::lanes::Peers;
 use crate::network::relay::Relays;
 use crate::network::tls::SharedTls;
 use crate::pressure::DiskPressure;
+use crate::progress::Tracker;
+use crate::progress::succession::Probation;
 use crate::propose::Proposer;
 use crate::read_index::ReadIndex;
 use crate::replica::Delegate;
@@ -54,6 +56,8 @@ pub struct Core {
     pub(crate) accepted: AcceptedConnections,
     pub(crate) rejections: Rejections,
     pub(crate) contact: LeaderContact,
+    pub(crate) tracker: Arc<Tracker>,
+    pub(crate) probation: Probation,
     pub(crate) election_timeout: Duration,
     pub(crate) pressure: Arc<DiskPressure>,
     pub(crate) clocks: Arc<Clocks>,
@@ -67,7 +71,7 @@ pub struct Core {
     pub(crate) leadership: watch::Receiver<Leadership>,
     pub(crate) stopping: CancellationToken,
     pub(super) proposer: Proposer,
-    pub(super) member_state: watch::Receiver<MemberState>,
+    pub(crate) member_state: watch::Receiver<MemberState>,
     pub(super) fenced: Arc<AtomicBool>,
     /// Whether it is fenced because of [`crate::lost_writes`].
     pub(super) has_lost_writes: AtomicBool,
@@ -99,7 +103,11 @@ impl Core {
 
     /// Whether this member may become a candidate.
     pub(crate) fn may_campaign(&self) -> bool {
-        !self.is_fenced() && self.may_vote_for(self.last_log_id())
+        let is_stalled = self.log.flushes().stalled() > self.election_timeout;
+        !self.is_fenced()
+            && !is_stalled
+            && !self.holds_back()
+            && self.may_vote_for(self.last_log_id())
     }
 
     /// Whether this member may vote for a candidate with this last entry, as far as its own disk is concerned.

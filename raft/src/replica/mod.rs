@@ -42,6 +42,7 @@ use crate::join::{self, PeerAnswer};
 use crate::membership::{
     Change, MemberProgress, MembershipError, NewMember, VoteChange, VoteChangeError,
 };
+use crate::progress::WriteProgress;
 use crate::runtime::{self, watch};
 use crate::staleness::CurrentAt;
 use crate::status::{MemberState, Status};
@@ -166,6 +167,11 @@ impl Replica {
     /// The status of this member and the cluster, as known here.
     pub fn status(&self) -> Status {
         self.core.status()
+    }
+
+    /// Whether writes through this member commit, and if not, why. Sends nothing.
+    pub fn write_progress(&self) -> WriteProgress {
+        self.core.write_progress()
     }
 
     /// Subscribes to the parts of the status that rarely change.

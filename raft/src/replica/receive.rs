@@ -32,6 +32,7 @@ use crate::network::dial::{self, PROTOCOL};
 use crate::network::frame::{self, FrameDecoder};
 use crate::network::progress::{self, Arrival, Arrivals};
 use crate::network::traffic::Meter;
+use crate::network::tunnel;
 use crate::replica::Core;
 use crate::replica::serve::{self, ConnectionState};
 use crate::runtime::{self, HashMap};
@@ -164,16 +165,21 @@ async fn serve_connection(
     let Some((hello, frames, writer)) = hello_result.map_err(|_| io::ErrorKind::TimedOut)?? else {
         return Ok(());
     };
+    if hello.relay_to != 0 {
+        if !tunnel::is_granted(&core.peers, &hello) {
+            return Ok(());
+        }
+        return Box::pin(tunnel::serve(&core.peers, &hello, (frames.into_inner(), writer))).await;
+    }
     core.peers.was_called_by(hello.member_id);
     // Some members only want to know whether they are admitted, and send nothing more. Their other connections must stay open: a
     // forwarded write that is lost with its connection would wait until its deadline.
     // With TLS, the end of such a connection is an error, so that must not count as a message either.
     let mut arrivals = Arrivals::new(frames);
-    let Some(first) = arrivals.next().await.transpose()? else {
+    let (member, lane) = (hello.member_id, hello.lane());
+    let Some(first) = first_arrival(&mut arrivals, lane).await? else {
         return Ok(());
     };
-    let member = hello.member_id;
-    let lane = hello.lane();
     let replaced = if lane == Lane::Join {
         CancellationToken::new()
     } else {
@@ -195,6 +201,21 @@ async fn serve_connection(
         core.heartbeat_connection_closed(member);
     }
     result
+}
+
+/// No later connection replaces one on the join lane, so its request must arrive in time: a probe
+/// that is lost would keep it open.
+async fn first_arrival(arrivals: &mut Arrivals<Reader>, lane: Lane) -> io::Result<Option<Arrival>> {
+    if lane != Lane::Join {
+        return arrivals.next().await.transpose();
+    }
+    let deadline = Instant::now() + HELLO_TIMEOUT;
+    loop {
+        match tokio::time::timeout_at(deadline, arrivals.next()).await?.transpose()? {
+            Some(Arrival::Part) => {}
+            complete => return Ok(complete),
+        }
+    }
 }
 
 type Handshake = Option<(peer::Hello, FramedRead<Reader, FrameDecoder>, Writer)>;
@@ -235,6 +256,7 @@ async fn handshake(
         known_index: recency.index_of(hello.member_id),
         is_rolled_back: recency.is_rolled_back(),
         created_unix_ms: core.peers.seniority().provenance().created_unix_ms,
+        is_relaying: rejection.is_none() && tunnel::is_granted(&core.peers, &hello),
     };
     writer.write_all(&frame::encode(&reply)?).await?;
     writer.flush().await?;

@@ -7,6 +7,7 @@
 //! ```
 //!
 //! A process that is not a member yet uses the join lane. It can only request the member list, and its admission.
+//! Members also send probes there.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +26,7 @@ use tokio::time::Instant;
 use crate::encoding::{self, Malformed};
 use crate::join;
 use crate::membership::{Change, MembershipError};
-use crate::network::{blockage, relay};
+use crate::network::relay;
 use crate::read_index::ask_raft;
 use crate::replica::Core;
 use crate::replica::forwarded::{append_forwarded, refuse_all};
@@ -43,6 +44,7 @@ pub async fn answer(core: &Arc<Core>, lane: Lane, cluster: u64, body: Body) -> B
     if lane == Lane::Join {
         return match body {
             Body::MemberList(_) => member_list(core, cluster),
+            Body::Probe(probe) => core.answer_probe(probe),
             Body::Ask(request) if request.method == u32::from(join::ASK_ADMISSION) => {
                 let answer = ask(core, request).await;
                 answer.unwrap_or_else(|Failed(code, reason)| refusal(code, &reason))
@@ -64,6 +66,8 @@ pub async fn answer(core: &Arc<Core>, lane: Lane, cluster: u64, body: Body) -> B
         Body::MemberList(_) => Ok(member_list(core, cluster)),
         Body::Change(request) => change(core, request).await,
         Body::Obituary(question) => Ok(leader_loss(core, question).await),
+        Body::Probe(probe) => Ok(core.answer_probe(probe)),
+        Body::Fitness(question) => Ok(core.answer_fitness(question).await),
         Body::Entry(request) => entry(core, &request).await,
         _ => Ok(refusal(RefusalCode::UnknownQuestion, "not a request")),
     };
@@ -118,6 +122,7 @@ async fn append(core: &Core, lane: Lane, mut request: peer::AppendEntries) -> An
     let (reserve, has_quorum) = (request.reserve, !request.without_quorum);
     let full_members = (lane == Lane::Heartbeat).then(|| std::mem::take(&mut request.full_members));
     let durable_logs = std::mem::take(&mut request.durable_logs);
+    let (uncommitted_ms, no_entries_ms) = (request.uncommitted_ms, request.no_entries_ms);
     let mut request = encoding::parse_append(request)?;
     let leader = *request.vote.leader_id();
     let entries = request.entries.iter().map(|entry| &entry.log_id);
@@ -154,6 +159,7 @@ async fn append(core: &Core, lane: Lane, mut request: peer::AppendEntries) -> An
         core.contact.record(leader.term, has_quorum);
         if let Some(full_members) = full_members {
             core.pressure.follow_leader(&full_members, reserve);
+            core.tracker.record_heartbeat(leader.voted_for, uncommitted_ms, no_entries_ms);
         }
         for log in durable_logs {
             recency.record(log.member, log.index);
@@ -163,6 +169,7 @@ async fn append(core: &Core, lane: Lane, mut request: peer::AppendEntries) -> An
         outcome: Some(outcome),
         full: no_space || core.pressure.is_full_here(),
         durable_index: if lane == Lane::Heartbeat { recency.own_index() } else { 0 },
+        report: (lane == Lane::Heartbeat).then(|| core.follower_report()),
     }))
 }
 
@@ -228,8 +235,7 @@ async fn vote(core: &Core, request: &peer::VoteRequest, pre: bool) -> Answer {
 
 async fn transfer(core: &Core, request: &peer::TransferLeader) -> Answer {
     use transfer_leader_reply::Outcome;
-    if request.to == core.id() && (!core.may_campaign() || blockage::prevents_leading(&core.peers))
-    {
+    if request.to == core.id() && (!core.may_campaign() || core.probation.is_on()) {
         let reason = "this member cannot become the leader now".into();
         return Err(Failed(RefusalCode::Fault, reason));
     }

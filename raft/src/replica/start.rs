@@ -37,6 +37,8 @@ use crate::network::send::Senders;
 use crate::network::tls::SharedTls;
 use crate::pending::PendingWrites;
 use crate::pressure::DiskPressure;
+use crate::progress::Tracker;
+use crate::progress::succession::Probation;
 use crate::propose::{self, Proposer};
 use crate::read_index::ReadIndex;
 use crate::recency::Recency;
@@ -170,6 +172,7 @@ struct Parts {
     retention: Arc<LogRetention>,
     relays: Arc<Relays>,
     quorum_loss: QuorumLoss,
+    tracker: Arc<Tracker>,
     waiters: Arc<PendingWrites>,
     /// Wakes the task that sends waiting writes to the leader.
     wake: Arc<Notify>,
@@ -227,6 +230,7 @@ impl Parts {
             retention,
             relays: Arc::default(),
             quorum_loss: QuorumLoss::default(),
+            tracker: Arc::new(Tracker::new(election_timeout)),
             waiters,
             wake,
             applied_sender: Arc::new(applied_sender),
@@ -250,6 +254,7 @@ impl Parts {
             retention: self.retention.clone(),
             relays: self.relays.clone(),
             quorum_loss: self.quorum_loss.clone(),
+            tracker: self.tracker.clone(),
             election_timeout: settings.election_timeout(),
         };
         let log = self.log.clone();
@@ -266,8 +271,11 @@ impl Parts {
     ) -> Core {
         let Published { leadership, member_state, cut_off } = published;
         let election_timeout = settings.election_timeout();
-        let suitability =
-            Suitability { pressure: self.pressure.clone(), clocks: self.clocks.clone() };
+        let suitability = Suitability {
+            pressure: self.pressure.clone(),
+            clocks: self.clocks.clone(),
+            tracker: self.tracker.clone(),
+        };
         let (peers, leads) = (self.peers.clone(), leadership.clone());
         let changes = Changes::new(raft.clone(), peers, leads, suitability, settings);
         let read_index = ReadIndex::new(leadership.clone(), self.applied, election_timeout * 2);
@@ -279,6 +287,7 @@ impl Parts {
             ),
             wake: self.wake,
             leadership: leadership.clone(),
+            tracker: self.tracker.clone(),
         };
         let roster = self.peers.roster().clone();
         let member_hosts =
@@ -293,6 +302,8 @@ impl Parts {
             accepted: AcceptedConnections::default(),
             rejections: Rejections::default(),
             contact: LeaderContact::default(),
+            tracker: self.tracker,
+            probation: Probation::default(),
             election_timeout,
             pressure: self.pressure,
             clocks: self.clocks,

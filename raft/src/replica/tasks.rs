@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use crate::cut_off::CutOffWatch;
 use crate::leadership::{Leadership, QuorumLoss, StatusPublisher};
-use crate::network::{renewal, round_trip, standby};
+use crate::network::{renewal, round_trip, route, standby};
+use crate::progress::{self, succession};
 use crate::propose::ProposalSender;
 use crate::read_index::LeaderReadIndex;
 use crate::replica::{Core, abstention, receive};
@@ -15,7 +16,7 @@ use crate::snapshot::Due;
 use crate::status::MemberState;
 use crate::suitability::Suitability;
 use crate::unavailable::Unavailable;
-use crate::{digest, disk_monitor, handover, log_retention, removal, staleness};
+use crate::{digest, handover, log_retention, removal, staleness};
 
 /// Publishes the status. The receivers are in [`Core`] and, for the loss of the quorum, in `Senders`.
 pub(super) struct StatusSenders {
@@ -102,22 +103,25 @@ impl Core {
         let election_timeout = settings.election_timeout();
         self.spawn(Arc::clone(self).watch_leader());
         self.spawn(round_trip::watch(self.peers.clone(), self.clocks.clone(), election_timeout));
-        let suitability =
-            Suitability { pressure: self.pressure.clone(), clocks: self.clocks.clone() };
+        let suitability = Suitability {
+            pressure: self.pressure.clone(),
+            clocks: self.clocks.clone(),
+            tracker: self.tracker.clone(),
+        };
         let (changes, leadership) = (self.changes.clone(), self.leadership.clone());
-        self.spawn(handover::watch(suitability, changes, leadership, election_timeout));
+        self.spawn(handover::watch(
+            suitability,
+            changes,
+            self.log.flushes(),
+            leadership,
+            election_timeout,
+        ));
         self.spawn(standby::watch(self.peers.clone()));
         self.spawn(renewal::watch(self.peers.clone()));
+        self.spawn(route::watch(self.peers.clone()));
         self.replicate_to_reached_members();
-        let core = Arc::downgrade(self);
-        self.spawn(disk_monitor::watch(
-            self.raft.clone(),
-            self.changes.clone(),
-            self.log.flushes(),
-            self.leadership.clone(),
-            election_timeout,
-            move || core.upgrade().is_some_and(|core| core.may_campaign()),
-        ));
+        self.spawn(progress::track(Arc::clone(self)));
+        self.spawn(succession::watch(Arc::clone(self)));
         let core = Arc::clone(self);
         self.spawn(digest::watch(
             self.peers.clone(),

@@ -1,11 +1,13 @@
-//! The heartbeats of a leader arrive, but it cannot connect for entries.
+//! The heartbeats of a leader arrive, but its entries do not.
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use meridian_raft::{Cause, Stall};
 use meridian_record::peer::{Hello, Lane};
 use prost::Message as _;
 use tokio::io::{self, AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -21,6 +23,25 @@ struct Rule {
     is_silent: bool,
     /// The address to which the other lanes are blocked, too.
     cut_off: Option<SocketAddr>,
+    /// The members whose large frames are lost, on all lanes.
+    small_only: Vec<u64>,
+}
+
+/// Copies frames until one is lost. As in TCP, nothing follows that one.
+async fn copy_frames(
+    mut from: ReadHalf<'_>,
+    mut to: WriteHalf<'_>,
+    loses_large: impl Fn() -> bool,
+) -> io::Result<()> {
+    loop {
+        let length = from.read_u32().await?;
+        if length > 1_400 && loses_large() {
+            return io::copy(&mut from, &mut io::sink()).await.map(drop);
+        }
+        let mut frame = length.to_be_bytes().to_vec();
+        (&mut from).take(length.into()).read_to_end(&mut frame).await?;
+        to.write_all(&frame).await?;
+    }
 }
 
 async fn pass(
@@ -39,15 +60,21 @@ async fn pass(
 
     let mut far = TcpStream::connect(to).await?;
     let _ = (near.set_nodelay(true), far.set_nodelay(true));
+    let current = rules.clone();
+    let loses_large = || current.borrow().small_only.contains(&hello.member_id);
     let copy = async {
         far.write_u32(length).await?;
         far.write_all(&frame).await?;
-        io::copy_bidirectional(&mut near, &mut far).await
+        let ((near_in, mut near_out), (mut far_in, far_out)) = (near.split(), far.split());
+        tokio::select! {
+            copied = copy_frames(near_in, far_out, loses_large) => copied,
+            copied = io::copy(&mut far_in, &mut near_out) => copied.map(drop),
+        }
     };
     tokio::select! {
         biased;
         _ = rules.wait_for(blocks) => {}
-        copied = copy => return copied.map(drop),
+        copied = copy => return copied,
     }
 
     let _ = rules.wait_for(|rule| !rule.is_silent).await;
@@ -75,7 +102,7 @@ async fn blocked(followers: usize, is_silent: bool) -> (Cluster, watch::Sender<R
     cluster.member(leader).put("a", "1").await.unwrap();
 
     let to = (1..=followers).map(|next| cluster.homes[(leader + next) % 3].addr).collect();
-    rule.send_replace(Rule { from: cluster.homes[leader].id, to, is_silent, cut_off: None });
+    rule.send_replace(Rule { from: cluster.homes[leader].id, to, is_silent, ..Rule::default() });
     (cluster, rule, leader)
 }
 
@@ -97,6 +124,56 @@ async fn a_leader_whose_entries_reach_nobody_is_replaced() {
         cluster.stop().await;
     };
     tokio::join!(scenario(false, true), scenario(true, true), scenario(true, false));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_that_loses_large_messages_gives_way_only_if_others_do_better() {
+    let (cluster, rule, old) = blocked(0, false).await;
+    let ids: Vec<u64> = cluster.homes.iter().map(|home| home.id).collect();
+    let (leader, follower) = (cluster.replica(old), cluster.replica((old + 1) % 3));
+    let term = leader.status().term;
+    rule.send_modify(|rule| rule.small_only.clone_from(&ids));
+
+    let observe = async {
+        // By then, the leader has tested itself and the others.
+        let is_long = |time: Duration| time > Duration::from_secs(7);
+        let stalled = || match leader.write_progress().stall {
+            Some(Stall::Uncommitted { time, .. }) => is_long(time).then_some(()),
+            _ => None,
+        };
+        eventually("a stall", stalled).await;
+        let causes: Vec<_> = leader.write_progress().obstacles.iter().map(|it| it.cause).collect();
+        assert_eq!(causes, [Cause::NoEntries; 2]);
+        assert!(matches!(follower.write_progress().stall, Some(Stall::NoEntries { .. })));
+        assert_eq!(follower.status().term, term, "there was an election");
+
+        rule.send_modify(|rule| rule.small_only = vec![ids[old]]);
+        let leads = |at: &usize| *at != old && cluster.replica(*at).status().is_leader;
+        let new = eventually("another leader", || (0..3).find(leads)).await;
+        cluster.member(new).put("b", &"2".repeat(4_000)).await.unwrap();
+
+        // The placement policy takes this from the leader.
+        let is_avoided = || {
+            let members = cluster.replica(new).member_progress();
+            members.iter().any(|it| it.id == ids[old] && !it.is_suitable).then_some(())
+        };
+        eventually("the probation of the former leader", is_avoided).await;
+        rule.send_replace(Rule::default());
+    };
+    let large = "1".repeat(4_000);
+    tokio::select! {
+        () = observe => {}
+        () = async {
+            // It may be lost with its connection to the next leader.
+            let _ = cluster.member(old).put("a", &large).await;
+            std::future::pending::<()>().await;
+        } => {}
+    }
+
+    cluster.converge().await;
+    let is_clear = |at| cluster.replica(at).write_progress().stall.is_none();
+    eventually("the end of all stalls", || (0..3).all(is_clear).then_some(())).await;
+    cluster.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

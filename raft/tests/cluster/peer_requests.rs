@@ -6,8 +6,10 @@ use bytes::Bytes;
 use futures::StreamExt as _;
 use meridian_raft::network::connection::{Connection, RoundTrip};
 use meridian_raft::network::dial::{self, DialError, Dialled};
+use meridian_raft::network::frame;
 use meridian_raft::{Location, NewMember};
 use meridian_record::peer::{self, HelloRefusal, Lane, append_response::Outcome, envelope::Body};
+use prost::Message as _;
 use tokio::io::AsyncWriteExt as _;
 
 use crate::harness::{Cluster, eventually, put, soon, url};
@@ -37,6 +39,47 @@ async fn connect(cluster: &Cluster, at: usize, lane: Lane) -> Arc<Connection> {
 
 fn leader_of(term: u64) -> Option<peer::Vote> {
     Some(peer::Vote { term, node: Some(STRANGER), committed: true })
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_relays_connections_only_to_the_peer_urls_of_others() {
+    let cluster = Cluster::start(2).await;
+    let ([voter, other], elsewhere) =
+        ([0, 1].map(|at| &cluster.homes[at]), Cluster::start(1).await);
+    let hello = peer::Hello {
+        cluster_id: cluster.id,
+        member_id: STRANGER,
+        protocol: dial::PROTOCOL,
+        lane: Lane::Requests.into(),
+        membership_index: u64::MAX,
+        ..Default::default()
+    };
+    let ask = async |relay_to, address, lane: Lane| {
+        let request =
+            peer::Hello { relay_to, relay_url: url(address), lane: lane.into(), ..hello.clone() };
+        dial::dial(&url(voter.addr), None, &request, soon()).await.unwrap()
+    };
+    for at in 0..2 {
+        cluster.member(at).put("a", "1").await.unwrap();
+    }
+
+    let mut relayed = ask(other.id, other.addr, Lane::Requests).await;
+    assert!(relayed.reply.is_relaying);
+    relayed.writer.write_all(&frame::encode(&hello).unwrap()).await.unwrap();
+    let reply = peer::HelloReply::decode(relayed.frames.next().await.unwrap().unwrap()).unwrap();
+    assert_eq!((reply.ok, reply.member_id), (true, other.id));
+
+    // The join lane is open to processes that are no members.
+    for (to, address, lane) in [
+        (other.id, elsewhere.homes[0].addr, Lane::Requests),
+        (voter.id, voter.addr, Lane::Requests),
+        (other.id, other.addr, Lane::Join),
+    ] {
+        let mut refused = ask(to, address, lane).await;
+        assert!(!refused.reply.is_relaying && refused.frames.next().await.is_none());
+    }
+    elsewhere.stop().await;
+    cluster.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use meridian_raft::{Cause, Stall};
+
 use crate::harness::{Cluster, eventually, put, soon};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -36,9 +38,38 @@ async fn a_follower_with_a_stalled_disk_does_not_block_writes() {
         let key = format!("k{i}");
         cluster.member(leader).put(&key, "1").await.unwrap();
     }
-    tokio::time::sleep(Duration::from_millis(1200)).await;
+    let progress = || cluster.replica(leader).write_progress();
+    let named = || progress().obstacles.into_iter().find(|it| it.member == cluster.homes[stuck].id);
+    eventually("the disk as an obstacle", || named().filter(|it| it.cause == Cause::DiskStalled))
+        .await;
+    assert!(matches!(cluster.replica(stuck).write_progress().stall, Some(Stall::OwnDisk { .. })));
     assert!(cluster.replica(leader).status().is_leader, "there was another election");
     cluster.homes[stuck].disk.stall(false);
     cluster.converge().await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_leader_stays_while_the_disks_of_all_followers_are_stalled() {
+    let cluster = Cluster::start(3).await;
+    let leader = cluster.leader().await;
+    cluster.member(leader).put("before", "1").await.unwrap();
+    cluster.converge().await;
+    let stall = |is_stalled| {
+        (1..3).for_each(|next| cluster.homes[(leader + next) % 3].disk.stall(is_stalled));
+    };
+
+    stall(true);
+    let replica = cluster.replica(leader);
+    let term = replica.status().term;
+    let observe = async {
+        let is_long = |stall: &Stall| matches!(stall, Stall::Uncommitted { time, .. } if *time > Duration::from_secs(3));
+        eventually("a long stall", || replica.write_progress().stall.filter(is_long)).await;
+        stall(false);
+    };
+    let (written, ()) = tokio::join!(cluster.member(leader).put("during", "1"), observe);
+
+    written.unwrap();
+    assert_eq!(replica.status().term, term, "there was an election");
     cluster.stop().await;
 }

@@ -1,0 +1,188 @@
+//! Finds a way around a broken link between two members.
+//!
+//! ```text
+//!   dialling fails, or a connection is silent
+//!     -> does a probe pass on a new connection?         yes: Direct
+//!     -> does it pass through one of the voters?        yes: Via, until it passes directly again
+//!     -> Missing: dial directly, and search again
+//! ```
+//!
+//! All lanes follow the route ([`super::tunnel`]), so nothing above them knows of detours. Each
+//! member decides for the connections that it dials. Links that cause no doubt cost nothing.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::stream::{FuturesUnordered, StreamExt as _};
+use meridian_record::peer::Lane;
+use meridian_storage::mutant;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::network::lanes::{Link, Peers};
+use crate::network::probe;
+use crate::network::tunnel::first_success;
+
+/// The shortest pause between two searches. It doubles while they find nothing.
+const PAUSE_MIN: Duration = Duration::from_millis(500);
+const PAUSE_MAX: Duration = Duration::from_secs(4);
+/// How often the direct link is tried while a detour works.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// How much earlier the direct link is tried than detours.
+const HEAD_START: Duration = Duration::from_millis(200);
+/// The round trips of a probe through a tunnel: TCP, TLS and the handshake twice, and a lost packet.
+const SEARCH_ROUND_TRIPS: u32 = 16;
+/// The interval for checking for new doubts, and for connections that use an earlier route.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// How this member reaches another one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Route {
+    #[default]
+    Direct,
+    /// Through this voter.
+    Via(u64),
+    /// The search that began at this time found no way for large messages.
+    Missing { searched_at: Instant },
+}
+
+impl Route {
+    pub fn via(self) -> Option<u64> {
+        match self {
+            Self::Via(via) => Some(via),
+            Self::Direct | Self::Missing { .. } => None,
+        }
+    }
+}
+
+/// Keeps the routes of all doubted links. Never returns.
+pub async fn watch(peers: Arc<Peers>) {
+    let mut kept = BTreeSet::new();
+    let mut keepers = FuturesUnordered::new();
+    loop {
+        for link in peers.links_where(Link::is_doubted) {
+            if kept.insert(link.id) {
+                keepers.push(keep(&peers, link));
+            }
+        }
+        tokio::select! {
+            biased;
+            Some(id) = keepers.next() => {
+                kept.remove(&id);
+            }
+            () = peers.doubt_arose() => {}
+        }
+    }
+}
+
+/// Chooses the route of a link until the direct one works. Returns the id of its member.
+async fn keep(peers: &Peers, link: Arc<Link>) -> u64 {
+    let mut pause = PAUSE_MIN;
+    while peers.has_link(&link) {
+        // The pause also extends the search, because the distance of a member may be unknown.
+        let time = PAUSE_MIN + pause + longest_round_trip(peers, &link) * SEARCH_ROUND_TRIPS;
+        let route = match link.route() {
+            Route::Via(_) if !link.is_doubted() => {
+                if passes_directly(peers, &link, time).await {
+                    Route::Direct
+                } else {
+                    link.route()
+                }
+            }
+            _ => search(peers, &link, time).await,
+        };
+        adopt(peers, &link, route).await;
+
+        match route {
+            Route::Direct => break,
+            Route::Via(_) => {
+                pause = PAUSE_MIN;
+                let recheck_at = Instant::now() + RECHECK_INTERVAL;
+                while !link.is_doubted() && Instant::now() < recheck_at {
+                    link.retire_other_routes();
+                    sleep(CHECK_INTERVAL).await;
+                }
+            }
+            Route::Missing { .. } => {
+                sleep(pause.saturating_sub(PAUSE_MIN)).await;
+                pause = (pause * 2).min(PAUSE_MAX);
+            }
+        }
+    }
+    link.id
+}
+
+/// Moves the connections to a route, and forgets the doubts that the former one has caused.
+async fn adopt(peers: &Peers, link: &Link, route: Route) {
+    let former = link.set_route(route);
+    if former.via() != route.via() {
+        let member = peers.roster().name_of(link.id);
+        match route {
+            Route::Via(via) => tracing::warn!(
+                member,
+                via = peers.roster().name_of(via),
+                "the link to a member is broken, so its messages take a detour; check the firewalls and the MTU on the way to its peer URL"
+            ),
+            Route::Direct => tracing::info!(member, "the link to a member works again"),
+            Route::Missing { .. } => tracing::warn!(member, "no detour reaches a member any more"),
+        }
+        link.retire_other_routes();
+        peers.dial_again(link);
+    }
+
+    sleep(PAUSE_MIN).await;
+    link.retire_other_routes();
+    link.forget_doubt();
+}
+
+async fn search(peers: &Peers, link: &Link, time: Duration) -> Route {
+    let searched_at = Instant::now();
+    let own = peers.roster().identity().member_id;
+    let membership = peers.roster().membership();
+    let mut detours: Vec<u64> =
+        membership.voter_ids().filter(|id| ![own, link.id].contains(id)).collect();
+    if mutant::is_on("no-detours") {
+        detours.clear();
+    }
+
+    // A change of the route interrupts all lanes, so a detour in use goes before the others.
+    let current = link.route().via();
+    let routes = [None].into_iter().chain(detours.into_iter().map(Some));
+    let attempts = routes.map(|via| async move {
+        if via.is_some() {
+            sleep(HEAD_START * if current.is_none() || current == via { 1 } else { 3 }).await;
+        }
+        passes(peers, link, via).await.then_some(via)
+    });
+    let found = timeout(time, first_success(attempts.collect())).await;
+
+    match found.ok().flatten() {
+        None => Route::Missing { searched_at },
+        Some(None) => Route::Direct,
+        // The member may have started, or the network may have returned, during the search.
+        Some(Some(_)) if passes_directly(peers, link, searched_at.elapsed()).await => Route::Direct,
+        Some(Some(via)) => Route::Via(via),
+    }
+}
+
+async fn passes_directly(peers: &Peers, link: &Link, time: Duration) -> bool {
+    timeout(time, passes(peers, link, None)).await.unwrap_or(false)
+}
+
+/// Whether a probe passes on a new connection. On the join lane, it replaces no other connection.
+async fn passes(peers: &Peers, link: &Link, via: Option<u64>) -> bool {
+    let (urls, hello) = (link.listed_urls(), &peers.hello(link.id, Lane::Join));
+    let attempts = urls.iter().map(|url| async move {
+        let dialled = peers.dial_via(via, url, hello).await.ok()?;
+        let is_expected =
+            (dialled.reply.cluster_id, dialled.reply.member_id) == (hello.cluster_id, link.id);
+        probe::over(Some(dialled).filter(|_| is_expected)?).await.ok()
+    });
+    first_success(attempts.collect()).await.is_some()
+}
+
+fn longest_round_trip(peers: &Peers, link: &Link) -> Duration {
+    let membership = peers.roster().membership();
+    let voters = membership.voter_ids().map(|id| peers.round_trip_to(id));
+    voters.fold(link.round_trip(), Duration::max)
+}
