@@ -5,11 +5,14 @@ A program beside the learners is never restarted, and must follow a change after
 """
 
 import argparse
+import dataclasses
+import functools
 import itertools
 import json
 import shutil
 import sys
 import time
+from base64 import b64encode
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "client/conformance"))
@@ -17,10 +20,19 @@ sys.path.append(str(Path(__file__).resolve().parents[2] / "client/conformance"))
 import continents
 import network
 import readers
-from adapter import Failed, ensure, eventually, expect
-from continents import FAR, Continents
+from adapter import PATIENCE, Failed, ensure, eventually, expect
+from continents import FAR, NEAR, Continents
+from hosts import Host
 
-_EVENTS = ["write_through_a_learner", "work_alone", "rebuild_a_host", "fall_behind", "recover_far_away"]
+_EVENTS = [
+    "write_through_a_learner",
+    "work_alone",
+    "rebuild_a_host",
+    "fall_behind",
+    "take_a_detour",
+    "lose_large_packets",
+    "recover_far_away",
+]
 _BACKGROUND_RATE = 10
 _CATCH_UP_SECONDS = 30
 
@@ -31,6 +43,7 @@ class Scenario:
         self._program = readers.start_program(site, "follower")
         self._versions = itertools.count(1)
         self._version = 0
+        self._token = ""
 
     def write_through_a_learner(self) -> None:
         """The command line logs in with the password of root."""
@@ -89,6 +102,28 @@ class Scenario:
             network.heal(FAR)
             self._wait_until_current()
 
+    def take_a_detour(self) -> None:
+        """Only the link between the leader and the learners is cut."""
+        site, leader = self._site, self._leader()
+        network.cut(FAR, leader.region)
+        self._write_through(site.learners)
+        self.write_through_a_learner()
+        self._wait_until_current()
+        expect(self._leader().name, leader.name, "the leader")
+        network.heal(FAR)
+
+    def lose_large_packets(self) -> None:
+        """All links of the leader have a wrong MTU. The placement policy prefers its region."""
+        site, leader = self._site, self._leader()
+        network.set_links(leader.region, dataclasses.replace(NEAR, packet_bytes_max=1400))
+        others = [host for host in site.hosts if host is not leader]
+        self._write_through(others)
+        ensure(self._leader() is not leader, "the leader has not changed")
+
+        network.set_links(leader.region, NEAR)
+        network.set_links(FAR, continents.far_link(self._options))
+        self._write_through([leader])
+
     def recover_far_away(self) -> None:
         """All voters are lost. A learner founds the cluster again, and the other hosts join it."""
         site, survivor = self._site, self._site.learners[0]
@@ -119,6 +154,25 @@ class Scenario:
         self._program.wait_for_state("connected", 30)
         seen = [event["value"]["version"] for event in self._program.find("changed")]
         expect(seen, sorted(seen), "the versions that the program has seen")
+
+    def _leader(self) -> Host:
+        site = self._site
+        self._token = self._token or site.operate("meridian access token issue writer --role root -o simple").strip()
+
+        def leads(host: Host) -> bool:
+            return "\netcd_server_is_leader 1" in (site.request(host, "GET", "/metrics") or "")
+
+        leader: Host = eventually(30, "a voter leads", lambda: next(filter(leads, site.voters), None))
+        return leader
+
+    def _write_through(self, hosts: list[Host]) -> None:
+        """Writes a large value through each member, and prints when that has succeeded."""
+        began = time.monotonic()
+        put = {"key": b64encode(b"large").decode(), "value": b64encode(bytes(4000)).decode()}
+        for host in hosts:
+            write = functools.partial(self._site.request, host, "POST", "/v3/kv/put", put, self._token, PATIENCE)
+            eventually(30, f"{host.name} accepts a write", write)
+            print(f"         {host.name} accepts writes after {time.monotonic() - began:.1f} s")
 
     def _change(self) -> None:
         self._version = next(self._versions)

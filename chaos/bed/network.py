@@ -19,10 +19,12 @@ class Link:
     round_trip_ms: float = 0
     mbit: float | None = None
     loss_percent: float = 0
+    packet_bytes_max: int | None = None
 
     def options(self) -> list[str]:
         rate = [f"--mbit={self.mbit}"] if self.mbit else []
-        return [f"--round-trip-ms={self.round_trip_ms}", f"--loss-percent={self.loss_percent}", *rate]
+        size = [f"--packet-bytes-max={self.packet_bytes_max}"] if self.packet_bytes_max else []
+        return [f"--round-trip-ms={self.round_trip_ms}", f"--loss-percent={self.loss_percent}", *rate, *size]
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
@@ -70,8 +72,9 @@ def set_links(region: str, link: Link) -> None:
     _change("set", region, *link.options())
 
 
-def cut(region: str) -> None:
-    _change("cut", region)
+def cut(region: str, other: str | None = None) -> None:
+    """Cuts the link to another region, or to all."""
+    _change("cut", region, *([other] if other else []))
 
 
 def heal(region: str) -> None:

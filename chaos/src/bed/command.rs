@@ -49,7 +49,7 @@ pub struct Up {
 #[derive(Clone, Debug, Parser)]
 #[command(no_binary_name = true)]
 pub enum Change {
-    /// Inside a network: replaces the round trip, rate and loss of links.
+    /// Inside a network: replaces the round trip, rate and losses of links.
     Set {
         #[command(flatten)]
         links: Links,

@@ -25,6 +25,9 @@ pub struct Quality {
     /// The share of packets that are lost in each direction.
     #[arg(long, default_value = "0", value_parser = |text: &str| parse_number(text, 0.0..=100.0))]
     pub loss_percent: f64,
+    /// Larger packets are dropped without a notice, as in a tunnel with a wrong MTU.
+    #[arg(long, value_name = "BYTES")]
+    pub packet_bytes_max: Option<usize>,
 }
 
 fn parse_time(text: &str) -> Result<Duration, String> {
@@ -51,10 +54,11 @@ impl Link {
 
     /// Takes a packet. Returns when it arrives, or `None` if it is dropped.
     pub fn send(&mut self, bytes: usize, now: Instant) -> Option<Instant> {
-        let Quality { round_trip, mbit, loss_percent } = self.quality;
+        let Quality { round_trip, mbit, loss_percent, packet_bytes_max } = self.quality;
         let is_lost = loss_percent > 0.0 && self.random.random::<f64>() * 100.0 < loss_percent;
         let waiting = self.idle_at.saturating_duration_since(now);
-        if self.is_cut || is_lost || waiting > round_trip.max(QUEUE_TIME_MIN) {
+        let is_too_large = packet_bytes_max.is_some_and(|bytes_max| bytes > bytes_max);
+        if self.is_cut || is_lost || is_too_large || waiting > round_trip.max(QUEUE_TIME_MIN) {
             return None;
         }
 
@@ -73,7 +77,7 @@ mod tests {
     #[test]
     fn a_burst_arrives_at_the_rate_of_the_link_and_its_excess_is_dropped() {
         let now = Instant::now();
-        let quality = Quality { round_trip: 100 * MS, mbit: Some(8.0), loss_percent: 0.0 };
+        let quality = Quality { round_trip: 100 * MS, mbit: Some(8.0), ..Quality::default() };
         let mut link = Link::new(quality, 1, now);
 
         let arrivals: Vec<_> = (0..500).filter_map(|_| link.send(1_000, now)).collect();
@@ -92,5 +96,13 @@ mod tests {
         assert!((400..600).contains(&lost(&mut link)));
         link.is_cut = true;
         assert_eq!(lost(&mut link), 50_000);
+    }
+
+    #[test]
+    fn only_packets_above_the_limit_are_dropped() {
+        let now = Instant::now();
+        let quality = Quality { packet_bytes_max: Some(1_400), ..Quality::default() };
+        let mut link = Link::new(quality, 1, now);
+        assert_eq!((link.send(1_400, now), link.send(1_401, now)), (Some(now), None));
     }
 }

@@ -21,8 +21,12 @@ use crate::cluster::endpoints::Endpoints;
 use crate::cluster::{Cluster, ClusterError, REGIONS, region};
 
 /// The link to the distant region.
-const DISTANT: Quality =
-    Quality { round_trip: Duration::from_millis(150), mbit: Some(100.0), loss_percent: 0.0 };
+const DISTANT: Quality = Quality {
+    round_trip: Duration::from_millis(150),
+    mbit: Some(100.0),
+    loss_percent: 0.0,
+    packet_bytes_max: None,
+};
 /// The number of concurrent writers: about 1,000 writes per second with 60 ms for a round trip. Five members, their links and
 /// the writers share one machine, and more writers would measure its processors.
 const WRITERS: usize = 64;

@@ -28,8 +28,12 @@ use crate::cluster::endpoints::Endpoints;
 use crate::cluster::{Cluster, ClusterError, REGIONS, region};
 
 /// The link between two regions.
-const NEAR: Quality =
-    Quality { round_trip: Duration::from_millis(60), mbit: None, loss_percent: 0.0 };
+const NEAR: Quality = Quality {
+    round_trip: Duration::from_millis(60),
+    mbit: None,
+    loss_percent: 0.0,
+    packet_bytes_max: None,
+};
 /// The calm period of the policy: leadership returns after it. With a longer one, the controller would not move leadership a
 /// hundred times in an hour.
 const CALM_SECONDS: u32 = 2;

@@ -230,7 +230,6 @@ impl Nemesis {
 
     pub(super) fn degrade_network(&mut self) {
         let quality = LinkQuality {
-            cut: false,
             latency_us: *self
                 .rng
                 .one_of(&[(1_000, 200_000), (50_000, 500_000), (100, 2_000_000)])
@@ -238,6 +237,7 @@ impl Nemesis {
             lost: self.rng.below(300_000),
             duplicated: self.rng.below(300_000),
             reordered: self.rng.below(300_000),
+            ..LinkQuality::default()
         };
         let time = self.rng.between(500, 5_000);
         self.trace(|| format!("all links have another quality for {time} ms: {quality:?}"));

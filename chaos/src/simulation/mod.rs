@@ -10,7 +10,8 @@
 //!             of two tenants
 //! ```
 //!
-//! The *nemesis* injects the faults. The term is that of Jepsen, which tests real databases in the same way.
+//! The *nemesis* injects the faults. The term is that of Jepsen, which tests real databases in the same way. Before the
+//! last phase, it injects single faults at chosen moments, and faults that stay ([`lasting_faults`]).
 //!
 //! The cluster runs production code: the log with its threads and recovery, history, the state machine, watches,
 //! snapshots, openraft with its adapters, forwarding, read barriers, membership changes, the lessor and planning. Only
@@ -49,6 +50,7 @@ mod nemesis;
 mod address_change;
 mod convergence;
 mod full_disk;
+mod lasting_faults;
 mod observer;
 mod placement;
 mod plain_text;
@@ -69,6 +71,7 @@ use meridian_domain::intent::Intent;
 use meridian_domain::name::TenantName;
 use meridian_domain::tenant::{Quota, Retention};
 use meridian_proto::peer;
+use meridian_simulated::network::ConnectionKind;
 use meridian_simulated::random::SeededRng;
 use meridian_simulated::world::OnEvent;
 use meridian_simulated::{World, world};
@@ -142,7 +145,7 @@ async fn simulate(seed: u64) -> Report {
     world.record(30, &[seed], || format!("{plan:#?}"));
     world.network.set_default_quality(plan.link_quality);
     world.network.set_regions(plan.regions);
-    world.network.set_datagrams(Box::new(is_datagram));
+    world.network.set_classifier(Box::new(classify));
     let record = Arc::new(Record::default());
     let mut cluster =
         Cluster::new(&plan, Arc::clone(&record), SeededRng::new(rng.any()), CLUSTER_TOKEN);
@@ -165,6 +168,10 @@ async fn simulate(seed: u64) -> Report {
     }
     if converged.is_ok() {
         converged = full_disk::fill_leader(&mut nemesis, &record, CONVERGENCE_TIMEOUT).await;
+    }
+    if converged.is_ok() {
+        converged =
+            lasting_faults::write_through_faults(&mut nemesis, &record, CONVERGENCE_TIMEOUT).await;
     }
     if converged.is_ok() {
         converged =
@@ -288,11 +295,13 @@ async fn set_up_tenants(record: Arc<Record>, audited: bool) {
     }
 }
 
-/// Whether a connection carries independent messages, which the network may lose or reorder. This applies to openraft's
-/// messages. It does not apply to forwarded writes of clients, which rely on the order that TCP guarantees.
-fn is_datagram(first_chunk: &[u8]) -> bool {
+/// The purpose of a connection is its lane. openraft's messages are independent, so the network may lose or reorder
+/// them. Forwarded writes of clients rely on the order that TCP guarantees, and so do tunnels, which use their lane.
+fn classify(first_chunk: &[u8]) -> ConnectionKind {
     let hello = first_chunk.get(8..).and_then(|hello| peer::Hello::decode(hello).ok());
-    hello.is_some_and(|hello| matches!(hello.lane(), peer::Lane::Heartbeat | peer::Lane::Entries))
+    let lane = hello.unwrap_or_default().lane();
+    let is_datagram = matches!(lane, peer::Lane::Heartbeat | peer::Lane::Entries);
+    ConnectionKind { purpose: lane.into(), is_datagram }
 }
 
 /// Removes and returns the panics of this run that were not reported yet.

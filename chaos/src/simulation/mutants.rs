@@ -24,6 +24,18 @@ pub const MUTANTS: &[Mutant] = &[
         "leader-with-wrong-clock-stays",
         "a leader continues to lead although its clock differs from those of the majority",
     ),
+    mutant(
+        "leader-trusts-open-connections",
+        "a leader whose links lose large messages continues to lead, because its connections are open",
+    ),
+    mutant(
+        "leader-tests-heartbeat-lane",
+        "a leader that can send heartbeats, but cannot connect for entries, continues to lead",
+    ),
+    mutant(
+        "no-detours",
+        "a member without a link to the leader is cut off, although it reaches a voter",
+    ),
     mutant("acknowledge-before-flush", "the log acknowledges entries before they are flushed"),
     mutant(
         "acknowledge-on-append",

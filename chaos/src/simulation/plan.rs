@@ -215,11 +215,11 @@ impl Plan {
         let latency_us = distance.latency_us.unwrap_or(near_us);
         let choose = |rng: &mut SeededRng, values: &[u64]| *rng.one_of(values).unwrap_or(&0);
         let link_quality = LinkQuality {
-            cut: false,
             latency_us,
             lost: choose(&mut rng, &[0, 0, 1_000, 10_000, 50_000]),
             duplicated: choose(&mut rng, &[0, 0, 1_000, 50_000]),
             reordered: choose(&mut rng, &[0, 0, 10_000, 100_000]),
+            ..LinkQuality::default()
         };
         let (min_us, max_us) = *rng
             .one_of(&[(200, 2_000), (200, 2_000), (1_000, 20_000), (5_000, 80_000)])

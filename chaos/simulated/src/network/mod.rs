@@ -14,7 +14,7 @@
 //!   is harder for the receiver than any real network, because production uses TCP.
 //!
 //! Connections are stream connections, unless the run declares that their chunks are independent messages
-//! ([`Network::set_datagrams`]).
+//! ([`Network::set_classifier`]).
 
 mod pipe;
 mod stream;
@@ -46,16 +46,36 @@ pub struct LinkQuality {
     /// Intended: chunks per million that later ones may overtake. This has no effect: on datagram connections, a
     /// chunk can always be overtaken by a later one with a lower latency.
     pub reordered: u64,
+    /// Larger chunks never arrive, and hold back the rest of their connection, as with a wrong MTU.
+    pub chunk_bytes_max: Option<usize>,
+    /// The sender can open no new connections, and those that it has opened for this purpose deliver nothing.
+    pub blocked_purpose: Option<i32>,
 }
 
 impl Default for LinkQuality {
     fn default() -> Self {
-        Self { cut: false, latency_us: (100, 400), lost: 0, duplicated: 0, reordered: 0 }
+        Self {
+            cut: false,
+            latency_us: (100, 400),
+            lost: 0,
+            duplicated: 0,
+            reordered: 0,
+            chunk_bytes_max: None,
+            blocked_purpose: None,
+        }
     }
 }
 
-/// Decides from the first chunk of a connection whether it is a datagram connection.
-pub type IsDatagram = Box<dyn Fn(&[u8]) -> bool + Send>;
+/// What a connection is used for.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ConnectionKind {
+    /// A number that the run chooses, see [`LinkQuality::blocked_purpose`].
+    pub purpose: i32,
+    pub is_datagram: bool,
+}
+
+/// Finds the kind of a connection from its first chunk.
+pub type Classifier = Box<dyn Fn(&[u8]) -> ConnectionKind + Send>;
 
 /// All connections and links of a run.
 pub struct Network {
@@ -70,7 +90,7 @@ struct State {
     default_quality: LinkQuality,
     /// The number of regions, see [`Network::set_regions`].
     regions: u64,
-    is_datagram: IsDatagram,
+    classifier: Classifier,
     sent: u64,
 }
 
@@ -101,15 +121,15 @@ impl Network {
                 link_qualities: BTreeMap::new(),
                 default_quality: LinkQuality::default(),
                 regions: 1,
-                is_datagram: Box::new(|_| false),
+                classifier: Box::new(|_| ConnectionKind::default()),
                 sent: 0,
             }),
         }
     }
 
-    /// Sets the function that decides which connections are datagram connections.
-    pub fn set_datagrams(&self, is_datagram: IsDatagram) {
-        self.state.lock().is_datagram = is_datagram;
+    /// Sets the function that finds the kind of each connection.
+    pub fn set_classifier(&self, classifier: Classifier) {
+        self.state.lock().classifier = classifier;
     }
 
     /// Sets the quality of all links without a quality of their own.
@@ -144,6 +164,10 @@ impl Network {
     /// The number of chunks sent so far.
     pub fn sent(&self) -> u64 {
         self.state.lock().sent
+    }
+
+    fn quality(&self, from: u64, to: u64) -> LinkQuality {
+        self.state.lock().quality(from, to)
     }
 
     fn latency(&self, from: u64, to: u64) -> Duration {

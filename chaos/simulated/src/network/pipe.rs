@@ -20,7 +20,7 @@ use parking_lot::Mutex;
 use tokio::io::ReadBuf;
 use tokio::time::Sleep;
 
-use super::Endpoint;
+use super::{Endpoint, LinkQuality};
 use crate::world;
 
 /// Writers wait while more than this number of bytes is in transit.
@@ -48,6 +48,8 @@ struct State {
     latest: u64,
     /// Whether this is a datagram connection; `None` before the first chunk.
     is_datagram: Option<bool>,
+    /// The purpose of the connection, if the writer has opened it.
+    purpose: Option<i32>,
     /// The time since which a cut link has held back the next chunk.
     held_since: Option<u64>,
     /// The writer is closed; chunks in transit are still delivered.
@@ -86,11 +88,15 @@ impl Pipe {
             return Poll::Pending;
         }
         // The first chunk, the handshake, is always delivered in order.
-        let is_datagram = state.is_datagram.unwrap_or(false);
+        let mut is_datagram = state.is_datagram.unwrap_or(false);
         if state.is_datagram.is_none() {
-            let from_now_on =
-                known.unwrap_or_else(|| (world.network.state.lock().is_datagram)(bytes));
-            state.is_datagram = Some(from_now_on);
+            let kind = known.is_none().then(|| (world.network.state.lock().classifier)(bytes));
+            state.is_datagram = known.or(kind.map(|kind| kind.is_datagram));
+            state.purpose = kind.map(|kind| kind.purpose);
+        }
+        // As in TCP, nothing overtakes a chunk that the link holds back.
+        if state.is_blocked(&world.network.quality(self.from.number, self.to.number), bytes) {
+            (is_datagram, state.is_datagram) = (false, Some(false));
         }
         let now = world.now();
         let delivery =
@@ -135,15 +141,16 @@ impl Pipe {
                 return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
             }
             let (from, to) = (self.from.number, self.to.number);
-            let due = match state.chunks.front() {
+            let quality = world.network.quality(from, to);
+            let (due, is_held) = match state.chunks.front() {
                 None if state.closed => return Poll::Ready(Ok(())),
                 None => {
                     state.reader = Some(context.waker().clone());
                     return Poll::Pending;
                 }
-                Some((at, _, _)) => *at,
+                Some((at, bytes, _)) => (*at, quality.cut || state.is_blocked(&quality, bytes)),
             };
-            if due <= now && !world.network.is_cut(from, to) {
+            if due <= now && !is_held {
                 state.held_since = None;
                 let done = state.read_chunk(into, |whole| {
                     world.record(1, &[from, to, checksum(whole)], || {
@@ -205,6 +212,12 @@ impl Pipe {
 }
 
 impl State {
+    /// Whether a link that is not cut holds back this chunk nevertheless.
+    fn is_blocked(&self, quality: &LinkQuality, chunk: &[u8]) -> bool {
+        quality.chunk_bytes_max.is_some_and(|bytes_max| chunk.len() > bytes_max)
+            || (self.purpose.is_some() && self.purpose == quality.blocked_purpose)
+    }
+
     /// Copies the first chunk, or as much of it as fits. Calls `on_begin` with the whole chunk before its first
     /// byte is copied. Returns whether the chunk is completely read.
     fn read_chunk(&mut self, into: &mut ReadBuf<'_>, on_begin: impl FnOnce(&[u8])) -> bool {

@@ -100,7 +100,8 @@ impl TcpStream {
             };
             let (network, host) = (&world.network, remote.number);
             let cut = network.is_cut(local.number, host) || network.is_cut(host, local.number);
-            if cut || remote.is_silent() {
+            let is_blocked = network.quality(local.number, host).blocked_purpose.is_some();
+            if cut || is_blocked || remote.is_silent() {
                 tokio::time::sleep(CONNECT_RETRY_INTERVAL).await;
                 continue;
             }
