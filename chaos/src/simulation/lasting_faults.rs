@@ -206,9 +206,10 @@ impl Nemesis {
 async fn keep_writing(member: ServingMember, election_timeout: Duration) -> Result<(), String> {
     let end = Instant::now() + election_timeout * PHASE_TIMEOUTS;
     while Instant::now() < end {
-        let bound = Instant::now() + election_timeout * BOUND_TIMEOUTS;
+        let began = Instant::now();
+        let bound = began + election_timeout * BOUND_TIMEOUTS;
         let attempt_end = || bound.min(Instant::now() + election_timeout * ATTEMPT_TIMEOUTS);
-        while let Err(error) = write_and_read(&member, attempt_end()).await {
+        while let Err(error) = write_and_read(&member, attempt_end(), bound).await {
             if Instant::now() >= bound {
                 return Err(format!(
                     "m{} commits no write in {BOUND_TIMEOUTS} election timeouts, although a majority is healthy: {error}; {:?}",
@@ -218,12 +219,20 @@ async fn keep_writing(member: ServingMember, election_timeout: Duration) -> Resu
             }
             tokio::time::sleep(election_timeout / 10).await;
         }
+        world::current().record(32, &[member.number as u64], || {
+            let timeouts = began.elapsed().div_duration_f64(election_timeout);
+            format!("a write through m{} took {timeouts:.1} election timeouts", member.number)
+        });
         tokio::time::sleep(election_timeout * 2).await;
     }
     Ok(())
 }
 
-async fn write_and_read(member: &ServingMember, deadline: Instant) -> Result<(), String> {
+async fn write_and_read(
+    member: &ServingMember,
+    deadline: Instant,
+    read_deadline: Instant,
+) -> Result<(), String> {
     // Every value must be unique in the run.
     let value = format!("{}{}-{}", tenants::value_prefix(0), member.number, world::current().now());
     let value = Bytes::from(format!("{value:.<VALUE_BYTES$}"));
@@ -232,5 +241,5 @@ async fn write_and_read(member: &ServingMember, deadline: Instant) -> Result<(),
     let [tenant, ..] = TENANTS;
     let written = requests::execute(member.request_target(), tenant, intent, None, deadline).await;
     written.map_err(|error| error.to_string())?;
-    member.replica.read_barrier(deadline).await.map(drop).map_err(|error| error.to_string())
+    member.replica.read_barrier(read_deadline).await.map(drop).map_err(|error| error.to_string())
 }

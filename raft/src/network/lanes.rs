@@ -57,6 +57,9 @@ const COPY_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 /// The interval for checking whether a silent connection has recovered before it is replaced.
 const RENEWAL_CHECK: Duration = Duration::from_millis(10);
 
+/// How long a probe that has passed outweighs hints that a link may be broken.
+const VERIFIED_TIME: Duration = Duration::from_secs(5);
+
 /// How many former URLs of a member are remembered.
 const FORMER_MAX: usize = 4;
 
@@ -116,6 +119,10 @@ pub struct Link {
     /// The last failure that was logged since the member was reached, and when.
     logged: Mutex<Option<(String, Instant)>>,
     route: Mutex<Route>,
+    /// Notified when new connections take another way.
+    rerouted: Notify,
+    /// When a probe last passed directly.
+    verified_at: Mutex<Option<Instant>>,
     /// Whether the route may be broken.
     is_doubted: AtomicBool,
     /// Whether the member runs in a region that must get no data.
@@ -417,7 +424,11 @@ impl Peers {
             }
             tokio::time::sleep(RENEWAL_CHECK).await;
         }
-        *state.open.lock() = Some(new);
+        if new.via == link.route().via() {
+            *state.open.lock() = Some(new);
+        } else {
+            new.connection.end();
+        }
         silent.retire();
         true
     }
@@ -465,6 +476,18 @@ impl Peers {
     pub(super) fn doubt(&self, link: &Link) {
         link.is_doubted.store(true, Ordering::Relaxed);
         self.has_doubt.notify_one();
+    }
+
+    /// The same because of trouble on another link. A check can cause such hints on other members,
+    /// so it is not repeated at once.
+    pub(super) fn doubt_by_hint(&self, id: u64) {
+        let Some(link) = self.link_of(id).filter(|link| link.route() == Route::Direct) else {
+            return;
+        };
+        let is_verified = link.verified_at.lock().is_some_and(|at| at.elapsed() < VERIFIED_TIME);
+        if !is_verified && id != self.roster.identity().member_id {
+            self.doubt(&link);
+        }
     }
 
     /// Waits for a call of [`Peers::doubt`].
@@ -597,18 +620,36 @@ impl Peers {
         Err(failure.map_or_else(|| DialError::Url(String::new()), |(_, error)| error))
     }
 
+    /// Dials a URL on the route of a link, and begins again if that changes.
+    async fn dial_url(&self, link: &Link, url: &str, lane: Lane) -> Result<Dialled, DialError> {
+        loop {
+            let rerouted = link.rerouted.notified();
+            let via = link.route().via().filter(|_| self.roster.is_listed_at(link.id, url));
+            tokio::select! {
+                biased;
+                () = rerouted => {}
+                result = self.dial_route(link, via, url, lane) => return result,
+            }
+        }
+    }
+
     /// Dials a URL. If the member connects to this one meanwhile, the network works again: then a second attempt need not wait
     /// until lost packets of the first one are repeated.
-    async fn dial_url(&self, link: &Link, url: &str, lane: Lane) -> Result<Dialled, DialError> {
-        let via = || link.route().via().filter(|_| self.roster.is_listed_at(link.id, url));
-        let first = self.greet(link.id, via(), url, lane);
+    async fn dial_route(
+        &self,
+        link: &Link,
+        via: Option<u64>,
+        url: &str,
+        lane: Lane,
+    ) -> Result<Dialled, DialError> {
+        let first = self.greet(link.id, via, url, lane);
         tokio::pin!(first);
         tokio::select! {
             biased;
             result = &mut first => return result,
             () = link.called.notified() => {}
         }
-        let second = self.greet(link.id, via(), url, lane);
+        let second = self.greet(link.id, via, url, lane);
         tokio::select! {
             biased;
             Ok(dialled) = &mut first => Ok(dialled),
@@ -833,6 +874,8 @@ impl Link {
             process: AtomicU64::new(0),
             logged: Mutex::default(),
             route: Mutex::default(),
+            rerouted: Notify::new(),
+            verified_at: Mutex::default(),
             is_doubted: AtomicBool::new(false),
             is_barred: AtomicBool::new(false),
         }
@@ -888,32 +931,36 @@ impl Link {
         *self.route.lock()
     }
 
-    /// Returns the former route.
-    pub(super) fn set_route(&self, route: Route) -> Route {
-        std::mem::replace(&mut self.route.lock(), route)
+    /// Sets the route. Returns whether it is another way than before; then all lanes move to it.
+    pub(super) fn set_route(&self, route: Route) -> bool {
+        *self.verified_at.lock() = (route == Route::Direct).then(Instant::now);
+        let via = route.via();
+        if std::mem::replace(&mut *self.route.lock(), route).via() == via {
+            return false;
+        }
+
+        for lane in [Lane::Heartbeat, Lane::Entries, Lane::Requests, Lane::Snapshot] {
+            let Some(state) = self.lane(lane) else { continue };
+            // A snapshot may finish its detour.
+            let is_spared = |open: &Routed| {
+                lane == Lane::Snapshot && via.is_none() && open.connection.has_open_requests()
+            };
+            let former = state.open.lock().take_if(|open| !is_spared(open));
+            if let Some(former) = former {
+                former.connection.retire();
+            }
+        }
+        self.rerouted.notify_waiters();
+        true
     }
 
     pub(super) fn is_doubted(&self) -> bool {
         self.is_doubted.load(Ordering::Relaxed)
     }
 
-    pub(super) fn forget_doubt(&self) {
-        self.is_doubted.store(false, Ordering::Relaxed);
-    }
-
-    /// Retires the connections that do not follow the route. A snapshot may finish its detour.
-    pub(super) fn retire_other_routes(&self) {
-        let via = self.route().via();
-        for lane in [Lane::Heartbeat, Lane::Entries, Lane::Requests, Lane::Snapshot] {
-            let Some(state) = self.lane(lane) else { continue };
-            let is_spared = |open: &Routed| {
-                lane == Lane::Snapshot && via.is_none() && open.connection.has_open_requests()
-            };
-            let stray = state.open.lock().take_if(|open| open.via != via && !is_spared(open));
-            if let Some(stray) = stray {
-                stray.connection.retire();
-            }
-        }
+    /// Returns whether there was a doubt.
+    pub(super) fn forget_doubt(&self) -> bool {
+        self.is_doubted.swap(false, Ordering::Relaxed)
     }
 
     /// The URLs in the newest membership.

@@ -23,16 +23,19 @@ use crate::network::lanes::{Link, Peers};
 use crate::network::probe;
 use crate::network::tunnel::first_success;
 
-/// The shortest pause between two searches. It doubles while they find nothing.
-const PAUSE_MIN: Duration = Duration::from_millis(500);
-const PAUSE_MAX: Duration = Duration::from_secs(4);
+/// The pause between two searches.
+const PAUSE: Duration = Duration::from_millis(500);
+/// The most that is added to it while they find nothing.
+const BACKOFF_MAX: Duration = Duration::from_secs(4);
+/// A search has two election timeouts, so that a busy member does not fail it, and at least this.
+const SEARCH_TIME_MIN: Duration = Duration::from_secs(1);
 /// How often the direct link is tried while a detour works.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// How much earlier the direct link is tried than detours.
 const HEAD_START: Duration = Duration::from_millis(200);
 /// The round trips of a probe through a tunnel: TCP, TLS and the handshake twice, and a lost packet.
 const SEARCH_ROUND_TRIPS: u32 = 16;
-/// The interval for checking for new doubts, and for connections that use an earlier route.
+/// The interval for checking for new doubts about a detour.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How this member reaches another one.
@@ -53,16 +56,21 @@ impl Route {
             Self::Direct | Self::Missing { .. } => None,
         }
     }
+
+    /// Whether a search that began after some time has found nothing.
+    pub fn is_missing_after(self, time: Instant) -> bool {
+        matches!(self, Self::Missing { searched_at } if searched_at >= time)
+    }
 }
 
 /// Keeps the routes of all doubted links. Never returns.
-pub async fn watch(peers: Arc<Peers>) {
+pub async fn watch(peers: Arc<Peers>, election_timeout: Duration) {
     let mut kept = BTreeSet::new();
     let mut keepers = FuturesUnordered::new();
     loop {
         for link in peers.links_where(Link::is_doubted) {
             if kept.insert(link.id) {
-                keepers.push(keep(&peers, link));
+                keepers.push(keep(&peers, link, election_timeout));
             }
         }
         tokio::select! {
@@ -76,63 +84,61 @@ pub async fn watch(peers: Arc<Peers>) {
 }
 
 /// Chooses the route of a link until the direct one works. Returns the id of its member.
-async fn keep(peers: &Peers, link: Arc<Link>) -> u64 {
-    let mut pause = PAUSE_MIN;
+async fn keep(peers: &Peers, link: Arc<Link>, election_timeout: Duration) -> u64 {
+    let mut backoff = Duration::ZERO;
     while peers.has_link(&link) {
-        // The pause also extends the search, because the distance of a member may be unknown.
-        let time = PAUSE_MIN + pause + longest_round_trip(peers, &link) * SEARCH_ROUND_TRIPS;
-        let route = match link.route() {
-            Route::Via(_) if !link.is_doubted() => {
-                if passes_directly(peers, &link, time).await {
-                    Route::Direct
-                } else {
-                    link.route()
-                }
-            }
+        // The backoff also extends the search, because the distance of a member may be unknown.
+        let round_trips = longest_round_trip(peers, &link) * SEARCH_ROUND_TRIPS;
+        let time = (election_timeout * 2).max(SEARCH_TIME_MIN) + round_trips + backoff;
+        let route = match (link.route(), link.forget_doubt()) {
+            (Route::Via(_), false) if passes_directly(peers, &link, time).await => Route::Direct,
+            (detour @ Route::Via(_), false) => detour,
             _ => search(peers, &link, time).await,
         };
-        adopt(peers, &link, route).await;
+
+        let has_moved = link.set_route(route);
+        if has_moved {
+            log_route(peers, &link, route);
+            peers.dial_again(&link);
+        }
+        if matches!(route, Route::Missing { .. }) {
+            // The fault may be on this side, where open connections hide it.
+            peers.roster().membership().voter_ids().for_each(|id| peers.doubt_by_hint(id));
+        }
+        sleep(PAUSE).await;
+        if has_moved {
+            link.forget_doubt();
+        }
 
         match route {
             Route::Direct => break,
             Route::Via(_) => {
-                pause = PAUSE_MIN;
+                backoff = Duration::ZERO;
                 let recheck_at = Instant::now() + RECHECK_INTERVAL;
                 while !link.is_doubted() && Instant::now() < recheck_at {
-                    link.retire_other_routes();
                     sleep(CHECK_INTERVAL).await;
                 }
             }
             Route::Missing { .. } => {
-                sleep(pause.saturating_sub(PAUSE_MIN)).await;
-                pause = (pause * 2).min(PAUSE_MAX);
+                sleep(backoff).await;
+                backoff = (backoff * 2).clamp(PAUSE, BACKOFF_MAX);
             }
         }
     }
     link.id
 }
 
-/// Moves the connections to a route, and forgets the doubts that the former one has caused.
-async fn adopt(peers: &Peers, link: &Link, route: Route) {
-    let former = link.set_route(route);
-    if former.via() != route.via() {
-        let member = peers.roster().name_of(link.id);
-        match route {
-            Route::Via(via) => tracing::warn!(
-                member,
-                via = peers.roster().name_of(via),
-                "the link to a member is broken, so its messages take a detour; check the firewalls and the MTU on the way to its peer URL"
-            ),
-            Route::Direct => tracing::info!(member, "the link to a member works again"),
-            Route::Missing { .. } => tracing::warn!(member, "no detour reaches a member any more"),
-        }
-        link.retire_other_routes();
-        peers.dial_again(link);
+fn log_route(peers: &Peers, link: &Link, route: Route) {
+    let member = peers.roster().name_of(link.id);
+    match route {
+        Route::Via(via) => tracing::warn!(
+            member,
+            via = peers.roster().name_of(via),
+            "the link to a member is broken, so its messages take a detour; check the firewalls and the MTU on the way to its peer URL"
+        ),
+        Route::Direct => tracing::info!(member, "the link to a member works again"),
+        Route::Missing { .. } => tracing::warn!(member, "no detour reaches a member any more"),
     }
-
-    sleep(PAUSE_MIN).await;
-    link.retire_other_routes();
-    link.forget_doubt();
 }
 
 async fn search(peers: &Peers, link: &Link, time: Duration) -> Route {

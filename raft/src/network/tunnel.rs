@@ -86,7 +86,10 @@ pub fn is_granted(peers: &Peers, hello: &peer::Hello) -> bool {
 /// Relays a connection that [`is_granted`], until either side ends it.
 pub async fn serve(peers: &Peers, hello: &peer::Hello, near: (Reader, Writer)) -> io::Result<()> {
     let (to, url) = (hello.relay_to, &hello.relay_url);
-    let detour = peers.link_of(to).and_then(|link| link.route().via());
+    let detour = peers.route_to(to).via();
+    // If the other member cannot reach it, the link from here may be broken as well.
+    peers.doubt_by_hint(to);
+
     let connect = async {
         match detour.filter(|via| hello.may_relay_again && *via != hello.member_id) {
             Some(via) => ask_directly(peers, &request(peers, via, to, url)).await,

@@ -1,7 +1,7 @@
 //! Replaces a leader that cannot commit, if another voter can.
 //!
 //! ```text
-//!   a suspicion: its disk hangs, nothing commits, or a voter cannot send to it
+//!   a suspicion: its disk hangs, nothing commits, or it lacks routes to or from a majority
 //!     -> does the leader pass the test of fitness?          yes: it is only busy, and stays
 //!     -> does another voter pass it, without the leader?    no: nobody does better, and it stays
 //!     -> that voter campaigns at once, as after a transfer; the former leader is on probation
@@ -80,9 +80,9 @@ pub async fn watch(core: Arc<Core>) {
             continue;
         }
 
-        let cut_off = core.tracker.reporting(|report| report.has_no_route);
+        let without_route = core.tracker.without_route();
         let (is_fit, successors) =
-            tokio::join!(biased; core.is_fit(&cut_off), core.find_successors(now.term));
+            tokio::join!(biased; core.is_fit(&without_route), core.find_successors(now.term));
         if *core.leadership.borrow() != now || !core.is_suspect() {
             continue;
         }
@@ -122,12 +122,11 @@ impl Core {
         let time = self.election_timeout * SUSPICION_TIMEOUTS;
         let roster = self.peers.roster();
         let mut voters: BTreeSet<u64> = roster.membership().voter_ids().collect();
-        let cut_off = self.tracker.reporting(|report| report.has_no_route);
-        let has_cut_off_voter = !voters.is_disjoint(&cut_off);
-        for obstacle in self.tracker.waited_for(time) {
-            voters.remove(&obstacle.member);
+        let waited_for = self.tracker.waited_for(time).into_iter().map(|it| it.member);
+        for member in waited_for.chain(self.tracker.without_route()) {
+            voters.remove(&member);
         }
-        self.tracker.uncommitted() >= time || !roster.is_quorum(&voters) || has_cut_off_voter
+        self.tracker.uncommitted() >= time || !roster.is_quorum(&voters)
     }
 
     /// The voters that could lead. If none is known to, those that cannot tell.
@@ -207,7 +206,7 @@ impl Core {
         let own = self.has_bad_disk().then(|| format!("{}: disk_stalled", name(self.id())));
         let waited_for = self.tracker.waited_for(self.election_timeout).into_iter();
         let waited_for = waited_for.map(|it| format!("{}: {}", name(it.member), it.cause.as_str()));
-        let cut_off = self.tracker.reporting(|report| report.has_no_route).into_iter();
+        let cut_off = self.tracker.without_route().into_iter();
         let cut_off = cut_off.map(|id| format!("{}: no_route", name(id)));
         own.into_iter().chain(waited_for).chain(cut_off).collect::<Vec<_>>().join(", ")
     }

@@ -12,7 +12,6 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::network::route::Route;
 use crate::progress::{Cause, Obstacle};
 use crate::replica::Core;
 use crate::tick::next_tick;
@@ -52,6 +51,10 @@ struct Follower {
     /// Why it would not store an entry now.
     cause: Option<Cause>,
     report: peer::FollowerReport,
+    /// Since when it has answered heartbeats without a gap.
+    answers_since: Option<Instant>,
+    /// Whether it or the leader has found no route to the other in that time.
+    lacks_route: bool,
 }
 
 /// The last heartbeat of a leader.
@@ -122,6 +125,13 @@ impl Tracker {
         let state = self.state.lock();
         let members = state.leading.members.iter();
         members.filter(|(_, follower)| condition(&follower.report)).map(|(id, _)| *id).collect()
+    }
+
+    /// The members that answer heartbeats, but lack a route from or to this leader.
+    pub fn without_route(&self) -> BTreeSet<u64> {
+        let state = self.state.lock();
+        let members = state.leading.members.iter();
+        members.filter(|(_, follower)| follower.lacks_route).map(|(id, _)| *id).collect()
     }
 
     /// Adds to a heartbeat what its receiver should know.
@@ -228,6 +238,12 @@ impl Core {
                 follower.store = Wait::default();
             }
 
+            let answers_since = follower.answers_since.unwrap_or_else(Instant::now);
+            follower.answers_since = (cause != Cause::Unreachable).then_some(answers_since);
+            follower.lacks_route = follower.answers_since.is_some_and(|since| {
+                follower.report.has_no_route || link.route().is_missing_after(since)
+            });
+
             // Voters keep a connection for entries, so its loss shows in an idle cluster, too.
             let is_voter = membership.voter_ids().any(|id| id == link.id);
             let (matched, _) = self.changes.matched(link.id);
@@ -248,9 +264,7 @@ impl Core {
 
     /// Whether a search found no route to the leader, although its heartbeats arrived all the time.
     pub(super) fn has_no_route_to_leader(&self) -> bool {
-        self.tracker.heard().is_some_and(|heard| {
-            let route = self.peers.route_to(heard.leader);
-            matches!(route, Route::Missing { searched_at } if searched_at >= heard.since)
-        })
+        let heard = self.tracker.heard();
+        heard.is_some_and(|heard| self.peers.route_to(heard.leader).is_missing_after(heard.since))
     }
 }

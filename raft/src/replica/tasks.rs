@@ -118,7 +118,7 @@ impl Core {
         ));
         self.spawn(standby::watch(self.peers.clone()));
         self.spawn(renewal::watch(self.peers.clone()));
-        self.spawn(route::watch(self.peers.clone()));
+        self.spawn(route::watch(self.peers.clone(), election_timeout));
         self.replicate_to_reached_members();
         self.spawn(progress::track(Arc::clone(self)));
         self.spawn(succession::watch(Arc::clone(self)));
