@@ -308,6 +308,6 @@ async fn a_full_store_accepts_kill_switches_and_nothing_else() {
     }
 
     let rollout = run(&member, "flag rollout shop/b 5 --env prod --break-glass -m again").await;
-    assert!(rollout.err.contains("config keep"), "{}", rollout.err);
+    assert!(rollout.err.contains("`meridian status` names what fills"), "{}", rollout.err);
     member.stop().await;
 }

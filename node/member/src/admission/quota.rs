@@ -122,8 +122,9 @@ pub struct Quota {
     /// The size of writes whose outcome is not known yet, in bytes.
     reserved: AtomicU64,
     pub stops: StopReserve,
-    /// One write at a time makes room in the store, and one in each tenant. The others wait in order.
-    pub(crate) store_turn: tokio::sync::Mutex<()>,
+    /// One write at a time makes room in the store. Tenants take turns, so a burst delays others little.
+    pub(crate) store_turns: Turns,
+    /// One write of each tenant makes room in its own quota.
     pub(crate) tenant_turns: Turns,
     /// The size of the last write for which the store was full; zero if there was none.
     pub(crate) missed_bytes: AtomicU64,
@@ -134,7 +135,7 @@ impl Default for Quota {
         Self {
             reserved: AtomicU64::default(),
             stops: StopReserve::default(),
-            store_turn: tokio::sync::Mutex::default(),
+            store_turns: Turns::new(1, 1),
             tenant_turns: Turns::new(1, TENANTS_MAX),
             missed_bytes: AtomicU64::default(),
         }

@@ -107,7 +107,7 @@ impl Pipeline {
                 if is_last && self.cut_for_write(tenant, cost).is_none() {
                     return Err(exceeded.into());
                 }
-            } else if let Some(reservation) = self.make_room_in_store(ctx, cost).await? {
+            } else if let Some(reservation) = self.make_room_in_store(ctx, tenant, cost).await? {
                 return Ok(reservation);
             } else if is_last {
                 return Err(self.refuse_for_space(cost).await);
@@ -147,6 +147,7 @@ impl Pipeline {
     async fn make_room_in_store(
         &self,
         ctx: &RequestContext,
+        tenant: &Tenant,
         cost: u64,
     ) -> Result<Option<QuotaReservation>, RequestError> {
         let limit = self.store_quota();
@@ -159,7 +160,7 @@ impl Pipeline {
         }
 
         // The claim makes later writes wait for their turn, so that small ones cannot starve this one.
-        let turn = timeout_at(ctx.deadline, self.quota.store_turn.lock()).await;
+        let turn = timeout_at(ctx.deadline, self.quota.store_turns.begin(tenant.id())).await;
         let _turn = turn.map_err(|_| timed_out(ctx))?;
         let claim = Quota::claim(&self.quota, cost);
         while self.quota.reserved().saturating_add(self.store.stored_bytes()) >= limit {
