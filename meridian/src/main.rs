@@ -2,6 +2,7 @@
 
 mod agent_log;
 mod archive;
+mod audit_parts;
 mod drill;
 mod new_cluster;
 mod partial;

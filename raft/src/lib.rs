@@ -8,6 +8,7 @@
 //!   leader_loss, digest, pressure, clocks                     detect dead leaders, divergence, full disks, wrong clocks
 //!   suitability, handover, cut_off                            which members should lead, and which cannot serve clients
 //!   runtime, type_config, log_store, state_machine, snapshot  adapters: openraft over storage
+//!   audit_parts                                               seals, prunes and fetches parts of audit trails
 //!   log_retention, log_hold                                   when entries of the log are purged
 //!   network                                                   adapters: openraft over sockets
 //! join, founding, waiting   a process that is not a member yet: its questions, its decision, its answers
@@ -55,6 +56,7 @@ pub mod staleness;
 pub mod trace;
 mod write_capacity;
 
+pub mod audit_parts;
 pub mod clocks;
 mod cut_off;
 pub mod digest;

@@ -70,6 +70,10 @@ pub enum Fault {
     /// The history was replaced by that of a snapshot while it was read. The operation can be repeated.
     #[error("the state was replaced by a newer one while it was read; repeat the operation")]
     Replaced,
+    /// A part of an audit trail is not on this member: it was not fetched yet, or it is damaged.
+    /// The operation can be repeated later, or on another member.
+    #[error("this member does not have the part of an audit trail with record {record}")]
+    AuditPartMissing { record: u64 },
     /// Parts of the state contradict each other, because of a bug or undetected damage. The replica stops serving.
     #[error("the state of this replica is inconsistent: {what}")]
     Inconsistent {

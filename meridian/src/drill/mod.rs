@@ -35,6 +35,7 @@ use meridian_storage::snapshot;
 use meridian_storage::store::Store;
 
 use crate::archive::{ArchiveOptions, Scratch, Target, replay};
+use crate::audit_parts::NewParts;
 use crate::new_cluster::{NewCluster, bump, seal};
 use crate::partial::remove;
 use content::TenantContent;
@@ -92,12 +93,17 @@ fn perform(args: &Drill, directory: &Directory, report: &mut Report) -> Result<(
         raise: Raise { by: bump(before, epoch), is_compacted: false },
     };
     new.write_machine(&replayed.machine, &replayed.history, directory).map_err(fault)?;
+    let parts = NewParts::of(directory)?;
+    parts.download(&source)?;
     let damage = replayed.damage.clone();
     drop(replayed);
     remove(&replay_dir)?;
     let after = load(directory).map_err(fault)?;
     report.rto_ms = Some(u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX));
     compare(&report.tenants, &after)?;
+    if let Some(problem) = parts.problem() {
+        return Err(Failure::general(problem));
+    }
     match damage {
         None => Ok(()),
         Some(damage) => Err(Failure::general(format!(

@@ -28,7 +28,7 @@ use meridian_storage::machine::Raise;
 use serde_json::json;
 
 use super::archived::{end_archive, epoch_after};
-use super::copy::ClusterCopy;
+use super::copy::{ClusterCopy, copy_audit_parts};
 use super::{general, plan};
 use crate::new_cluster::{FIRST_LOG_POSITION, NewCluster, bump};
 use crate::partial::remove;
@@ -39,7 +39,7 @@ use crate::source_settings::SourceSettings;
 const UNKNOWN_URL: &str = "URL-OF-THIS-MEMBER";
 
 /// What a command writes besides the identity.
-const DATA: [&str; 3] = ["scratch", "snapshots", "wal"];
+const DATA: [&str; 4] = ["audit-parts", "scratch", "snapshots", "wal"];
 
 pub(super) fn run(args: &Apply, out: &mut Out) -> Result<(), Failure> {
     if args.new_data_dir.exists() {
@@ -220,6 +220,7 @@ fn create(
     };
     let scratch = directory.path().join("scratch");
     let source = best.write(&new, directory, &scratch)?;
+    copy_audit_parts(&best, &copies, directory)?;
     let origin = Origin { cluster: best.cluster, epoch: best.epoch, last: best.last };
     write_origin(directory, origin)?;
     remove(&scratch)?;

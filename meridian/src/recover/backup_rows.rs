@@ -47,7 +47,7 @@ impl BackupRows {
 
 pub(super) fn read(copy: &mut ClusterCopy) -> Result<BackupRows, Failure> {
     let mut rows = BackupRows::default();
-    let Data::Files { state, log } = &mut copy.data else {
+    let Data::Files { state, log, .. } = &mut copy.data else {
         return Ok(rows);
     };
     let key_row = Location::secret_key(key::BACKUP);

@@ -20,6 +20,7 @@ use meridian_member::directory::{Directory, Identity};
 use meridian_member::keyring::stopped::unlock;
 use meridian_node::run::recovery::missing_data;
 use meridian_raft::offline::{self, Summary};
+use meridian_storage::audit::{Parts, parts_dir};
 use meridian_storage::disk::ReadOnlyDisk;
 use meridian_storage::fault::Fault;
 use meridian_storage::history::{self, History};
@@ -34,6 +35,7 @@ use zeroize::Zeroizing;
 
 use super::general;
 use crate::archive::{Source, replay};
+use crate::audit_parts::{self, NewParts};
 use crate::new_cluster::NewCluster;
 use crate::source_settings::SourceSettings;
 
@@ -66,6 +68,7 @@ pub(super) enum Data {
         state: Option<Box<dyn Rows>>,
         /// The log, if it has entries after the state.
         log: Option<Box<OfflineLog>>,
+        audit_parts: Parts,
     },
     Archive(Box<Source>),
 }
@@ -155,7 +158,8 @@ pub(super) fn open_backup(path: &Path) -> Result<ClusterCopy, Failure> {
     }
     let rows = snapshot::open(&disk, path).map_err(failed)?;
     let cluster = rows.cluster();
-    assemble(path, cluster, Some(State::of_snapshot(rows)), None).map_err(failed)
+    let parts = audit_parts::beside(path).map_err(failed)?;
+    assemble(path, cluster, Some(State::of_snapshot(rows)), None, parts).map_err(failed)
 }
 
 fn read_data_dir(directory: &Directory, cluster: u64) -> Result<ClusterCopy, Fault> {
@@ -197,7 +201,8 @@ fn read_data_dir(directory: &Directory, cluster: u64) -> Result<ClusterCopy, Fau
         ));
     }
     let log = log.filter(|log| log.last() != applied);
-    let copy = assemble(directory.path(), cluster, state, log).map_err(|fault| {
+    let parts = Parts::open(decrypting, parts_dir(&path))?;
+    let copy = assemble(directory.path(), cluster, state, log, parts).map_err(|fault| {
         match (fault, &problem) {
             (Fault::Inconsistent { what }, Some(problem)) => {
                 Fault::Inconsistent { what: format!("{what}: {problem}") }
@@ -214,6 +219,7 @@ fn assemble(
     cluster: u64,
     state: Option<State>,
     log: Option<OfflineLog>,
+    audit_parts: Parts,
 ) -> Result<ClusterCopy, Fault> {
     let (mut rows, before, written_ms) = match state {
         Some(State { rows, membership, last_write_ms }) => (Some(rows), membership, last_write_ms),
@@ -242,7 +248,7 @@ fn assemble(
         membership,
         problem: None,
         damage: vec![],
-        data: Data::Files { state: rows, log: log.map(Box::new) },
+        data: Data::Files { state: rows, log: log.map(Box::new), audit_parts },
         directory: None,
     })
 }
@@ -269,7 +275,7 @@ impl ClusterCopy {
         directory: &Directory,
         scratch: &Path,
     ) -> Result<SourceSettings, Failure> {
-        let written = if let Data::Files { state: Some(rows), log: None } = &mut self.data {
+        let written = if let Data::Files { state: Some(rows), log: None, .. } = &mut self.data {
             new.write_rows(&mut **rows, directory)
         } else {
             let (machine, history) = self.load(scratch, &directory.seal())?;
@@ -285,8 +291,10 @@ impl ClusterCopy {
         seal: &Arc<dyn Seal>,
     ) -> Result<(Machine, History), Failure> {
         match &mut self.data {
-            Data::Files { state, log } => load_files(state.as_mut(), log.as_deref(), scratch, seal)
-                .map_err(|fault| general(&fault)),
+            Data::Files { state, log, .. } => {
+                load_files(state.as_mut(), log.as_deref(), scratch, seal)
+                    .map_err(|fault| general(&fault))
+            }
             Data::Archive(source) => {
                 let replayed = replay(source, scratch, seal)?;
                 self.membership = replayed.machine.membership().unwrap_or_default();
@@ -294,6 +302,26 @@ impl ClusterCopy {
             }
         }
     }
+}
+
+/// Gives the new member in `directory` the parts of its audit trails. The most recent copy may lack
+/// some, so those of the same cluster among `others` fill its gaps.
+pub(super) fn copy_audit_parts<'a>(
+    best: &'a ClusterCopy,
+    others: impl IntoIterator<Item = &'a ClusterCopy>,
+    directory: &Directory,
+) -> Result<(), Failure> {
+    let parts = NewParts::of(directory)?;
+    let others =
+        others.into_iter().filter(|it| (it.cluster, it.epoch) == (best.cluster, best.epoch));
+    for copy in std::iter::once(best).chain(others) {
+        match &copy.data {
+            Data::Files { audit_parts, .. } => parts.copy_from(audit_parts)?,
+            Data::Archive(source) => parts.download(source)?,
+        }
+    }
+    parts.warn();
+    Ok(())
 }
 
 fn load_files(

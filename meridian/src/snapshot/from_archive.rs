@@ -16,6 +16,7 @@ use sha2::{Digest, Sha256};
 
 use super::restore::{Restored, create_identity, epoch, next_epoch, raise, write_origin};
 use crate::archive::{Replayed, Source, describe, replay};
+use crate::audit_parts::NewParts;
 use crate::new_cluster::{NewCluster, bump};
 use crate::partial::remove;
 
@@ -51,6 +52,9 @@ pub(super) fn restore(
     let new = NewCluster { id: ids.cluster, membership, epoch, raise };
     let source_settings = new.write_machine(&replayed.machine, &replayed.history, directory);
     let source_settings = source_settings.map_err(|fault| Failure::general(fault.to_string()))?;
+    let parts = NewParts::of(directory)?;
+    parts.download(source)?;
+    parts.warn();
     let Lineage { cluster, epoch: earlier } = source.archive.lineage();
     let last = replayed.last.log_id;
     write_origin(directory, Origin { cluster, epoch: earlier, last })?;

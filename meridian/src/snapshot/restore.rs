@@ -54,6 +54,7 @@ use super::etcd::{FIRST_LOGIN, LATER_WRITES};
 use super::from_archive::{self, RestoredPoint};
 use super::status::snapshot_failure;
 use crate::archive::{ArchiveOptions, Source, Target};
+use crate::audit_parts::{self, NewParts};
 use crate::new_cluster::{FIRST_LOG_POSITION, NewCluster, bump};
 use crate::partial::{clear, remove};
 use crate::source_settings::SourceSettings;
@@ -233,6 +234,11 @@ fn from_file(
     let (ids, membership) = create_identity(settings, directory, &backup.content, epoch, raise)?;
     let new = NewCluster { id: ids.cluster, membership, epoch, raise };
     let source = new.write_rows(rows.as_mut(), directory).map_err(fault)?;
+    if !backup.etcd {
+        let parts = NewParts::of(directory)?;
+        parts.copy_from(&audit_parts::beside(file).map_err(fault)?)?;
+        parts.warn();
+    }
     if backup.needs_administrator {
         let required = administrator::require(directory.path());
         required.map_err(|error| Failure::io("cannot write to the data directory", &error))?;

@@ -22,6 +22,7 @@
 //!     wal.damaged-1, -2   damaged logs that were set aside: the newest, and the one before
 //!     history/       the version store, rebuilt from log and snapshot           (storage)
 //!     usage-0, -1    what tenants have used since the leader asked last  (metering)
+//!     audit-parts/   the older records of the audit trails          (storage)
 //!     snapshots/     states at one log position                     (storage)
 //!     backup-verification/   a restored backup while it is verified (backup)
 //!     recovery/      the next member, while `meridian recover` creates it       (exchange)
@@ -45,6 +46,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use meridian_private_file as private_file;
+use meridian_storage::audit::parts_dir;
 use meridian_storage::disk::{Disk, EncryptedDisk};
 use meridian_storage::seal::{Plain, Seal};
 use meridian_storage::wal;
@@ -250,7 +252,8 @@ pub fn damaged_names(path: &Path) -> Vec<String> {
     let log = fs::canonicalize(path.join("wal")).unwrap_or_default();
     let snapshots = snapshots_dir(path);
     let mut names = BTreeSet::new();
-    for dir in [path, snapshots.as_path(), log.parent().unwrap_or(path)] {
+    let parts = parts_dir(&snapshots);
+    for dir in [path, snapshots.as_path(), parts.as_path(), log.parent().unwrap_or(path)] {
         let entries = fs::read_dir(dir).into_iter().flatten();
         let entries = entries.filter_map(Result::ok);
         let found = entries.filter_map(|entry| entry.file_name().into_string().ok());
@@ -451,7 +454,9 @@ impl Directory {
 
     /// Whether it contains data of a cluster.
     pub fn has_data(&self) -> bool {
-        self.wal().exists() || self.history().exists() || self.snapshots().exists()
+        [self.wal(), self.history(), self.snapshots(), parts_dir(&self.snapshots())]
+            .iter()
+            .any(|path| path.exists())
     }
 
     /// Encrypts and decrypts the files.

@@ -135,6 +135,12 @@ impl Growth {
     }
 }
 
+/// What pruning frees of a record in a part, where it is compressed to about two fifths and its
+/// hash is not stored.
+pub fn sealed_body_bytes(record_bytes: u64) -> u64 {
+    (record_bytes * 2 / 5).saturating_sub(HASH_BYTES)
+}
+
 /// The part of a trail that stays when its records are pruned.
 pub fn hash_bytes(trail: &Trail) -> u64 {
     trail.size().saturating_mul(HASH_BYTES)

@@ -445,6 +445,7 @@ impl RequestError {
             Self::Rejection(rejection) => rejection.code(),
             Self::Unavailable(unavailable) => unavailable_codes(*unavailable).1,
             Self::Fault(Fault::DiskFull { .. }) => "DISK_FULL",
+            Self::Fault(Fault::AuditPartMissing { .. }) => "AUDIT_PART_MISSING",
             Self::Fault(_) => "FAULT",
             Self::Etcd(etcd) => etcd.stable_code(),
         }
@@ -456,6 +457,9 @@ impl RequestError {
             Self::Rejection(rejection) => rejection.hint(),
             Self::Unavailable(unavailable) => Some(unavailable.hint().into()),
             Self::Fault(Fault::DiskFull { .. }) => Some(DISK_FULL_HINT.into()),
+            Self::Fault(Fault::AuditPartMissing { .. }) => Some(
+                "use another member, or try again when this one has fetched the part from the others".into(),
+            ),
             Self::Fault(_) => {
                 Some("use another member; the log of this member has the details".into())
             }
@@ -485,6 +489,7 @@ impl RequestError {
             Self::Rejection(rejection) => rejection.to_string(),
             Self::Unavailable(unavailable) => unavailable.to_string(),
             Self::Fault(Fault::DiskFull { .. }) => NO_SPACE.into(),
+            Self::Fault(fault @ Fault::AuditPartMissing { .. }) => format!("meridian: {fault}"),
             Self::Fault(fault) => {
                 let incident = next_incident();
                 tracing::error!(incident, fault = %fault, "a request failed because of a fault of this member");

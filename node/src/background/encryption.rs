@@ -458,6 +458,9 @@ async fn add_own_slot(pipeline: &Pipeline) -> Result<(), StepError> {
     Ok(blocking(use_own).await??)
 }
 
+/// How many parts of audit trails one step encrypts: about a gigabyte.
+const AUDIT_PARTS_PER_STEP: usize = 1_000;
+
 /// Continues to encrypt existing data. Returns whether all of it is encrypted.
 async fn encrypt(pipeline: &Arc<Pipeline>, wal: &Wal) -> Result<bool, StepError> {
     let progress = measure(pipeline, wal).await?;
@@ -469,9 +472,10 @@ async fn encrypt(pipeline: &Arc<Pipeline>, wal: &Wal) -> Result<bool, StepError>
         wal.encrypt();
     }
     let history = pipeline.store.history().clone();
-    let journal = pipeline.journal.log().cloned();
+    let (journal, parts) = (pipeline.journal.log().cloned(), pipeline.store.audit_parts().clone());
     blocking(move || {
         history.encrypt();
+        parts.encrypt(&OsDisk::new(), AUDIT_PARTS_PER_STEP)?;
         journal.map_or(Ok(()), |journal| journal.encrypt())
     })
     .await??;
@@ -495,7 +499,11 @@ async fn encrypt(pipeline: &Arc<Pipeline>, wal: &Wal) -> Result<bool, StepError>
 
 async fn measure(pipeline: &Arc<Pipeline>, wal: &Wal) -> Result<EncryptionProgress, StepError> {
     let dir = snapshots_dir(&pipeline.settings.data_dir());
-    let snapshots = blocking(move || snapshot::encryption(&OsDisk::new(), &dir)).await??;
+    let mut snapshots = blocking(move || snapshot::encryption(&OsDisk::new(), &dir)).await??;
+    let parts = pipeline.store.audit_parts().clone();
+    let parts = blocking(move || parts.encryption(&OsDisk::new())).await??;
+    snapshots.encrypted += parts.encrypted;
+    snapshots.plain += parts.plain;
     let journal = pipeline.journal.log();
     Ok(EncryptionProgress {
         log: wal.encryption().0,

@@ -9,7 +9,8 @@ use meridian_member::jobs::Job;
 use meridian_member::metrics::metric;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::threads::block_in_place;
-use prometheus::{IntGaugeVec, register_int_gauge_vec};
+use meridian_raft::audit_parts::references;
+use prometheus::{IntGauge, IntGaugeVec, register_int_gauge, register_int_gauge_vec};
 
 const INTERVAL: Duration = Duration::from_secs(5);
 
@@ -17,6 +18,13 @@ const SNAPSHOTS: Job = Job::new(
     "snapshots",
     "no snapshot is created, so the log grows",
     "check the disk and the permissions of the data directory",
+);
+
+const AUDIT_PARTS: Job = Job::new(
+    "audit-parts",
+    "parts of the audit trails are missing on this member, or cannot be written",
+    "remove no other member until this one has fetched them; if that does not progress, check its \
+     disk, and see \"Missing parts\" in docs/audit.md",
 );
 
 const USAGE_FILE: Job = Job::new(
@@ -37,11 +45,30 @@ metric!(FAILING: IntGaugeVec = register_int_gauge_vec!(
     &["task"]
 ));
 
+metric!(MISSING_RECORDS: IntGauge = register_int_gauge!(
+    "meridian_audit_missing_records",
+    "Number of audit records in parts that this member has not fetched yet, or has lost."
+));
+
+/// Fails while audit records are missing on this member, or cannot be sealed.
+fn check_audit_parts(pipeline: &Pipeline) -> Result<(), String> {
+    let (parts, references) = (pipeline.store.audit_parts(), references(&pipeline.store));
+    let gaps = references.iter().flat_map(|reference| parts.gaps(reference));
+    let missing: u64 = gaps.map(|gap| gap.end - gap.start).sum();
+    MISSING_RECORDS.set(missing as i64);
+    match pipeline.replica.audit_parts_failure() {
+        Some(fault) => Err(fault.to_string()),
+        None if missing > 0 => Err(format!("{missing} records are missing")),
+        None => Ok(()),
+    }
+}
+
 /// Runs until the task is aborted.
 pub async fn publish(pipeline: Arc<Pipeline>) {
     let mut known = BTreeSet::from([SNAPSHOTS.name]);
     loop {
         pipeline.jobs.record(&SNAPSHOTS, &pipeline.replica.snapshot_failure().map_or(Ok(()), Err));
+        pipeline.jobs.record(&AUDIT_PARTS, &check_audit_parts(&pipeline));
 
         pipeline.jobs.record(&USAGE_FILE, &pipeline.metering.save_failure().map_or(Ok(()), Err));
         let flags = &pipeline.settings.flags;

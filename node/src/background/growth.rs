@@ -4,9 +4,11 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use meridian_domain::level;
 use meridian_domain::name::TenantId;
 use meridian_domain::time::rfc3339;
-use meridian_member::growth::{Full, Sample, Series, Space, hash_bytes};
+use meridian_domain::view::ClusterView as _;
+use meridian_member::growth::{Full, Sample, Series, Space, hash_bytes, sealed_body_bytes};
 use meridian_member::old_versions::{Rule, Sizes, reach};
 use meridian_member::pipeline::Pipeline;
 use meridian_member::settings::AutoCompaction;
@@ -161,7 +163,9 @@ impl Measurements {
             let average = average.or_else(|| Some((trail.size(), average_record_bytes(trail)?)));
             self.records.extend(average.map(|average| (trail.tenant(), average)));
         }
-        let averages = self.records.iter().map(|(tenant, (_, bytes))| (*tenant, *bytes));
+        let has_parts = pipeline.store.cluster().level() >= level::AUDIT_PARTS;
+        let stored = |bytes| if has_parts { sealed_body_bytes(bytes) } else { bytes };
+        let averages = self.records.iter().map(|(tenant, (_, bytes))| (*tenant, stored(*bytes)));
         pipeline.growth.set_record_bytes(averages.collect());
 
         let total: u64 = trails.iter().map(|trail| pipeline.growth.trail_bytes(trail)).sum();
@@ -170,8 +174,9 @@ impl Measurements {
         let available = OsDisk::new().available_space(&pipeline.settings.data_dir()).ok()?;
         let free =
             available.saturating_sub(meridian_storage::wal::Settings::default().reserve_bytes);
-        // The version store has each record, and so has the snapshot.
-        let sample = Sample { at, total: total * 2, lasting: lasting * 2 };
+        // Without parts, the version store has each record, and so has the snapshot.
+        let copies = if has_parts { 1 } else { 2 };
+        let sample = Sample { at, total: total * copies, lasting: lasting * copies };
         self.disk.add(Space::Disk, sample, free, retention.unwrap_or_default())
     }
 }

@@ -12,6 +12,7 @@
 
 use std::time::Duration;
 
+use meridian_archive::audit::{self, Scope};
 use meridian_archive::clock::time_of;
 use meridian_archive::full::{Full, Source, Verified, mark_verified, upload};
 use meridian_archive::log::{Tail, Until, join};
@@ -274,6 +275,7 @@ impl Upkeep<'_> {
         let source = Source {
             disk: source.disk,
             snapshot: source.file,
+            audit_parts: self.backups.pipeline.store.audit_parts().clone(),
             time_ms,
             created_ms: unix_ms(),
             origin: self.origin,
@@ -361,6 +363,10 @@ impl Upkeep<'_> {
 
         let verified = Verified { index: full.manifest.applied.index, through, time_ms: unix_ms() };
         mark_verified(self.archive, &verified).await?;
+
+        // Keys and values can be restored without the old audit records, so the backup counts.
+        let parts = audit::verify(self.archive, full, Scope::Daily { now_ms: unix_ms() }).await;
+        parts.inspect_err(|_| self.show_verified(&verified))?;
         Ok(verified)
     }
 

@@ -4,6 +4,7 @@
 //!   the log is not at its path any more    the member accepts no writes and does not vote, but its data can still be saved
 //!   the newest snapshot is damaged         a new one replaces it
 //!   the log is damaged                     a new snapshot replaces the entries up to there; a header is written again
+//!   a part of an audit trail is damaged    it is moved aside, and fetched from another member
 //!   the version store is damaged           the member ends, and its next start rebuilds the store from snapshot and log
 //! ```
 
@@ -15,6 +16,7 @@ use std::time::Duration;
 use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
 use meridian_raft::Unavailable;
+use meridian_raft::audit_parts::references;
 use meridian_runtime::task;
 use meridian_storage::disk::paced::Pace;
 use meridian_storage::fault::Fault;
@@ -137,7 +139,15 @@ impl OwnFiles {
                 }
             })
         });
-        history.await.is_some() && can_rebuild
+        let mut is_intact = history.await.is_some() && can_rebuild;
+
+        for reference in references(&self.pipeline.store) {
+            let parts = self.read(move |files, pace| {
+                files.pipeline.store.audit_parts().verify(&reference, pace)
+            });
+            is_intact &= parts.await.is_some();
+        }
+        is_intact
     }
 
     /// Reads files slowly on another thread. `None` after a fault, which is reported.

@@ -394,6 +394,11 @@ impl Replica {
         self.core.snapshots.failure()
     }
 
+    /// Why the parts of the audit trails could not be sealed, pruned or deleted.
+    pub fn audit_parts_failure(&self) -> Option<Fault> {
+        self.core.snapshots.parts_failure()
+    }
+
     /// Reads applied entries from the log, beginning with `from`: up to `to` or about `bytes_max` bytes. Empty if `from`
     /// is purged or not applied yet.
     pub fn applied_entries(

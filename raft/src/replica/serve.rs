@@ -23,6 +23,7 @@ use openraft::raft::{
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
+use crate::audit_parts::fetch::{self, ASK_AUDIT_PART};
 use crate::encoding::{self, Malformed};
 use crate::join;
 use crate::membership::{Change, MembershipError};
@@ -61,6 +62,9 @@ pub async fn answer(core: &Arc<Core>, lane: Lane, cluster: u64, body: Body) -> B
         Body::PreVote(request) => vote(core, &request, true).await,
         Body::Transfer(request) => transfer(core, &request).await,
         Body::ReadIndex(request) => read_index(core, &request).await,
+        Body::Ask(request) if request.method == u32::from(ASK_AUDIT_PART) => {
+            audit_part(core, request).await
+        }
         Body::Ask(request) => ask(core, request).await,
         Body::Digest(request) => Ok(digests(core, request.from_index)),
         Body::MemberList(_) => Ok(member_list(core, cluster)),
@@ -306,6 +310,12 @@ async fn ask(core: &Core, request: peer::Ask) -> Answer {
     }
     let body = core.answer_request(method, request.body, deadline(request.timeout_ms)).await?;
     Ok(Body::AskReply(peer::AskReply { body }))
+}
+
+async fn audit_part(core: &Core, request: peer::Ask) -> Answer {
+    let piece = fetch::answer(&core.store, &core.snapshots, &core.machine, request.body).await;
+    let piece = piece.map_err(|fault| Failed(RefusalCode::Fault, fault.to_string()))?;
+    Ok(Body::AskReply(peer::AskReply { body: piece.ok_or(Malformed("request for a part"))? }))
 }
 
 fn digests(core: &Core, from_index: u64) -> Body {

@@ -16,7 +16,7 @@ use crate::snapshot::Due;
 use crate::status::MemberState;
 use crate::suitability::Suitability;
 use crate::unavailable::Unavailable;
-use crate::{digest, handover, log_retention, removal, staleness};
+use crate::{audit_parts, digest, handover, log_retention, removal, staleness};
 
 /// Publishes the status. The receivers are in [`Core`] and, for the loss of the quorum, in `Senders`.
 pub(super) struct StatusSenders {
@@ -37,6 +37,9 @@ impl Core {
         self.process_requests(listeners);
         self.watch_health(settings);
         self.create_snapshots(settings.snapshot_log_bytes);
+        let (store, snapshots) = (self.store.clone(), self.snapshots.clone());
+        self.spawn(audit_parts::maintain(store, snapshots, self.machine.clone()));
+        self.spawn(audit_parts::fetch::run(self.store.clone(), self.peers.clone()));
         let (retention, snapshots) = (self.retention.clone(), self.snapshots.clone());
         self.spawn(log_retention::run(self.raft.clone(), retention, snapshots));
     }

@@ -9,6 +9,7 @@
 )]
 
 mod agreement;
+mod audit_parts;
 mod blocked_entries;
 mod clocks;
 mod dead_connections;

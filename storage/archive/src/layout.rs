@@ -5,6 +5,7 @@
 //!                /joined/FIRST-LAST    copies of several files of the log in one
 //!                /full/INDEX           the manifest of a full backup, created last
 //!                /data/SHA-256         an encrypted part of a full backup
+//!                /audit/NAME           a part of an audit trail, for all full backups
 //!                /verified/INDEX       the full backup was restored and compared
 //!                /removed/INDEX        the manifest of a full backup that is being deleted
 //!   probe                              shows that the storage honours conditions
@@ -56,13 +57,21 @@ pub enum Folder {
     Joined,
     Full,
     Data,
+    Audit,
     Verified,
     Removed,
 }
 
 impl Folder {
-    pub const ALL: [Self; 6] =
-        [Self::Log, Self::Joined, Self::Full, Self::Data, Self::Verified, Self::Removed];
+    pub const ALL: [Self; 7] = [
+        Self::Log,
+        Self::Joined,
+        Self::Full,
+        Self::Data,
+        Self::Audit,
+        Self::Verified,
+        Self::Removed,
+    ];
 
     fn name(self) -> &'static str {
         match self {
@@ -70,6 +79,7 @@ impl Folder {
             Self::Joined => "joined",
             Self::Full => "full",
             Self::Data => "data",
+            Self::Audit => "audit",
             Self::Verified => "verified",
             Self::Removed => "removed",
         }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use futures::stream::{self, StreamExt as _};
 
+use crate::audit::{self, Scope};
 use crate::error::ArchiveError;
 use crate::full::Full;
 use crate::layout::data;
@@ -45,6 +46,7 @@ pub async fn verify(archive: &Archive, full: &Full) -> Result<Report, ArchiveErr
     while let Some(checked) = parts.next().await {
         checked?;
     }
+    audit::verify(archive, full, Scope::All).await?;
     let anchor = full.manifest.log.tail();
     let start = full.manifest.applied.index;
     let mut log = LogReader::open(archive, start, anchor, Until::Newest).await?;

@@ -7,14 +7,16 @@
 //! Appending is cheap: in addition to the leaf hash it needs on average two hashes of 64 bytes and one row, and reads
 //! no older data.
 
-use std::sync::Arc;
+use std::collections::VecDeque;
+use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
 use meridian_audit::TILE_HASHES;
-use meridian_audit::tree::{Hash, Tree, leaf_hash, node_hash};
+use meridian_audit::tree::{Hash, Tree, leaf_hash};
 use meridian_core::key::Space;
 use meridian_core::name::TenantId;
 
+use super::subtree::OpenTiles;
 use super::{Head, HeadCell, body_at};
 use crate::row::{RowPosition, Series, Version};
 
@@ -22,37 +24,34 @@ use crate::row::{RowPosition, Series, Version};
 #[derive(Debug)]
 pub(crate) struct TrailWriter {
     head: Head,
-    /// The hashes of the incomplete tiles by level, each with less than 256 hashes.
-    open: Vec<Vec<Hash>>,
+    open: OpenTiles,
     /// Rows of records that were not passed to history yet, ascending.
     bodies: Vec<Arc<Version>>,
     tiles: Vec<Arc<Version>>,
     /// Bodies before this record were passed to history for removal.
     reclaimed: u64,
-    empty_actor: Arc<str>,
+    /// The tiles that were not passed to history for removal, ascending.
+    stored_tiles: VecDeque<RowPosition>,
     cell: Arc<HeadCell>,
 }
 
 impl Default for TrailWriter {
     fn default() -> Self {
-        Self::resume(Head::default(), vec![], 0)
+        Self::resume(Head::default(), OpenTiles::default(), 0, VecDeque::new())
     }
 }
 
 impl TrailWriter {
     /// Continues a trail with its head and its incomplete tiles.
-    pub(super) fn resume(head: Head, open: Vec<Vec<Hash>>, reclaimed: u64) -> Self {
+    pub(super) fn resume(
+        head: Head,
+        open: OpenTiles,
+        reclaimed: u64,
+        stored_tiles: VecDeque<RowPosition>,
+    ) -> Self {
         let cell = Arc::new(HeadCell::default());
         cell.publish(head.clone());
-        Self {
-            head,
-            open,
-            bodies: vec![],
-            tiles: vec![],
-            reclaimed,
-            empty_actor: Arc::from(""),
-            cell,
-        }
+        Self { head, open, bodies: vec![], tiles: vec![], reclaimed, stored_tiles, cell }
     }
 
     /// Publishes to the cell of `before`, so that the readers of `before` see the new trail.
@@ -73,38 +72,19 @@ impl TrailWriter {
     pub(crate) fn append(&mut self, body: Bytes) -> Hash {
         let leaf = leaf_hash(&body);
         let number = self.head.tree.append_leaf(leaf);
-        self.bodies.push(self.row(body_at(number), body));
-        let mut hash = leaf;
-        for level in 0.. {
-            if self.open.len() == level {
-                self.open.push(Vec::with_capacity(TILE_HASHES as usize));
-            }
-            let Some(open) = self.open.get_mut(level) else {
-                break;
-            };
-            open.push(hash);
-            if (open.len() as u64) < TILE_HASHES {
-                break;
-            }
-            hash = root_of_tile(open);
-            let full: Bytes = open.concat().into();
-            open.clear();
+        self.bodies.push(Arc::new(row(body_at(number), body)));
+        let Some(leaves) = self.open.push(0, leaf) else {
+            return leaf;
+        };
+
+        // The headers of parts take the place of the higher tiles.
+        let full = if self.head.has_parts() { vec![leaves] } else { self.open.push_tile(leaves) };
+        for (level, hashes) in full.iter().enumerate() {
             let at = tile_at(number + 1, level);
-            self.tiles.push(self.row(at, full));
+            self.tiles.push(Arc::new(row(at, hashes.concat().into())));
+            self.stored_tiles.push_back(at);
         }
         leaf
-    }
-
-    fn row(&self, at: RowPosition, content: Bytes) -> Arc<Version> {
-        Arc::new(Version {
-            at,
-            space: Space(0),
-            key: content,
-            after: None,
-            prev: None,
-            stamp_ms: 0,
-            actor: Arc::clone(&self.empty_actor),
-        })
     }
 
     /// Whether the trail differs from an empty one and must be saved.
@@ -130,17 +110,32 @@ impl TrailWriter {
         true
     }
 
-    /// Returns at most `max` positions of pruned bodies that are still in history, and whether there are more. The
-    /// returned bodies count as removed.
-    pub(crate) fn reclaim(&mut self, max: usize) -> (Vec<RowPosition>, bool) {
-        let end = self.head.oldest_body.min(self.reclaimed.saturating_add(max as u64));
-        let positions = (self.reclaimed..end).map(body_at).collect();
+    /// Notes that the records of `sealed` are in durable parts. Returns whether that is new.
+    pub(crate) fn release(&mut self, sealed: &Tree) -> bool {
+        let is_new = (self.head.sealed.size() + 1..=self.head.tree.size()).contains(&sealed.size());
+        if is_new {
+            self.head.sealed = sealed.clone();
+        }
+        is_new
+    }
+
+    /// Returns at most `max` positions each of bodies and of tiles that are still in history,
+    /// although they are pruned or sealed. They count as removed.
+    pub(crate) fn reclaim(&mut self, max: usize) -> [(Series, Vec<RowPosition>); 2] {
+        let end = self.head.first_row().min(self.reclaimed.saturating_add(max as u64));
+        let bodies = (self.reclaimed..end).map(body_at).collect();
         self.reclaimed = end;
-        (positions, self.has_to_reclaim())
+        let tiles = self.stored_tiles.drain(..self.sealed_tiles().min(max)).collect();
+        [(Series::Bodies, bodies), (Series::Tiles, tiles)]
     }
 
     pub(crate) fn has_to_reclaim(&self) -> bool {
-        self.reclaimed < self.head.oldest_body
+        self.reclaimed < self.head.first_row() || self.sealed_tiles() > 0
+    }
+
+    /// The number of stored tiles whose records are in parts.
+    fn sealed_tiles(&self) -> usize {
+        self.stored_tiles.partition_point(|at| at.revision as u64 <= self.head.sealed.size())
     }
 
     /// Returns the rows created since the last call, for history.
@@ -160,28 +155,19 @@ impl TrailWriter {
 }
 
 /// The position of a full tile in history: the number of records when it became full, and its level.
-pub(super) fn tile_at(records: u64, level: usize) -> RowPosition {
+pub(crate) fn tile_at(records: u64, level: usize) -> RowPosition {
     RowPosition { revision: records as i64, sub: level as u32 }
 }
 
-/// The root over the hashes of a tile or a full subtree within a tile.
-pub(super) fn root_of_tile(hashes: &[Hash]) -> Hash {
-    let mut level = hashes.to_vec();
-    while level.len() > 1 {
-        level = level
-            .chunks(2)
-            .map(|pair| match pair {
-                [left, right] => node_hash(left, right),
-                [alone] => *alone,
-                _ => Hash::default(),
-            })
-            .collect();
-    }
-    level.first().copied().unwrap_or_default()
+/// The row of a body or a tile.
+pub(crate) fn row(at: RowPosition, content: Bytes) -> Version {
+    static NO_ACTOR: LazyLock<Arc<str>> = LazyLock::new(|| Arc::from(""));
+    let actor = Arc::clone(&NO_ACTOR);
+    Version { at, space: Space(0), key: content, after: None, prev: None, stamp_ms: 0, actor }
 }
 
 /// The number of full tiles on all levels of a tree with `size` records.
-pub(crate) fn full_tiles(size: u64) -> u64 {
+pub(super) fn full_tiles(size: u64) -> u64 {
     let mut total = 0;
     let mut of_level = size / TILE_HASHES;
     while of_level > 0 {
@@ -189,20 +175,4 @@ pub(crate) fn full_tiles(size: u64) -> u64 {
         of_level /= TILE_HASHES;
     }
     total
-}
-
-/// Rebuilds the tree from its incomplete tiles, to check loaded rows.
-pub(super) fn tree_of(size: u64, open: &[Vec<Hash>]) -> Option<Tree> {
-    let mut roots = Vec::new();
-    // The hashes of a tile form full subtrees, largest first, like the leaves of a tree.
-    for hashes in open.iter().rev() {
-        let mut rest = hashes.as_slice();
-        while !rest.is_empty() {
-            let most = 1 << rest.len().ilog2();
-            let (full, after) = rest.split_at_checked(most)?;
-            roots.push(root_of_tile(full));
-            rest = after;
-        }
-    }
-    Tree::from_parts(size, roots)
 }

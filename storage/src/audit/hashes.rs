@@ -1,4 +1,4 @@
-//! The subtree hashes of a trail for proofs, from full tiles and the bodies after the last full tile.
+//! The subtree hashes of a trail for proofs, from parts, full tiles and the newest bodies.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -8,13 +8,11 @@ use meridian_audit::TILE_HASHES;
 use meridian_audit::proof::Subtrees;
 use meridian_audit::tree::{Hash, leaf_hash, node_hash};
 
-use super::grow::{root_of_tile, tile_at};
-use super::{STEP_ROWS, Trail};
+use super::Trail;
+use super::grow::tile_at;
+use super::subtree::{TILE_LEVELS, end_of, in_compact_range, root_of_tile};
 use crate::fault::Fault;
 use crate::row::Series;
-
-/// The number of tree levels in a tile: log2 of the hashes in a tile.
-const TILE_LEVELS: u32 = TILE_HASHES.trailing_zeros();
 
 /// The maximum number of tiles cached during a proof. A proof walks along two edges of the tree.
 const TILES_KEPT: usize = 64;
@@ -60,79 +58,80 @@ impl<'a> Hashes<'a> {
         Some(smallest_first.fold(last, |right, left| node_hash(&left, &right)))
     }
 
-    /// Returns the existing hashes of a tile: all hashes of a full tile, or the first hashes of an incomplete one.
-    fn tile(&self, level: u32, number: u64) -> Option<Rc<[Hash]>> {
-        if let Some(known) = self.tiles.borrow().get(&(level, number)) {
-            return Some(Rc::clone(known));
+    /// The root of a subtree that ends with the record before `end`.
+    fn subtree(&self, level: u32, index: u64, end: u64) -> Result<Hash, Fault> {
+        let Trail { tenant, head, parts, .. } = self.trail;
+        let known = |tree| in_compact_range(tree, level, index);
+        if let Some(root) = known(&head.tree).or_else(|| known(&head.sealed)) {
+            return Ok(root);
         }
-        let found: Rc<[Hash]> = match self.read(level, number) {
-            Ok(hashes) => hashes.into(),
-            Err(fault) => {
-                self.fault.borrow_mut().get_or_insert(fault);
-                return None;
-            }
-        };
+        if level >= TILE_LEVELS && end <= head.sealed.size() {
+            return parts.subtree(*tenant, level, index);
+        }
+
+        // The subtree is a range of hashes in its tile.
+        let (tile_level, inside) = (level / TILE_LEVELS, level % TILE_LEVELS);
+        let first = index << inside;
+        let tile = self.tile(tile_level, first / TILE_HASHES)?;
+        let start = (first % TILE_HASHES) as usize;
+        if let Some(hashes) = tile.get(start..start + (1 << inside)) {
+            return Ok(root_of_tile(hashes));
+        }
+        if tile_level == 0 {
+            let what = format!("the audit trail of tenant {tenant} has no record {}", end - 1);
+            return Err(Fault::Inconsistent { what });
+        }
+
+        let left = self.subtree(level - 1, index * 2, end - (1 << (level - 1)))?;
+        Ok(node_hash(&left, &self.subtree(level - 1, index * 2 + 1, end)?))
+    }
+
+    /// The hashes of a tile. Empty above level 0 if the tile is not stored.
+    fn tile(&self, level: u32, number: u64) -> Result<Rc<[Hash]>, Fault> {
+        if let Some(known) = self.tiles.borrow().get(&(level, number)) {
+            return Ok(Rc::clone(known));
+        }
+        let found: Rc<[Hash]> = self.read(level, number)?.into();
         let mut tiles = self.tiles.borrow_mut();
         if tiles.len() >= TILES_KEPT {
             tiles.pop_first();
         }
         tiles.insert((level, number), Rc::clone(&found));
-        Some(found)
+        Ok(found)
     }
 
     fn read(&self, level: u32, number: u64) -> Result<Vec<Hash>, Fault> {
-        let size = self.trail.size();
-        let each = TILE_HASHES.checked_pow(level).unwrap_or(u64::MAX);
-        let end = (number + 1).checked_mul(TILE_HASHES).and_then(|hashes| hashes.checked_mul(each));
-        let tenant = self.trail.tenant;
-        if let Some(end) = end.filter(|end| *end <= size) {
-            let at = tile_at(end, level as usize);
-            let series = Series::Tiles.of(tenant);
-            let row = self.trail.history.version(series, at)?;
-            let row =
-                row.ok_or_else(|| self.missing_rows(&format!("tile {number} of level {level}")))?;
-            let (hashes, rest) = row.key.as_chunks::<32>();
-            if hashes.len() as u64 != TILE_HASHES || !rest.is_empty() {
-                return Err(self.missing_rows(&format!("hashes in tile {number} of level {level}")));
-            }
-            return Ok(hashes.to_vec());
+        let Trail { tenant, history, parts, .. } = self.trail;
+        let end = end_of((level + 1) * TILE_LEVELS, number).filter(|end| *end <= self.trail.size());
+        if let Some(end) = end
+            && let Some(row) =
+                history.version(Series::Tiles.of(*tenant), tile_at(end, level as usize))?
+        {
+            return Ok(row.key.as_chunks().0.to_vec());
         }
         if level > 0 {
-            // An incomplete tile consists of the roots of the full tiles below it.
-            let complete = (size / each).saturating_sub(number * TILE_HASHES).min(TILE_HASHES);
-            let roots = (0..complete).map(|index| {
-                let tile = self.read(level - 1, number * TILE_HASHES + index)?;
-                Ok(root_of_tile(&tile))
-            });
-            return roots.collect();
+            return Ok(vec![]);
         }
-        let first = number * TILE_HASHES;
-        let bodies = self.trail.records(first, STEP_ROWS.min(TILE_HASHES as usize), usize::MAX)?;
-        let wanted = size.saturating_sub(first).min(TILE_HASHES);
-        if bodies.len() as u64 != wanted || bodies.first().is_some_and(|(at, _)| *at != first) {
-            return Err(self.missing_rows(&format!("records from number {first}")));
-        }
-        Ok(bodies.iter().map(|(_, body)| leaf_hash(body)).collect())
-    }
 
-    fn missing_rows(&self, what: &str) -> Fault {
-        Fault::Inconsistent {
-            what: format!(
-                "history has no {what} in the audit trail of tenant {}",
-                self.trail.tenant
-            ),
+        let first = number * TILE_HASHES;
+        if end.is_some() {
+            return Ok(parts.tile(*tenant, first)?.leaves);
         }
+        let bodies = self.trail.records(first, TILE_HASHES as usize, usize::MAX)?;
+        let in_order = bodies.iter().zip(first..).take_while(|((found, _), at)| found == at);
+        Ok(in_order.map(|((_, body), _)| leaf_hash(body)).collect())
     }
 }
 
 impl Subtrees for Hashes<'_> {
     fn full(&self, level: u32, index: u64) -> Option<Hash> {
-        let (tile_level, inside) = (level / TILE_LEVELS, level % TILE_LEVELS);
-        // The subtree is a range of hashes in its tile.
-        let first = index.checked_shl(inside)?;
-        let tile = self.tile(tile_level, first / TILE_HASHES)?;
-        let start = usize::try_from(first % TILE_HASHES).ok()?;
-        let run = tile.get(start..start + (1 << inside))?;
-        Some(root_of_tile(run))
+        let end = end_of(level, index).filter(|end| *end <= self.trail.size())?;
+        match self.subtree(level, index, end) {
+            Ok(root) => Some(root),
+            Err(fault) => {
+                self.fault.borrow_mut().get_or_insert(fault);
+                None
+            }
+        }
     }
 }

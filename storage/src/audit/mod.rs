@@ -15,11 +15,15 @@
 //! ```text
 //!   rows     key                                         -> value
 //!   bodies   number of the record                        -> encoded record        pruned by policy, in whole tiles
-//!   tiles    number of records when it was full, level   -> 256 hashes            never removed
+//!   tiles    number of records when it was full, level   -> 256 hashes
 //! ```
 //!
 //! Bodies may be pruned. Hashes remain, so all proofs stay valid. Like versions, rows are written in the background:
 //! the log and the last snapshot can rebuild them, and loaded rows are checked against the tree's compact range.
+//!
+//! From level [`level::AUDIT_PARTS`] on, full tiles are *sealed*: they move from the rows into
+//! compressed files ([`Part`], [`Parts`]), and the head keeps only the tree at their end. The rows
+//! and snapshots of a trail then have a bounded size. Parts are the only copy on a member.
 //!
 //! Deliberately absent: the content of records ([`meridian_audit`]), signatures, access control.
 
@@ -27,17 +31,21 @@ mod grow;
 mod hashes;
 mod load;
 mod notifier;
+mod part;
+mod parts;
+mod seal;
+mod subtree;
 
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
-use meridian_audit::checkpoint;
-use meridian_audit::proof;
 use meridian_audit::tree::{Hash, Tree};
+use meridian_audit::{TILE_HASHES, checkpoint, proof};
 use meridian_core::level;
 use meridian_core::name::TenantId;
 
@@ -45,10 +53,14 @@ use crate::fault::Fault;
 use crate::history::History;
 use crate::row::{RowPosition, Series};
 
-pub(crate) use grow::{TrailWriter, full_tiles};
+pub(crate) use grow::{TrailWriter, row, tile_at};
 use hashes::Hashes;
 pub(crate) use load::TrailLoader;
 use notifier::Notifier;
+pub use part::{Part, PartId, SPAN_RECORDS};
+pub use parts::{Parts, Reference, gaps, parts_dir};
+pub(crate) use seal::seal_next;
+pub(crate) use subtree::OpenTiles;
 
 /// Whether a trail is written. Trails exist from their level on. Without an explicit setting, a trail is written if the
 /// tenant has rules. It does not wait until authentication is enabled, because the authors of the first rules matter
@@ -70,6 +82,40 @@ pub(crate) struct Head {
     pub(crate) oldest_body: u64,
     /// The newest signed checkpoint, with its tree size.
     pub(crate) checkpoint: Option<(u64, Bytes)>,
+    /// The tree of the records that are in parts, and need no rows. It has only full tiles. Unlike
+    /// the other fields, it differs between members and is not covered by the state hash.
+    pub(crate) sealed: Tree,
+}
+
+impl Head {
+    pub(crate) fn has_parts(&self) -> bool {
+        self.sealed.size() > 0
+    }
+
+    pub(crate) fn reference(&self, tenant: TenantId) -> Option<Reference> {
+        let oldest_body = self.oldest_body;
+        self.has_parts().then(|| Reference { tenant, sealed: self.sealed.clone(), oldest_body })
+    }
+
+    /// The first record whose body must be a row.
+    pub(crate) fn first_row(&self) -> u64 {
+        self.oldest_body.max(self.sealed.size())
+    }
+
+    /// Whether the tile at this position must be a row.
+    pub(crate) fn needs_tile(&self, at: RowPosition) -> bool {
+        !self.has_parts() || (at.sub == 0 && at.revision as u64 > self.sealed.size())
+    }
+
+    /// The number of tiles that must be rows.
+    pub(crate) fn needed_tiles(&self) -> u64 {
+        let size = self.tree.size();
+        if self.has_parts() {
+            size.saturating_sub(self.sealed.size()) / TILE_HASHES
+        } else {
+            grow::full_tiles(size)
+        }
+    }
 }
 
 /// The place where the head of a tree is published. It exists as long as the tenant.
@@ -77,6 +123,7 @@ pub(crate) struct Head {
 pub(crate) struct HeadCell {
     head: ArcSwap<Head>,
     notifier: Notifier,
+    is_closed: AtomicBool,
 }
 
 impl HeadCell {
@@ -91,6 +138,7 @@ impl HeadCell {
 
     /// Wakes all waiters, because the trail will not change any more.
     pub(crate) fn close(&self) {
+        self.is_closed.store(true, Ordering::Release);
         self.notifier.notify();
     }
 }
@@ -110,6 +158,7 @@ pub struct Checkpoint {
 /// that records that are pruned meanwhile disappear from [`Trail::records`].
 ///
 /// Reading records and hashes may access the disk: call these methods only where blocking is allowed.
+/// They fail with [`Fault::AuditPartMissing`] if they need a part that this member lacks.
 #[derive(Clone, Debug)]
 pub struct Trail {
     tenant: TenantId,
@@ -117,13 +166,20 @@ pub struct Trail {
     seen: u64,
     cell: Arc<HeadCell>,
     history: History,
+    parts: Parts,
 }
 
 impl Trail {
-    pub(crate) fn new(tenant: TenantId, cell: &Arc<HeadCell>, history: &History) -> Self {
+    pub(crate) fn new(
+        tenant: TenantId,
+        cell: &Arc<HeadCell>,
+        history: &History,
+        parts: &Parts,
+    ) -> Self {
         // Read the counter before the head: a head published in between causes one wake-up too many, not one too few.
         let seen = cell.notifier.count();
-        Self { tenant, head: cell.head(), seen, cell: Arc::clone(cell), history: history.clone() }
+        let (history, parts) = (history.clone(), parts.clone());
+        Self { tenant, head: cell.head(), seen, cell: Arc::clone(cell), history, parts }
     }
 
     /// The tenant; [`TenantId::SYSTEM`] for the trail of the cluster.
@@ -144,6 +200,16 @@ impl Trail {
     /// The first record that was not pruned; equal to [`Trail::size`] if there is none.
     pub fn oldest_body(&self) -> u64 {
         self.head.oldest_body
+    }
+
+    /// The number of records that are in parts.
+    pub fn sealed(&self) -> u64 {
+        self.head.sealed.size()
+    }
+
+    /// What the trail needs of its parts; `None` if it has none.
+    pub fn reference(&self) -> Option<Reference> {
+        self.head.reference(self.tenant)
     }
 
     /// The newest signed checkpoint, or `None` if there is no valid one.
@@ -167,21 +233,54 @@ impl Trail {
         let mut bytes = 0usize;
         while next < self.size() && found.len() < max_records {
             let wanted = (max_records - found.len()).min(STEP_ROWS);
-            let rows = self.history.rows(Series::Bodies.of(self.tenant), body_at(next), wanted)?;
-            if rows.is_empty() {
+            let step = self.step(next, wanted)?;
+            if step.is_empty() {
                 break;
             }
-            for row in rows {
-                let number = row.at.revision as u64;
+            for (number, body) in step {
                 if number >= self.size() || (bytes >= max_bytes && !found.is_empty()) {
                     return Ok(found);
                 }
-                bytes += row.key.len();
-                found.push((number, row.key.clone()));
+                bytes += body.len();
+                found.push((number, body));
                 next = number + 1;
             }
         }
         Ok(found)
+    }
+
+    /// Reads up to `wanted` records from `next` on, or from the first one after it that is not
+    /// pruned. Empty at the end of the trail, and if its tenant was deleted.
+    fn step(&self, mut next: u64, wanted: usize) -> Result<Vec<(u64, Bytes)>, Fault> {
+        while next < self.size() {
+            if next >= self.sealed() {
+                let rows =
+                    self.history.rows(Series::Bodies.of(self.tenant), body_at(next), wanted)?;
+                if rows.first().is_some_and(|row| row.at == body_at(next)) {
+                    let rows = rows.iter().zip(next..).take_while(|(row, n)| row.at == body_at(*n));
+                    return Ok(rows.map(|(row, number)| (number, row.key.clone())).collect());
+                }
+            }
+
+            // Rows are also pruned, deleted and sealed while this snapshot is held.
+            let oldest_body = self.cell.head().oldest_body;
+            if next < oldest_body {
+                next = oldest_body;
+                continue;
+            }
+            if self.cell.is_closed.load(Ordering::Acquire) {
+                break;
+            }
+            let first = next - next % TILE_HASHES;
+            let bodies = self.parts.tile(self.tenant, next)?.bodies;
+            if !bodies.is_empty() {
+                let numbered = (first..).zip(bodies).skip((next - first) as usize);
+                return Ok(numbered.take(wanted).collect());
+            }
+            // The part is from a member that has pruned more than this one so far.
+            next = first + TILE_HASHES;
+        }
+        Ok(vec![])
     }
 
     /// Returns the hashes of at most `max` records from number `from` on.

@@ -33,6 +33,18 @@ impl Pin {
         Self { history: history.clone(), epoch }
     }
 
+    /// As [`History::rows`]. Returns [`Fault::Replaced`] like [`Pin::versions`].
+    pub(crate) fn rows(
+        &self,
+        series: TenantId,
+        at: RowPosition,
+        limit: usize,
+    ) -> Result<Vec<Arc<Version>>, Fault> {
+        let shared = self.history.shared();
+        let rows = shared.rows_from(series, at, limit)?;
+        if shared.state.lock().epoch == self.epoch { Ok(rows) } else { Err(Fault::Replaced) }
+    }
+
     /// Passes the versions of a tenant up to revision `up_to` to `each`, ascending. They may include some that
     /// compaction has already superseded. Returns [`Fault::Replaced`] if the history was replaced after the pin was
     /// created; the caller must then give up.
@@ -42,13 +54,9 @@ impl Pin {
         up_to: Revision,
         each: &mut dyn FnMut(&Arc<Version>) -> Result<(), Fault>,
     ) -> Result<(), Fault> {
-        let shared = self.history.shared();
         let mut next = RowPosition::default();
         loop {
-            let rows = shared.rows_from(tenant, next, SCAN_ROWS)?;
-            if shared.state.lock().epoch != self.epoch {
-                return Err(Fault::Replaced);
-            }
+            let rows = self.rows(tenant, next, SCAN_ROWS)?;
             let Some(last) = rows.last() else {
                 return Ok(());
             };

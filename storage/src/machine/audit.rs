@@ -41,7 +41,7 @@ impl Machine {
         })
     }
 
-    fn trail(&mut self, tenant: TenantId) -> Option<&mut TrailWriter> {
+    pub(super) fn trail(&mut self, tenant: TenantId) -> Option<&mut TrailWriter> {
         if tenant == TenantId::SYSTEM {
             return Some(&mut self.trail);
         }

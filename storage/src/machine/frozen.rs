@@ -4,6 +4,7 @@ use std::ops::Deref;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
+use meridian_audit::tree::Tree;
 use meridian_core::epoch::Epoch;
 use meridian_core::level;
 use meridian_core::name::TenantId;
@@ -69,6 +70,34 @@ impl Frozen {
             facts: Facts { encoded: OnceLock::new(), source },
             tenants,
         }
+    }
+
+    /// The head of a tenant's audit trail.
+    pub(crate) fn trail(&self, tenant: TenantId) -> Option<&Head> {
+        let found = self.trails.binary_search_by_key(&tenant, |(id, _)| *id).ok()?;
+        self.trails.get(found).map(|(_, head)| head)
+    }
+
+    /// Whether the level permits parts of audit trails.
+    pub(super) fn may_seal(&self) -> bool {
+        self.facts.source.cluster.level >= level::AUDIT_PARTS
+    }
+
+    pub(super) fn set_sealed(&mut self, tenant: TenantId, sealed: &Tree) {
+        self.facts.encoded.take();
+        for trails in [&mut self.trails, &mut self.facts.source.trails] {
+            let found = trails.binary_search_by_key(&tenant, |(id, _)| *id).ok();
+            if let Some((_, head)) = found.and_then(|found| trails.get_mut(found)) {
+                head.sealed = sealed.clone();
+            }
+        }
+    }
+
+    /// Whether a tenant has existed, and does not any more. Numbers are never used again.
+    pub(super) fn has_deleted(&self, tenant: TenantId) -> bool {
+        tenant != TenantId::SYSTEM
+            && tenant.0 < self.facts.source.cluster.next_tenant
+            && self.tenants.binary_search_by_key(&tenant, |(id, _)| *id).is_err()
     }
 }
 

@@ -26,6 +26,7 @@
 //! clients.
 
 mod audit;
+mod audit_parts;
 mod cluster;
 mod decision;
 mod facts;
@@ -59,7 +60,7 @@ use meridian_core::revision::{LogId, Revision};
 use meridian_core::stamp::Stamp;
 use meridian_record::proposal;
 
-use crate::audit::TrailWriter;
+use crate::audit::{Parts, TrailWriter};
 use crate::fault::Fault;
 use crate::history::History;
 use crate::mutant;
@@ -71,6 +72,8 @@ use crate::row::Version;
 pub use crate::store::Digest;
 use crate::store::{self, ClusterFacts, Store, Tenants};
 use crate::watch;
+pub use audit_parts::part_references;
+pub(crate) use audit_parts::without_parts;
 pub use frozen::{Facts, Frozen};
 pub use restore::{
     Raise, epoch_of, for_new_cluster, membership_of, with_epoch, with_raised_revisions,
@@ -107,7 +110,7 @@ pub struct Machine {
     pending: Pending,
     /// The audit trail of the cluster.
     trail: TrailWriter,
-    /// Trails whose pruned bodies may still be in history.
+    /// Trails whose pruned or sealed rows may still be in history.
     unpruned_trails: BTreeSet<TenantId>,
     /// Tenants whose index may contain versions that are no longer retained.
     unpruned: BTreeSet<TenantId>,
@@ -152,6 +155,7 @@ impl Machine {
             applied: ArcSwap::from_pointee(LogId::default()),
             digests: ArcSwap::from_pointee(vec![]),
             history: history.clone(),
+            audit_parts: Parts::default(),
             stored_bytes: AtomicU64::new(0),
         });
         let mut machine = Self {

@@ -107,6 +107,11 @@ impl Pending {
         self.hash = xxh3_64_with_seed(tree.roots().last().map_or(&[][..], |root| root), self.hash);
     }
 
+    /// Marks a trail of which this member has sealed more. That is no effect of an entry.
+    pub(super) fn trail_sealed(&mut self, tenant: TenantId) {
+        self.audited.insert(tenant);
+    }
+
     /// Returns the changed trails, which must be published.
     pub(super) fn take_audited(&mut self) -> BTreeSet<TenantId> {
         std::mem::take(&mut self.audited)

@@ -10,7 +10,6 @@ use meridian_core::name::TenantId;
 
 use super::{Frozen, Machine, TenantState};
 use crate::mvcc::compact::{Dropped, Pass};
-use crate::row::Series;
 use crate::store::Tenants;
 
 impl Machine {
@@ -135,8 +134,8 @@ impl Machine {
         !self.unpruned.is_empty() || !self.unpruned_trails.is_empty()
     }
 
-    /// Removes at most `budget` pruned bodies of audit records.
-    fn reclaim_bodies(&mut self, mut budget: usize) {
+    /// Removes about `budget` rows of audit records that are pruned or sealed.
+    pub(super) fn reclaim_bodies(&mut self, mut budget: usize) {
         while budget > 0 {
             let Some(id) = self.unpruned_trails.first().copied() else {
                 return;
@@ -149,10 +148,11 @@ impl Machine {
                     continue;
                 }
             };
-            let (positions, more) = trail.reclaim(budget);
-            budget = budget.saturating_sub(positions.len());
-            self.pending.drop_versions(Series::Bodies.of(id), positions);
-            if !more {
+            for (series, positions) in trail.reclaim(budget) {
+                budget = budget.saturating_sub(positions.len());
+                self.pending.drop_versions(series.of(id), positions);
+            }
+            if !trail.has_to_reclaim() {
                 self.unpruned_trails.remove(&id);
             }
         }

@@ -14,7 +14,10 @@ use crate::history::packed::{Malformed, Memory, Unpacker};
 pub const MAGIC: &[u8; 8] = b"MERIDSNP";
 
 /// The newest format that this version of the program writes and reads.
-pub const FORMAT: u32 = 2;
+pub const FORMAT: u32 = 3;
+
+/// The format of a state that refers to no parts of audit trails; there is no other difference.
+pub const FORMAT_WITHOUT_PARTS: u32 = 2;
 
 /// The format of a state without audit trails; there is no other difference.
 pub const FORMAT_WITHOUT_TRAILS: u32 = 1;
@@ -189,6 +192,7 @@ impl FrameWriter {
 /// Reads frames in order and verifies each of them.
 pub struct FrameReader<'a> {
     file: &'a dyn File,
+    format: u32,
     size: u64,
     offset: u64,
     position: u32,
@@ -227,7 +231,7 @@ impl<'a> FrameReader<'a> {
         let hasher = hash.then(|| Sha256::new().chain_update(start));
         let size = file.size()?;
         let offset = FILE_HEADER_BYTES as u64;
-        let mut reader = Self { file, size, offset, position: 0, hasher };
+        let mut reader = Self { file, format, size, offset, position: 0, hasher };
         let (kind, content) = reader.frame()?;
         if kind != Kind::Head.byte() {
             return Err(reader.damaged("the first frame is not a head"));
@@ -236,6 +240,10 @@ impl<'a> FrameReader<'a> {
         let head = Head::decode(&content).map_err(|what| reader.damaged(what))?;
         reader.position += 1;
         Ok((reader, head))
+    }
+
+    pub fn format(&self) -> u32 {
+        self.format
     }
 
     /// Reads the next chunk, or the end. `memory` selects whether the rows of the chunk are copied.

@@ -21,7 +21,8 @@
 //!
 //! Format 1 contains only versions, so the number is that of the tenant. Format 2 is written when the level of the
 //! cluster requires it: the two highest bits of the number distinguish versions (0), bodies (1) and tiles (2) of audit
-//! trails, see [`crate::row::Series`].
+//! trails, see [`crate::row::Series`]. Format 3 lacks the rows of audit records that are in parts
+//! ([`crate::audit::Parts`]), and identifies them by their tree; [`complete()`] adds them again.
 //!
 //! Facts come first, sorted by key; then versions, sorted by tenant, revision and sub. Each chunk repeats the number of
 //! its tenant, and its first row is packed like a first one, so each chunk can be read alone.
@@ -41,6 +42,7 @@
 //! Encryption is the task of the disk ([`EncryptedDisk`](crate::disk::EncryptedDisk)), so what is sent to other members is
 //! not encrypted with a key of this one.
 
+mod complete;
 pub mod read;
 pub mod restore;
 pub mod stream;
@@ -61,7 +63,8 @@ use crate::disk::{Disk, if_present};
 use crate::fault::Fault;
 use crate::seal::Progress;
 
-pub use read::{SnapshotRows, open, open_received};
+pub use complete::complete;
+pub use read::{SnapshotRows, open, open_received, refers_to_parts};
 pub use stream::{Incoming, Outgoing};
 pub use verify::{Inspection, inspect, verify, verify_file};
 pub use write::{SnapshotState, write};

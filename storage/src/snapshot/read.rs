@@ -7,7 +7,7 @@ use bytes::Bytes;
 use meridian_core::name::TenantId;
 use meridian_core::revision::LogId;
 
-use super::frame::{FrameReader, Head, Next};
+use super::frame::{FORMAT_WITHOUT_PARTS, FrameReader, Head, Next};
 use super::verify;
 use super::write::{FACT, TENANT, VERSION};
 use crate::disk::{Disk, File};
@@ -37,6 +37,13 @@ pub fn open_received(disk: &dyn Disk, path: &Path) -> Result<SnapshotRows, Fault
     let file = disk.open(path)?;
     let (_, head) = FrameReader::begin(file.as_ref(), false)?;
     Ok(SnapshotRows { file, head, last_write_ms: 0 })
+}
+
+/// Whether a snapshot needs parts of audit trails that it does not contain. Reads only its head.
+pub fn refers_to_parts(disk: &dyn Disk, path: &Path) -> Result<bool, Fault> {
+    let file = disk.open(path)?;
+    let (frames, _) = FrameReader::begin(file.as_ref(), false)?;
+    Ok(frames.format() > FORMAT_WITHOUT_PARTS)
 }
 
 /// The rows of a verified snapshot.

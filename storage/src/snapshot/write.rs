@@ -10,11 +10,12 @@ use meridian_core::name::TenantId;
 use meridian_core::revision::{LogId, Revision};
 
 use super::frame::{
-    CHUNK_BYTES, FORMAT, FORMAT_WITHOUT_TRAILS, FrameWriter, Head as FileHead, Kind,
+    CHUNK_BYTES, FORMAT, FORMAT_WITHOUT_PARTS, FORMAT_WITHOUT_TRAILS, FrameWriter,
+    Head as FileHead, Kind,
 };
 use super::{PARTIAL, SnapshotFile, file_name};
-use crate::audit::{Head, full_tiles};
-use crate::disk::{Disk, if_present};
+use crate::audit::Head;
+use crate::disk::{Disk, File, if_present};
 use crate::fault::Fault;
 use crate::history::Pin;
 use crate::history::packed::{Packer, put_bytes, put_number};
@@ -81,9 +82,11 @@ impl SnapshotState for Frozen {
                 keyspace(self, tenant).is_some_and(|keyspace| keyspace.retains(space, key, at))
             }
             Some((Series::Bodies, tenant)) => {
-                trail(self, tenant).is_some_and(|head| at.revision as u64 >= head.oldest_body)
+                self.trail(tenant).is_some_and(|head| at.revision as u64 >= head.first_row())
             }
-            Some((Series::Tiles, _)) => true,
+            Some((Series::Tiles, tenant)) => {
+                self.trail(tenant).is_some_and(|head| head.needs_tile(at))
+            }
             None => false,
         }
     }
@@ -92,11 +95,11 @@ impl SnapshotState for Frozen {
         let tenant = match Series::split(number) {
             Some((Series::Versions, tenant)) => tenant,
             Some((Series::Bodies, tenant)) => {
-                let bodies = |head: &Head| head.tree.size().saturating_sub(head.oldest_body);
-                return trail(self, tenant).map_or(0, bodies);
+                let bodies = |head: &Head| head.tree.size().saturating_sub(head.first_row());
+                return self.trail(tenant).map_or(0, bodies);
             }
             Some((Series::Tiles, tenant)) => {
-                return trail(self, tenant).map_or(0, |head| full_tiles(head.tree.size()));
+                return self.trail(tenant).map_or(0, Head::needed_tiles);
             }
             None => return 0,
         };
@@ -120,17 +123,13 @@ fn keyspace(frozen: &Frozen, tenant: TenantId) -> Option<&Keyspace> {
     frozen.tenants.get(found).map(|(_, keyspace)| keyspace.as_ref())
 }
 
-/// Finds the head of a tenant's audit trail; the trails are sorted.
-fn trail(frozen: &Frozen, tenant: TenantId) -> Option<&Head> {
-    let found = frozen.trails.binary_search_by_key(&tenant, |(id, _)| *id).ok()?;
-    frozen.trails.get(found).map(|(_, head)| head)
-}
-
-/// The format for a state: format 1 as long as possible, so that members of different versions write identical files
-/// until all of them can read format 2.
+/// The oldest format that can hold a state, so that members of different versions write identical
+/// files until all of them can read a newer one.
 fn format_of(facts: &[(Bytes, Bytes)]) -> u32 {
-    if facts.iter().any(|(key, _)| machine::is_audit_fact(key)) {
+    if machine::part_references(facts).is_ok_and(|references| !references.is_empty()) {
         FORMAT
+    } else if facts.iter().any(|(key, _)| machine::is_audit_fact(key)) {
+        FORMAT_WITHOUT_PARTS
     } else {
         FORMAT_WITHOUT_TRAILS
     }
@@ -183,16 +182,21 @@ pub fn write_rows(
     membership: Option<Bytes>,
     rows: &mut dyn Rows,
 ) -> Result<SnapshotFile, Fault> {
-    let applied = rows.applied();
-    let mut facts = rows.facts()?;
-    facts.sort_unstable();
-    let mut writer =
-        Writer::begin(disk, dir, &FileHead { cluster, applied, membership }, format_of(&facts))?;
-    for (key, value) in &facts {
-        writer.fact(key, value)?;
-    }
-    rows.versions(&mut |tenant, row| writer.version(tenant, &row))?;
-    writer.finish(applied)
+    Writer::with_rows(disk, dir, cluster, membership, rows)?.finish(rows.applied())
+}
+
+/// As [`write_rows`], into a file without a name, which needs disk space until it is closed.
+pub(super) fn write_unnamed(
+    disk: &dyn Disk,
+    dir: &Path,
+    cluster: u64,
+    membership: Option<Bytes>,
+    rows: &mut dyn Rows,
+) -> Result<Arc<dyn File>, Fault> {
+    let mut writer = Writer::with_rows(disk, dir, cluster, membership, rows)?;
+    let file = writer.write_end().and_then(|_| disk.open(&writer.partial));
+    disk.remove(&writer.partial)?;
+    file
 }
 
 /// A snapshot that is being written. If it is dropped before it is finished, its file is deleted.
@@ -229,6 +233,24 @@ impl<'a> Writer<'a> {
             versions: 0,
         };
         writer.frames = Some(FrameWriter::begin(file, head, format)?);
+        Ok(writer)
+    }
+
+    fn with_rows(
+        disk: &'a dyn Disk,
+        dir: &Path,
+        cluster: u64,
+        membership: Option<Bytes>,
+        rows: &mut dyn Rows,
+    ) -> Result<Self, Fault> {
+        let head = FileHead { cluster, applied: rows.applied(), membership };
+        let mut facts = rows.facts()?;
+        facts.sort_unstable();
+        let mut writer = Self::begin(disk, dir, &head, format_of(&facts))?;
+        for (key, value) in &facts {
+            writer.fact(key, value)?;
+        }
+        rows.versions(&mut |tenant, row| writer.version(tenant, &row))?;
         Ok(writer)
     }
 
@@ -279,12 +301,17 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    fn finish(mut self, applied: LogId) -> Result<SnapshotFile, Fault> {
+    /// Completes and flushes the file. Returns its size.
+    fn write_end(&mut self) -> Result<u64, Fault> {
         self.close()?;
-        let bytes = match self.frames.take() {
-            Some(frames) => frames.finish(self.facts, self.versions)?.0,
-            None => 0,
-        };
+        match self.frames.take() {
+            Some(frames) => Ok(frames.finish(self.facts, self.versions)?.0),
+            None => Ok(0),
+        }
+    }
+
+    fn finish(mut self, applied: LogId) -> Result<SnapshotFile, Fault> {
+        let bytes = self.write_end()?;
         let path = self.dir.join(file_name(applied));
         self.disk.rename(&self.partial, &path)?;
         self.disk.sync_dir(&self.dir)?;
@@ -302,10 +329,7 @@ impl Drop for Writer<'_> {
 }
 
 /// Creates an empty file; replaces an existing one.
-pub(super) fn create_or_replace(
-    disk: &dyn Disk,
-    path: &Path,
-) -> Result<Arc<dyn crate::disk::File>, Fault> {
+pub(super) fn create_or_replace(disk: &dyn Disk, path: &Path) -> Result<Arc<dyn File>, Fault> {
     if_present(disk.remove(path))?;
     disk.create(path)
 }

@@ -32,7 +32,7 @@ use meridian_core::tenant::{TenantRecord, Usage};
 use meridian_core::view::ClusterView;
 use sha2::{Digest as _, Sha256};
 
-use crate::audit::{self, Trail};
+use crate::audit::{self, Parts, Trail};
 use crate::fault::Fault;
 use crate::history::History;
 use crate::mvcc::Keyspace;
@@ -72,6 +72,7 @@ pub(crate) struct Shared {
     /// The head of the cluster's audit trail.
     pub(crate) trail: Arc<audit::HeadCell>,
     pub(crate) history: History,
+    pub(crate) audit_parts: Parts,
     /// [`Keyspace::stored_bytes`] of all tenants.
     pub(crate) stored_bytes: AtomicU64,
 }
@@ -113,7 +114,18 @@ impl Store {
 
     /// The audit trail of the cluster: changes of tenants, members and alarms.
     pub fn audit(&self) -> Trail {
-        Trail::new(TenantId::SYSTEM, &self.shared.trail, &self.shared.history)
+        Trail::new(TenantId::SYSTEM, &self.shared.trail, self.history(), self.audit_parts())
+    }
+
+    /// The audit trails of the cluster and of all tenants.
+    pub fn trails(&self) -> Vec<Trail> {
+        let tenants = self.shared.tenants.load();
+        std::iter::once(self.audit()).chain(tenants.iter().map(|tenant| tenant.audit())).collect()
+    }
+
+    /// The sealed records of all audit trails.
+    pub fn audit_parts(&self) -> &Parts {
+        &self.shared.audit_parts
     }
 
     /// The size of all versions of all tenants in bytes, including old versions that were not removed yet: see
@@ -142,6 +154,7 @@ pub struct Tenant {
     hub: Arc<Hub>,
     cluster: Arc<ArcSwap<ClusterFacts>>,
     history: History,
+    audit_parts: Parts,
     trail: Arc<audit::HeadCell>,
     removed: AtomicBool,
     reclaimed: AtomicI64,
@@ -163,6 +176,7 @@ impl Tenant {
             hub: Arc::new(hub),
             cluster: Arc::clone(&shared.cluster),
             history: shared.history.clone(),
+            audit_parts: shared.audit_parts.clone(),
             removed: AtomicBool::new(false),
             reclaimed: AtomicI64::new(0),
             decoded: DecodedRows::default(),
@@ -191,7 +205,7 @@ impl Tenant {
 
     /// The current audit trail. Cheap and non-blocking.
     pub fn audit(&self) -> Trail {
-        Trail::new(self.id, &self.trail, &self.history)
+        Trail::new(self.id, &self.trail, &self.history, &self.audit_parts)
     }
 
     /// Whether changes of this tenant are recorded in its audit trail.

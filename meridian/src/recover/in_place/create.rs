@@ -37,6 +37,7 @@ use super::report::Outcome;
 use crate::archive::block_on;
 use crate::new_cluster::{FIRST_LOG_POSITION, NewCluster, bump};
 use crate::partial::remove;
+use crate::recover::copy::copy_audit_parts;
 use crate::recover::{archived, general};
 use crate::snapshot::restore::{begin_log, write_origin};
 
@@ -129,6 +130,7 @@ impl Task<'_> {
         let secrets = self.locked_secrets(&machine);
         drop((machine, history));
         remove(&scratch)?;
+        copy_audit_parts(best, &comparison.others, stage)?;
         write_origin(stage, Origin { cluster: best.cluster, epoch: best.epoch, last: best.last })?;
         begin_log(stage, ids.member).map_err(|fault| general(&fault))?;
         let (args, settings, kept) = (self.args, self.settings, self.kept);

@@ -107,6 +107,7 @@ impl FolderArchive {
                 created_ms: time_of(snapshot.applied.index),
                 origin: None,
                 snapshot,
+                audit_parts: meridian_storage::audit::Parts::default(),
                 version: "0.1.0".into(),
                 log: log.tail().clone(),
             };

@@ -37,7 +37,7 @@ const LOG: &str = "wal";
 /// What belongs to the directory, and not to its member.
 const STAYING: [&str; 6] = ["LOCK", "lost+found", "encryption.key", IDENTITY, STAGE, USED_WORDS];
 /// What another member could not read.
-const MOVING: [&str; 5] = ["audit", "history", "keyring", "snapshots", LOG];
+const MOVING: [&str; 6] = ["audit", "audit-parts", "history", "keyring", "snapshots", LOG];
 /// How often the files of one cluster can be set aside in a directory.
 const KEPT_MAX: usize = 1_000;
 

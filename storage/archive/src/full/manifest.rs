@@ -6,6 +6,7 @@ use meridian_storage::machine::outline::Outline;
 use serde::{Deserialize, Serialize};
 
 use crate::Archive;
+use crate::audit::SealedTrail;
 use crate::envelope::{self, Record};
 use crate::error::ArchiveError;
 use crate::hash::{ObjectHash, id};
@@ -36,6 +37,9 @@ pub struct Manifest {
     pub level: u32,
     /// The parts of the snapshot file, in order.
     pub parts: Vec<Part>,
+    /// The audit trails of which the snapshot refers to parts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub audit: Vec<SealedTrail>,
     /// The end of the archived log when this was written: entries after `applied` belong to this chain.
     pub log: LogAnchor,
     /// The description of the content, [`Contents`], in an encrypted part.

@@ -5,8 +5,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
+use meridian_storage::audit::{Parts, Reference};
 use meridian_storage::disk::Disk;
 use meridian_storage::machine::outline::Outline;
+use meridian_storage::machine::part_references;
 use meridian_storage::row::Rows as _;
 use meridian_storage::snapshot::{self, Outgoing, SnapshotFile};
 
@@ -17,7 +19,7 @@ use crate::log::Tail;
 use crate::origin::Origin;
 use crate::part::Part;
 use crate::store::Created;
-use crate::{Archive, blocking, envelope};
+use crate::{Archive, audit, blocking, envelope};
 
 /// The size of the part of a snapshot that becomes one object, in bytes. A failed upload repeats at most this much, and
 /// a member that uploads needs a few times this much memory.
@@ -37,6 +39,8 @@ const UPLOAD_HOURS_MAX: u64 = 20;
 pub struct Source {
     pub disk: Arc<dyn Disk>,
     pub snapshot: SnapshotFile,
+    /// The parts of audit trails that the snapshot may refer to.
+    pub audit_parts: Parts,
     /// The leader's time when the position of the snapshot was committed, or later.
     pub time_ms: u64,
     /// The current time, in milliseconds since 1970.
@@ -61,8 +65,10 @@ pub async fn upload(archive: &Archive, source: Source) -> Result<Full, ArchiveEr
     if let Some(existing) = read_manifest(archive, Folder::Full, applied.index).await? {
         return Ok(existing);
     }
+    let (outline, references, file) = open(archive, &source).await?;
+    audit::upload(archive, &source.audit_parts, &references).await?;
+
     let started = Instant::now();
-    let (outline, file) = open(archive, &source).await?;
     let level = outline.level;
     let (keys, contents) = (Arc::clone(archive.shared_keys()), Contents::from(outline));
     // A description without a byte string as a key of a map can always be written.
@@ -81,6 +87,7 @@ pub async fn upload(archive: &Archive, source: Source) -> Result<Full, ArchiveEr
         version: source.version,
         level,
         parts,
+        audit: references.iter().map(Into::into).collect(),
         log: (&source.log).into(),
         contents,
         keys: archive.keys().recipient_ids(),
@@ -98,7 +105,10 @@ pub async fn upload(archive: &Archive, source: Source) -> Result<Full, ArchiveEr
 }
 
 /// Verifies the snapshot file completely before anything is uploaded.
-async fn open(archive: &Archive, source: &Source) -> Result<(Outline, Outgoing), ArchiveError> {
+async fn open(
+    archive: &Archive,
+    source: &Source,
+) -> Result<(Outline, Vec<Reference>, Outgoing), ArchiveError> {
     let (source, lineage) = (source.clone(), archive.lineage());
     blocking(move || {
         let disk = source.disk.as_ref();
@@ -111,8 +121,8 @@ async fn open(archive: &Archive, source: &Source) -> Result<(Outline, Outgoing),
                 expected: lineage.cluster,
             });
         }
-        let outline = Outline::read(&rows.facts()?)?;
-        Ok((outline, file))
+        let facts = rows.facts()?;
+        Ok((Outline::read(&facts)?, part_references(&facts)?, file))
     })
     .await?
 }

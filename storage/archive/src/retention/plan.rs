@@ -9,7 +9,7 @@ use crate::hash::ObjectHash;
 
 /// A day in milliseconds. Parts are deleted this long after their manifest, or after they were written if there is
 /// none. Files of the log are deleted this long after they were joined.
-const DAY_MS: u64 = 24 * 3_600_000;
+pub(super) const DAY_MS: u64 = 24 * 3_600_000;
 
 /// The number of days for which the log is kept in addition: the current one has only begun, and a restore that began
 /// yesterday may still read.
@@ -55,6 +55,16 @@ pub struct Inventory {
     pub has_unreadable: bool,
 }
 
+impl Inventory {
+    /// The time by which ages are measured: an object is old only by both clocks, that of the
+    /// storage and the local one.
+    pub(super) fn now_ms(&self, local_ms: u64) -> u64 {
+        let newest = self.data.iter().map(|(_, modified_ms)| *modified_ms);
+        let newest = newest.chain(self.log.iter().map(|file| file.modified_ms));
+        newest.max().unwrap_or(0).min(local_ms)
+    }
+}
+
 /// What to delete.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
@@ -76,10 +86,7 @@ pub fn plan(inventory: &Inventory, policy: &Policy, now_ms: u64) -> Plan {
     let later = inventory.fulls.iter().filter(|full| full.index >= window);
     kept.extend(later.map(|full| full.index));
     let fulls = inventory.fulls.iter().map(|full| full.index);
-    // An object is old only by both clocks: that of the storage, and the local one.
-    let newest = inventory.data.iter().map(|(_, modified_ms)| *modified_ms);
-    let newest = newest.chain(inventory.log.iter().map(|file| file.modified_ms));
-    let now_ms = newest.max().unwrap_or(0).min(now_ms);
+    let now_ms = inventory.now_ms(now_ms);
     let is_old = |modified_ms: u64| now_ms.saturating_sub(modified_ms) > DAY_MS;
     let (forgotten, waiting): (Vec<_>, Vec<_>) =
         inventory.removed.iter().partition(|full| is_old(full.modified_ms));

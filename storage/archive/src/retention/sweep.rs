@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::SystemTime;
 
 use super::Policy;
-use super::plan::{Inventory, Plan, StoredFull, StoredLog, plan};
+use super::plan::{DAY_MS, Inventory, Plan, StoredFull, StoredLog, plan};
 use crate::Archive;
+use crate::audit;
 use crate::error::ArchiveError;
-use crate::full::read_manifest;
+use crate::full::{Manifest, read_manifest};
 use crate::layout::{Folder, data, joined, parse_index, parse_range};
 
 /// What was deleted.
@@ -25,9 +26,14 @@ pub struct Swept {
 pub async fn sweep(archive: &Archive, policy: &Policy) -> Result<Swept, ArchiveError> {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
     let now_ms = now.map_or(0, |now| now.as_millis() as u64);
-    let plan = plan(&inventory(archive).await?, policy, now_ms);
+    // Parts before manifests, as in `inventory`.
+    let audit_parts = audit::Inventory::list(archive).await?;
+    let (inventory, manifests) = inventory(archive).await?;
+    let plan = plan(&inventory, policy, now_ms);
+    let unused = unused_audit_parts(archive, &audit_parts, &inventory, &manifests, now_ms);
+
     let mut swept = Swept::default();
-    match execute(archive, &plan, &mut swept).await {
+    match execute(archive, &plan, unused, &mut swept).await {
         Err(ArchiveError::Denied { operation: "delete", .. }) => swept.is_denied = true,
         result => result?,
     }
@@ -35,7 +41,34 @@ pub async fn sweep(archive: &Archive, policy: &Policy) -> Result<Swept, ArchiveE
     Ok(swept)
 }
 
-async fn execute(archive: &Archive, plan: &Plan, swept: &mut Swept) -> Result<(), ArchiveError> {
+/// The objects of the parts of audit trails that are older than a day, and that no manifest uses.
+fn unused_audit_parts(
+    archive: &Archive,
+    parts: &audit::Inventory,
+    inventory: &Inventory,
+    manifests: &[Manifest],
+    now_ms: u64,
+) -> Vec<String> {
+    if inventory.has_unreadable {
+        return vec![];
+    }
+    let mut used = BTreeSet::new();
+    for manifest in manifests {
+        used.extend(manifest.audit.iter().flat_map(|trail| parts.select(&manifest.keys, *trail)));
+    }
+    let now_ms = inventory.now_ms(now_ms);
+    let old =
+        parts.0.iter().filter(|(_, stored)| now_ms.saturating_sub(stored.modified_ms) > DAY_MS);
+    let unused = old.map(|(part, _)| part).filter(|part| !used.contains(*part));
+    unused.flat_map(|part| part.objects(archive)).collect()
+}
+
+async fn execute(
+    archive: &Archive,
+    plan: &Plan,
+    audit_parts: Vec<String>,
+    swept: &mut Swept,
+) -> Result<(), ArchiveError> {
     let (store, lineage) = (archive.store(), archive.lineage());
     for index in &plan.remove {
         let name = Folder::Full.at(lineage, *index);
@@ -56,16 +89,17 @@ async fn execute(archive: &Archive, plan: &Plan, swept: &mut Swept) -> Result<()
         None => Folder::Log.at(lineage, file.first),
     });
     let parts = plan.data.iter().map(|hash| data(lineage, hash));
-    let objects: Vec<_> = log.chain(parts).collect();
+    let objects: Vec<_> = log.chain(parts).chain(audit_parts).collect();
     let count = objects.len();
     store.delete(objects).await?;
     swept.objects += count;
     Ok(())
 }
 
-async fn inventory(archive: &Archive) -> Result<Inventory, ArchiveError> {
+/// Lists the archive. Also returns all readable manifests, including the removed ones.
+async fn inventory(archive: &Archive) -> Result<(Inventory, Vec<Manifest>), ArchiveError> {
     let (store, lineage) = (archive.store(), archive.lineage());
-    let mut found = Inventory::default();
+    let (mut found, mut readable) = (Inventory::default(), vec![]);
     // Parts first: the manifest of a part that is listed here may be written meanwhile, but not the other way round.
     for item in store.list(&Folder::Data.of(lineage), None).await? {
         if let Ok(hash) = item.name.parse() {
@@ -92,6 +126,7 @@ async fn inventory(archive: &Archive) -> Result<Inventory, ArchiveError> {
                         parts: parts.collect(),
                     };
                     manifests.insert(index, stored);
+                    readable.push(full.manifest);
                 }
                 Ok(None) => {}
                 Err(error) if error.is_temporary() => return Err(error),
@@ -121,5 +156,5 @@ async fn inventory(archive: &Archive) -> Result<Inventory, ArchiveError> {
             modified_ms: item.modified_ms,
         }));
     }
-    Ok(found)
+    Ok((found, readable))
 }

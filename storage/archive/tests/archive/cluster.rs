@@ -9,7 +9,8 @@ use meridian_archive::encryption::Identity;
 use meridian_archive::full::{Source, download, upload};
 use meridian_archive::log::{Batch, CommitTimes, LogReader, LogWriter, Progress, Until, Writer};
 use meridian_archive::{Archive, ArchiveError, Catalog, Keys, Lineage, Store};
-use meridian_core::command::{Command, Guards, Proposal};
+use meridian_audit::record::Origin;
+use meridian_core::command::{AdminCommand, Command, Guards, Proposal};
 use meridian_core::key::Space;
 use meridian_core::kv::Put;
 use meridian_core::name::TenantId;
@@ -17,6 +18,7 @@ use meridian_core::revision::LogId;
 use meridian_core::stamp::Stamp;
 use meridian_core::txn::{Op, Txn};
 use meridian_record::proposal;
+use meridian_storage::audit::Reference;
 use meridian_storage::disk::{Disk, FaultyDisk};
 use meridian_storage::history::{self, History};
 use meridian_storage::machine::{Machine, Settings};
@@ -79,6 +81,8 @@ impl Cluster {
             skew_ms: 0,
             disk: Arc::new(FaultyDisk::new()),
         };
+        let disk = Arc::clone(&cluster.disk);
+        cluster.machine.store().audit_parts().attach(disk, "/audit-parts".into()).unwrap();
         cluster.commit(Kind::Blank, Bytes::new());
         cluster
     }
@@ -105,6 +109,35 @@ impl Cluster {
             let payload = [&[0; ENVELOPE_BYTES], &record[..]].concat();
             self.commit(Kind::Normal, payload.into());
         }
+    }
+
+    pub fn administer(&mut self, command: AdminCommand) {
+        let proposal = Proposal {
+            tenant: TenantId::DEFAULT,
+            request_id: None,
+            actor: "anonymous".into(),
+            stamp: Stamp { unix_ms: 1 },
+            guards: Guards::default(),
+            command: Command::Admin(command),
+        };
+        let record = proposal::encode_with_origin(&proposal, &Origin::default());
+        self.commit(Kind::Normal, [&[0; ENVELOPE_BYTES], &record[..]].concat().into());
+    }
+
+    /// Seals and prunes the trail of the tenant, as a member does in the background.
+    pub fn seal(&mut self) -> Reference {
+        let store = self.machine.store();
+        let (parts, pin) = (store.audit_parts(), store.history().pin());
+        let mut frozen = self.machine.freeze();
+        frozen.seal(parts, &pin).unwrap();
+        self.machine.release_sealed(&frozen);
+        self.machine.publish();
+
+        let reference = store.tenant(TenantId::DEFAULT).unwrap().audit().reference().unwrap();
+        for id in parts.unpruned(&reference) {
+            parts.prune(id, reference.oldest_body).unwrap();
+        }
+        reference
     }
 
     fn commit(&mut self, kind: Kind, payload: Bytes) {
@@ -164,6 +197,7 @@ impl Cluster {
         let source = Source {
             disk: Arc::clone(&self.disk),
             snapshot: self.snapshot(),
+            audit_parts: self.machine.store().audit_parts().clone(),
             time_ms: log.tail().point().time_ms,
             created_ms: self.clock_ms(),
             origin: None,

@@ -45,8 +45,8 @@ use crate::mvcc::keyspace::{Keyspace, Skipped};
 use crate::mvcc::lease::{self, Lease};
 pub(super) use epoch::{epoch, epoch_key};
 pub(super) use trail::{
-    journal, journal_key, level, level_key, signer, signer_key, sink_progress, sink_progress_key,
-    trail, trail_key,
+    is_trail, journal, journal_key, level, level_key, signer, signer_key, sink_progress,
+    sink_progress_key, trail, trail_key,
 };
 
 const VERSION: u8 = 1;

@@ -1,6 +1,7 @@
 //! Facts about audit trails, and the other facts that exist from the same level on.
 
 use bytes::Bytes;
+use meridian_audit::TILE_HASHES;
 use meridian_audit::tree::{Hash, Tree};
 use meridian_core::command::{JournalPosition, SinkProgress};
 use meridian_core::name::TenantId;
@@ -48,6 +49,11 @@ struct TrailBody {
     checkpoint_size: u64,
     #[prost(bytes = "bytes", optional, tag = "6")]
     checkpoint: Option<Bytes>,
+    /// The number of records in parts, and their compact range.
+    #[prost(uint64, tag = "7")]
+    sealed_size: u64,
+    #[prost(bytes = "bytes", tag = "8")]
+    sealed_roots: Bytes,
 }
 
 pub(in crate::machine) fn level_key() -> Bytes {
@@ -87,6 +93,10 @@ pub(in crate::machine) fn trail_key(tenant: TenantId) -> Bytes {
     key(TRAIL, &[&tenant.0.to_be_bytes()])
 }
 
+pub(in crate::machine) fn is_trail(key: &[u8]) -> bool {
+    key.first() == Some(&TRAIL)
+}
+
 pub(in crate::machine) fn trail(head: &Head) -> Bytes {
     let (checkpoint_size, checkpoint) = match &head.checkpoint {
         Some((size, note)) => (*size, Some(note.clone())),
@@ -99,6 +109,8 @@ pub(in crate::machine) fn trail(head: &Head) -> Bytes {
         roots: head.tree.roots().concat().into(),
         checkpoint_size,
         checkpoint,
+        sealed_size: head.sealed.size(),
+        sealed_roots: head.sealed.roots().concat().into(),
     })
 }
 
@@ -143,13 +155,15 @@ fn parse_trail(body: &[u8]) -> Option<Head> {
         2 => Some(true),
         _ => return None,
     };
-    let (roots, rest) = body.roots.as_chunks::<32>();
-    let tree = Tree::from_parts(body.size, roots.to_vec()).filter(|_| rest.is_empty())?;
+    let tree = parse_tree(body.size, &body.roots)?;
+    let sealed = parse_tree(body.sealed_size, &body.sealed_roots)?;
     let checkpoint = body.checkpoint.map(|note| (body.checkpoint_size, note));
-    (body.oldest_body <= body.size).then_some(Head {
-        switch,
-        tree,
-        oldest_body: body.oldest_body,
-        checkpoint,
-    })
+    let is_valid = body.oldest_body.max(body.sealed_size) <= body.size
+        && body.sealed_size.is_multiple_of(TILE_HASHES);
+    is_valid.then_some(Head { switch, tree, oldest_body: body.oldest_body, checkpoint, sealed })
+}
+
+fn parse_tree(size: u64, roots: &[u8]) -> Option<Tree> {
+    let (roots, rest) = roots.as_chunks::<32>();
+    Tree::from_parts(size, roots.to_vec()).filter(|_| rest.is_empty())
 }

@@ -104,7 +104,7 @@ impl OutgoingSnapshot {
         }
         let applied = pipeline.replica.snapshot().await?;
         let dir = directory::snapshots_dir(&pipeline.settings.data_dir());
-        let seal = pipeline.keyring().seal();
+        let (seal, store) = (pipeline.keyring().seal(), pipeline.store.clone());
         let outgoing = task::spawn_blocking(move || {
             // Snapshots and temporary files are encrypted; what is sent to the client is not.
             let disk = EncryptedDisk::new(Arc::new(OsDisk::new()), seal);
@@ -114,7 +114,8 @@ impl OutgoingSnapshot {
                 what: format!("the snapshot of {applied} is gone"),
             })?;
             if format == Format::Meridian {
-                return Outgoing::open(&disk, &file);
+                let reserve = store.history().reserve_bytes();
+                return snapshot::complete(&disk, &file, store.audit_parts(), reserve);
             }
             let (available, reserve) = (disk.available_space(&dir)?, file.bytes.saturating_mul(2));
             if available < reserve {

@@ -2,6 +2,7 @@
 //! members publish, prune, restart or install snapshots.
 
 mod commands;
+mod parts;
 mod tree;
 
 use meridian_audit::proof;

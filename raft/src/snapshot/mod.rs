@@ -5,6 +5,11 @@
 //! example because the disk is full), nothing is lost: the log remains, and the member tries again.
 //!
 //! A snapshot from the leader has a temporary name until all of it is received and verified; only then is it installed.
+//!
+//! Before a snapshot is written, the full tiles of the audit trails are sealed into parts, to which
+//! it only refers. [`crate::audit_parts`] maintains and fetches them.
+
+mod sealing;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -13,6 +18,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use meridian_core::revision::LogId;
+use meridian_storage::audit::parts_dir;
 use meridian_storage::disk::Disk;
 use meridian_storage::disk::paced::{Pace, PacedFile};
 use meridian_storage::fault::Fault;
@@ -72,6 +78,10 @@ struct Inner {
     needed: AtomicBool,
     /// Why the snapshot that is due could not be created.
     failure: Mutex<Option<Fault>>,
+    /// Held while a part is sealed, so that no two tasks seal the same records.
+    sealing: tokio::sync::Mutex<()>,
+    /// Why the parts of the audit trails could not be maintained.
+    parts_failure: Mutex<Option<Fault>>,
 }
 
 /// A snapshot file with the membership at its position.
@@ -110,6 +120,16 @@ pub struct BackupSource {
 pub struct View {
     frozen: Frozen,
     pin: Pin,
+    machine: SharedMachine,
+}
+
+impl View {
+    fn of(store: &Store, machine: SharedMachine) -> Self {
+        // The pin must come first, so that history keeps everything that the view needs.
+        let pin = store.history().pin();
+        let frozen = machine.lock().freeze();
+        Self { frozen, pin, machine }
+    }
 }
 
 impl Inner {
@@ -139,6 +159,8 @@ impl Snapshots {
             current = Self::load_newest(&disk, &dir, machine, file)?;
         }
         let store = machine.store();
+        store.audit_parts().attach(Arc::clone(&disk), parts_dir(&dir))?;
+        store.audit_parts().delete_obsolete()?;
         let current = Mutex::new(current);
         let grown = AtomicU64::new(0);
         let wanted = AtomicBool::new(false);
@@ -151,6 +173,8 @@ impl Snapshots {
             log_growth: grown,
             needed: wanted,
             failure: Mutex::default(),
+            sealing: tokio::sync::Mutex::default(),
+            parts_failure: Mutex::default(),
         };
         Ok(Self { inner: Arc::new(inner) })
     }
@@ -207,28 +231,30 @@ impl Snapshots {
         })
     }
 
-    /// Freezes the current state for a snapshot. Cheap, but may wait for the machine.
+    /// Freezes the current state for a snapshot. Waits while long audit trails are being sealed,
+    /// because a view keeps their rows in the version store.
     pub async fn view(&self, machine: &SharedMachine) -> Result<View, Fault> {
+        self.seal_finished(machine).await?;
         let (inner, machine) = (self.inner.clone(), machine.clone());
-        run_blocking(move || {
-            // The pin must come first, so that history keeps everything that the view needs.
-            let pin = inner.store.history().pin();
-            Ok(View { pin, frozen: machine.lock().freeze() })
-        })
-        .await
+        run_blocking(move || Ok(View::of(&inner.store, machine))).await
     }
 
     /// Creates a snapshot from a view.
-    pub async fn build(&self, view: View) -> Result<Snapshot, Fault> {
+    pub async fn build(&self, mut view: View) -> Result<Snapshot, Fault> {
         let grown = self.inner.log_growth.load(Ordering::Relaxed);
         let timer = metrics::SNAPSHOT_SECONDS.start_timer();
         let inner = self.inner.clone();
         let created = run_blocking(move || {
-            let View { frozen, pin } = view;
-            let Inner { disk, dir, cluster, .. } = &*inner;
-            let file = snapshot::write(&**disk, dir, *cluster, &frozen, &pin)?;
+            let Inner { disk, dir, cluster, store, .. } = &*inner;
+            view.frozen.seal(store.audit_parts(), &view.pin)?;
+            let file = snapshot::write(&**disk, dir, *cluster, &view.frozen, &view.pin)?;
             snapshot::remove_old(&**disk, dir)?;
-            Ok(StoredSnapshot { file, membership: frozen.membership })
+
+            // An erasure relies on a new snapshot for removing the data of a deleted tenant.
+            view.frozen.delete_orphaned(store.audit_parts())?;
+            let membership = view.frozen.membership.clone();
+            view.release_sealed();
+            Ok(StoredSnapshot { file, membership })
         })
         .await?;
         timer.observe_duration();
