@@ -169,6 +169,32 @@ impl Encryption {
         Ok(table)
     }
 
+    /// Fails if a member needs a slot for its next start, also one that is stopped now.
+    fn check_unused(&self, shared: &SharedKeyring, id: SlotId) -> Result<(), RequestError> {
+        let (own, key) = self.pipeline.keyring().with(|keyring| {
+            let slot = keyring.table().slots().iter().find(|slot| slot.id == id);
+            (keyring.own_slot(), slot.map(|slot| slot.key.to_bytes()))
+        })?;
+
+        // Members publish their slot a moment after their start, but this one knows its own.
+        let status = self.pipeline.replica.status();
+        let users = status.members.iter().filter(|member| {
+            if member.id == status.id {
+                return own == Some(id);
+            }
+            shared.users.iter().any(|user| user.member == member.id && Some(user.key) == key)
+        });
+        let names: Vec<_> = users.map(meridian_raft::Peer::any_name).collect();
+        if names.is_empty() {
+            return Ok(());
+        }
+        Err(precondition(format!(
+            "slot {id} opens the keyring of {} at its start: first restart each of them with the secret of another slot, for \
+             example with another --encryption-key-file. Remove a member that is lost with `meridian member remove`",
+            names.join(", ")
+        )))
+    }
+
     /// Takes over the slots that this member has applied.
     async fn use_newest(&self) -> Result<(), RequestError> {
         if let Some(slots) = shared_keyring(&self.pipeline)?.slots {
@@ -335,14 +361,7 @@ impl EncryptionService for Encryption {
         let ctx = self.context(&request)?;
         let shared = self.prepare_change(&ctx).await?;
         let id = SlotId(request.into_inner().id);
-        let own = self.pipeline.keyring().with(Keyring::own_slot);
-        if own? == Some(id) {
-            return Err(precondition(format!(
-                "slot {id} opens the keyring of this member at its start: restart all members with the secret of another slot \
-                 first, for example with another --encryption-key-file"
-            ))
-            .into());
-        }
+        self.check_unused(&shared, id)?;
         self.change_slots(&ctx, &shared, |keyring| keyring.remove_slot(id)).await?;
         let revision = self.pipeline.applied_revision(&ctx);
         Ok(Response::new(RemoveKeySlotResponse { revision }))

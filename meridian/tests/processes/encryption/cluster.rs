@@ -1,4 +1,4 @@
-//! Several members, one of which still runs without encryption.
+//! Several members that differ in their keys, or of which one still runs without encryption.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
@@ -17,6 +17,36 @@ pub fn run(cluster: &Processes, at: usize, words: &str) -> (bool, String) {
         .unwrap();
     let text = [output.stdout, output.stderr].concat();
     (output.status.success(), String::from_utf8(text).unwrap())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_slot_of_a_stopped_member_cannot_be_removed() {
+    let mut cluster = Processes::prepare(3, "http");
+    let [old, new] = ["old", "new"].map(|name| cluster.dir.path().join(name).display().to_string());
+    meridian_private_file::create(old.as_ref(), "5a".repeat(32).as_bytes()).unwrap();
+    (0..3).for_each(|at| cluster.flags(at, &[("encryption-key-file", &old)]));
+    cluster.start_all();
+    let users = |cluster: &Processes, slot: usize| {
+        let status = serde_json::from_str(&run(cluster, 0, "keys status -o json").1);
+        let status: serde_json::Value = status.unwrap_or_default();
+        status["slots"][slot]["members"].as_array().map_or(0, Vec::len)
+    };
+    wait_until("all members use the first slot", || users(&cluster, 0) == 3);
+
+    let keyring = cluster.members[1].data.join("keyring");
+    let before = fs::metadata(&keyring).unwrap().len();
+    assert!(run(&cluster, 0, &format!("keys slot add file {new}")).0);
+    wait_until("the keyring has the slot", || fs::metadata(&keyring).unwrap().len() > before);
+    (0..3).for_each(|at| cluster.kill(at));
+    for at in [0, 1] {
+        cluster.flags(at, &[("encryption-key-file", &new)]);
+        cluster.spawn(at);
+    }
+    wait_until("two members use the second slot", || users(&cluster, 1) == 2);
+
+    let (stopped, remove) = (&cluster.members[2].name, "keys slot remove 1 --timeout 2s");
+    let (is_removed, output) = run(&cluster, 0, remove);
+    assert!(!is_removed && output.contains(&format!("the keyring of {stopped} at")), "{output}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
