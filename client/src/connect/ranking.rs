@@ -15,8 +15,9 @@ use super::{Member, Pool, ServerKind};
 
 /// The code of a member without contact with its cluster.
 pub(crate) const CUT_OFF: &str = "MEMBER_CUT_OFF";
-/// Why a stream ends after [`Pool::outranked`].
-pub(crate) const MOVED: &str = "the stream moves to a nearer or more current member";
+/// Why a stream ends after [`Pool::outranked`]. Programs see it only while no new stream is open.
+pub(crate) const MOVED: &str =
+    "the stream has left a distant or cut-off member, and is not open again yet";
 /// A new stream stays until a round of probes has shown whether better members still answer.
 const STAY: Duration = PROBE_TIMEOUT.saturating_add(Duration::from_secs(1));
 

@@ -25,6 +25,8 @@ struct State {
     documents: BTreeMap<Reason, BTreeSet<String>>,
     /// Those that were printed.
     printed: BTreeSet<Reason>,
+    /// How many outages have ended. The timer of one must not report a later one.
+    outages: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,9 +52,10 @@ impl State {
         }
     }
 
-    /// Returns the message if members are still unreachable.
-    fn check_unreachable(&mut self, message: &str) -> Option<String> {
-        let documents = self.documents.get(&Reason::Unreachable)?;
+    /// Returns the message if members have been unreachable ever since `outage` began.
+    fn check_unreachable(&mut self, outage: u64, message: &str) -> Option<String> {
+        let documents =
+            self.documents.get(&Reason::Unreachable).filter(|_| self.outages == outage)?;
         let is_new = !documents.is_empty() && self.printed.insert(Reason::Unreachable);
         is_new.then(|| format!("no member answers: {message}; the last values stay in use"))
     }
@@ -63,6 +66,8 @@ impl State {
             documents.remove(document);
         }
         self.documents.retain(|_, documents| !documents.is_empty());
+        self.outages += u64::from(!self.documents.contains_key(&Reason::Unreachable));
+
         let is_over = self.documents.is_empty() && !self.printed.is_empty();
         is_over.then(|| {
             self.printed.clear();
@@ -84,9 +89,10 @@ impl Problems {
         print(self.edit(|state| state.add(document, &reason)));
         if is_unreachable {
             let (problems, message) = (Arc::clone(self), message.to_owned());
+            let outage = self.edit(|state| state.outages);
             task::spawn(async move {
                 tokio::time::sleep(PATIENCE).await;
-                print(problems.edit(|state| state.check_unreachable(&message)));
+                print(problems.edit(|state| state.check_unreachable(outage, &message)));
             });
         }
     }
@@ -140,10 +146,11 @@ mod tests {
         let mut state = State::default();
         assert_eq!(state.add("shop/a", &Reason::Unreachable), None);
         assert_eq!(state.remove("shop/a"), None);
-        assert_eq!(state.check_unreachable("refused"), None);
+        assert_eq!(state.check_unreachable(0, "moved"), None);
         assert_eq!(state.add("shop/a", &Reason::Unreachable), None);
-        assert!(state.check_unreachable("refused").is_some());
-        assert_eq!(state.check_unreachable("refused"), None);
+        assert_eq!(state.check_unreachable(0, "moved"), None, "that stream was opened again");
+        assert!(state.check_unreachable(1, "refused").is_some());
+        assert_eq!(state.check_unreachable(1, "refused"), None);
         assert!(state.remove("shop/a").is_some());
     }
 }
