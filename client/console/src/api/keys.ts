@@ -140,7 +140,7 @@ export function previewRestore(restore: Restore, signal: AbortSignal): Promise<R
   return post('/v1/keys/restore', { ...restoreRequest(restore), dry_run: true }, { signal });
 }
 
-/** Fails with `KEYS_CHANGED` if it would change a key that was written after the preview. */
+/** Fails with `RESTORE_CONFLICT` if it would change a key that was written after the preview. */
 export function restoreKeys(restore: Restore, preview: Restored): Promise<Restored> {
   return post('/v1/keys/restore', { ...restoreRequest(restore), unchanged_since: preview.read_revision });
 }

@@ -33,7 +33,7 @@ export class Hub {
   #tickedAt = Date.now();
   readonly #sessions = new Sessions(
     () => this.#isUsed(),
-    () => void this.#refresh(),
+    () => void this.#refresh({ areSessionsCurrent: true }),
   );
 
   constructor() {
@@ -111,8 +111,8 @@ export class Hub {
   }
 
   /** Finds out whether the pages of a tenant may show it, and tells them. */
-  async #admit(tenant: string): Promise<void> {
-    const access = this.#sessions.known(tenant) ?? (await this.#sessions.access(tenant));
+  async #admit(tenant: string, areSessionsCurrent = false): Promise<void> {
+    const access = this.#sessions.known(tenant) ?? (await this.#sessions.access(tenant, areSessionsCurrent));
     this.#access.set(tenant, access);
     const text = JSON.stringify(access);
     for (const [port, view] of this.#views) {
@@ -127,9 +127,9 @@ export class Hub {
   }
 
   /** The sessions have changed. */
-  async #refresh(): Promise<void> {
+  async #refresh({ areSessionsCurrent = false } = {}): Promise<void> {
     const tenants = new Set([...this.#views.values()].map((view) => view.tenant));
-    for (const tenant of tenants) await this.#admit(tenant);
+    for (const tenant of tenants) await this.#admit(tenant, areSessionsCurrent);
     this.#arrange();
   }
 

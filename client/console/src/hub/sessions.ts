@@ -48,7 +48,8 @@ export class Sessions {
     return this.#open.has(tenant) ? { state: 'open' } : undefined;
   }
 
-  async access(tenant: string): Promise<Access> {
+  /** `areCurrent`: the sessions have just been renewed. Another renewal would make the hub ask again, without end. */
+  async access(tenant: string, areCurrent: boolean): Promise<Access> {
     const known = this.known(tenant);
     if (known) return known;
 
@@ -57,7 +58,7 @@ export class Sessions {
     if (response.status >= 500) return this.#accessWithoutCluster(tenant, await problemOf(response));
     if (response.ok && !((await response.json()) as { authenticated: boolean }).authenticated) return this.#opened(tenant);
 
-    if ((await this.renew()) === 'no answer') return { state: 'unreachable' };
+    if (!areCurrent && (await this.renew()) === 'no answer') return { state: 'unreachable' };
     return this.known(tenant) ?? { state: 'signed-out', ended: this.#hadSession };
   }
 

@@ -3,7 +3,7 @@
   import { fromText } from '../../api/bytes';
   import { writeKey } from '../../api/keys';
   import { Problem } from '../../api/request';
-  import { command } from '../../parts/command';
+  import { command, program } from '../../parts/command';
   import { Fields } from '../../parts/fields.svelte';
   import FormDialog from '../../parts/FormDialog.svelte';
   import { router } from '../../router.svelte';
@@ -15,6 +15,10 @@
   const fields = $derived(form.values);
   /** Longer values are no part of a command. */
   const VALUE_CHARS_MAX = 100;
+  const words = $derived([fields.name || 'greeting', fields.value || 'hello']);
+  const putCommand = $derived(
+    words.some((word) => word.startsWith('-')) ? `${command('kv', 'put')} ${program('--', ...words)}` : command('kv', 'put', ...words),
+  );
 
   async function create(): Promise<void> {
     const name = fromText(fields.name);
@@ -30,7 +34,7 @@
   title="New key"
   action="Create"
   isComplete={!!fields.name}
-  commands={fields.value.length > VALUE_CHARS_MAX ? [] : [command('kv', 'put', fields.name || 'greeting', fields.value || 'hello')]}
+  commands={fields.value.length > VALUE_CHARS_MAX ? [] : [putCommand]}
   {form}
   submit={create}
   {onclose}

@@ -61,7 +61,7 @@
       const named = names.slice(0, SKIPPED_NAMED_MAX).join(', ') + (names.length > SKIPPED_NAMED_MAX ? ', …' : '');
       ondone(`${result} ${plural(names.length, 'key was', 'keys were')} skipped because a lease has changed since the preview: ${named}`, 'warning');
     } catch (error) {
-      if (!(error instanceof Problem) || error.code !== 'KEYS_CHANGED') throw error;
+      if (!(error instanceof Problem) || error.code !== 'RESTORE_CONFLICT') throw error;
       conflicts += 1;
       const message = 'Somebody has written since the preview, so nothing was restored. Check the new preview above.';
       throw new Problem({ status: error.status, code: error.code, message });
