@@ -169,6 +169,7 @@ pub use {
         Alarm, AlarmKind, ClusterHealth, ClusterOverviewResponse, ClusterStatusResponse,
         ClusterVerdict, FailingJob, FinishUpgradeResponse, GrowthForecast, HashKv, HistoryReach,
         MemberStatus, MeridianStatus, MissingForProduction, SpaceWarning, UpgradeStatus,
+        WriteProblem,
     },
     member::{Member, Membership},
     placement::{

@@ -13,11 +13,11 @@ use meridian_api::v1 as api;
 pub use meridian_api::v1::{
     ClusterHealth, ClusterOverviewResponse, ClusterStatusResponse, ClusterVerdict, FailingJob,
     FinishUpgradeResponse, GrowthForecast, HistoryReach, MissingForProduction, SpaceWarning,
-    UpgradeStatus,
+    UpgradeStatus, WriteProblem,
 };
 
 use crate::connect::{Call, Client, Destination};
-use crate::error::{Kind, Result};
+use crate::error::{Error, Kind, Result};
 
 /// The status of a member, as reported by itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -199,6 +199,23 @@ impl Client {
         let read = Call::planned_read("status").to(member);
         self.call(read, api::ClusterOverviewRequest::default(), api::cluster_methods::OVERVIEW)
             .await
+    }
+
+    /// Asks the health check of the member at `endpoint` why writes through it fail; `None` if they commit. Needs no credential,
+    /// and also works without a majority. The problem has no `kind`.
+    pub async fn write_problem(&self, endpoint: &str) -> Result<Option<WriteProblem>> {
+        let answer = self.health_check(endpoint).await?;
+        let text = |field: &str| Some(answer.get(field)?.as_str()?.to_owned());
+        match text("health").as_deref() {
+            Some("true") => Ok(None),
+            Some("false") => Ok(Some(WriteProblem {
+                kind: String::new(),
+                // Earlier versions only have etcd's reason.
+                cause: text("cause").or_else(|| text("reason")).unwrap_or_default(),
+                next_step: text("next_step").unwrap_or_default(),
+            })),
+            _ => Err(Error::of(Kind::Unsupported, "health", "the answer is no health check")),
+        }
     }
 
     /// Finishes an upgrade: the features of the new version become available, and the earlier version cannot be started again. Has

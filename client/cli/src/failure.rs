@@ -349,8 +349,8 @@ fn next_step(error: &Error) -> Option<String> {
 }
 
 /// What to do if a password cannot be checked.
-pub(super) const NO_LOGIN: &str = "without a majority of the members, nobody can log in with a password: `curl ENDPOINT/health` says \
-    whether that is the reason. `meridian status` also works with a token or a certificate";
+pub(super) const NO_LOGIN: &str = "without a majority of the members, nobody can log in with a password: `meridian status` says \
+    whether that is the reason, and shows more with a token or a certificate";
 
 fn next_step_by_kind(error: &Error) -> Option<String> {
     let problem = error.connection_problem();

@@ -117,6 +117,11 @@ impl Out {
         }
     }
 
+    #[cfg(test)]
+    pub(crate) fn imitate_terminal(&mut self, columns: u16) {
+        (self.is_terminal, self.width) = (true, Some(columns));
+    }
+
     /// Prints a result: `json`, or one line of `text`.
     pub fn done(&mut self, json: &Value, text: impl AsRef<str>) -> Result<(), Failure> {
         self.show(json, |out| Ok(out.line(text)?))

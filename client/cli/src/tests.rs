@@ -20,6 +20,17 @@ pub(super) fn printed(
     printed_with(form, false, show)
 }
 
+/// What a command prints in a terminal with this number of columns.
+pub(super) fn printed_in_terminal(
+    columns: u16,
+    show: impl FnOnce(&mut Out) -> Result<(), Failure>,
+) -> String {
+    printed(OutputFormat::Table, |out| {
+        out.imitate_terminal(columns);
+        show(out)
+    })
+}
+
 fn printed_with(
     form: OutputFormat,
     hex: bool,

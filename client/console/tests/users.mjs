@@ -118,6 +118,15 @@ export function users() {
       assert.equal(await page.getByText('hello').count(), 0);
     });
 
+    test('who may not see the cluster still learns why writes fail', async () => {
+      const json = { health: 'false', reason: 'ALARM NOSPACE', cause: 'the store has reached its quota' };
+      await shared.page.route('**/health', (route) => route.fulfill({ status: 503, json }));
+      const page = await shared.signIn('eve');
+      await page.getByText('The store has reached its quota').waitFor();
+      await page.unroute('**/health');
+      await page.getByText('No writes').waitFor({ state: 'detached' });
+    });
+
     test('every user has a first page and only screens that they may see', async () => {
       for (const name of ['eve', 'joe', 'cat', 'una', 'max', 'pat']) {
         // Each denied request is a record in the audit trail.

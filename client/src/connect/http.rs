@@ -74,10 +74,25 @@ impl Client {
             Forwarded { method: Method::POST, path: path.to_owned(), body, ..Forwarded::default() };
         Ok(self.call_with(Call::change("http").within(ONCE_TIMEOUT), request, send).await?.message)
     }
+
+    /// The JSON of a member's `/health`, whatever its status; `Null` for another answer. The request is sent without a login, which
+    /// would need a majority.
+    #[cfg(feature = "full")]
+    pub(crate) async fn health_check(&self, endpoint: &str) -> Result<Value> {
+        let member = self.member_at("health", endpoint)?;
+        let mut request = http::Request::new(tonic::body::Body::empty());
+        *request.uri_mut() = http::Uri::from_static("/health");
+
+        let limit = self.inner().options.timeout;
+        let answer = tokio::time::timeout(limit, exchange(member.channel(), request)).await;
+        let answer = answer.unwrap_or_else(|_| Err(crate::retry::timeout_status(limit)));
+        let (_, body) = answer.map_err(|it| Call::read("health").error(it, &member, false))?;
+        Ok(serde_json::from_slice(&body).unwrap_or_default())
+    }
 }
 
 async fn send(
-    mut channel: Channel,
+    channel: Channel,
     request: Request<Forwarded>,
 ) -> Result<Response<http::Response<Bytes>>, Status> {
     let (metadata, _, forwarded) = request.into_parts();
@@ -95,11 +110,7 @@ async fn send(
         sent.headers_mut().insert("meridian-exit-code", http::HeaderValue::from_static("0"));
     }
 
-    std::future::poll_fn(|cx| channel.poll_ready(cx)).await.map_err(Status::from_error)?;
-    let answered = channel.call(sent).await.map_err(Status::from_error)?;
-    let (head, body) = answered.into_parts();
-    let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await;
-    let body = body.map_err(|error| Status::unavailable(error.to_string()))?.to_bytes();
+    let (head, body) = exchange(channel, sent).await?;
     let status = match head.status {
         StatusCode::UNAUTHORIZED => Some(Code::Unauthenticated),
         StatusCode::TOO_MANY_REQUESTS => Some(Code::ResourceExhausted),
@@ -113,6 +124,18 @@ async fn send(
     let mut response = Response::new(http::Response::from_parts(head, body));
     *response.metadata_mut() = metadata;
     Ok(response)
+}
+
+/// Sends a request, and reads the whole response.
+async fn exchange(
+    mut channel: Channel,
+    request: http::Request<tonic::body::Body>,
+) -> Result<(http::response::Parts, Bytes), Status> {
+    std::future::poll_fn(|cx| channel.poll_ready(cx)).await.map_err(Status::from_error)?;
+    let answered = channel.call(request).await.map_err(Status::from_error)?;
+    let (head, body) = answered.into_parts();
+    let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await;
+    Ok((head, body.map_err(|error| Status::unavailable(error.to_string()))?.to_bytes()))
 }
 
 /// The status of an error response, with what a member would send over gRPC: its code, its hint and the time to wait.

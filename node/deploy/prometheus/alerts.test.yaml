@@ -34,6 +34,32 @@ tests:
         eval_time: 2h
         exp_samples:
           - {labels: '{alertname="MeridianNoMembers"}', value: 1}
+  - name: writes fail through all members of one cluster, and through one member of another
+    interval: 1h
+    input_series:
+      - {series: 'meridian_node_build_info{job="m", instance="a", namespace="one"}', values: 1x3}
+      - {series: 'meridian_node_build_info{job="m", instance="b", namespace="one"}', values: 1x3}
+      - {series: 'meridian_node_writes_blocked{job="m", instance="a", namespace="one", cause="store_full"}', values: 1x3}
+      - {series: 'meridian_node_writes_blocked{job="m", instance="b", namespace="one", cause="store_full"}', values: 1 1 0 0}
+      - {series: 'meridian_node_writes_blocked{job="m", instance="b", namespace="one", cause="link"}', values: 0 0 1 1}
+      - {series: 'meridian_node_build_info{job="m", instance="c", namespace="two"}', values: 1x3}
+      - {series: 'meridian_node_build_info{job="m", instance="d", namespace="two"}', values: 1x3}
+      - {series: 'meridian_node_writes_blocked{job="m", instance="c", namespace="two", cause="disk_stalled"}', values: 1x3}
+      - {series: 'meridian_node_writes_blocked{job="m", instance="d", namespace="two", cause="disk_stalled"}', values: 0x3}
+    promql_expr_test:
+      - expr: group by (alertname, namespace, instance) (ALERTS{alertstate="firing"})
+        eval_time: 2h
+        exp_samples:
+          - {labels: '{alertname="MeridianNoWrites", namespace="one"}', value: 1}
+          - {labels: '{alertname="MeridianMemberBlocksWrites", namespace="two", instance="c"}', value: 1}
+    alert_rule_test:
+      - alertname: MeridianNoWrites
+        eval_time: 2h
+        exp_alerts:
+          - exp_labels: {job: m, namespace: one, severity: critical}
+            exp_annotations:
+              summary: "m accepts no writes: link store_full"
+              description: "`meridian status --cluster` and `/health` of each member name the disk, link or limit at fault, and the next step."
   - name: there never was a target
     interval: 1h
     input_series:

@@ -2,6 +2,30 @@
 groups:
   - name: meridian
     rules:
+      - alert: MeridianNoWrites
+        # The cause is no label, because each change of it would restart the delay.
+        expr: >-
+          count by (job, namespace) (sum without (cause) (meridian_node_writes_blocked) > 0)
+          == count by (job, namespace) (meridian_node_build_info)
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            {{ $labels.job }} accepts no writes:
+            {{- range printf "group by (cause) (meridian_node_writes_blocked{job=%q, namespace=%q} == 1)" $labels.job $labels.namespace | query | sortByLabel "cause" }}
+            {{ .Labels.cause }}{{ end }}
+          description: "`meridian status --cluster` and `/health` of each member name the disk, link or limit at fault, and the next step."
+      - alert: MeridianMemberBlocksWrites
+        expr: >-
+          meridian_node_writes_blocked == 1
+          and on (job, namespace) sum without (cause) (meridian_node_writes_blocked) == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Writes through {{ $labels.instance }} fail: {{ $labels.cause }}"
+          description: "Other members accept writes. `meridian status --cluster` and `/health` of this member name the disk or link at fault, and the next step."
       - alert: MeridianNoLeader
         expr: max by (job) (etcd_server_has_leader) == 0
         for: 1m
@@ -119,7 +143,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.job }} uses {{ $value | humanizePercentage }} of its space quota"
-          description: "At the limit, the alarm NOSPACE refuses puts of all tenants. Compact, set a retention with `--auto-compaction-retention`, or raise `--quota-backend-bytes`. The audit trail does not count here, but it fills the disk."
+          description: "At the limit, the alarm NOSPACE refuses puts of all tenants. `meridian status` names what fills it, and the remedy. The audit trail does not count here, but it fills the disk."
       - alert: MeridianFullSoon
         expr: min by (job, namespace, space) (meridian_quota_full_in_seconds) < 14 * 86400
         for: 1h
@@ -127,7 +151,7 @@ groups:
           severity: warning
         annotations:
           summary: "The {{ $labels.space }} of {{ $labels.job }} will be full in {{ $value | humanizeDuration }}"
-          description: "Then puts are refused. `meridian status` names the day. Old versions fill both quota and disk: set `--auto-compaction-retention`. The audit trail fills only the disk: set `--audit-retention`."
+          description: "Then puts are refused. `meridian status` names the day. Old versions fill both quota and disk: set `--auto-compaction-by-space`. The audit trail fills only the disk: set `--audit-retention`."
       - alert: MeridianNotActivated
         expr: max by (job) (meridian_node_muted) == 1
         for: 1h

@@ -28,6 +28,7 @@ pub mod sealing;
 pub mod shortage;
 pub mod stale;
 pub mod status;
+pub mod writability;
 
 pub mod changes;
 pub mod cluster_halt;

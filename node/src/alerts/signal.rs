@@ -3,6 +3,7 @@
 //! | signal | tenant | condition |
 //! |---|---|---|
 //! | metrics of the leader ([`METRICS`]) | `default` | a value is above its limit |
+//! | writes ([`writability`]) | `default` | writes through the leader fail |
 //! | members | `default` | a member does not answer, or reports an error |
 //! | jobs ([`meridian_member::jobs`]) | `default` | a background job of a member keeps failing |
 //! | certificates | `default` | one of a member expires soon |
@@ -33,6 +34,7 @@ use meridian_domain::view::ClusterView as _;
 use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::shortage::{Limit, STORE_PERCENT, Shortage, TENANT_PERCENT};
+use meridian_member::writability::{self, Problem};
 use meridian_proto::api::v1::{ClusterOverviewRequest, MemberOverview};
 use prometheus::proto::MetricFamily;
 
@@ -53,6 +55,7 @@ const SECOND_MS: u64 = 1_000;
 const EXPIRES_SOON_MS: u64 = 14 * DAY_MS;
 const EXPIRES_NOW_MS: u64 = 3 * DAY_MS;
 
+const WRITES: Id = Id(*b"writes..........");
 const MEMBERS: Id = Id(*b"members.........");
 const CERTIFICATES: Id = Id(*b"certificates....");
 const JOBS: Id = Id(*b"jobs............");
@@ -214,6 +217,7 @@ impl Signals {
     pub fn of(&self, tenant: &TenantName) -> TenantSignals {
         let metrics = METRICS.iter().map(|signal| signal.id);
         let others = [
+            WRITES,
             MEMBERS,
             CERTIFICATES,
             JOBS,
@@ -254,7 +258,8 @@ struct ClusterSurvey {
 
 impl ClusterSurvey {
     async fn collect(shared: &Shared, status: &LocalStatus) -> Self {
-        let members = overview::collect(status, ClusterOverviewRequest::default()).await.members;
+        let request = ClusterOverviewRequest::default();
+        let members = overview::collect(status, request, false).await.members;
         let mut drift = HashMap::new();
         // Instances report to all members. Without one of them, nothing is known about drift.
         if members.iter().all(|member| member.answered) {
@@ -337,6 +342,7 @@ pub async fn watch(shared: Arc<Shared>, status: Arc<LocalStatus>) {
                 let metric =
                     |signal: &MetricSignal| metric(signal, &families, pausing(signal, &backups));
                 observations.extend(METRICS.iter().map(metric));
+                observations.push(no_writes(writability::blockers(&shared.pipeline).first()));
                 let members = survey.members.iter().flat_map(member_conditions);
                 observations.push(observation(MEMBERS, 3 * MINUTE_MS, members.collect()));
                 observations.push(certificates(&survey.members, now_ms));
@@ -415,6 +421,15 @@ fn pausing(signal: &MetricSignal, backups: &BackupState) -> Option<&'static str>
         .then_some("backups are paused; continue with `meridian backup resume`")
 }
 
+/// The blocker of the leader stops the writes through all members.
+fn no_writes(blocker: Option<&Problem>) -> Observation {
+    let conditions = blocker.map(|Problem { cause, next_step, .. }| {
+        let hint = format!("Cause: {cause}. Next: {next_step}.");
+        condition("NoWrites", "critical", None, "The cluster accepts no writes", &hint)
+    });
+    observation(WRITES, 30 * SECOND_MS, conditions.into_iter().collect())
+}
+
 fn member_conditions(member: &MemberOverview) -> Vec<ActiveCondition> {
     let name = match member.name.as_str() {
         "" => &member.id,
@@ -444,11 +459,14 @@ fn member_conditions(member: &MemberOverview) -> Vec<ActiveCondition> {
         );
         conditions.push(warn("MemberClockDiffers", &summary, &hint));
     }
+
     // Both are in the errors as well, and so are failing jobs.
-    let has_other = conditions.is_empty() && member.errors.len() > member.failing_jobs.len();
-    if let Some(error) = member.errors.first().filter(|_| has_other) {
+    let problem =
+        member.blocker.as_ref().map(|it| format!("Cause: {}. Next: {}.", it.cause, it.next_step));
+    let error = member.errors.first().filter(|_| member.errors.len() > member.failing_jobs.len());
+    if let Some(text) = problem.as_ref().or(error).filter(|_| conditions.is_empty()) {
         let summary = format!("The member {name} reports a problem");
-        conditions.push(warn("MemberProblem", &summary, error));
+        conditions.push(warn("MemberProblem", &summary, text));
     }
     conditions
 }
@@ -612,6 +630,9 @@ mod tests {
         assert_eq!(member(|member| member.answered = false).0, "MemberDown");
         let (names, _) = member(|member| member.errors = vec!["alarm CORRUPT".into()]);
         assert_eq!(names, "MemberProblem");
+        let (names, texts) =
+            member(|member| member.blocker = Some(Problem::no_leader("m1").into()));
+        assert!(names == "MemberProblem" && texts.contains("no contact with a leader"), "{texts}");
         let (names, texts) = member(|member| {
             member.errors = vec!["the disk is full".into()];
             (member.disk_full, member.clock_differs) = (true, true);
@@ -645,6 +666,6 @@ mod tests {
     #[test]
     fn ids_of_signals_are_unique() {
         let known = Signals::default().of(&TenantName::new("a").unwrap()).known;
-        assert_eq!(known.len(), METRICS.len() + 15);
+        assert_eq!(known.len(), METRICS.len() + 16);
     }
 }

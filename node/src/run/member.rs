@@ -174,7 +174,7 @@ impl Member {
         certificates: Option<&Certificates<ClientTls>>,
     ) {
         let settings = &self.pipeline.settings;
-        let state = HttpState { pipeline: Arc::clone(&self.pipeline), wal: self.wal.clone() };
+        let state = HttpState { pipeline: Arc::clone(&self.pipeline) };
         let services = &self.services;
         let grpc = services.grpc();
         let pages = Arc::new(PageRules::new(settings));

@@ -20,7 +20,7 @@ use meridian_domain::rejection::Rejection;
 use meridian_domain::replacement::ReplaceCluster;
 use meridian_domain::text::excerpt;
 use meridian_domain::view::ClusterView;
-use meridian_member::authn::unix_ms;
+use meridian_member::authn::{Requester, unix_ms};
 use meridian_member::context::staleness_ms;
 use meridian_member::directory;
 use meridian_member::host_records::HostRecords;
@@ -28,7 +28,7 @@ use meridian_member::pipeline::Pipeline;
 use meridian_member::shortage::{Limit, Shortage};
 use meridian_member::status::RequestError;
 use meridian_member::tls::expiry;
-use meridian_member::{metering, version};
+use meridian_member::{metering, version, writability};
 use meridian_proto::api::v1::cluster_service_server::ClusterService;
 use meridian_proto::api::v1::{
     ActivateClusterRequest, ActivateClusterResponse, AddMemberRequest, AddMemberResponse,
@@ -121,6 +121,8 @@ impl LocalStatus {
             memory_bytes: metering::resident_bytes(),
             uptime_seconds: self.began.elapsed().as_secs(),
             errors,
+            blocker: writability::blockers(&self.pipeline).into_iter().next().map(Into::into),
+            faults: writability::faults(&self.pipeline).into_iter().map(Into::into).collect(),
             members,
             hosts: hosts(&self.pipeline),
             failing_jobs: failing_jobs(&self.pipeline, false),
@@ -137,6 +139,12 @@ impl LocalStatus {
             ..from_files
         })
     }
+}
+
+/// Whether a caller may learn the names of tenants.
+pub(super) fn sees_tenants(pipeline: &Pipeline, requester: &Requester) -> bool {
+    let rules = pipeline.store.tenant(TenantId::DEFAULT);
+    rules.is_some_and(|rules| pipeline.permits(&rules, requester, Action::Read(&Tenants)).is_ok())
 }
 
 /// The parts of the status that need the disk.
@@ -282,9 +290,7 @@ impl ClusterService for Cluster {
         let operation = Operation::MemberShow;
         self.pipeline.permit_operation(&ctx, operation).await?;
 
-        let sees_tenants = self.pipeline.store.tenant(TenantId::DEFAULT).is_some_and(|rules| {
-            self.pipeline.permits(&rules, &ctx.requester, Action::Read(&Tenants)).is_ok()
-        });
+        let sees_tenants = sees_tenants(&self.pipeline, &ctx.requester);
         let space_warnings = space_warnings(&self.pipeline, sees_tenants);
         let failing_jobs = failing_jobs(&self.pipeline, sees_tenants);
         let history = super::history_reach::status(&self.pipeline, sees_tenants);
@@ -300,7 +306,8 @@ impl ClusterService for Cluster {
         let ctx = self.pipeline.read_context(headers, extensions)?;
         let operation = Operation::MemberShow;
         self.pipeline.permit_operation(&ctx, operation).await?;
-        Ok(Response::new(overview::collect(&self.local, *request.get_ref()).await))
+        let sees_tenants = sees_tenants(&self.pipeline, &ctx.requester);
+        Ok(Response::new(overview::collect(&self.local, *request.get_ref(), sees_tenants).await))
     }
 
     async fn activate(

@@ -1,19 +1,23 @@
 //! The standard gRPC health service. The status is SERVING while this member can serve clients.
 //!
-//! This requires a leader, that the member is neither fenced nor removed, and that it has caught up with the cluster.
+//! Like `/readyz`, it follows the [blockers](meridian_member::writability) of writes, apart from a full store.
 
 use std::pin::Pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::{Stream, StreamExt};
 use meridian_data_plane::service::Answer;
-use meridian_member::pipeline::Phase;
 use meridian_member::pipeline::Pipeline;
+use meridian_member::writability;
 use meridian_proto::health::health_check_response::ServingStatus;
 use meridian_proto::health::health_server;
 use meridian_proto::health::{HealthCheckRequest, HealthCheckResponse};
 use tokio_stream::wrappers::WatchStream;
 use tonic::{Request, Response, Status};
+
+/// How often a watch looks for blockers. It notices a change of the leader at once.
+const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The health service. Known service names are the empty one (the member) and those of all gRPC services.
 pub struct Health {
@@ -42,9 +46,7 @@ impl health_server::Health for Health {
         if !is_known(&request.get_ref().service) {
             return Err(Status::not_found("unknown service").into());
         }
-        let leadership = self.pipeline.replica.watch_state().borrow().clone();
-        let phase = self.pipeline.joining.phase();
-        Ok(Response::new(answer(can_serve(&leadership, phase))))
+        Ok(Response::new(answer(can_serve(&self.pipeline))))
     }
 
     type WatchStream = Pin<Box<dyn Stream<Item = Result<HealthCheckResponse, Status>> + Send>>;
@@ -58,11 +60,10 @@ impl health_server::Health for Health {
         }
         let mut last = None;
         let leadership = WatchStream::new(self.pipeline.replica.watch_state()).map(drop);
-        let phase = WatchStream::new(self.pipeline.joining.changed()).map(drop);
+        let ticks = futures::stream::repeat(()).then(|()| tokio::time::sleep(WATCH_INTERVAL));
         let pipeline = Arc::clone(&self.pipeline);
-        let answers = futures::stream::select(leadership, phase).filter_map(move |()| {
-            let leadership = pipeline.replica.watch_state().borrow().clone();
-            let now = can_serve(&leadership, pipeline.joining.phase());
+        let answers = futures::stream::select(leadership, ticks).filter_map(move |()| {
+            let now = can_serve(&pipeline);
             let changed = (last != Some(now)).then(|| Ok(answer(now)));
             last = Some(now);
             futures::future::ready(changed)
@@ -72,7 +73,6 @@ impl health_server::Health for Health {
 }
 
 /// Whether this member can serve clients.
-fn can_serve(leadership: &meridian_raft::MemberState, phase: Phase) -> bool {
-    let good = leadership.leader.is_some() && !leadership.fenced && leadership.expelled.is_none();
-    good && phase == Phase::Complete
+fn can_serve(pipeline: &Pipeline) -> bool {
+    writability::blockers(pipeline).iter().all(|blocker| blocker.kind.keeps_clients())
 }

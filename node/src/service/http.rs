@@ -2,13 +2,14 @@
 //!
 //! ```text
 //!   /version          etcd's version numbers, and Meridian's
-//!   /health           whether clients can write, confirmed with a quorum; ?serializable=true only checks this member
+//!   /health           whether writes through this member commit, or why not; ?serializable=true only checks local reads
 //!   /healthz          the same as /livez, as in flagd and Kubernetes
 //!   /livez /readyz    named checks, one per line with ?verbose; /readyz/<check> for one; ?exclude=<check>
 //!   /metrics          Prometheus text; names of tenants only for callers who may list them
 //! ```
 //!
-//! Paths, formats and texts are etcd's, because probes and dashboards depend on them.
+//! Paths, formats and texts are etcd's, because probes and dashboards depend on them. The checks
+//! report the [blockers](meridian_member::writability) of writes, and try a read in addition.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -19,11 +20,9 @@ use axum::body::Body;
 use axum::extract::{Path, RawQuery, State};
 use axum::routing::any;
 use http::{HeaderValue, Method, Request, Response, StatusCode, header};
-use meridian_data_plane::service::etcd::alarms::alarm_name;
-use meridian_domain::access::Action;
-use meridian_domain::command::AlarmKind;
 use meridian_domain::level;
 use meridian_domain::name::{TenantId, TenantName};
+use meridian_domain::placement::Placement;
 use meridian_domain::query;
 use meridian_domain::view::ClusterView;
 use meridian_member::authn::Requester;
@@ -31,11 +30,11 @@ use meridian_member::keyring::Locked;
 use meridian_member::pipeline::{Consistency, Pipeline, RequestContext};
 use meridian_member::status::RequestError;
 use meridian_member::version;
-use meridian_raft::Unavailable;
-use meridian_storage::wal::Wal;
+use meridian_member::writability::{self, Kind, Problem};
+use serde_json::json;
 use tokio::time::Instant;
 
-use crate::service::scrape;
+use crate::service::{cluster, scrape};
 
 /// Timeout of a health check.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
@@ -45,8 +44,6 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 pub struct HttpState {
     /// Serves the reads of health checks.
     pub pipeline: Arc<Pipeline>,
-    /// Its disk must have space for writes.
-    pub wal: Wal,
 }
 
 pub fn router(state: HttpState) -> Router {
@@ -71,9 +68,9 @@ pub enum Check {
     OwnState,
     /// This member answers serializable reads of clients.
     SerializableRead,
-    /// This member answers linearizable reads, which need a quorum.
+    /// This member answers linearizable reads, which need a quorum, and replication makes progress.
     LinearizableRead,
-    /// This member is a voter.
+    /// This member is a voter. `/readyz` as a whole requires it only of a learner that awaits its promotion.
     NonLearner,
     /// The disk of this member has space, or the whole cluster accepts only writes that free space.
     DiskSpace,
@@ -103,40 +100,53 @@ impl Check {
             Self::SecretKeys => "secret_keys",
         }
     }
+
+    /// The check of `/readyz` that fails because of a blocker, so that `?exclude` can name it.
+    fn failing_with(kind: Kind) -> Option<Self> {
+        match kind {
+            _ if kind.keeps_clients() => None,
+            Kind::Fenced | Kind::Corrupt => Some(Self::DataCorruption),
+            Kind::DirectoryLost | Kind::DiskFull => Some(Self::DiskSpace),
+            Kind::AuditJournalFull => Some(Self::SerializableRead),
+            _ => Some(Self::LinearizableRead),
+        }
+    }
 }
 
 impl HttpState {
     /// Runs a check. The error is the reason why it failed.
     pub async fn run_check(&self, check: Check) -> Result<(), String> {
-        match check {
-            Check::DataCorruption => {
-                let status = self.pipeline.replica.status();
-                if status.fenced || self.alarms().contains(&AlarmKind::Corrupt) {
-                    return Err("alarm activated: CORRUPT".into());
-                }
-                Ok(())
-            }
+        let outcome = match check {
             Check::OwnState => self.read(Consistency::Serializable).await,
             Check::SerializableRead => self.read_as_client().await,
             Check::LinearizableRead if !self.pipeline.joining.is_complete() => {
-                Err("member has not caught up with the cluster".into())
+                return Err("member has not caught up with the cluster".into());
             }
             Check::LinearizableRead => self.read(Consistency::Linearizable).await,
             Check::NonLearner if self.pipeline.replica.status().is_learner => {
                 Err("member is learner".into())
             }
-            Check::DiskSpace if self.wal.is_displaced() => {
-                Err(Unavailable::DirectoryLost.hint().into())
-            }
-            Check::DiskSpace if self.pipeline.replica.is_short_of_space() => {
-                let name = &self.pipeline.settings.name;
-                Err(format!("the disk of the member {name} is full; other members have space"))
-            }
             Check::SecretKeys if self.awaits_keys() => {
                 Err("the keys for secrets are not open yet".into())
             }
-            Check::NonLearner | Check::DiskSpace | Check::SecretKeys => Ok(()),
+            _ => Ok(()),
+        };
+
+        // After the read, which may have made this member current. A blocker says more than a timeout.
+        let mut blockers = writability::blockers(&self.pipeline).into_iter();
+        match blockers.find(|blocker| Check::failing_with(blocker.kind) == Some(check)) {
+            Some(_) if check == Check::DataCorruption => Err("alarm activated: CORRUPT".into()),
+            Some(Problem { cause, next_step, .. }) => Err(format!("{cause}. Next: {next_step}")),
+            None => outcome,
         }
+    }
+
+    /// Whether a learner is only on its way to a vote, as in etcd. Those that have joined by
+    /// themselves, or whose votes a placement policy moves, are meant to serve clients.
+    fn learners_await_promotion(&self) -> bool {
+        let rules = self.pipeline.store.tenant(TenantId::DEFAULT);
+        let has_policy = rules.is_some_and(|it| matches!(Placement::read(&it.view()), Ok(Some(_))));
+        self.pipeline.settings.cluster.initial_cluster_state == "existing" && !has_policy
     }
 
     /// Whether this member gets the keys for secrets in a moment. A member whose keys need people serves everything else.
@@ -174,43 +184,50 @@ impl HttpState {
             .map_err(|error: RequestError| error.to_string())
     }
 
-    fn alarms(&self) -> Vec<AlarmKind> {
-        self.pipeline.store.cluster().alarms().into_iter().map(|(_, kind)| kind).collect()
-    }
+    /// Why `/health` fails: the reason in etcd's format, and the blocker if one is known.
+    async fn unhealthy(&self, query: &HealthQuery) -> Option<(String, Option<Problem>)> {
+        // As in etcd, alarms come first.
+        let blocker = || {
+            let blockers = writability::blockers(&self.pipeline).into_iter();
+            blockers.filter(|it| query.counts(it.kind)).min_by_key(|it| !is_alarm(it.kind))
+        };
 
-    /// The reason in etcd's format why clients cannot write now; `None` if they can.
-    async fn unhealthy_reason(&self, serializable: bool, excluded: &[String]) -> Option<String> {
-        for kind in self.alarms() {
-            let name = alarm_name(kind);
-            if !excluded.iter().any(|excluded| excluded == name) {
-                return Some(format!("ALARM {name}"));
-            }
+        // The read may end a delay, and has etcd's texts for a fenced or removed member.
+        let is_complete = self.pipeline.joining.is_complete();
+        let needs_read = |kind| match kind {
+            Kind::Behind => is_complete,
+            _ => matches!(kind, Kind::Fenced | Kind::Removed),
+        };
+        if let Some(blocker) = blocker().filter(|it| !needs_read(it.kind)) {
+            return Some((health_reason(blocker.kind).into(), Some(blocker)));
         }
-        if !serializable && self.wal.is_displaced() {
-            return Some("DATA DIRECTORY LOST".into());
-        }
-        if !serializable && self.pipeline.leadership.borrow().leader.is_none() {
-            return Some("RAFT NO LEADER".into());
-        }
-        if !serializable && !self.pipeline.joining.is_complete() {
-            return Some("MEMBER NOT CAUGHT UP".into());
-        }
-        if !serializable
-            && !excluded.iter().any(|excluded| excluded == "NOSPACE")
-            && let Err(fault) = self.wal.check_free_space()
-        {
-            tracing::warn!(%fault, "this member accepts no writes");
-            return Some("ALARM NOSPACE".into());
-        }
-        if !serializable && self.pipeline.journal.is_blocked() {
-            return Some("AUDIT JOURNAL FULL".into());
-        }
-        let read = if serializable {
+
+        let read = if query.serializable {
             self.read_as_client().await
         } else {
             self.read(Consistency::Linearizable).await
         };
-        read.err().map(|error| format!("RANGE ERROR:{error}"))
+        match read {
+            Ok(()) => blocker().map(|it| (health_reason(it.kind).into(), Some(it))),
+            Err(error) => Some((format!("RANGE ERROR:{error}"), blocker())),
+        }
+    }
+}
+
+fn is_alarm(kind: Kind) -> bool {
+    matches!(kind, Kind::Corrupt | Kind::StoreFull)
+}
+
+/// The field `reason` of `/health`.
+fn health_reason(kind: Kind) -> &'static str {
+    match kind {
+        Kind::Corrupt | Kind::Fenced => "ALARM CORRUPT",
+        Kind::StoreFull | Kind::DiskFull | Kind::DisksFull => "ALARM NOSPACE",
+        Kind::NoLeader | Kind::Removed => "RAFT NO LEADER",
+        Kind::DirectoryLost => "DATA DIRECTORY LOST",
+        Kind::Behind => "MEMBER NOT CAUGHT UP",
+        Kind::AuditJournalFull => "AUDIT JOURNAL FULL",
+        Kind::DiskStalled | Kind::Link | Kind::NoCommit => "RAFT NO PROGRESS",
     }
 }
 
@@ -238,16 +255,20 @@ async fn health(
         return response;
     }
     let query = HealthQuery::parse(query.as_deref());
-    let reason = state.unhealthy_reason(query.serializable, &query.excluded).await;
-    let (status, body) = match reason {
+    let (status, body) = match state.unhealthy(&query).await {
         None => {
             scrape::HEALTH_SUCCESS.inc();
-            (StatusCode::OK, serde_json::json!({"health": "true", "reason": ""}).to_string())
+            (StatusCode::OK, json!({"health": "true", "reason": ""}).to_string())
         }
-        Some(reason) => {
+        Some((reason, blocker)) => {
             scrape::HEALTH_FAILURES.inc();
-            let body = serde_json::json!({"health": "false", "reason": reason}).to_string();
-            (StatusCode::SERVICE_UNAVAILABLE, body + "\n")
+            let body = match blocker {
+                Some(Problem { cause, next_step, .. }) => {
+                    json!({"health": "false", "reason": reason, "cause": cause, "next_step": next_step})
+                }
+                None => json!({"health": "false", "reason": reason}),
+            };
+            (StatusCode::SERVICE_UNAVAILABLE, format!("{body}\n"))
         }
     };
     text(status, "application/json", body)
@@ -316,10 +337,11 @@ async fn report(
     let mut all_passed = true;
     for check in checks {
         let name = check.name();
-        let settings = &state.pipeline.settings;
         let is_used = match check {
-            Check::SecretKeys => settings.encrypts_files(),
-            Check::NonLearner => !settings.cluster.join_as_learner || checks.len() == 1,
+            Check::SecretKeys => state.pipeline.settings.encrypts_files(),
+            Check::NonLearner if checks.len() > 1 && state.pipeline.replica.status().is_learner => {
+                state.learners_await_promotion()
+            }
             _ => true,
         };
         if !is_used || requested.excluded.iter().any(|excluded| excluded == name) {
@@ -349,17 +371,14 @@ async fn report(
 }
 
 async fn show_metrics(
-    State(HttpState { pipeline, .. }): State<HttpState>,
+    State(HttpState { pipeline }): State<HttpState>,
     request: Request<Body>,
 ) -> Response<Body> {
     if let Some(response) = reject_method(request.method()) {
         return response;
     }
     let requester = Requester::of(request.headers(), request.extensions());
-    let rules = pipeline.store.tenant(TenantId::DEFAULT);
-    let list_tenants = Action::Read(&query::Tenants);
-    let named =
-        rules.is_some_and(|rules| pipeline.permits(&rules, &requester, list_tenants).is_ok());
+    let named = cluster::sees_tenants(&pipeline, &requester);
     let body = meridian_member::threads::block_in_place(|| scrape::scrape(&pipeline, named));
     text(StatusCode::OK, "text/plain; version=0.0.4; charset=utf-8", body)
 }
@@ -387,6 +406,13 @@ impl HealthQuery {
             }
         }
         requested
+    }
+
+    /// Whether `/health` fails because of a blocker. `?exclude` takes the names of alarms.
+    fn counts(&self, kind: Kind) -> bool {
+        let alarm = health_reason(kind).strip_prefix("ALARM ");
+        let is_excluded = alarm.is_some_and(|alarm| self.excluded.iter().any(|it| it == alarm));
+        !is_excluded && (!self.serializable || is_alarm(kind))
     }
 }
 

@@ -16,7 +16,7 @@ use meridian_member::old_versions::Sizes;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::settings::etcd::gates::GATES;
 use meridian_member::tls::expiry;
-use meridian_member::{directory, metrics, version};
+use meridian_member::{directory, metrics, version, writability};
 use meridian_storage::disk::{Disk as _, OsDisk};
 use parking_lot::Mutex;
 use prometheus::proto::MetricFamily;
@@ -81,6 +81,9 @@ metric!(DISK_RESERVE: IntGauge = register_int_gauge!(
     "meridian_storage_disk_reserve_bytes", "Writes are rejected when the disk has fewer free bytes than this."));
 metric!(DISK_FULL: IntGauge = register_int_gauge!(
     "meridian_node_disk_full", "1 while only the reserve is left on the disk of this member, so that it accepts no ordinary writes."));
+metric!(WRITES_BLOCKED: IntGaugeVec = register_int_gauge_vec!(
+    "meridian_node_writes_blocked", "1 for the most important cause why writes through this member fail. All series are 0 while they commit.",
+    &["cause"]));
 metric!(TENANTS: IntGauge = register_int_gauge!(
     "meridian_node_tenants", "Tenants of the cluster."));
 metric!(TENANT_BYTES: IntGaugeVec = register_int_gauge_vec!(
@@ -157,6 +160,10 @@ fn update_cluster_metrics(pipeline: &Pipeline) {
     BUILD.with_label_values(&[version::MERIDIAN, version::commit()]).set(1);
     QUOTA.set(pipeline.settings.quota_bytes().map_or(0, |bytes| bytes as i64));
     STALENESS.set(pipeline.data_age().map_or(-1.0, |age| age.as_secs_f64()));
+    let blocker = writability::blockers(pipeline).first().map(|blocker| blocker.kind);
+    for kind in writability::Kind::ALL {
+        WRITES_BLOCKED.with_label_values(&[kind.name()]).set(i64::from(blocker == Some(kind)));
+    }
     ALARMS.reset();
     DISK_FULL.set(i64::from(status.full_disks.contains(&status.id)));
     for (member, kind) in all_alarms(pipeline) {

@@ -1,5 +1,6 @@
 // The members of the cluster, its verdict and its activity.
 
+import { PREFIX } from '../hub/base';
 import type { Api } from './description';
 import { get } from './request';
 
@@ -12,4 +13,15 @@ const ANSWER_MS_MAX = 6_000;
 
 export function readCluster(signal: AbortSignal, { withActivity = false } = {}): Promise<Cluster> {
   return get('/v1/cluster', { query: withActivity ? { activity: 'true' } : {}, signal, isLocal: true, timeoutMs: ANSWER_MS_MAX });
+}
+
+/** Why writes through this member fail, from its health check, which needs no permission. `undefined` if it names no cause. */
+export async function readBlocker(signal: AbortSignal): Promise<string | undefined> {
+  try {
+    const response = await fetch(`${PREFIX}/health`, { cache: 'no-store', signal });
+    return ((await response.json()) as { cause?: string }).cause;
+  } catch {
+    // The probe reports a member that does not answer.
+    return undefined;
+  }
 }

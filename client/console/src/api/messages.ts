@@ -856,7 +856,7 @@ export interface components {
             term: number;
             /** @description The state of the cluster, as the responding member sees it. */
             verdict?: components["schemas"]["ClusterVerdict"];
-            /** @description Whether the cluster accepts writes: it has a leader and a majority of the voters, and no alarm prevents them. */
+            /** @description Whether writes through the responding member commit. */
             writable: boolean;
         };
         /** @description The state of a cluster with its most important cause. */
@@ -3754,6 +3754,8 @@ export interface components {
         MemberOverview: {
             /** @description Whether the member answered. If not, the fields below are empty. */
             answered: boolean;
+            /** @description Why writes through it fail; absent if they commit. */
+            blocker?: components["schemas"]["WriteProblem"];
             /**
              * Format: date-time
              * @description The time in `certificate_expires_unix_ms`; absent if there is none.
@@ -3784,6 +3786,8 @@ export interface components {
             errors: string[];
             /** @description Its background jobs that keep failing. The last entries of `errors` describe them, too. */
             failing_jobs: components["schemas"]["FailingJob"][];
+            /** @description The disks and links of other members that it knows to be faulty. */
+            faults: components["schemas"]["WriteProblem"][];
             /** @description The ID in hexadecimal digits, as in the command line. */
             id: string;
             /**
@@ -6943,6 +6947,15 @@ export interface components {
              * @description The revision of the tenant after the change.
              */
             revision: number;
+        };
+        /** @description A fault that blocks or endangers writes. */
+        WriteProblem: {
+            /** @description The disk, link or limit at fault, in words. */
+            cause: string;
+            /** @description Its kind, as in the label `cause` of the metric meridian_node_writes_blocked. */
+            kind: string;
+            /** @description What to do. */
+            next_step: string;
         };
     };
     responses: never;

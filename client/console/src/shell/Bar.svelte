@@ -1,6 +1,6 @@
 <!-- A bar above all screens with the problems of the cluster or of the connection to it. -->
 <script lang="ts">
-  import { readCluster } from '../api/cluster';
+  import { readBlocker, readCluster } from '../api/cluster';
   import { connection } from '../api/connection.svelte';
   import { readHalts } from '../api/halt';
   import { below, May } from '../api/may.svelte';
@@ -20,6 +20,9 @@
   const asksHalts = $derived(may.isWorthAsking('halts'));
   const cluster = new Resource(() => (asksCluster ? readCluster : undefined), ['cluster']);
   const verdict = $derived(cluster.data?.verdict);
+  /** For users who may not read the verdict. */
+  const asksBlocker = $derived(may.isKnown && !asksCluster);
+  const blocker = new Resource(() => (asksBlocker ? readBlocker : undefined), ['cluster']);
   const isWritable = $derived(verdict?.health !== 'CLUSTER_HEALTH_NO_WRITES');
   /** These screens begin with the verdict. */
   const isVerdictShown = $derived(router.screen === 'home' || router.screen === 'cluster');
@@ -36,13 +39,19 @@
 
   // A member without a leader ends the stream of events, although it still answers. Its verdict then explains the interruption.
   repeat(cluster, POLL_MS, () => !cluster.problem && (!isWritable || connection.lostAt > 0));
+  repeat(blocker, POLL_MS, () => blocker.data !== undefined || connection.lostAt > 0);
   // Home also shows tasks, and its verdict does not say how old they are.
   const isExplained = $derived(!isWritable && !cluster.problem && router.screen !== 'home');
   probe.start();
 </script>
 
 <div role="status">
-  {#if isLost && !isExplained}
+  {#if blocker.data && probe.silentSince === 0}
+    <p>
+      <State tone="bad">No writes</State>
+      <span class="data">{sentence(blocker.data)} {isLost ? `What you see is from ${time(connection.lostAt)}.` : ''}</span>
+    </p>
+  {:else if isLost && !isExplained}
     <p>
       <State tone="warning">Connection lost</State>
       <span>

@@ -9,6 +9,7 @@ mod cut_off;
 mod elections;
 mod fairness;
 mod founding;
+mod health;
 mod joining;
 mod kill_switch;
 mod leadership;

@@ -169,6 +169,11 @@ async fn a_lost_voter_is_replaced_and_leadership_returns() {
         state.progress?.satisfied.then_some(())
     })
     .await;
+    until("the former voter is ready, although it is a learner", || async {
+        cluster.status(2).await.filter(|status| status.is_learner)?;
+        (cluster.http(2, "/readyz").await == "ok\n").then_some(())
+    })
+    .await;
     let mut service = ClusterClient::new(cluster.connect(0).await.unwrap());
     let removed = service.member_remove(MemberRemoveRequest { id: added.id }).await.unwrap();
     let members = removed.into_inner().members;

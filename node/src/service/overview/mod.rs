@@ -14,12 +14,12 @@ use meridian_domain::view::ClusterView as _;
 use meridian_member::activity::milliseconds;
 use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::Pipeline;
+use meridian_member::writability::{self, Problem};
 use meridian_proto::api::incident::halt;
 use meridian_proto::api::v1::{
     ClusterActivity, ClusterHealth, ClusterMember, ClusterOverviewRequest, ClusterOverviewResponse,
     ClusterStatusResponse, MemberOverview,
 };
-use meridian_raft::Unavailable;
 use prost::Message as _;
 use tokio::time::Instant;
 
@@ -43,13 +43,16 @@ struct Answers {
     round_trip: Option<Duration>,
 }
 
-/// Asks all members.
+/// Asks all members. `sees_tenants`: the verdict may name a tenant.
 pub async fn collect(
     local: &LocalStatus,
     request: ClusterOverviewRequest,
+    sees_tenants: bool,
 ) -> ClusterOverviewResponse {
     let pipeline = &*local.pipeline;
+    settle(pipeline).await;
     let status = pipeline.replica.status();
+    let blocker = writability::blockers(pipeline).into_iter().next();
     let known = local.members(&status);
     let answers = join_all(known.iter().map(|member| ask(local, member.id, request))).await;
 
@@ -62,21 +65,17 @@ pub async fn collect(
         members.map(|(of, answers)| overview(of, answers, committed)).collect();
     members.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
 
-    // A member goes on naming a dead leader for an election timeout, so the leader must confirm it.
     let leader_id = status.leader.map(|leader| format!("{leader:x}")).unwrap_or_default();
-    let is_confirmed = statuses().any(|answer| {
-        answer.leader_id_hex == leader_id
-            && answer.member.as_ref().is_some_and(|member| member.id == answer.leader_id)
-    });
     let cluster = pipeline.store.cluster();
     let responder_id = format!("{:x}", status.id);
     let evidence = Evidence {
         members: &members,
         responder: &responder_id,
-        refusal: pipeline.replica.cut_off().or(status.fenced.then_some(Unavailable::Fenced)),
-        leader: members.iter().find(|member| is_confirmed && member.id == leader_id),
-        alarms: &cluster.alarms().into_iter().map(|(_, kind)| kind).collect::<Vec<_>>(),
-        space_warnings: &space_warnings(pipeline, false),
+        blocker,
+        shortage: space_warnings(pipeline, sees_tenants)
+            .into_iter()
+            .find(|it| it.tenant.is_empty()),
+        largest_tenant: sees_tenants.then(|| largest_tenant(pipeline)).flatten(),
         now_ms: unix_ms(),
     };
     let verdict = evidence.verdict();
@@ -100,6 +99,22 @@ pub async fn collect(
         responder_id,
         activity: request.activity.then(|| activity::merge(activities, unix_ms())),
     }
+}
+
+/// Waits until this member is current, or has noticed that it is not. Otherwise it would trust a
+/// dead leader for an election timeout, and report a short election as an outage.
+async fn settle(pipeline: &Pipeline) {
+    if !pipeline.is_cut_off() {
+        let patience = ANSWER_TIMEOUT.max(pipeline.settings.election_timeout() * 3 / 2);
+        // The blockers say why it has failed.
+        let _ = pipeline.replica.read_barrier(Instant::now() + patience).await;
+    }
+}
+
+fn largest_tenant(pipeline: &Pipeline) -> Option<String> {
+    let tenants = pipeline.store.tenants();
+    let largest = tenants.iter().max_by_key(|tenant| tenant.root().stored_bytes())?;
+    Some(largest.root().record().name.to_string())
 }
 
 async fn ask(local: &LocalStatus, id: u64, request: ClusterOverviewRequest) -> Answers {
@@ -151,8 +166,12 @@ fn overview(member: &ClusterMember, answers: &Answers, committed: u64) -> Member
     // Only the member itself knows the commit from which its program was built.
     let version = answer.member.as_ref().map_or(&known.version, |member| &member.version).clone();
     let jobs = answer.failing_jobs.iter().map(|job| format!("{}: {}", job.problem, job.cause));
+    // Members of earlier versions report no blocker.
+    let no_leader = (answer.leader_id == 0).then(|| Problem::no_leader(&member.name).into());
     MemberOverview {
         answered: true,
+        blocker: answer.blocker.clone().or(no_leader),
+        faults: answer.faults.clone(),
         version,
         lag_entries: committed.saturating_sub(applied),
         staleness_ms: answer.staleness_ms,

@@ -1,11 +1,12 @@
 //! The verdict on a cluster: whether it takes writes, the most important cause, and the next step.
 //!
-//! This is the only place that judges. `meridian status` and the console show its result. It is
-//! the view of one member, from the answers of the others, so it also exists without a majority.
+//! The responding member decides "no writes" from its own [blocker](meridian_member::writability),
+//! as its health checks do. The answers of the others only make the cause more precise, and show
+//! risks. So a member that is slow to answer is never an outage, and a verdict also exists without
+//! a majority. `meridian status` and the console show the result.
 
-use meridian_domain::command::AlarmKind;
+use meridian_member::writability::{Kind, Problem};
 use meridian_proto::api::v1::{ClusterHealth, ClusterVerdict, MemberOverview, Role, SpaceWarning};
-use meridian_raft::Unavailable;
 
 /// A member whose data is older than this does not keep up, in milliseconds. The shipped alert
 /// rule has the same limit.
@@ -18,12 +19,12 @@ pub(super) struct Evidence<'a> {
     pub members: &'a [MemberOverview],
     /// The id of the responding member.
     pub responder: &'a str,
-    /// Why it refuses all writes although the cluster may take them, if it does.
-    pub refusal: Option<Unavailable>,
-    /// The leader, if it has answered and said that it leads.
-    pub leader: Option<&'a MemberOverview>,
-    pub alarms: &'a [AlarmKind],
-    pub space_warnings: &'a [SpaceWarning],
+    /// Why writes through it fail, if they do.
+    pub blocker: Option<Problem>,
+    /// The warning about the quota of the store.
+    pub shortage: Option<SpaceWarning>,
+    /// The tenant with the most data, if the caller may see tenants.
+    pub largest_tenant: Option<String>,
     pub now_ms: u64,
 }
 
@@ -32,8 +33,8 @@ type Finding = (String, String);
 
 impl Evidence<'_> {
     pub(super) fn verdict(&self) -> ClusterVerdict {
-        let (health, (cause, next_step)) = if let Some(finding) = self.outage() {
-            (ClusterHealth::NoWrites, finding)
+        let (health, (cause, next_step)) = if let Some(blocker) = &self.blocker {
+            (ClusterHealth::NoWrites, self.outage(blocker))
         } else if let Some(finding) = self.silence().or_else(|| self.other_risk()) {
             (ClusterHealth::AtRisk, finding)
         } else {
@@ -42,14 +43,40 @@ impl Evidence<'_> {
         ClusterVerdict { health: health.into(), cause, next_step }
     }
 
-    /// Why writes through the responding member fail, if they do.
-    fn outage(&self) -> Option<Finding> {
-        let finding = |cause: &str, next_step: &str| Some((cause.into(), next_step.into()));
-        let (answering, silent): (Vec<_>, Vec<_>) = self.voters().partition(|it| it.answered);
+    /// Explains the blocker of the responding member with what the others know.
+    fn outage(&self, blocker: &Problem) -> Finding {
+        let Problem { kind, cause, next_step } = blocker.clone();
+        let working = self.members.iter().filter(|it| it.id != self.responder && is_working(it));
+        let working: Vec<_> = working.collect();
 
-        // Another member that leads has a majority, even if this one cannot reach all of it.
-        let is_led_by_another = self.leader.is_some_and(|leader| leader.id != self.responder);
-        if answering.len() < self.majority() && !is_led_by_another {
+        match kind {
+            Kind::StoreFull => self.full_store(cause, next_step),
+            // Only the leader knows which members store nothing.
+            Kind::NoCommit => match self.leader().and_then(|leader| leader.blocker.clone()) {
+                Some(of_leader) => (of_leader.cause, of_leader.next_step),
+                None => (cause, next_step),
+            },
+            Kind::NoLeader if working.is_empty() => self.missing_leader(next_step),
+            _ if kind.is_of_cluster() || working.is_empty() => (cause, next_step),
+            _ => (format!("{cause}; writes through {} still commit", names(&working)), next_step),
+        }
+    }
+
+    fn full_store(&self, cause: String, next_step: String) -> Finding {
+        let next_step = self.shortage.as_ref().map_or(next_step, |it| it.next_step.clone());
+        match &self.largest_tenant {
+            Some(tenant) => (
+                format!("{cause}; tenant {tenant} has the most data"),
+                format!("{next_step}. Commands need `--tenant {tenant}`"),
+            ),
+            None => (cause, next_step),
+        }
+    }
+
+    /// Why no member has a leader.
+    fn missing_leader(&self, next_step: String) -> Finding {
+        let (answering, silent): (Vec<_>, Vec<_>) = self.voters().partition(|it| it.answered);
+        if answering.len() < self.majority() {
             let cause = format!(
                 "writes need {} of {} voters, but {}",
                 self.majority(),
@@ -58,39 +85,18 @@ impl Evidence<'_> {
             );
             let next_step = "start them again, or repair the network: if they run, this member is \
                              cut off. Only if they are lost for good, use `meridian recover`";
-            return finding(&cause, next_step);
-        }
-        if self.leader.is_none() {
-            let cause = if silent.is_empty() {
-                "there is no leader".to_owned()
-            } else {
-                format!("there is no leader, and {}", do_not_answer(&silent))
-            };
-            let next_step = "an election takes a few seconds; if this lasts, check the network \
-                             between the voters, and their logs";
-            return finding(&cause, next_step);
+            return (cause, next_step.into());
         }
 
-        if let Some(refusal) = self.refusal {
-            return finding(refusal.to_string().trim_start_matches("meridian: "), refusal.hint());
+        // A voter can answer and still be unable to vote or to lead, for example with a stalled disk.
+        let mut blockers = answering.iter().filter_map(|voter| voter.blocker.as_ref());
+        if let Some(other) = blockers.find(|it| it.kind != Kind::NoLeader.name()) {
+            return (format!("there is no leader, and {}", other.cause), other.next_step.clone());
         }
-        if self.alarms.contains(&AlarmKind::Corrupt) {
-            return finding(
-                "the alarm CORRUPT is raised",
-                "replace the member that `meridian alarm list` names, then run `meridian alarm disarm`",
-            );
+        if silent.is_empty() {
+            return ("there is no leader".into(), next_step);
         }
-        if self.alarms.contains(&AlarmKind::NoSpace) {
-            return finding(
-                "the store is full, and accepts only deletions (alarm NOSPACE)",
-                "delete keys or run `meridian kv compact`, then run `meridian alarm disarm`",
-            );
-        }
-        let full: Vec<_> = self.voters().filter(|it| it.disk_full).collect();
-        if self.voters().count() - full.len() < self.majority() {
-            return finding(&format!("the disk is full on {}", names(&full)), "free space there");
-        }
-        None
+        (format!("there is no leader, and {}", do_not_answer(&silent)), next_step)
     }
 
     /// Members that do not answer.
@@ -100,26 +106,46 @@ impl Evidence<'_> {
             return None;
         }
 
-        let voters = self.voters().filter(|it| it.answered).count();
-        let consequence = if silent.iter().all(|it| is_learner(it)) {
-            "writes need no learner, but its programs get no changes".to_owned()
-        } else {
-            match voters.saturating_sub(self.majority()) {
-                0 => "the loss of another voter stops all writes".to_owned(),
-                spare => format!("writes survive the loss of {}", count(spare, "more voter")),
-            }
-        };
         let it = if silent.len() == 1 { "it" } else { "them" };
         let next_step = format!(
             "start {it} again, or repair the network. A member that has lost its data returns with `--join`"
         );
+
+        // Writes commit, so a silent leader or majority is only slow. It needs no restart.
+        let voters = self.voters().filter(|it| it.answered).count();
+        if voters < self.majority() || self.leader().is_some_and(|leader| !leader.answered) {
+            let cause = format!("{} in time, although writes commit", do_not_answer(&silent));
+            return Some((
+                cause,
+                "check the load of these members, and the network to them".into(),
+            ));
+        }
+
+        let working = self.voters().filter(|it| is_working(it)).count();
+        let consequence = if silent.iter().all(|it| is_learner(it)) {
+            "writes need no learner, but its programs get no changes".to_owned()
+        } else {
+            match working.saturating_sub(self.majority()) {
+                0 => "the loss of another voter stops all writes".to_owned(),
+                spare => format!("writes survive the loss of {}", count(spare, "more voter")),
+            }
+        };
         Some((format!("{}; {consequence}", do_not_answer(&silent)), next_step))
     }
 
     fn other_risk(&self) -> Option<Finding> {
+        // A member knows its own disk best. But if it only misses its leader, the other end of the
+        // link may know why.
+        let blockers = self.members.iter().filter_map(|member| member.blocker.as_ref());
+        let (symptoms, causes): (Vec<_>, Vec<_>) = blockers
+            .partition(|it| [Kind::NoLeader.name(), Kind::Behind.name()].contains(&&*it.kind));
+        let faults = self.members.iter().flat_map(|member| &member.faults);
+        if let Some(problem) = causes.into_iter().chain(faults).chain(symptoms).next() {
+            return Some((problem.cause.clone(), problem.next_step.clone()));
+        }
+
         let of_member = self.members.iter().find_map(|member| self.risk_of(member));
-        let of_space = self.space_warnings.first();
-        of_member.or_else(|| of_space.map(|it| (it.problem.clone(), it.next_step.clone())))
+        of_member.or_else(|| self.shortage.clone().map(|it| (it.problem, it.next_step)))
     }
 
     fn risk_of(&self, member: &MemberOverview) -> Option<Finding> {
@@ -131,7 +157,7 @@ impl Evidence<'_> {
             && let Some(error) = member.errors.first()
         {
             let error = error.trim_start_matches("meridian: ").trim_start_matches("etcdserver: ");
-            return finding(error.trim(), next_step_for(member, error));
+            return finding(error.trim(), next_step_for(member));
         }
         if let Some(job) = member.failing_jobs.first() {
             return finding(&job.problem, &job.next_step);
@@ -152,7 +178,7 @@ impl Evidence<'_> {
     fn summary(&self) -> String {
         let voters = self.voters().count();
         let learners = self.members.len() - voters;
-        let leader = self.leader.map(name).unwrap_or_default();
+        let leader = self.leader().map(name).unwrap_or_default();
         match (voters, learners) {
             (1, 0) => format!("{leader}, the only member, accepts writes"),
             (_, 0) => format!("{} answer, and {leader} leads", count(voters, "voter")),
@@ -162,6 +188,11 @@ impl Evidence<'_> {
                 count(learners, "learner")
             ),
         }
+    }
+
+    /// The leader, as far as the responding member knows it.
+    fn leader(&self) -> Option<&MemberOverview> {
+        self.members.iter().find(|member| member.role() == Role::Leader)
     }
 
     fn voters(&self) -> impl Iterator<Item = &MemberOverview> {
@@ -174,16 +205,19 @@ impl Evidence<'_> {
 }
 
 /// The next step for the first error of a member. Some errors already say what to do.
-fn next_step_for(member: &MemberOverview, error: &str) -> &'static str {
+fn next_step_for(member: &MemberOverview) -> &'static str {
     if member.disk_full {
         "free space on its disk"
     } else if member.clock_differs {
         "synchronise its clock"
-    } else if error.starts_with("no leader") {
-        "check its network to the voters"
     } else {
         "`meridian status --cluster` has the errors of all members, and their logs have the details"
     }
+}
+
+/// Whether writes through a member are known to commit.
+fn is_working(member: &MemberOverview) -> bool {
+    member.answered && member.blocker.is_none()
 }
 
 fn is_learner(member: &MemberOverview) -> bool {
@@ -220,75 +254,94 @@ fn count(number: usize, noun: &str) -> String {
 mod tests {
     use super::*;
 
-    /// Three voters in eu and a learner in us, as `responder` sees them. m1 leads if it answers.
-    fn judged(
-        responder: &str,
-        alarms: &[AlarmKind],
-        change: impl Fn(&mut MemberOverview),
-    ) -> (ClusterHealth, String) {
-        let members = ["m1", "m2", "m3", "m4"].map(|name| {
-            let (role, region) =
-                if name == "m4" { (Role::Learner, "us") } else { (Role::Follower, "eu") };
-            let mut member = MemberOverview {
-                id: name.into(),
-                name: name.into(),
-                role: role.into(),
-                region: region.into(),
-                answered: true,
-                ..MemberOverview::default()
-            };
-            change(&mut member);
-            member
+    /// Three voters in eu and a learner in us. m1 leads. `facts` are separated by spaces: `silent=m1`,
+    /// `KIND=m1` for a blocker, `fault=m1` for one that m1 reports, and so on.
+    fn judged(responder: &str, facts: &str) -> String {
+        let has = |fact: &str, name: &str| {
+            let mut facts = facts.split(' ').filter_map(|it| it.split_once('='));
+            facts.any(|(known, names)| known == fact && (names == "all" || names.contains(name)))
+        };
+        let problem = |kind: Kind, name: &str| {
+            let cause = format!("{} of {name}", kind.name());
+            Problem { kind, next_step: format!("repair {cause}"), cause }
+        };
+        let blocker = |name: &str| {
+            let kind = Kind::ALL.into_iter().find(|kind| has(kind.name(), name))?;
+            Some(problem(kind, name))
+        };
+
+        let members = [
+            ("m1", Role::Leader, "eu"),
+            ("m2", Role::Follower, "eu"),
+            ("m3", Role::Follower, "eu"),
+            ("m4", Role::Learner, "us"),
+        ];
+        let members = members.map(|(name, role, region)| MemberOverview {
+            id: name.into(),
+            name: name.into(),
+            role: role.into(),
+            region: region.into(),
+            answered: !has("silent", name),
+            blocker: blocker(name).map(Into::into),
+            faults: Vec::from_iter(has("fault", name).then(|| problem(Kind::Link, name).into())),
+            errors: Vec::from_iter(has("clock", name).then(|| "meridian: wrong time".to_owned())),
+            clock_differs: has("clock", name),
+            staleness_ms: has("stale", name).then_some(60_000),
+            certificate_expires_unix_ms: if has("expiring", name) { 5_000 } else { 0 },
+            ..MemberOverview::default()
         });
+        let shortage = SpaceWarning {
+            problem: "little space".into(),
+            next_step: "compact".into(),
+            ..SpaceWarning::default()
+        };
         let evidence = Evidence {
             members: &members,
             responder,
-            refusal: None,
-            leader: members.first().filter(|leader| leader.answered),
-            alarms,
-            space_warnings: &[],
+            blocker: blocker(responder),
+            shortage: has("shortage", responder).then_some(shortage),
+            largest_tenant: has("tenants", responder).then(|| "shop".into()),
             now_ms: 1_000,
         };
+
         let verdict = evidence.verdict();
         assert_eq!(verdict.next_step.is_empty(), verdict.health() == ClusterHealth::Healthy);
-        (verdict.health(), verdict.cause)
+        format!("{:?}: {} -> {}", verdict.health(), verdict.cause, verdict.next_step)
     }
 
+    /// The responder, the facts, and the beginning of the verdict.
+    const CASES: &str = "\
+        m1 | | Healthy: 3 voters and 1 learner answer, and m1 leads
+        m1 | silent=m4 | AtRisk: m4 in us does not answer; writes need no learner
+        m1 | silent=m2 | AtRisk: m2 in eu does not answer; the loss of another voter stops
+        m1 | silent=m2,m4 | AtRisk: m2 and m4 do not answer; the loss of another voter stops
+        m2 | silent=m1 | AtRisk: m1 in eu does not answer in time, although writes commit
+        m4 | silent=m2,m3 | AtRisk: m2 and m3 in eu do not answer in time
+        m1 | disk_stalled=m2 fault=m1 | AtRisk: disk_stalled of m2 -> repair disk_stalled of m2
+        m2 | fault=m1 no_leader=m4 | AtRisk: link of m1 -> repair link of m1
+        m1 | clock=m3 | AtRisk: m3: wrong time -> synchronise its clock
+        m1 | stale=m4 | AtRisk: m4: its data may be 60 s old
+        m1 | expiring=m2 | AtRisk: m2: a certificate expires within a week
+        m1 | shortage=all | AtRisk: little space -> compact
+        m2 | no_leader=all | NoWrites: there is no leader -> repair no_leader of m2
+        m2 | no_leader=all silent=m1 | NoWrites: there is no leader, and m1 in eu does not answer
+        m1 | no_leader=all silent=m2,m3 | NoWrites: writes need 2 of 3 voters, but m2 and m3 in eu
+        m3 | no_leader=all disk_stalled=m1,m2 | NoWrites: there is no leader, and disk_stalled of m1
+        m4 | no_leader=m4 | NoWrites: no_leader of m4; writes through m1, m2 and m3 still commit
+        m2 | disk_stalled=m2 silent=m4 | NoWrites: disk_stalled of m2; writes through m1 and m3
+        m2 | no_commit=all | NoWrites: no_commit of m1 -> repair no_commit of m1
+        m2 | corrupt=m2 | NoWrites: corrupt of m2 -> repair
+        m1 | store_full=all | NoWrites: store_full of m1 -> repair
+        m1 | store_full=all shortage=all tenants=all | NoWrites: store_full of m1; tenant shop has \
+            the most data -> compact. Commands need `--tenant shop`";
+
     #[test]
-    fn silent_members_are_judged_by_the_majority() {
-        use ClusterHealth::{AtRisk, Healthy, NoWrites};
-
-        for (responder, silent, health, cause) in [
-            ("m1", "", Healthy, "3 voters and 1 learner answer, and m1 leads"),
-            ("m1", "m4", AtRisk, "m4 in us does not answer; writes need no learner"),
-            ("m1", "m2", AtRisk, "m2 in eu does not answer; the loss of another voter stops"),
-            ("m1", "m2 m4", AtRisk, "m2 and m4 do not answer; the loss of another voter"),
-            ("m2", "m1", NoWrites, "there is no leader, and m1 in eu does not answer"),
-            ("m1", "m2 m3", NoWrites, "writes need 2 of 3 voters, but m2 and m3 in eu do not"),
-            ("m4", "m1 m2 m3", NoWrites, "writes need 2 of 3 voters, but m1, m2 and m3 in eu"),
-            ("m4", "m2 m3", AtRisk, "m2 and m3 in eu do not answer"),
-        ] {
-            let found = judged(responder, &[], |it| it.answered = !silent.contains(&it.name));
-            assert!(found.0 == health && found.1.starts_with(cause), "{silent}: {found:?}");
+    fn the_responder_decides_about_writes_and_the_others_explain() {
+        for case in CASES.lines() {
+            let columns: Vec<_> = case.split('|').map(str::trim).collect();
+            let [responder, facts, expected] = columns.as_slice() else { unreachable!("{case}") };
+            let found = judged(responder, facts);
+            assert!(found.starts_with(expected), "{case}\n{found}");
         }
-    }
-
-    #[test]
-    fn members_that_answer_can_still_stop_or_endanger_writes() {
-        let full = |names: &str| {
-            judged("m1", &[], |it| {
-                it.disk_full = names.contains(&it.name);
-                it.errors.extend(it.disk_full.then(|| "meridian: its disk is full".to_owned()));
-            })
-        };
-        assert_eq!(full("m2"), (ClusterHealth::AtRisk, "m2: its disk is full".into()));
-        assert_eq!(full("m1 m3").0, ClusterHealth::NoWrites);
-
-        for alarm in [AlarmKind::NoSpace, AlarmKind::Corrupt] {
-            assert_eq!(judged("m2", &[alarm], |_| {}).0, ClusterHealth::NoWrites);
-        }
-        assert_eq!(judged("m1", &[], |it| it.staleness_ms = Some(60_000)).0, ClusterHealth::AtRisk);
-        let expiring = judged("m1", &[], |it| it.certificate_expires_unix_ms = 5_000);
-        assert_eq!(expiring.0, ClusterHealth::AtRisk);
     }
 }

@@ -27,6 +27,7 @@ use meridian_member::stale;
 use meridian_member::status::{EtcdError, RequestError};
 use meridian_member::turns::{Turn, Turns};
 use meridian_member::version;
+use meridian_member::writability::{self, Kind};
 use meridian_proto::etcdserverpb as pb;
 use meridian_proto::etcdserverpb::alarm_request::AlarmAction;
 use meridian_proto::etcdserverpb::downgrade_request::DowngradeAction;
@@ -287,11 +288,17 @@ fn alarm_error((member, kind): (u64, AlarmKind)) -> String {
 
 /// The errors in the status of this member, in etcd's format.
 pub fn errors(pipeline: &Pipeline, has_leader: bool) -> Vec<String> {
-    let mut errors = vec![];
+    // The other kinds of blockers have texts below, which tools for etcd know.
+    let stall = writability::blockers(pipeline)
+        .into_iter()
+        .find(|it| matches!(it.kind, Kind::DiskStalled | Kind::Link | Kind::NoCommit));
+    let mut errors = Vec::from_iter(stall.as_ref().map(|it| format!("meridian: {}", it.cause)));
     if !has_leader {
         errors.push(EtcdError::NoLeader.to_string());
     }
     match pipeline.contact() {
+        // These errors would blame the network for a disk.
+        _ if stall.is_some_and(|it| it.kind == Kind::DiskStalled) => {}
         Contact::Stale => errors.push(format!("meridian: {}", stale::NOTICE)),
         Contact::Expired if pipeline.has_authentication() => {
             errors.push(pipeline.cut_off_error().to_string());

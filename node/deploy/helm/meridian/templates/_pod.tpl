@@ -66,7 +66,7 @@ containers:
       httpGet: {path: /livez, port: metrics}
       periodSeconds: 10
       failureThreshold: 6
-    # By default: a client could write through this member.
+    # By default: this member serves reads and writes. A full store does not fail it, as it would fail /health on all members.
     readinessProbe:
       httpGet: {path: {{ .Values.readinessPath | default "/readyz" | quote }}, port: metrics}
       periodSeconds: 5

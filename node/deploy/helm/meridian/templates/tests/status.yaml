@@ -19,7 +19,7 @@ spec:
     - name: status
       image: {{ include "meridian.image" . }}
       imagePullPolicy: {{ .Values.image.pullPolicy }}
-      # Asks each member by its name. Fails if a name in the certificates is wrong, or a member is missing.
+      # Asks each member by its name. Fails if a name in the certificates is wrong, a member is missing, or no write would commit.
       args: ["status", "--cluster"]
       env:
         - {name: MERIDIAN_ENDPOINTS, value: "{{ include "meridian.urls" (merge (dict "port" 2379) .) }}"}

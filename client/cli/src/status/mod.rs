@@ -1,16 +1,19 @@
 //! `meridian status`: the verdict on the cluster, and the state of each endpoint.
 
+mod verdict;
+
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
 use futures::future::join_all;
 use meridian_client::{
-    Client, ClusterHealth, ClusterStatusResponse, ClusterVerdict, ConnectionProblem, Error, Member,
-    MemberStatus, MeridianStatus, MissingForProduction,
+    Client, ClusterStatusResponse, ConnectionProblem, Error, Kind, Member, MemberStatus,
+    MeridianStatus, MissingForProduction,
 };
 use serde_json::{Value, json};
 
+use self::verdict::{Health, Verdict};
 use super::failure::{Failure, NO_LOGIN};
 use super::global_options::GlobalOptions;
 use super::host_records;
@@ -19,12 +22,17 @@ use super::one_cluster;
 use super::out::{Out, member_id, plain, size};
 use super::readiness::Readiness;
 
-/// Shows the status of each endpoint. Fails if one of them does not respond, or if they are not one cluster.
+/// Shows the status of each endpoint. Fails if one of them does not respond, if they are not one cluster, or if it accepts no writes.
 #[derive(Debug, Args)]
 pub(super) struct Status {
     /// Show all members of the cluster, not only the endpoints
     #[arg(long)]
     cluster: bool,
+    /// Also fail if the cluster is at risk
+    ///
+    /// Without this, the exit code is 1 if the cluster accepts no writes, and 4 if an endpoint does not answer.
+    #[arg(long)]
+    strict: bool,
 }
 
 /// The additional status of a member that runs Meridian, and the maximum age of its data.
@@ -34,8 +42,8 @@ type OwnStatus = (MeridianStatus, Option<Duration>);
 struct Answer {
     endpoint: String,
     status: Result<(MemberStatus, Option<OwnStatus>), Error>,
-    /// Whether the endpoint runs Meridian, but does not show its additional status to this user.
-    is_denied: bool,
+    /// Why an endpoint that runs Meridian has not shown its additional status, usually a missing permission.
+    withheld: Option<Error>,
     /// All of the additional status.
     whole: Option<ClusterStatusResponse>,
 }
@@ -67,7 +75,7 @@ impl Status {
             },
         };
         let answers = join_all(client.endpoints().into_iter().map(|it| ask(&client, it))).await;
-        let verdict = verdict(&client, &answers).await;
+        let verdict = Verdict::ask(&client, &answers).await;
         show(out, &answers, verdict.as_ref(), files.as_ref())?;
 
         for Answer { endpoint, status, .. } in &answers {
@@ -81,62 +89,62 @@ impl Status {
         });
         one_cluster::check(&client, known.collect(), given).await?;
 
-        let mut found = answers.iter().filter_map(|answer| answer.status.as_ref().ok()).peekable();
-        let some_answer = found.peek().is_some();
-        let has_leader = found.any(|(status, _)| status.leader_id != 0);
-        let is_retired =
-            answers.iter().find(|answer| answer.status.is_err()).is_some_and(|failed| {
-                let mut others = answers.iter().filter_map(|answer| answer.whole.as_ref());
-                others.any(|status| host_records::is_retired(status, &failed.endpoint))
-            });
-        let Some(error) = answers.into_iter().find_map(|answer| answer.status.err()).or(unlisted)
-        else {
-            return Ok(ExitCode::SUCCESS);
-        };
-        if is_retired {
-            return Err(
-                Failure::from(error).hint("this host is retired: take it out of the endpoints")
-            );
-        }
-
-        let leader = some_answer.then_some(has_leader);
-        let hint =
-            next_step(error.code(), error.connection_problem(), is_without_login(&error), leader);
-        let failure = Failure::from(error);
-        let Some(hint) = hint else { return Err(failure) };
-
-        // A member names its last leader for a while after the majority is gone.
-        let outage = verdict.filter(|verdict| verdict.health() == ClusterHealth::NoWrites);
-        Err(failure.hint(outage.filter(|_| has_leader).map_or(hint.into(), |it| it.next_step)))
+        check_answers(answers, unlisted, verdict.as_ref())?;
+        verdict::check(verdict.as_ref(), self.strict)?;
+        Ok(ExitCode::SUCCESS)
     }
 }
 
 async fn ask(client: &Client, endpoint: String) -> Answer {
-    let (mut is_denied, mut whole) = (false, None);
+    let (mut withheld, mut whole) = (None, None);
     let status = async {
         let status = client.status(&endpoint).await?;
         // Without the additional fields of Meridian, the row is shown as well.
-        let own = client.cluster_status(&endpoint).await;
-        is_denied = matches!(&own, Err(error) if error.code() == Some("PERMISSION_DENIED"));
-        whole = own.unwrap_or(None);
+        match client.cluster_status(&endpoint).await {
+            Ok(own) => whole = own,
+            Err(error) => withheld = Some(error),
+        }
         let own = whole
             .as_ref()
             .map(|own| (MeridianStatus::from(own), own.staleness_ms.map(Duration::from_millis)));
         Ok((status, own))
     };
     let status = status.await;
-    Answer { endpoint, status, is_denied, whole }
+    Answer { endpoint, status, withheld, whole }
 }
 
-/// The verdict of the member that knows the newest leader, and so is not cut off if any is not.
-/// `None` for etcd, for earlier versions, and for users who may not see the cluster.
-async fn verdict(client: &Client, answers: &[Answer]) -> Option<ClusterVerdict> {
-    let known = answers.iter().filter_map(|answer| Some((answer, answer.whole.as_ref()?)));
-    let (answer, _) = known.max_by_key(|(_, it)| {
-        let is_leader = it.member.as_ref().is_some_and(|member| member.id == it.leader_id);
-        (it.leader_id != 0, it.term, is_leader)
-    })?;
-    client.cluster_overview(&answer.endpoint).await.ok()?.verdict
+/// Fails with the error of the first endpoint that has one, or else with that of the member list.
+fn check_answers(
+    answers: Vec<Answer>,
+    unlisted: Option<Error>,
+    verdict: Option<&Verdict>,
+) -> Result<(), Failure> {
+    let mut found = answers.iter().filter_map(|answer| answer.status.as_ref().ok()).peekable();
+    let leader = found.peek().is_some().then(|| found.any(|(status, _)| status.leader_id != 0));
+    let is_retired = answers.iter().find(|answer| answer.status.is_err()).is_some_and(|failed| {
+        let mut others = answers.iter().filter_map(|answer| answer.whole.as_ref());
+        others.any(|status| host_records::is_retired(status, &failed.endpoint))
+    });
+    let outage = verdict.filter(|it| it.health == Health::NoWrites && !it.next_step.is_empty());
+    let outage = outage.map(|verdict| verdict.next_step.as_str());
+
+    let Some(error) = answers.into_iter().find_map(|answer| answer.status.err()) else {
+        // Every endpoint has answered, so there is no member to restart or replace.
+        let hint = outage.unwrap_or("run the command again, or allow more time with --timeout");
+        return unlisted.map_or(Ok(()), |error| Err(Failure::from(error).hint(hint)));
+    };
+    if is_retired {
+        return Err(Failure::from(error).hint("this host is retired: take it out of the endpoints"));
+    }
+
+    let hint =
+        next_step(error.code(), error.connection_problem(), is_without_login(&error), leader);
+    let failure = Failure::from(error);
+    let Some(hint) = hint else { return Err(failure) };
+
+    // A member names its last leader for a while after the majority is gone, and without a
+    // login only the verdict knows anything.
+    Err(failure.hint(outage.filter(|_| leader != Some(false)).unwrap_or(hint)))
 }
 
 /// Whether a password could not be checked.
@@ -195,14 +203,11 @@ fn with_urls_of(client: &Client, members: Vec<Member>) -> Result<Client, Failure
 fn show(
     out: &mut Out,
     answers: &[Answer],
-    verdict: Option<&ClusterVerdict>,
+    verdict: Option<&Verdict>,
     files: Option<&MissingForProduction>,
 ) -> Result<(), Failure> {
     let endpoints: Vec<_> = answers.iter().map(to_json).collect();
-    let verdict_json = verdict.map(|it| {
-        let health = health(it).replace(' ', "_");
-        json!({"health": health, "cause": it.cause, "next_step": it.next_step})
-    });
+    let verdict_json = verdict.map(Verdict::to_json);
     let readiness =
         Readiness::of(answers.iter().filter_map(|answer| answer.whole.as_ref())).with(files);
     let json = readiness.add_to(json!({"endpoints": endpoints, "verdict": verdict_json}));
@@ -210,7 +215,7 @@ fn show(
     let lines = answers.iter().map(|answer| cells(answer).join(", "));
     out.show_table(&json, lines, |out| {
         if let Some(verdict) = verdict {
-            print_verdict(out, verdict)?;
+            verdict.print(out)?;
         }
 
         // Positions in the log and ids are in the other formats, so that this one fits 100 columns.
@@ -223,24 +228,6 @@ fn show(
         }
         Ok(readiness.print(out)?)
     })
-}
-
-fn health(verdict: &ClusterVerdict) -> &'static str {
-    match verdict.health() {
-        ClusterHealth::Healthy => "healthy",
-        ClusterHealth::AtRisk => "at risk",
-        ClusterHealth::NoWrites => "no writes",
-        ClusterHealth::Unspecified => "unknown",
-    }
-}
-
-fn print_verdict(out: &mut Out, verdict: &ClusterVerdict) -> std::io::Result<()> {
-    let health = out.colour(health(verdict), verdict.health() == ClusterHealth::Healthy);
-    out.paragraph(format!("{health}: {}", plain(&verdict.cause)))?;
-    if !verdict.next_step.is_empty() {
-        out.paragraph(format!("  Next: {}", plain(&verdict.next_step)))?;
-    }
-    Ok(())
 }
 
 /// The row of the table.
@@ -261,7 +248,10 @@ fn row(answer: &Answer) -> Vec<String> {
 
 fn errors(answer: &Answer) -> Vec<&str> {
     match &answer.status {
-        Ok((status, _)) => status.errors.iter().map(String::as_str).collect(),
+        Ok((status, _)) => {
+            let withheld = answer.withheld.iter().filter(|it| *it.kind() != Kind::Denied);
+            status.errors.iter().map(String::as_str).chain(withheld.map(Error::message)).collect()
+        }
         // The message of a login is about the member that was asked last.
         Err(error) if is_without_login(error) => vec!["cannot log in"],
         Err(error) => vec![error.message()],
@@ -270,7 +260,7 @@ fn errors(answer: &Answer) -> Vec<&str> {
 
 /// The version of an endpoint that has not sent the status of Meridian.
 fn version(answer: &Answer, status: &MemberStatus) -> String {
-    if answer.is_denied { "meridian".into() } else { format!("etcd {}", status.version) }
+    if answer.withheld.is_some() { "meridian".into() } else { format!("etcd {}", status.version) }
 }
 
 fn db_size(status: &MemberStatus) -> String {
@@ -377,7 +367,7 @@ fn to_json(answer: &Answer) -> Value {
 mod tests {
     use super::*;
     use crate::out::OutputFormat;
-    use crate::tests::printed;
+    use crate::tests::{printed, printed_in_terminal};
 
     fn answers() -> Vec<Answer> {
         let status = MemberStatus {
@@ -393,7 +383,7 @@ mod tests {
         vec![Answer {
             endpoint: "http://a:2379".into(),
             status: Ok((status, None)),
-            is_denied: false,
+            withheld: None,
             whole: None,
         }]
     }
@@ -417,6 +407,38 @@ mod tests {
         }
         let text = printed(OutputFormat::Table, |out| show(out, &answers, None, None));
         assert!(text.contains("eu/b"), "{text}");
+    }
+
+    #[test]
+    fn the_table_and_its_texts_fit_a_terminal_of_100_columns() {
+        let mut answers = answers();
+        let answer = &mut answers[0];
+        answer.endpoint = "https://h1.eu.example.com:2379".into();
+        let (status, own) = answer.status.as_mut().expect("a status");
+        (status.leader_id, status.db_size) = (0, 999 << 20);
+        status.errors = vec!["a long error ".repeat(20)];
+        let of_meridian = MeridianStatus {
+            name: "h1".into(),
+            region: "eu-west".into(),
+            zone: "b".into(),
+            version: "0.3.0+4f2a90c31b7e".into(),
+            ..MeridianStatus::default()
+        };
+        *own = Some((of_meridian, Some(Duration::from_millis(250))));
+        let (cause, next_step) = ("a long cause ".repeat(20), "a long step ".repeat(20));
+        let verdict = Verdict { health: Health::NoWrites, cause, next_step };
+
+        // The terminal is wider, so that the table is not wrapped to fit it.
+        let text = printed_in_terminal(200, |out| show(out, &answers, Some(&verdict), None));
+        assert!(text.starts_with("no writes: a long cause") && text.contains("follower"), "{text}");
+        assert!(text.lines().all(|line| line.chars().count() <= 100), "{text}");
+    }
+
+    #[tokio::test]
+    async fn a_missing_list_of_members_blames_no_member() {
+        let error = Client::lazy([""; 0], meridian_client::Options::default()).err();
+        let failure = check_answers(answers(), error, None).expect_err("the list is missing");
+        assert!(failure.to_text(false).contains("Next: run the command again"), "{failure:?}");
     }
 
     #[test]
