@@ -6,6 +6,7 @@ so they do not include the entries that a member keeps in its log.
 """
 
 import json
+import statistics
 import time
 from base64 import b64encode
 from concurrent.futures import ThreadPoolExecutor
@@ -72,38 +73,38 @@ def _verify(member: Member, program: Path) -> None:
     file.unlink()
 
 
-def _times(source: Cluster, folder: Path, ports: Ports, repetitions: int) -> dict[str, float]:
+def _restored(source: Cluster, folder: Path, ports: Ports) -> Cluster:
     folder.mkdir()
-    with closing(Cluster(source.program, folder, 1, ports)) as cluster:
-        member = cluster.members[0]
-        archive = [f"--from={source.folder / 'archive'}", f"--identity={source.folder / 'backup-key'}", "--muted"]
-        source.store.run(
-            "snapshot", "restore", *archive, f"--data-dir={member.data}", f"--name={member.name}", *member.flags[:2]
-        )
-        cluster.start()
-        revision = _revision(cluster.store)
+    cluster = Cluster(source.program, folder, 1, ports)
+    member = cluster.members[0]
+    archive = [f"--from={source.folder / 'archive'}", f"--identity={source.folder / 'backup-key'}", "--muted"]
+    own = [f"--data-dir={member.data}", f"--name={member.name}", *member.flags[:2]]
+    source.store.run("snapshot", "restore", *archive, *own)
+    return cluster
 
-        restarts = []
-        for _ in range(repetitions):
-            member.kill()
-            restarts.append(_seconds_until_served(member, revision))
-        cluster.wait()
 
-        joins = []
-        _, voter, *flags = member.flags
-        for number in range(repetitions):
-            learner = Member(cluster.program, folder, f"learner{number}", ports)
-            url = f"http://127.0.0.1:{learner.peer_port}"
-            added = cluster.store.request("POST", "/v3/cluster/member/add", {"peerURLs": [url], "isLearner": True})
-            learner.flags = [f"--initial-advertise-peer-urls={url}", f"{voter},{learner.name}={url}", *flags]
-            try:
-                joins.append(_seconds_until_served(learner, revision))
-                if number == 0:
-                    _verify(learner, cluster.program)
-            finally:
-                learner.kill()
-            cluster.store.request("POST", "/v3/cluster/member/remove", {"ID": added["member"]["ID"]})
-    return {"restart, ms": min(restarts) * 1e3, "new member serves, ms": min(joins) * 1e3}
+def _restart_seconds(cluster: Cluster) -> float:
+    revision = _revision(cluster.store)
+    cluster.members[0].kill()
+    seconds = _seconds_until_served(cluster.members[0], revision)
+    cluster.wait()
+    return seconds
+
+
+def _join_seconds(cluster: Cluster, ports: Ports, number: int) -> float:
+    learner = Member(cluster.program, cluster.folder, f"learner{number}", ports)
+    url = f"http://127.0.0.1:{learner.peer_port}"
+    added = cluster.store.request("POST", "/v3/cluster/member/add", {"peerURLs": [url], "isLearner": True})
+    _, voter, *flags = cluster.members[0].flags
+    learner.flags = [f"--initial-advertise-peer-urls={url}", f"{voter},{learner.name}={url}", *flags]
+    try:
+        seconds = _seconds_until_served(learner, _revision(cluster.store))
+        if number == 0:
+            _verify(learner, cluster.program)
+    finally:
+        learner.kill()
+    cluster.store.request("POST", "/v3/cluster/member/remove", {"ID": added["member"]["ID"]})
+    return seconds
 
 
 def _bytes(cluster: Cluster) -> dict[str, float]:
@@ -140,10 +141,23 @@ def measure(cluster: Cluster, ports: Ports, records: int, repetitions: int) -> N
     (cluster.folder / "archive").mkdir()
     store.run("backup", "set", f"--location={cluster.folder / 'archive'}", f"--recipient={recipient}")
 
-    results = []
+    results, restored = [], []
     for written, length in ((0, records), (records, 10 * records)):
         _write(cluster.members[0], length - written)
-        results.append(_bytes(cluster) | _times(cluster, cluster.folder / str(length), ports, repetitions))
+        results.append(_bytes(cluster))
+        restored.append(_restored(cluster, cluster.folder / str(length), ports))
+    cluster.close()
+
+    # The two clusters take turns, so that other load on the machine affects both.
+    with closing(restored[0]), closing(restored[1]):
+        for one in restored:
+            one.start()
+        restarts = [[_restart_seconds(one) for one in restored] for _ in range(repetitions)]
+        joins = [[_join_seconds(one, ports, number) for one in restored] for number in range(repetitions)]
+    for at, result in enumerate(results):
+        result["restart, ms"] = statistics.median(pair[at] for pair in restarts) * 1e3
+        result["new member serves, ms"] = statistics.median(pair[at] for pair in joins) * 1e3
+
     short, long = results
     print(f"records: {records}, {10 * records}")
     for name in short:

@@ -21,7 +21,7 @@ def main() -> None:
     parser.add_argument("program", type=Path, help="the program `meridian`")
     parser.add_argument("subject", choices=("agent", "audit", "idle", "learner"))
     parser.add_argument("--quick", action="store_true", help="only check that the measurement works")
-    parser.add_argument("--first-port", type=int, default=27100, help="the first of 30 ports")
+    parser.add_argument("--first-port", type=int, default=27100, help="the first of 40 ports")
     options = parser.parse_args()
     documents, objects, changes, seconds = (20, 10, 3, 0.5) if options.quick else (1_000, 10_000, 100, 15)
     ports, voters = Ports(options.first_port - 1), 3 if options.subject == "learner" else 1
@@ -33,7 +33,7 @@ def main() -> None:
         if options.subject == "agent":
             agent_load.measure(cluster, ports.take(), documents, changes)
         elif options.subject == "audit":
-            audit_trail.measure(cluster, ports, *((30, 1) if options.quick else (4_096, 5)))
+            audit_trail.measure(cluster, ports, *((30, 1) if options.quick else (4_096, 7)))
         elif options.subject == "idle":
             idle_member.measure(cluster, objects, seconds)
         else:
