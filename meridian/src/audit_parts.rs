@@ -6,7 +6,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use meridian_archive::audit::download;
+use meridian_archive::full::audit::download;
 use meridian_cli::failure::Failure;
 use meridian_member::directory::Directory;
 use meridian_storage::audit::{Parts, Reference, parts_dir};

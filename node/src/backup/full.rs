@@ -12,8 +12,8 @@
 
 use std::time::Duration;
 
-use meridian_archive::audit::{self, Scope};
 use meridian_archive::clock::time_of;
+use meridian_archive::full::audit::{self, Scope};
 use meridian_archive::full::{Full, Source, Verified, mark_verified, upload};
 use meridian_archive::log::{Tail, Until, join};
 use meridian_archive::retention::{Policy, sweep};

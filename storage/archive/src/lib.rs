@@ -9,7 +9,7 @@
 //!
 //! An archive belongs to one [`Lineage`]: a cluster and its epoch. It contains [full backups](full) and the committed
 //! [log]. Restoring any point means loading the newest full backup before it and applying the entries after it.
-//! Full backups share the sealed parts of the [audit] trails.
+//! Full backups share the sealed parts of the [audit trails](full::audit).
 //!
 //! Two rules make this safe without locks, leases or a coordinator:
 //!
@@ -31,7 +31,6 @@
 //!
 //! Deliberately absent: applying entries (the caller has the machine), schedules, settings and metrics.
 
-pub mod audit;
 pub mod catalog;
 pub mod clock;
 pub mod full;

@@ -9,9 +9,9 @@ use std::sync::Arc;
 
 use futures::stream::{self, StreamExt as _};
 
-use crate::audit::{self, Scope};
 use crate::error::ArchiveError;
 use crate::full::Full;
+use crate::full::audit::{self, Scope};
 use crate::layout::data;
 use crate::log::{LogReader, Point, SegmentContent, Until};
 use crate::part::Part;

@@ -5,8 +5,8 @@ use meridian_core::revision::{LogId, Revision};
 use meridian_storage::machine::outline::Outline;
 use serde::{Deserialize, Serialize};
 
+use super::audit::SealedTrail;
 use crate::Archive;
-use crate::audit::SealedTrail;
 use crate::envelope::{self, Record};
 use crate::error::ArchiveError;
 use crate::hash::{ObjectHash, id};

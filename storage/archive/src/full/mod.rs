@@ -11,6 +11,7 @@
 //!
 //! Deliberately absent: incremental backups. The log already contains all changes.
 
+pub mod audit;
 mod download;
 mod manifest;
 mod upload;

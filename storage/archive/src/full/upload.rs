@@ -12,6 +12,7 @@ use meridian_storage::machine::part_references;
 use meridian_storage::row::Rows as _;
 use meridian_storage::snapshot::{self, Outgoing, SnapshotFile};
 
+use super::audit;
 use super::manifest::{Contents, Full, Manifest, read_manifest};
 use crate::error::ArchiveError;
 use crate::layout::{Folder, data};
@@ -19,7 +20,7 @@ use crate::log::Tail;
 use crate::origin::Origin;
 use crate::part::Part;
 use crate::store::Created;
-use crate::{Archive, audit, blocking, envelope};
+use crate::{Archive, blocking, envelope};
 
 /// The size of the part of a snapshot that becomes one object, in bytes. A failed upload repeats at most this much, and
 /// a member that uploads needs a few times this much memory.

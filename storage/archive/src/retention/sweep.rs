@@ -6,9 +6,8 @@ use std::time::SystemTime;
 use super::Policy;
 use super::plan::{DAY_MS, Inventory, Plan, StoredFull, StoredLog, plan};
 use crate::Archive;
-use crate::audit;
 use crate::error::ArchiveError;
-use crate::full::{Manifest, read_manifest};
+use crate::full::{Manifest, audit, read_manifest};
 use crate::layout::{Folder, data, joined, parse_index, parse_range};
 
 /// What was deleted.

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use meridian_archive::audit::{Scope, download, verify};
 use meridian_archive::full::Full;
+use meridian_archive::full::audit::{Scope, download, verify};
 use meridian_archive::log::LogWriter;
 use meridian_archive::retention::{Policy, sweep};
 use meridian_archive::{Archive, ArchiveError, Catalog};
