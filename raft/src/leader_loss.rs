@@ -31,7 +31,6 @@ use tokio::time::{Instant, timeout_at};
 use crate::encoding;
 use crate::replica::Core;
 use crate::runtime;
-use crate::type_config::to_raft;
 
 /// How long the leader must be silent before this member asks the others, in percent of the election timeout. The others must
 /// not have heard it for the whole election timeout, which is also the lease after which they vote for another one. Together with
@@ -175,7 +174,8 @@ impl Core {
             "the leader is lost, a majority of the voters agrees; starting an election"
         );
         let own = self.peers.roster().identity().member_id;
-        let request = TransferLeaderRequest::new(vote, own, to_raft(self.last_log_id()));
+        let request =
+            TransferLeaderRequest::new(vote, own, self.entry_to_await(self.last_log_id()));
         match self.raft.handle_transfer_leader(request).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => tracing::debug!(%error, "did not start an election"),

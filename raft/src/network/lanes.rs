@@ -596,7 +596,10 @@ impl Peers {
             if let Some(url) = untried.next() {
                 attempts.push(async move { (url, self.dial_url(link, url, lane).await) });
             }
-            let Ok(ended) = timeout(NEXT_URL_DELAY, attempts.next()).await else { continue };
+            let Ok(ended) = timeout(NEXT_URL_DELAY, attempts.next()).await else {
+                self.doubt(link);
+                continue;
+            };
             let Some((url, dialled)) = ended else { break };
 
             let admitted = dialled.and_then(|dialled| {

@@ -89,7 +89,7 @@ async fn keep(peers: &Peers, link: Arc<Link>, election_timeout: Duration) -> u64
     while peers.has_link(&link) {
         // The backoff also extends the search, because the distance of a member may be unknown.
         let round_trips = longest_round_trip(peers, &link) * SEARCH_ROUND_TRIPS;
-        let time = (election_timeout * 2).max(SEARCH_TIME_MIN) + round_trips + backoff;
+        let time = (election_timeout * 2).max(SEARCH_TIME_MIN).max(round_trips) + backoff;
         let route = match (link.route(), link.forget_doubt()) {
             (Route::Via(_), false) if passes_directly(peers, &link, time).await => Route::Direct,
             (detour @ Route::Via(_), false) => detour,

@@ -330,6 +330,11 @@ impl Sender {
     }
 
     async fn connect(&self) -> Result<Arc<Connection>, RpcError> {
+        if self.lane == Lane::Heartbeat && self.shared.tracker.is_silent() && !self.is_for_learner()
+        {
+            return Err(self.append_failed(&CallError::NotSent("this leader gives way".into())));
+        }
+
         let deadline = Instant::now() + self.patience();
         let connection = self.shared.peers.connection(&self.link, self.lane, deadline).await;
         connection.map_err(|error| self.append_failed(&error))

@@ -35,6 +35,8 @@ const SUSPICION_TIMEOUTS: u32 = 2;
 const PROBATION_TIMEOUTS: u32 = 4;
 /// It campaigns after so many election timeouts without a leader: it may be the only one that can.
 const HOLD_BACK_TIMEOUTS: u32 = 3;
+/// If no successor campaigns, the leader is silent for so many election timeouts: enough for an election.
+const SILENT_TIMEOUTS: u32 = 3;
 /// The least time for further voters to answer when one has passed the test.
 const ANSWER_TIME_MIN: Duration = Duration::from_millis(10);
 
@@ -139,19 +141,27 @@ impl Core {
         let ask = move |id| async move { (id, self.ask_fitness(id, term, deadline).await) };
         let mut answers: FuturesUnordered<_> = others().map(ask).collect();
 
+        let mut open: BTreeSet<u64> = others().collect();
         let (mut fit, mut unknown) = (BTreeSet::new(), BTreeSet::new());
         while let Ok(Some((id, answer))) = timeout_at(deadline, answers.next()).await {
+            open.remove(&id);
             match answer {
-                Answer::Fit => {
-                    fit.insert(id);
-                    let time = (began.elapsed() / 2).max(ANSWER_TIME_MIN);
-                    deadline = deadline.min(Instant::now() + time);
-                }
+                Answer::Fit => fit.extend([id]),
                 Answer::Unknown => unknown.extend([id]),
                 Answer::Unfit => {}
             }
+
+            // A voter with a longer log would not vote for those that have passed so far.
+            if !fit.is_empty() && self.longest_log_of(&fit) >= self.longest_log_of(&open) {
+                let time = (began.elapsed() / 2).max(ANSWER_TIME_MIN);
+                deadline = deadline.min(Instant::now() + time);
+            }
         }
         if fit.is_empty() { unknown } else { fit }
+    }
+
+    fn longest_log_of(&self, members: &BTreeSet<u64>) -> Option<u64> {
+        members.iter().map(|id| self.changes.matched(*id).0).max()
     }
 
     async fn ask_fitness(&self, id: u64, term: u64, deadline: Instant) -> Answer {
@@ -185,9 +195,9 @@ impl Core {
         let (obstacles, has_bad_disk) = (self.describe_obstacles(), self.has_bad_disk());
         self.probation.set(true);
         self.raft.runtime_config().elect(false);
-        let Some(to) = self.changes.abdicate(term, successors).await else { return };
+        let to = self.changes.abdicate(term, successors).await;
+        let to = to.map(|to| self.peers.roster().name_of(to));
 
-        let to = self.peers.roster().name_of(to);
         tracing::error!(
             to,
             obstacles,
@@ -197,6 +207,13 @@ impl Core {
             metrics::STEPPED_DOWN_FOR_DISK.inc();
         } else {
             metrics::STEPPED_DOWN_FOR_LINKS.inc();
+        }
+
+        // Earlier versions refuse to campaign for a leader that has sent them no entry yet.
+        if to.is_none() {
+            let time = self.election_timeout * SILENT_TIMEOUTS;
+            self.tracker.fall_silent(time);
+            sleep(time).await;
         }
     }
 

@@ -41,6 +41,8 @@ struct State {
 struct Leading {
     term: u64,
     commit: Wait,
+    /// Until then, the voters get no heartbeats.
+    silent_until: Option<Instant>,
     members: BTreeMap<u64, Follower>,
 }
 
@@ -132,6 +134,15 @@ impl Tracker {
         let state = self.state.lock();
         let members = state.leading.members.iter();
         members.filter(|(_, follower)| follower.lacks_route).map(|(id, _)| *id).collect()
+    }
+
+    /// Withholds the heartbeats of this term from the voters for some time, so that they elect.
+    pub fn fall_silent(&self, time: Duration) {
+        self.state.lock().leading.silent_until = Some(Instant::now() + time);
+    }
+
+    pub fn is_silent(&self) -> bool {
+        self.state.lock().leading.silent_until.is_some_and(|until| Instant::now() < until)
     }
 
     /// Adds to a heartbeat what its receiver should know.

@@ -217,6 +217,13 @@ impl Core {
         type_config::to_domain_or_zero(metrics.last_log.as_ref())
     }
 
+    /// The entry that openraft must flush before this member campaigns, unless it is on disk. openraft
+    /// knows only of flushes for the present leader, and would wait in vain if that has sent no entries.
+    pub(crate) fn entry_to_await(&self, last: LogId) -> Option<type_config::RaftLogId> {
+        let is_flushed = self.log.contains(last) && self.log.flushes().flushed() >= last.index;
+        type_config::to_raft(last).filter(|_| !is_flushed)
+    }
+
     fn set_fenced(&self) {
         self.fenced.store(true, Ordering::Release);
         crate::metrics::FENCED.set(1);

@@ -252,7 +252,7 @@ async fn transfer(core: &Core, request: &peer::TransferLeader) -> Answer {
     let request = TransferLeaderRequest::new(
         encoding::parse_vote(request.from_leader.as_ref())?,
         request.to,
-        encoding::parse_raft_log_id(request.last_log_id.as_ref()),
+        core.entry_to_await(encoding::parse_log_id(request.last_log_id.as_ref())),
     );
     // openraft waits until the last entry is on disk. The leader does not wait for ever, and a campaign after it has
     // continued would fail.
