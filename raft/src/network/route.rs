@@ -57,9 +57,12 @@ impl Route {
         }
     }
 
-    /// Whether a search that began after some time has found nothing.
-    pub fn is_missing_after(self, time: Instant) -> bool {
-        matches!(self, Self::Missing { searched_at } if searched_at >= time)
+    /// When the last search began, if it has found nothing.
+    pub fn missed_at(self) -> Option<Instant> {
+        match self {
+            Self::Missing { searched_at } => Some(searched_at),
+            Self::Direct | Self::Via(_) => None,
+        }
     }
 }
 

@@ -4,18 +4,13 @@
 //! them, and their responses tell the leader what only they can know.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
-use meridian_record::peer::{self, Lane};
-use openraft::async_runtime::watch::WatchReceiver as _;
+use meridian_record::peer;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::progress::{Cause, Obstacle};
-use crate::replica::Core;
-use crate::tick::next_tick;
-use crate::type_config;
 
 /// A wait of so many election timeouts is reported.
 const STALL_TIMEOUTS: u32 = 3;
@@ -65,9 +60,24 @@ pub struct Heard {
     pub leader: u64,
     pub uncommitted: Duration,
     pub no_entries: Duration,
-    at: Instant,
     /// Since when the heartbeats of this leader have arrived without a gap.
-    since: Instant,
+    pub since: Instant,
+    at: Instant,
+}
+
+/// What the leader sees of another member at one tick.
+pub struct Observation {
+    pub member: u64,
+    /// The last entry that it has confirmed.
+    pub matched: u64,
+    pub answers: bool,
+    pub is_full: bool,
+    /// Whether it should have a working connection for entries, and has none.
+    pub lacks_connection: bool,
+    /// Whether a snapshot or a long frame is on its way to it.
+    pub is_receiving: bool,
+    /// When the last search for a route to it began, if that found none.
+    pub route_missed_at: Option<Instant>,
 }
 
 /// A position that should advance.
@@ -88,10 +98,61 @@ impl Wait {
     }
 }
 
+impl Follower {
+    /// `last`: the last entry of the leader.
+    fn update(&mut self, seen: &Observation, last: u64) {
+        let cause = if !seen.answers {
+            Cause::Unreachable
+        } else if seen.is_full {
+            Cause::DiskFull
+        } else if self.report.is_disk_stalled {
+            Cause::DiskStalled
+        } else {
+            Cause::NoEntries
+        };
+        // What was in the way before says nothing about the link.
+        if self.cause.replace(cause) != Some(cause) && cause == Cause::NoEntries {
+            self.store = Wait::default();
+        }
+        let is_pending = seen.matched < last || !seen.answers || seen.lacks_connection;
+        self.store.update(seen.matched, is_pending && !seen.is_receiving);
+
+        let since = self.answers_since.unwrap_or_else(Instant::now);
+        self.answers_since = seen.answers.then_some(since);
+        self.lacks_route =
+            seen.answers && (self.report.has_no_route || seen.route_missed_at >= Some(since));
+    }
+}
+
 impl Tracker {
     pub fn new(election_timeout: Duration) -> Self {
         let state = State { leading: Leading::default(), heard: None, led_at: Instant::now() };
         Self { election_timeout, state: Mutex::new(state) }
+    }
+
+    /// Compares the positions of this leader and of the other members with those of the last tick.
+    pub fn update(&self, term: u64, committed: u64, last: u64, members: &[Observation]) {
+        let mut state = self.state.lock();
+        state.heard = None;
+        let leading = &mut state.leading;
+        if leading.term != term {
+            *leading = Leading { term, ..Leading::default() };
+        }
+
+        leading.commit.update(committed, committed < last);
+        leading.members.retain(|id, _| members.iter().any(|seen| seen.member == *id));
+        for seen in members {
+            leading.members.entry(seen.member).or_default().update(seen, last);
+        }
+    }
+
+    pub fn end_leading(&self) {
+        self.state.lock().leading = Leading::default();
+    }
+
+    /// This member knows a leader with a quorum.
+    pub fn record_leader(&self) {
+        self.state.lock().led_at = Instant::now();
     }
 
     /// The shortest wait that is reported.
@@ -172,110 +233,13 @@ impl Tracker {
             leader,
             uncommitted: Duration::from_millis(uncommitted_ms),
             no_entries: Duration::from_millis(no_entries_ms),
-            at,
             since,
+            at,
         });
     }
 
     /// The last heartbeat of another member, if it is recent.
     pub fn heard(&self) -> Option<Heard> {
         self.state.lock().heard.filter(|heard| heard.at.elapsed() <= self.election_timeout * 2)
-    }
-}
-
-/// Updates the tracker of a member, and whether it may campaign. Runs until the member stops.
-pub async fn track(core: Arc<Core>) {
-    let mut was_stalled = false;
-    loop {
-        next_tick(core.election_timeout / 8).await;
-        if core.member_state.borrow().leader.is_some() {
-            core.tracker.state.lock().led_at = Instant::now();
-        }
-
-        let now = *core.leadership.borrow();
-        if now.is_local {
-            core.track_members(now.term);
-        } else {
-            core.tracker.state.lock().leading = Leading::default();
-        }
-
-        let stalled = core.log.flushes().stalled();
-        let is_stalled = stalled > core.election_timeout;
-        match (std::mem::replace(&mut was_stalled, is_stalled), is_stalled) {
-            (false, true) => tracing::warn!(
-                stalled_ms = stalled.as_millis() as u64,
-                "the disk of the log makes no progress; this member does not campaign"
-            ),
-            (true, false) => tracing::info!("the disk of the log makes progress again"),
-            _ => {}
-        }
-        core.raft.runtime_config().elect(core.may_campaign());
-    }
-}
-
-impl Core {
-    /// Compares the positions of this leader and of the other members with those of the last tick.
-    fn track_members(&self, term: u64) {
-        let committed = self.raft.data_metrics().borrow_watched().local_committed;
-        let committed = type_config::to_domain_or_zero(committed.as_ref()).index;
-        let last = self.last_log_id().index;
-        let (connected, full) = (self.changes.connected(), self.pressure.full_members());
-        let membership = self.peers.roster().membership();
-        let own = self.id();
-        let links = self.peers.links_where(|link| link.id != own && !link.is_barred());
-
-        let mut state = self.tracker.state.lock();
-        state.heard = None;
-        let leading = &mut state.leading;
-        if leading.term != term {
-            *leading = Leading { term, ..Leading::default() };
-        }
-        leading.commit.update(committed, committed < last);
-        leading.members.retain(|id, _| links.iter().any(|link| link.id == *id));
-
-        for link in links {
-            let follower = leading.members.entry(link.id).or_default();
-            let cause = if !connected.contains(&link.id) {
-                Cause::Unreachable
-            } else if full.contains(&link.id) {
-                Cause::DiskFull
-            } else if follower.report.is_disk_stalled {
-                Cause::DiskStalled
-            } else {
-                Cause::NoEntries
-            };
-            // What was in the way before says nothing about the link.
-            if follower.cause.replace(cause) != Some(cause) && cause == Cause::NoEntries {
-                follower.store = Wait::default();
-            }
-
-            let answers_since = follower.answers_since.unwrap_or_else(Instant::now);
-            follower.answers_since = (cause != Cause::Unreachable).then_some(answers_since);
-            follower.lacks_route = follower.answers_since.is_some_and(|since| {
-                follower.report.has_no_route || link.route().is_missing_after(since)
-            });
-
-            // Voters keep a connection for entries, so its loss shows in an idle cluster, too.
-            let is_voter = membership.voter_ids().any(|id| id == link.id);
-            let (matched, _) = self.changes.matched(link.id);
-            let is_missed = cause == Cause::Unreachable || (is_voter && !link.works(Lane::Entries));
-            let is_receiving = link.is_transferring(self.election_timeout);
-            follower.store.update(matched, (matched < last || is_missed) && !is_receiving);
-        }
-    }
-
-    /// What this member tells the leader in response to a heartbeat.
-    pub(crate) fn follower_report(&self) -> peer::FollowerReport {
-        peer::FollowerReport {
-            is_disk_stalled: self.has_bad_disk(),
-            is_unfit: self.probation.is_on(),
-            has_no_route: self.has_no_route_to_leader(),
-        }
-    }
-
-    /// Whether a search found no route to the leader, although its heartbeats arrived all the time.
-    pub(super) fn has_no_route_to_leader(&self) -> bool {
-        let heard = self.tracker.heard();
-        heard.is_some_and(|heard| self.peers.route_to(heard.leader).is_missing_after(heard.since))
     }
 }

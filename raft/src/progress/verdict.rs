@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use crate::replica::Core;
-
 /// What this member knows about the progress of writes. An idle cluster has no stall until a write
 /// or a lost connection shows it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -68,40 +66,4 @@ impl Cause {
 pub struct Detour {
     pub member: u64,
     pub via: u64,
-}
-
-impl Core {
-    pub(crate) fn write_progress(&self) -> WriteProgress {
-        let links = self.peers.links_where(|link| link.route().via().is_some());
-        let detours = links
-            .iter()
-            .filter_map(|link| link.route().via().map(|via| Detour { member: link.id, via }));
-        WriteProgress {
-            stall: self.stall(),
-            obstacles: self.tracker.obstacles(),
-            detours: detours.collect(),
-        }
-    }
-
-    fn stall(&self) -> Option<Stall> {
-        let time = self.log.flushes().stalled();
-        if time > self.election_timeout {
-            return Some(Stall::OwnDisk { time });
-        }
-
-        let is_long = |time: &Duration| *time >= self.tracker.stall_time();
-        let heard = self.tracker.heard();
-        if let Some(heard) = heard.filter(|heard| is_long(&heard.no_entries)) {
-            return Some(Stall::NoEntries { leader: heard.leader, time: heard.no_entries });
-        }
-
-        let Some(leader) = self.member_state.borrow().leader else {
-            return Some(Stall::NoLeader);
-        };
-        let time = heard.map_or_else(|| self.tracker.uncommitted(), |heard| heard.uncommitted);
-        if is_long(&time) {
-            return Some(Stall::Uncommitted { leader, time });
-        }
-        self.has_no_route_to_leader().then_some(Stall::NoRoute { leader })
-    }
 }

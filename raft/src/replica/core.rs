@@ -28,12 +28,12 @@ use crate::network::relay::Relays;
 use crate::network::tls::SharedTls;
 use crate::pressure::DiskPressure;
 use crate::progress::Tracker;
-use crate::progress::succession::Probation;
 use crate::propose::Proposer;
 use crate::read_index::ReadIndex;
 use crate::replica::Delegate;
 use crate::replica::member_hosts::MemberHosts;
 use crate::replica::receive::{AcceptedConnections, Rejections};
+use crate::replica::succession::Probation;
 use crate::runtime::{self, watch};
 use crate::snapshot::{SharedMachine, Snapshots};
 use crate::staleness::Staleness;
@@ -56,8 +56,8 @@ pub struct Core {
     pub(crate) accepted: AcceptedConnections,
     pub(crate) rejections: Rejections,
     pub(crate) contact: LeaderContact,
-    pub(crate) tracker: Arc<Tracker>,
-    pub(crate) probation: Probation,
+    pub(super) tracker: Arc<Tracker>,
+    pub(super) probation: Probation,
     pub(crate) election_timeout: Duration,
     pub(crate) pressure: Arc<DiskPressure>,
     pub(crate) clocks: Arc<Clocks>,
@@ -71,7 +71,7 @@ pub struct Core {
     pub(crate) leadership: watch::Receiver<Leadership>,
     pub(crate) stopping: CancellationToken,
     pub(super) proposer: Proposer,
-    pub(crate) member_state: watch::Receiver<MemberState>,
+    pub(super) member_state: watch::Receiver<MemberState>,
     pub(super) fenced: Arc<AtomicBool>,
     /// Whether it is fenced because of [`crate::lost_writes`].
     pub(super) has_lost_writes: AtomicBool,

@@ -17,12 +17,15 @@
 
 mod abstention;
 mod core;
+mod fitness;
 mod forwarded;
 mod member_hosts;
 mod receive;
 mod serve;
 mod start;
+mod succession;
 mod tasks;
+mod tracking;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

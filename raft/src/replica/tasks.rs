@@ -6,10 +6,9 @@ use std::time::Duration;
 use crate::cut_off::CutOffWatch;
 use crate::leadership::{Leadership, QuorumLoss, StatusPublisher};
 use crate::network::{renewal, round_trip, route, standby};
-use crate::progress::{self, succession};
 use crate::propose::ProposalSender;
 use crate::read_index::LeaderReadIndex;
-use crate::replica::{Core, abstention, receive};
+use crate::replica::{Core, abstention, receive, succession, tracking};
 use crate::runtime::{TcpListener, watch};
 use crate::settings::Settings;
 use crate::snapshot::Due;
@@ -123,7 +122,7 @@ impl Core {
         self.spawn(renewal::watch(self.peers.clone()));
         self.spawn(route::watch(self.peers.clone(), election_timeout));
         self.replicate_to_reached_members();
-        self.spawn(progress::track(Arc::clone(self)));
+        self.spawn(tracking::track(Arc::clone(self)));
         self.spawn(succession::watch(Arc::clone(self)));
         let core = Arc::clone(self);
         self.spawn(digest::watch(

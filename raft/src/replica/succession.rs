@@ -25,8 +25,7 @@ use meridian_record::peer::{self, Lane, envelope::Body};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::metrics;
-use crate::progress::fitness;
-use crate::replica::Core;
+use crate::replica::{Core, fitness};
 use crate::tick::next_tick;
 
 /// A leader tests itself after so many election timeouts without progress.
