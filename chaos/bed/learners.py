@@ -43,7 +43,8 @@ class Scenario:
         self._program = readers.start_program(site, "follower")
         self._versions = itertools.count(1)
         self._version = 0
-        self._token = ""
+        issue = "meridian access token issue writer --role root --ttl 1d -o simple"
+        self._token = site.operate(issue).strip()
 
     def write_through_a_learner(self) -> None:
         """The command line logs in with the password of root."""
@@ -157,7 +158,6 @@ class Scenario:
 
     def _leader(self) -> Host:
         site = self._site
-        self._token = self._token or site.operate("meridian access token issue writer --role root -o simple").strip()
 
         def leads(host: Host) -> bool:
             return "\netcd_server_is_leader 1" in (site.request(host, "GET", "/metrics") or "")
