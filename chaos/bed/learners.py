@@ -162,8 +162,7 @@ class Scenario:
         def leads(host: Host) -> bool:
             return "\netcd_server_is_leader 1" in (site.request(host, "GET", "/metrics") or "")
 
-        leader: Host = eventually(30, "a voter leads", lambda: next(filter(leads, site.voters), None))
-        return leader
+        return eventually(30, "a voter leads", lambda: list(filter(leads, site.voters)))[0]
 
     def _write_through(self, hosts: list[Host]) -> None:
         """Writes a large value through each member, and prints when that has succeeded."""
