@@ -528,7 +528,7 @@ impl Peers {
                 dial::dial(&url, self.tls.as_ref(), &question, deadline).await
                 && (reply.member_id, reply.instance) == (hello.member_id, hello.instance)
             {
-                link.process.store(reply.process, Ordering::Relaxed);
+                link.set_process(reply.process);
                 if mutant::is_on("copy-of-member-admitted") {
                     return false;
                 }
@@ -554,7 +554,7 @@ impl Peers {
             admitted?;
         }
         self.recency.check_own(reply.known_index, link.id);
-        link.process.store(reply.process, Ordering::Relaxed);
+        link.set_process(reply.process);
         if reply.is_rolled_back && lane == Lane::Heartbeat {
             tracing::warn!(
                 member = self.roster.name_of(link.id),
@@ -955,6 +955,21 @@ impl Link {
         }
         self.rerouted.notify_waiters();
         true
+    }
+
+    /// Records the process that answers for the member. After a loss of power, the connections to
+    /// the former one are dead without a reset, and a new leader would first wait for them.
+    fn set_process(&self, process: u64) {
+        let former = self.process.swap(process, Ordering::Relaxed);
+        if former == 0 || former == process {
+            return;
+        }
+        for lane in &self.lanes {
+            let dead = lane.open.lock().take();
+            if let Some(dead) = dead {
+                dead.connection.retire();
+            }
+        }
     }
 
     pub(super) fn is_doubted(&self) -> bool {
