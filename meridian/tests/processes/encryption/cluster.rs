@@ -33,10 +33,11 @@ async fn the_slot_of_a_stopped_member_cannot_be_removed() {
     };
     wait_until("all members use the first slot", || users(&cluster, 0) == 3);
 
-    let keyring = cluster.members[1].data.join("keyring");
-    let before = fs::metadata(&keyring).unwrap().len();
+    let keyrings = [0, 1].map(|at| cluster.members[at].data.join("keyring"));
+    let sizes = || keyrings.each_ref().map(|file| fs::metadata(file).unwrap().len());
+    let before = sizes();
     assert!(run(&cluster, 0, &format!("keys slot add file {new}")).0);
-    wait_until("the keyring has the slot", || fs::metadata(&keyring).unwrap().len() > before);
+    wait_until("both keyrings have the slot", || sizes().iter().zip(&before).all(|(a, b)| a > b));
     (0..3).for_each(|at| cluster.kill(at));
     for at in [0, 1] {
         cluster.flags(at, &[("encryption-key-file", &new)]);
