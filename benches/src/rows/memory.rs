@@ -6,23 +6,41 @@ use std::time::Duration;
 
 use meridian_proto::etcdserverpb as pb;
 use meridian_proto::etcdserverpb::kv_client::KvClient;
+use tokio::time::Instant;
 
 use crate::Arguments;
 use crate::cluster::{Cluster, Product};
 use crate::error::BenchError;
-use crate::figures::Figures;
+use crate::figures::{Figures, median};
 use crate::load;
 use crate::rows::watching::{Stream, watch_of};
 
 /// Puts `total` different keys.
 pub async fn fill(cluster: &Cluster, total: u64) -> Result<(), BenchError> {
+    put_keys(cluster, total, total, Duration::ZERO).await
+}
+
+/// Sends `total` puts for `keys` keys in turn, on average at most one in each `interval`.
+async fn put_keys(
+    cluster: &Cluster,
+    total: u64,
+    keys: u64,
+    interval: Duration,
+) -> Result<(), BenchError> {
     let clients: Vec<_> = cluster.connections(6).await?.into_iter().map(KvClient::new).collect();
+    let begun = Instant::now();
     load::fill(128, total, move |client, n| {
         let kv = clients.get(client % clients.len()).cloned();
         async move {
+            if !interval.is_zero() {
+                tokio::time::sleep_until(begun + interval.mul_f64(n as f64)).await;
+            }
             let mut kv = kv.ok_or_else(|| BenchError::new("no connection"))?;
-            let request =
-                pb::PutRequest { key: load::key(n), value: load::value(), ..Default::default() };
+            let request = pb::PutRequest {
+                key: load::key(n % keys),
+                value: load::value(),
+                ..Default::default()
+            };
             kv.put(request).await?;
             Ok(())
         }
@@ -70,9 +88,38 @@ pub async fn footprint(product: Product, arguments: &Arguments) -> Result<Figure
     Ok(figures)
 }
 
+/// The means over the members while 10,000 keys are overwritten at a rate that both products keep.
+pub async fn during_puts(product: Product, arguments: &Arguments) -> Result<Figures, BenchError> {
+    const PUTS: u64 = 120_000;
+    const INTERVAL: Duration = Duration::from_micros(500);
+    let cluster = Cluster::start(product, arguments).await?;
+
+    let (begun, mut samples) = (Instant::now(), vec![]);
+    let mut puts = std::pin::pin!(put_keys(&cluster, PUTS, 10_000, INTERVAL));
+    loop {
+        match tokio::time::timeout(Duration::from_secs(1), &mut puts).await {
+            Ok(done) => break done?,
+            Err(_) => samples.push(megabytes(&cluster)?),
+        }
+    }
+
+    let figure = |samples: Option<&[f64]>| samples.and_then(median).unwrap_or(f64::NAN);
+    Ok(vec![
+        ("MB in the first minute", figure(Some(&samples))),
+        ("MB in its first 10 s", figure(samples.chunks(10).next())),
+        ("MB in its last 10 s", figure(samples.rchunks(10).next())),
+        ("puts/s", PUTS as f64 / begun.elapsed().as_secs_f64()),
+    ])
+}
+
 /// The mean resident memory of the members after five seconds.
 async fn settled_megabytes(cluster: &Cluster) -> Result<f64, BenchError> {
     tokio::time::sleep(Duration::from_secs(5)).await;
+    megabytes(cluster)
+}
+
+/// The mean resident memory of the members.
+fn megabytes(cluster: &Cluster) -> Result<f64, BenchError> {
     let rss = cluster.rss_bytes()?;
     Ok(rss.iter().sum::<u64>() as f64 / rss.len().max(1) as f64 / 1e6)
 }
