@@ -35,6 +35,7 @@ pub use read_only::ReadOnlyDisk;
 use std::any::Any;
 use std::fmt;
 use std::io;
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -128,6 +129,17 @@ pub trait File: Send + Sync + fmt::Debug {
     /// the file may then have a part of them.
     fn extend_allocated(&self, _size: u64) -> bool {
         false
+    }
+
+    /// Releases the disk space of a range, as far as the file system can. The content of the range
+    /// is undefined afterwards, and the size of the file does not change.
+    fn discard(&self, _range: Range<u64>) -> Result<(), Fault> {
+        Ok(())
+    }
+
+    /// The number of bytes of the file that use no disk space.
+    fn hole_bytes(&self) -> Result<u64, Fault> {
+        Ok(0)
     }
 
     /// Flushes the content and the metadata needed to read it (the size), including the device's cache.

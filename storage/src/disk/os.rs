@@ -237,6 +237,31 @@ impl File for OsFile {
         fallocate(&self.file, FallocateFlags::empty(), 0, size).is_ok()
     }
 
+    #[cfg(target_os = "linux")]
+    fn discard(&self, range: std::ops::Range<u64>) -> Result<(), Fault> {
+        const BLOCK_BYTES: u64 = 4096;
+
+        // A part of a block would be overwritten with zeros, which frees nothing.
+        let start = range.start.next_multiple_of(BLOCK_BYTES);
+        let length = range.end.saturating_sub(start) / BLOCK_BYTES * BLOCK_BYTES;
+        if length == 0 {
+            return Ok(());
+        }
+
+        let flags = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
+        match retry_on_intr(|| fallocate(&self.file, flags, start, length)) {
+            Err(Errno::IO) => Err(Fault::io("release of space", &self.path, Errno::IO.into())),
+            // Not every file system has holes, and a full one may lack the space to record them.
+            _ => Ok(()),
+        }
+    }
+
+    #[cfg(target_os = "linux")]
+    fn hole_bytes(&self) -> Result<u64, Fault> {
+        let metadata = self.file.metadata().map_err(|e| Fault::io("stat", &self.path, e))?;
+        Ok(metadata.len().saturating_sub(metadata.blocks() * 512))
+    }
+
     fn sync_data(&self) -> Result<(), Fault> {
         self.file.sync_data().map_err(|e| Fault::io("flush", &self.path, e))?;
         self.counters.file_syncs.fetch_add(1, Ordering::Relaxed);

@@ -24,7 +24,7 @@
 //! The first row of a block or chunk is the difference from zeros and an empty actor, so each block or chunk can be
 //! decoded alone. The encoding is canonical: the same rows produce the same bytes on every member.
 //!
-//! Only blocks use PREFIX. Snapshots are also read by members of earlier versions.
+//! Snapshots use PREFIX only from format 3 on, because earlier versions read the other formats.
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -41,7 +41,9 @@ impl Pin {
         limit: usize,
     ) -> Result<Vec<Arc<Version>>, Fault> {
         let shared = self.history.shared();
-        let rows = shared.rows_from(series, at, limit)?;
+        // Each row is read once, so this is a scan, whose blocks stay out of the cache.
+        let mut rows = shared.rows_from(series, at, SCAN_ROWS)?;
+        rows.truncate(limit);
         if shared.state.lock().epoch == self.epoch { Ok(rows) } else { Err(Fault::Replaced) }
     }
 

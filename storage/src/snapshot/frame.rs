@@ -16,7 +16,7 @@ pub const MAGIC: &[u8; 8] = b"MERIDSNP";
 /// The newest format that this version of the program writes and reads.
 pub const FORMAT: u32 = 3;
 
-/// The format of a state that refers to no parts of audit trails; there is no other difference.
+/// The format of a state that refers to no parts of audit trails. Its rows have whole keys.
 pub const FORMAT_WITHOUT_PARTS: u32 = 2;
 
 /// The format of a state without audit trails; there is no other difference.
@@ -37,6 +37,11 @@ const FILE_HEADER_BYTES: usize = 12;
 const COPY_SECTOR_BYTES: u64 = 512;
 
 const FRAME_HEADER_BYTES: usize = 13;
+
+/// Whether the rows of a format omit the prefix that their key shares with the previous one.
+pub fn has_prefixes(format: u32) -> bool {
+    format > FORMAT_WITHOUT_PARTS
+}
 
 /// The kind of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -252,7 +257,9 @@ impl<'a> FrameReader<'a> {
         if kind == Kind::Chunk.byte() {
             self.hash(Kind::Chunk, &content);
             self.position += 1;
-            return Ok(Next::Chunk(Unpacker::new(content, memory)));
+            let chunk = Unpacker::new(content, memory);
+            let chunk = if has_prefixes(self.format) { chunk.with_prefixes() } else { chunk };
+            return Ok(Next::Chunk(chunk));
         }
         if kind != Kind::Trailer.byte() {
             return Err(self.damaged("a frame has an unknown kind"));

@@ -23,6 +23,7 @@
 //! cluster requires it: the two highest bits of the number distinguish versions (0), bodies (1) and tiles (2) of audit
 //! trails, see [`crate::row::Series`]. Format 3 lacks the rows of audit records that are in parts
 //! ([`crate::audit::Parts`]), and identifies them by their tree; [`complete()`] adds them again.
+//! It also omits the prefix that a key shares with the previous one.
 //!
 //! Facts come first, sorted by key; then versions, sorted by tenant, revision and sub. Each chunk repeats the number of
 //! its tenant, and its first row is packed like a first one, so each chunk can be read alone.

@@ -11,7 +11,7 @@ use meridian_core::revision::{LogId, Revision};
 
 use super::frame::{
     CHUNK_BYTES, FORMAT, FORMAT_WITHOUT_PARTS, FORMAT_WITHOUT_TRAILS, FrameWriter,
-    Head as FileHead, Kind,
+    Head as FileHead, Kind, has_prefixes,
 };
 use super::{PARTIAL, SnapshotFile, file_name};
 use crate::audit::Head;
@@ -220,12 +220,13 @@ impl<'a> Writer<'a> {
         let number = WRITTEN.fetch_add(1, Ordering::Relaxed);
         let partial = dir.join(format!("written-{number}{PARTIAL}"));
         let file = create_or_replace(disk, &partial)?;
+        let chunk = Packer::new(Vec::with_capacity(CHUNK_BYTES + 4096));
         let mut writer = Self {
             disk,
             dir: dir.to_path_buf(),
             partial,
             frames: None,
-            chunk: Packer::new(Vec::with_capacity(CHUNK_BYTES + 4096)),
+            chunk: if has_prefixes(format) { chunk.with_prefixes() } else { chunk },
             chunk_tenant: None,
             last: None,
             last_fact: None,

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::holes::DeadValues;
 use super::map::{Changes, Map, Position, Row};
 use super::segment::{self, HEADER_BYTES, StoredBatch, StoredValue};
 use crate::backend::sled::Database;
@@ -26,12 +27,15 @@ pub struct Segment {
     pub end: u64,
     /// The size of its rows that were not replaced or removed, in bytes.
     live: u64,
+    pub dead: DeadValues,
+    /// The number of its bytes that use no disk space.
+    pub holes: u64,
 }
 
 impl Segment {
     /// A segment without batches.
     pub fn new(file: Arc<dyn File>) -> Self {
-        Self { file, end: HEADER_BYTES as u64, live: 0 }
+        Self { file, end: HEADER_BYTES as u64, live: 0, dead: DeadValues::default(), holes: 0 }
     }
 }
 
@@ -70,9 +74,16 @@ impl Index {
         self.segments.values().map(|segment| segment.live).sum()
     }
 
-    /// The size of all segments, in bytes.
+    /// The disk space of all segments, in bytes.
     pub fn size(&self) -> u64 {
-        self.segments.values().map(|segment| segment.end).sum()
+        self.segments.values().map(|segment| segment.end).sum::<u64>() - self.holes()
+    }
+
+    /// The size of the holes in all segments, in bytes.
+    pub fn holes(&self) -> u64 {
+        // A file system that compresses also reports a part of the live rows as holes.
+        let holes = |segment: &Segment| segment.holes.min(segment.end.saturating_sub(segment.live));
+        self.segments.values().map(holes).sum()
     }
 
     fn value(&self, row: Row) -> Option<FoundValue> {
@@ -125,6 +136,7 @@ impl Index {
         self.map.apply(changes, position, &mut |key, row| {
             if let Some(segment) = segments.get_mut(&row.segment) {
                 segment.live = segment.live.saturating_sub(row_bytes(key, row));
+                segment.dead.add(row.value);
             }
         })
     }
@@ -151,7 +163,9 @@ impl Index {
     /// Replaces the map with an empty one, and fills it from the segments.
     pub fn rebuild(&mut self, map: Map) -> Result<(), Fault> {
         self.map = map;
-        self.segments.values_mut().for_each(|segment| segment.live = 0);
+        for segment in self.segments.values_mut() {
+            (segment.live, segment.dead) = (0, DeadValues::default());
+        }
         self.read_batches(0, 0)
     }
 

@@ -12,7 +12,7 @@
 //! - A batch is appended first, and then applied to the map. Only the segments are flushed: opening continues the map with the batches
 //!   that it lacks. A map that is missing, damaged or ahead of the segments is built again from their keys. So no fault of sled loses a
 //!   row or stops a member.
-//! - A value that is replaced or removed stays in its file. [`reclaim`] explains how its space is released.
+//! - A value that is replaced or removed stays in its file. [`holes`] and [`reclaim`] release its space.
 //! - A segment is flushed before the next one begins. So a crash can only lose the last batches of the newest segment.
 //!   Opening keeps all batches up to the first incomplete one. If that one was flushed, the store is damaged.
 //! - After a failed flush, the kernel may have dropped what was written, and reports success the next time. So the store fails from then
@@ -22,6 +22,7 @@
 //!
 //! One thread writes. Reads wait for it only while it updates the index.
 
+mod holes;
 mod index;
 mod map;
 mod open;
@@ -177,7 +178,7 @@ impl RowLog {
         writer.flushed = writer.end;
         writer.reserved = 0;
         self.index.write().segments.insert(number, Segment::new(file));
-        Ok(())
+        self.punch_holes()
     }
 
     /// Reserves disk space for `bytes` more in the newest segment, or ends it and begins the next one.

@@ -159,7 +159,7 @@ fn find_segments(disk: &dyn Disk, dir: &Path) -> Result<Found, Fault> {
         match segment::read_header(&*file, *number)? {
             Some(batch) => {
                 let mut segment = Segment::new(Arc::clone(&file));
-                segment.end = size;
+                (segment.end, segment.holes) = (size, file.hole_bytes()?);
                 found.index.segments.insert(*number, segment);
                 newest = Some((*number, file, batch));
             }

@@ -25,6 +25,8 @@ const MOVED_PER_WRITTEN: u64 = 4;
 const MOVED_BYTES: u64 = 1 << 20;
 /// Moved rows are appended in batches of about this size, in bytes.
 const MOVED_BATCH_BYTES: usize = 256 << 10;
+/// This part of the holes counts as waste, which limits the number and the length of the files.
+const HOLES_PART: u64 = 3;
 
 impl RowLog {
     /// Releases space after a batch of `written` bytes, which limits the work.
@@ -116,5 +118,5 @@ impl RowLog {
 
 fn is_wasteful(index: &Index, tolerated: &dyn Fn(u64) -> u64) -> bool {
     let live = index.live();
-    index.size().saturating_sub(live) > tolerated(live)
+    index.size().saturating_sub(live) + index.holes() / HOLES_PART > tolerated(live)
 }

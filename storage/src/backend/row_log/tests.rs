@@ -11,7 +11,7 @@ use proptest::prelude::*;
 
 use super::{Options, RowLog};
 use crate::backend::tests::rows;
-use crate::backend::{Backend, Edit};
+use crate::backend::{Backend, Edit, Step};
 use crate::disk::faulty::{Call, DiskError};
 use crate::disk::{Disk, FaultyDisk, OsDisk};
 use crate::fault::Fault;
@@ -479,6 +479,78 @@ fn all_wasted_space_is_released_on_request() {
         assert!(size <= live + live / 4 + segment_bytes_min / 4, "{size} bytes for {live}");
         assert_eq!(content(&log), (0..kept).map(row).collect());
     }
+}
+
+/// A batch with a row that stays, and one that the next batch replaces.
+fn lasting_and_passing(round: u8, bytes: usize) -> Vec<Edit> {
+    let value = || Some(Bytes::from(vec![round + 1; bytes]));
+    vec![(vec![b'l', round].into(), value()), ("passing".into(), value())]
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn values_between_lasting_ones_free_their_space_without_a_copy() {
+    use std::os::unix::fs::MetadataExt as _;
+
+    let dir = tempfile::tempdir().unwrap();
+    let options = Options { segment_bytes_min: 256 << 10, ..small() };
+    let open = || RowLog::open(Arc::new(OsDisk::new()), dir.path(), options).unwrap();
+    let (log, mut model) = (open(), Rows::new());
+    for round in 0..60 {
+        let edits = lasting_and_passing(round, 60_000);
+        apply(&mut model, &edits);
+        log.write(edits).unwrap();
+    }
+
+    let first = std::fs::metadata(dir.path().join("00000001.rows")).unwrap();
+    assert!(first.blocks() * 512 < first.len() * 2 / 3, "{first:?}");
+    let (size, live) = (log.size_on_disk().unwrap(), log.size_of_rows());
+    assert!(size < live + live / 4, "{size} bytes for {live}");
+
+    // The map can be built again from files with holes, and they still count as free.
+    drop(log);
+    std::fs::remove_dir_all(dir.path().join("map")).unwrap();
+    let log = open();
+    assert_eq!(content(&log), model);
+    assert!(log.size_on_disk().unwrap() < live + live / 4);
+}
+
+#[test]
+fn no_crash_returns_to_a_value_that_has_become_a_hole() {
+    for at in 1.. {
+        let disk = FaultyDisk::new();
+        let (log, mut model) = (open(&disk).unwrap(), Rows::new());
+        let mut possible = vec![Rows::new()];
+        disk.power_off_at(disk.changes() + at);
+        let written = (0..6).try_for_each(|round| {
+            let edits = lasting_and_passing(round, 600);
+            apply(&mut model, &edits);
+            possible.push(model.clone());
+            log.write(edits)
+        });
+        drop(log);
+
+        disk.crash(at);
+        assert!(possible.contains(&content(&open(&disk).unwrap())), "at change {at}");
+        if written.is_ok() {
+            return;
+        }
+    }
+}
+
+#[test]
+fn a_scan_gets_the_values_that_are_replaced_meanwhile() {
+    let log = open(&FaultyDisk::new()).unwrap();
+    log.write(lasting_and_passing(0, 600)).unwrap();
+    let mut scanned = 0;
+    log.scan(b"", b"", &mut |_, value| {
+        assert_eq!(value, vec![1; 600]);
+        scanned += 1;
+        (1..4).try_for_each(|round| log.write(lasting_and_passing(round, 600)))?;
+        Ok(Step::Next)
+    })
+    .unwrap();
+    assert_eq!(scanned, 2);
 }
 
 proptest! {

@@ -402,6 +402,10 @@ impl File for Handle {
         changed.map_err(|e| Fault::io("truncate", &self.path, e))
     }
 
+    fn discard(&self, range: std::ops::Range<u64>) -> Result<(), Fault> {
+        self.write_at(&vec![0; range.end.saturating_sub(range.start) as usize], range.start)
+    }
+
     fn sync_data(&self) -> Result<(), Fault> {
         self.sync()
     }
