@@ -32,6 +32,7 @@ pub mod encoding;
 mod log_hold;
 pub mod log_retention;
 pub mod log_store;
+mod replicated;
 pub mod runtime;
 pub mod snapshot;
 pub mod state_machine;

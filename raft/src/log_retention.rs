@@ -14,8 +14,10 @@
 //! openraft does not purge entries while another member receives them. So a member that is too slow could let the log grow
 //! without limit. Beyond the limit it gets no more entries, and then the snapshot: see [`LogRetention::serves`].
 //!
+//! No member needs the entries that all of them have, so fewer of those are kept.
+//!
 //! The previous snapshot replaces a damaged newest one, together with the entries after it. It is deleted when these are purged.
-//! Nobody else can need the entries of the only member of a cluster, so it keeps fewer of those before that snapshot.
+//! A member that could not recover from the others keeps these entries up to the usual limits.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -24,6 +26,8 @@ use std::time::Duration;
 use meridian_storage::wal::Wal;
 use openraft::async_runtime::watch::WatchReceiver as _;
 
+use crate::network::lanes::Peers;
+use crate::replicated;
 use crate::settings::Settings;
 use crate::snapshot::Snapshots;
 use crate::state_machine::Raft;
@@ -35,8 +39,13 @@ const INTERVAL: Duration = Duration::from_millis(100);
 /// The kept entries use at most this part of the free disk space.
 pub const FREE_SPACE_PART: u64 = 8;
 
-/// The only member keeps this part of the usual size. A short log can still replace all snapshots if they are damaged.
-const ALONE_PART: u64 = 8;
+/// Entries that all members have are kept up to this part of the usual size. A short log can still
+/// replace all snapshots if they are damaged, and repair the log of another member.
+const REPLICATED_PART: u64 = 8;
+/// The leader is asked for these entries at most once in so many checks.
+const REPLICATED_ROUNDS: u64 = 20;
+/// With so many voters, the others have a leader from which a damaged member can recover.
+const RECOVERING_VOTERS_MIN: usize = 3;
 
 /// The limits of the kept entries.
 pub struct LogRetention {
@@ -80,10 +89,15 @@ impl LogRetention {
 }
 
 /// Purges the log until this member stops.
-pub async fn run(raft: Raft, retention: Arc<LogRetention>, snapshots: Snapshots) {
+pub async fn run(
+    raft: Raft,
+    peers: Arc<Peers>,
+    retention: Arc<LogRetention>,
+    snapshots: Snapshots,
+) {
     let (mut requested, mut removed_before) = (0, 0);
     let (mut previous_snapshot, mut newest_snapshot) = (0, 0);
-    loop {
+    for round in 0u64.. {
         next_tick(INTERVAL).await;
         // Not the position of openraft: the log can keep more for the archive.
         let gone = retention.wal.state().0.map_or(0, |purged| purged.index);
@@ -99,12 +113,20 @@ pub async fn run(raft: Raft, retention: Arc<LogRetention>, snapshots: Snapshots)
         if snapshot != newest_snapshot {
             previous_snapshot = std::mem::replace(&mut newest_snapshot, snapshot);
         }
-        let is_alone =
-            raft.server_metrics().borrow_watched().membership_config.nodes().count() == 1;
-        let before_kept = || retention.wal.last_before_newest(retention.bytes_max / ALONE_PART);
-        let unneeded = is_alone.then(before_kept).flatten().unwrap_or_default();
-        let unneeded = unneeded.min(previous_snapshot).min(snapshot);
-        let last = retention.purged_up_to(snapshot).max(unneeded);
+
+        let mut last = retention.purged_up_to(snapshot);
+        if round.is_multiple_of(REPLICATED_ROUNDS) {
+            let voters = peers.roster().membership().voter_ids().count();
+            let covered = if voters < RECOVERING_VOTERS_MIN { previous_snapshot } else { snapshot };
+            let old = retention.wal.last_before_newest(retention.bytes_max / REPLICATED_PART);
+            let unneeded = old.unwrap_or_default().min(covered).min(snapshot);
+            if unneeded > last.max(purged)
+                && let Some(replicated) = replicated::index(&raft, &peers).await
+            {
+                last = last.max(unneeded.min(replicated));
+            }
+        }
+
         if last <= purged {
             continue;
         }

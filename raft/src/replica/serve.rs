@@ -326,7 +326,9 @@ fn digests(core: &Core, from_index: u64) -> Body {
         .filter(|digest| digest.applied.index >= from_index)
         .map(|digest| peer::DigestAt { index: digest.applied.index, digest: digest.hash })
         .collect();
-    Body::DigestReply(peer::DigestReply { digests, unix_ms: core.clocks.own_ms() })
+    let unix_ms = core.clocks.own_ms();
+    let replicated_index = crate::replicated::index_at_leader(&core.raft);
+    Body::DigestReply(peer::DigestReply { digests, unix_ms, replicated_index })
 }
 
 fn member_list(core: &Core, asking_cluster: u64) -> Body {

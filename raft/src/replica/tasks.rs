@@ -40,7 +40,7 @@ impl Core {
         self.spawn(audit_parts::maintain(store, snapshots, self.machine.clone()));
         self.spawn(audit_parts::fetch::run(self.store.clone(), self.peers.clone()));
         let (retention, snapshots) = (self.retention.clone(), self.snapshots.clone());
-        self.spawn(log_retention::run(self.raft.clone(), retention, snapshots));
+        self.spawn(log_retention::run(self.raft.clone(), self.peers.clone(), retention, snapshots));
     }
 
     fn publish_status(&self, status: StatusSenders, election_timeout: Duration) {

@@ -77,6 +77,37 @@ async fn a_single_member_keeps_less_of_its_log() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn entries_are_kept_for_a_stopped_member_until_it_has_them() {
+    const KEPT_MIB: u64 = 16;
+    let mut cluster = Cluster::unstarted(3).await;
+    cluster.tune = Box::new(|settings| settings.log_bytes_kept = KEPT_MIB << 20);
+    cluster.start_all().await;
+    let stopped = cluster.follower().await;
+    let others = [1, 2].map(|distance| (stopped + distance) % 3);
+    let purged = |cluster: &Cluster| others.map(|at| cluster.replica(at).status().purged.index);
+
+    cluster.kill(stopped).await;
+    let missed = cluster.member(others[0]).put("missed", "1").await.unwrap().log_id.index;
+    let value = "v".repeat(256 * 1024);
+    for _ in 0..KEPT_MIB * 3 / 2 {
+        cluster.member(others[0]).put("k", &value).await.unwrap();
+    }
+    for at in others {
+        cluster.member(at).read("k").await.unwrap();
+        cluster.replica(at).snapshot().await.unwrap();
+    }
+
+    // Members ask the leader every two seconds.
+    tokio::time::sleep(Duration::from_millis(2_500)).await;
+    assert!(purged(&cluster).iter().all(|purged| *purged < missed));
+
+    cluster.start_member(stopped).await;
+    let are_purged = || purged(&cluster).iter().all(|purged| *purged > missed).then_some(());
+    eventually("the logs to be purged", are_purged).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn few_large_entries_are_purged_beyond_their_maximum_size() {
     let mut cluster = Cluster::unstarted(1).await;
     cluster.tune = Box::new(|settings| {
