@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use meridian_archive::encryption::Identity;
 use meridian_archive::full::Full;
 use meridian_archive::full::audit::{Scope, download, verify};
 use meridian_archive::log::LogWriter;
 use meridian_archive::retention::{Policy, sweep};
-use meridian_archive::{Archive, ArchiveError, Catalog};
+use meridian_archive::{Archive, ArchiveError, Catalog, Keys, Store};
 use meridian_core::command::AdminCommand;
 use meridian_core::level;
 use meridian_storage::audit::{Parts, Reference};
@@ -14,7 +15,8 @@ use meridian_storage::disk::FaultyDisk;
 use object_store::ObjectStore;
 use object_store::memory::InMemory;
 
-use crate::cluster::{Cluster, archive, writer};
+use crate::cluster::{Cluster, LINEAGE, archive, keys, writer};
+use crate::damage::signing;
 use crate::faults::{Fault, FaultyStore};
 
 const FOLDER: &str = "7f3a/0/audit";
@@ -106,4 +108,51 @@ async fn a_missing_or_exchanged_part_is_reported_and_the_next_backup_repairs_it(
         back_up(&archive, &mut member, 1).await;
         assert_eq!(restored_bodies(&archive, &backup).await, 512);
     }
+}
+
+#[tokio::test]
+async fn a_signed_backup_restores_parts_that_were_archived_with_other_keys() {
+    let recipients = vec![Identity::generate().unwrap().recipient().clone()];
+    for (earlier, is_shared) in
+        [(keys(), true), (signing("former"), true), (Keys { recipients, ..keys() }, false)]
+    {
+        let stored: Arc<dyn ObjectStore> = Arc::new(InMemory::new());
+        let open = |keys| Archive::new(Store::new(Arc::clone(&stored), ""), LINEAGE, keys);
+        let earlier = open(earlier);
+        let mut member = audited(&earlier).await;
+        back_up(&earlier, &mut member, 260).await;
+
+        let present = signing("present");
+        let reader = open(Keys { trusted: present.trusted.clone(), ..keys() });
+        let backup = back_up(&open(Keys { trusted: vec![], ..present }), &mut member, 260).await;
+        verify(&reader, &backup.0, Scope::All).await.unwrap();
+        assert_eq!(restored_bodies(&reader, &backup).await, 512);
+
+        // Without the newer part, only a signature proves the older one.
+        let mut newer = objects(&reader).await;
+        newer.retain(|name| name.contains("-000000000512_"));
+        reader.store().delete(newer).await.unwrap();
+        assert_eq!(restored_bodies(&reader, &backup).await, if is_shared { 0 } else { 256 });
+    }
+}
+
+#[tokio::test]
+async fn an_unsigned_part_of_another_trail_or_without_its_bodies_is_not_restored() {
+    let stored: Arc<dyn ObjectStore> = Arc::new(InMemory::new());
+    let unsigned = archive(Arc::clone(&stored));
+    let reader = Archive::new(Store::new(stored, ""), LINEAGE, signing("present"));
+    let mut member = audited(&unsigned).await;
+    let backup = back_up(&unsigned, &mut member, 260).await;
+    assert_eq!(restored_bodies(&reader, &backup).await, 256);
+
+    let mut other = backup.clone();
+    other.1.sealed = meridian_audit::tree::Tree::from_parts(256, vec![[1; 32]]).unwrap();
+    assert_eq!(restored_bodies(&reader, &other).await, 0);
+
+    unsigned.store().delete(objects(&unsigned).await).await.unwrap();
+    member.0.administer(AdminCommand::AuditPrune { cluster: false, before: 256 });
+    back_up(&unsigned, &mut member, 1).await;
+    let parts = Parts::open(Arc::new(FaultyDisk::new()), "/restored".into()).unwrap();
+    download(&reader, &backup.0, &parts, std::slice::from_ref(&backup.1)).await.unwrap();
+    assert_eq!(parts.gaps(&backup.1).len(), 1);
 }

@@ -149,7 +149,7 @@ fn damage_is_detected_and_named() {
 }
 
 /// Keys that sign as `name`, and trust the same key.
-fn signing(name: &str) -> Keys {
+pub fn signing(name: &str) -> Keys {
     let pair = Ed25519KeyPair::generate().unwrap();
     let key =
         VerifierKey { name: name.into(), public: pair.public_key().as_ref().try_into().unwrap() };

@@ -13,6 +13,9 @@
 //! `KEYS` stands for the public keys of the backup, so a restore needs no earlier private key. A
 //! part is archived again after they change, and once more, as hashes, after it was pruned.
 //!
+//! Parts outlive the members that signed them, and may have no signature. So the signature of the
+//! manifest vouches for them, through that tree. A part needs its own only before a gap.
+//!
 //! A part that is missing prevents neither a backup nor a restore, because the keys and values do
 //! not depend on it. Verification reports it, and the next backup adds it.
 

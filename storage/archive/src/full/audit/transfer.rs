@@ -14,7 +14,7 @@ use crate::error::ArchiveError;
 use crate::full::Full;
 use crate::layout::Folder;
 use crate::part::Part;
-use crate::{Archive, blocking};
+use crate::{Archive, Keys, blocking};
 
 /// The most bytes of a part in one object.
 const PIECE_BYTES: usize = 16 << 20;
@@ -32,6 +32,13 @@ struct Piece {
     /// The last part of the name of the object, so that exchanged objects are detected.
     name: String,
     content: Part,
+}
+
+/// A part that was read from the archive.
+struct Downloaded {
+    part: audit::Part,
+    /// Whether its objects have the signatures that the reader requires.
+    is_trusted: bool,
 }
 
 /// Which parts a verification reads. It always checks that none is missing.
@@ -103,8 +110,12 @@ pub async fn download(
             stream::iter(wanted).map(|part| read(archive, full, part)).buffered(PARTS_AT_ONCE);
         while let Some(read) = found.next().await {
             let part = match read {
-                Ok(Some(part)) => part,
-                Ok(None) | Err(ArchiveError::Damaged { .. }) => continue,
+                Ok(Some(Downloaded { part, is_trusted }))
+                    if is_trusted || is_provable(parts, reference, part.id()) =>
+                {
+                    part
+                }
+                Ok(_) | Err(ArchiveError::Damaged { .. }) => continue,
                 Err(error) => return Err(error),
             };
             let (parts, reference) = (parts.clone(), reference.clone());
@@ -117,8 +128,16 @@ pub async fn download(
     Ok(())
 }
 
+/// Whether [`Parts::add`] compares a part with the tree of the backup, directly or through the next
+/// part. Hashes do not prove that bodies were pruned, so it must have all that the trail has.
+fn is_provable(parts: &Parts, reference: &Reference, id: PartId) -> bool {
+    let has_next = parts.newest_in(id.tenant, &(id.to..id.to + 1)).is_some();
+    (has_next || id.to >= reference.sealed.size())
+        && id.first_body <= id.first_body_for(reference.oldest_body)
+}
+
 /// Checks that the archive has all parts of a full backup. Without a private key, their content is
-/// only compared with its hashes.
+/// only compared with its hashes. Only [`download`] proves that they belong to the trail.
 pub async fn verify(archive: &Archive, full: &Full, scope: Scope) -> Result<(), ArchiveError> {
     if full.manifest.audit.is_empty() {
         return Ok(());
@@ -163,7 +182,10 @@ fn missing(archive: &Archive, trail: SealedTrail, selected: &[Archived]) -> Opti
     let (first, last, tenant) = (gap.start, gap.end - 1, trail.tenant);
     Some(ArchiveError::Damaged {
         object: Folder::Audit.of(archive.lineage()),
-        what: format!("the records {first} to {last} of audit trail {tenant} are missing"),
+        what: format!(
+            "the records {first} to {last} of audit trail {tenant} are missing; keys and values \
+             are not affected"
+        ),
     })
 }
 
@@ -172,20 +194,24 @@ async fn read(
     archive: &Archive,
     full: &Full,
     archived: Archived,
-) -> Result<Option<audit::Part>, ArchiveError> {
+) -> Result<Option<Downloaded>, ArchiveError> {
     let has_key = !archive.keys().identities.is_empty();
     let damaged = |piece, what: String| {
         let object = archived.object(archive, piece);
         ArchiveError::Damaged { object, what }
     };
 
-    let mut content = vec![];
+    let (mut content, mut is_trusted) = (vec![], true);
     for piece in 0..archived.pieces {
         let object = archived.object(archive, piece);
         let bytes = archive.store().read(&object).await?;
         let mut bytes = bytes.ok_or_else(|| damaged(piece, "it does not exist any more".into()))?;
+        let signed =
+            envelope::read::<Piece>(&object, archive.lineage(), &mut bytes.clone(), archive.keys());
+        is_trusted &= signed.is_ok();
+
         let Record { header, .. }: Record<Piece> =
-            envelope::read(&object, archive.lineage(), &mut bytes, archive.keys())?;
+            envelope::read(&object, archive.lineage(), &mut bytes, &Keys::default())?;
         let packed = envelope::take_part(&object, &header.content, &mut bytes)?;
         if header.name != archived.name(piece) || !bytes.is_empty() {
             return Err(damaged(piece, "it is another object, or has data after its end".into()));
@@ -201,5 +227,6 @@ async fn read(
     }
 
     let verify = move || audit::Part::verify(archived.id, content.into(), "its content");
-    blocking(verify).await?.map(Some).map_err(|fault| damaged(0, fault.to_string()))
+    let part = blocking(verify).await?.map_err(|fault| damaged(0, fault.to_string()))?;
+    Ok(Some(Downloaded { part, is_trusted }))
 }
