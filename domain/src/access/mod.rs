@@ -1,6 +1,7 @@
 //! Access control for all requests. `meridian_access` has the rules and the decision; this module adds the permissions
 //! that each request requires.
 
+pub mod expired_tokens;
 pub mod required;
 
 pub use meridian_access::amend::plan_change;

@@ -8,6 +8,7 @@ mod bypass;
 mod children;
 mod configuration;
 mod errors;
+mod expired_tokens;
 mod guard;
 mod holders;
 mod identity;

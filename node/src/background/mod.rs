@@ -10,6 +10,7 @@
 //!   free_memory returns free memory to the system (on every member)
 //!   checkpoint  signs the heads of audit trails
 //!   retention   prunes the bodies of old audit records
+//!   expired_tokens removes tokens a month after their end
 //!   schedule    applies scheduled configuration changes
 //!   halt        copies the halt of the cluster to all tenants
 //!   runs        executes the steps of runbooks and chaos experiments
@@ -34,6 +35,7 @@ pub mod compactor;
 pub mod departed;
 mod elections;
 pub mod encryption;
+mod expired_tokens;
 pub mod failures;
 mod free_memory;
 pub mod growth;
@@ -111,6 +113,7 @@ pub fn start(
     let signing = Arc::clone(pipeline);
     spawn(Box::pin(async move { publish_key(&signing).await }));
     spawn(Box::pin(retention::prune_expired(Arc::clone(pipeline))));
+    spawn(Box::pin(expired_tokens::remove(Arc::clone(pipeline))));
     spawn(Box::pin(schedule::apply(Arc::clone(pipeline))));
     spawn(Box::pin(halt::copy(Arc::clone(pipeline))));
     spawn(Box::pin(runs::execute(Arc::clone(pipeline))));
