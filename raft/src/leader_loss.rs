@@ -16,6 +16,7 @@
 //! timeout, in the same way. openraft's candidates would begin at random times a little later. Between distant members, two of them
 //! often begin before they know of each other, and share the votes. If every remaining voter is needed for a majority, as after the
 //! loss of a region, this costs another election timeout. Here the members agree on one candidate first.
+//! An overloaded member waits longer: see [`Core::excuses_silence`].
 //!
 //! Safety does not depend on this: it is a normal election that begins early. Reads do not rely on leader leases.
 
@@ -89,7 +90,7 @@ impl Core {
             return false;
         }
         if silent {
-            return self.contact.is_silent(term, self.election_timeout);
+            return self.contact.is_silent(term, self.election_timeout) && !self.excuses_silence();
         }
         let Some(link) = self.peers.link_of(leader) else {
             return false;

@@ -225,7 +225,16 @@ impl ReadIndexSource for LeaderReadIndex {
             None => Err(Unavailable::NoLeader),
             Some(_) if now.is_local => ask_raft(&self.raft, deadline).await,
             Some(leader) => {
-                let position = self.ask_member(leader, round, deadline).await?;
+                // A former leader may never answer, and all later readers wait for this round.
+                let mut leadership = self.leadership.clone();
+                let replaced =
+                    async { leadership.wait_for(|it| it.leader != now.leader).await.is_ok() };
+                let position = tokio::select! {
+                    biased;
+                    position = self.ask_member(leader, round, deadline) => position?,
+                    true = replaced => return Err(Unavailable::LeaderChanged),
+                };
+
                 // An index that this member has reached says nothing if the entry there is another one.
                 let is_lost =
                     crate::lost_writes::contradicts(self.peers.roster().applied(), position);

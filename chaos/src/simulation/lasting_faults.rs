@@ -3,8 +3,7 @@
 //! Faults that end hide a cluster that merely waits for their end. Here, a majority of the voters
 //! keeps working disks and links among itself, and each learner keeps a link to one of them. All
 //! other members, disks and links get any mix of faults. Each large write through a member of the
-//! majority, with a linearizable read after it, must succeed in [`BOUND_TIMEOUTS`]. A learner has
-//! twice that time, because the search for its detour begins only when a working leader is elected.
+//! majority or a learner, with a linearizable read after it, must succeed in [`BOUND_TIMEOUTS`].
 
 use std::time::Duration;
 
@@ -95,11 +94,7 @@ pub async fn write_through_faults(
         roles.majority.contains(&it.number) || roles.learners.contains(&it.number)
     };
     let clients: Vec<_> = (record.serving_members().into_iter().filter(is_client))
-        .map(|member| {
-            let timeouts =
-                BOUND_TIMEOUTS * if roles.learners.contains(&member.number) { 2 } else { 1 };
-            member.host.spawn(keep_writing(member.clone(), election_timeout, timeouts))
-        })
+        .map(|member| member.host.spawn(keep_writing(member.clone(), election_timeout)))
         .collect();
     while !clients.iter().all(tokio::task::JoinHandle::is_finished) {
         nemesis.wait(election_timeout / 5).await;
@@ -207,21 +202,17 @@ impl Nemesis {
     }
 }
 
-/// Writes and reads through a member until the end of the phase, each in so many `timeouts`.
-async fn keep_writing(
-    member: ServingMember,
-    election_timeout: Duration,
-    timeouts: u32,
-) -> Result<(), String> {
+/// Writes and reads through a member until the end of the phase.
+async fn keep_writing(member: ServingMember, election_timeout: Duration) -> Result<(), String> {
     let end = Instant::now() + election_timeout * PHASE_TIMEOUTS;
     while Instant::now() < end {
         let began = Instant::now();
-        let bound = began + election_timeout * timeouts;
+        let bound = began + election_timeout * BOUND_TIMEOUTS;
         let attempt_end = || bound.min(Instant::now() + election_timeout * ATTEMPT_TIMEOUTS);
         while let Err(error) = write_and_read(&member, attempt_end(), bound).await {
             if Instant::now() >= bound {
                 return Err(format!(
-                    "m{} commits no write in {timeouts} election timeouts, although a majority is healthy: {error}; {:?}",
+                    "m{} commits no write in {BOUND_TIMEOUTS} election timeouts, although a majority is healthy: {error}; {:?}",
                     member.number,
                     member.replica.write_progress()
                 ));

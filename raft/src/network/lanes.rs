@@ -490,6 +490,17 @@ impl Peers {
         }
     }
 
+    /// Has the direct routes checked that this member could need under another leader.
+    pub(crate) fn doubt_all(&self) {
+        let (own, membership) = (self.roster.identity().member_id, self.roster.membership());
+        let is_needed = |link: &Link| membership.voter_ids().any(|id| id == own || id == link.id);
+        for link in self.links_where(|link| link.id != own && link.route() == Route::Direct) {
+            if is_needed(&link) {
+                self.doubt(&link);
+            }
+        }
+    }
+
     /// Waits for a call of [`Peers::doubt`].
     pub(super) async fn doubt_arose(&self) {
         self.has_doubt.notified().await;
@@ -916,6 +927,12 @@ impl Link {
         self.lane(lane).and_then(LaneState::alive).is_some_and(|connection| {
             connection.silent_since().is_none_or(|since| since.elapsed() < connection.silence_max())
         })
+    }
+
+    /// Whether forwarded writes probably do not arrive.
+    pub(crate) fn loses_requests(&self) -> bool {
+        let connection = self.lane(Lane::Requests).and_then(LaneState::alive);
+        connection.is_none_or(|it| it.is_doubted()) || self.route().missed_at().is_some()
     }
 
     /// Whether a snapshot is on its way, or a part of a long frame has arrived within `time`.

@@ -1,7 +1,7 @@
 //! Finds a way around a broken link between two members.
 //!
 //! ```text
-//!   dialling fails, or a connection is silent
+//!   dialling fails, a connection is silent, or the leader may soon be replaced
 //!     -> does a probe pass on a new connection?         yes: Direct
 //!     -> does it pass through one of the voters?        yes: Via, until it passes directly again
 //!     -> Missing: dial directly, and search again
@@ -179,7 +179,7 @@ async fn passes_directly(peers: &Peers, link: &Link, time: Duration) -> bool {
 }
 
 /// Whether a probe passes on a new connection. On the join lane, it replaces no other connection.
-async fn passes(peers: &Peers, link: &Link, via: Option<u64>) -> bool {
+pub(crate) async fn passes(peers: &Peers, link: &Link, via: Option<u64>) -> bool {
     let (urls, hello) = (link.listed_urls(), &peers.hello(link.id, Lane::Join));
     let attempts = urls.iter().map(|url| async move {
         let dialled = peers.dial_via(via, url, hello).await.ok()?;

@@ -45,6 +45,10 @@ type Appended = Result<AppendResult<TypeConfig>, RpcError>;
 
 /// Longer than a learner waits for its source ([`super::relay`]), so that its refusal is heard.
 const PATIENCE_MIN: Duration = Duration::from_secs(2);
+/// For so many election timeouts, a new leader repeats small requests early.
+const EARLY_TIMEOUTS: u32 = 4;
+/// The content of such a request, in bytes. Larger ones would congest a slow link.
+const EARLY_BYTES_MAX: usize = 64 * 1024;
 /// The timeout for the announcement of a snapshot.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
 /// The base timeout for installing a snapshot; more is added for its size.
@@ -72,6 +76,8 @@ pub struct Sender {
     shared: Senders,
     link: Arc<Link>,
     lane: Lane,
+    /// openraft creates new senders for each term and membership.
+    created_at: Instant,
     /// When the last heartbeat to a learner was sent.
     paced_at: Mutex<Option<Instant>>,
     /// The durations of the last heartbeats to a learner.
@@ -101,6 +107,7 @@ impl Senders {
             shared: self.clone(),
             link,
             lane,
+            created_at: Instant::now(),
             paced_at: Mutex::default(),
             round_trips: Mutex::default(),
         }
@@ -329,6 +336,16 @@ impl Sender {
         }
     }
 
+    /// The patience for these entries. Writes have already waited for the election, so a request
+    /// that is lost just after it must not cost them several further timeouts.
+    fn patience_for(&self, message: &peer::AppendEntries) -> Duration {
+        let election_timeout = self.shared.election_timeout;
+        let is_early = self.created_at.elapsed() < election_timeout * EARLY_TIMEOUTS
+            && message.content_from == 0
+            && message.entries.iter().map(|it| it.payload.len()).sum::<usize>() <= EARLY_BYTES_MAX;
+        if is_early { election_timeout + self.link.round_trip() * 2 } else { self.patience() }
+    }
+
     async fn connect(&self) -> Result<Arc<Connection>, RpcError> {
         if self.lane == Lane::Heartbeat && self.shared.tracker.is_silent() && !self.is_for_learner()
         {
@@ -409,7 +426,8 @@ impl Sender {
         let answer = if heartbeat {
             connection.call(Body::Append(message), started + time).await
         } else {
-            connection.transfer(Body::Append(message), time).await
+            let patience = self.patience_for(&message);
+            connection.transfer(Body::Append(message), patience).await
         };
         let response = match answer {
             Ok(Body::AppendResponse(response)) => response,

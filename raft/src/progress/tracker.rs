@@ -17,6 +17,8 @@ const STALL_TIMEOUTS: u32 = 3;
 /// After this time without entries, a member reports that it has no leader, so that its clients
 /// leave. It is longer than an attempt to dial, and than the search for a detour.
 const ABANDON_TIME: Duration = Duration::from_secs(5);
+/// A late tick counts as an overload for so many times its delay, at most for so many election timeouts.
+const OVERLOAD_MEMORY: u32 = 20;
 
 /// What this member knows about the progress of replication.
 pub struct Tracker {
@@ -30,6 +32,7 @@ struct State {
     heard: Option<Heard>,
     /// When this member last knew a leader with a quorum, or when it started.
     led_at: Instant,
+    overloaded_until: Instant,
 }
 
 #[derive(Default)]
@@ -126,7 +129,9 @@ impl Follower {
 
 impl Tracker {
     pub fn new(election_timeout: Duration) -> Self {
-        let state = State { leading: Leading::default(), heard: None, led_at: Instant::now() };
+        let now = Instant::now();
+        let state =
+            State { leading: Leading::default(), heard: None, led_at: now, overloaded_until: now };
         Self { election_timeout, state: Mutex::new(state) }
     }
 
@@ -153,6 +158,18 @@ impl Tracker {
     /// This member knows a leader with a quorum.
     pub fn record_leader(&self) {
         self.state.lock().led_at = Instant::now();
+    }
+
+    /// Records that a tick has waited for the processor for so long that it missed the next one.
+    pub fn record_late_tick(&self, delay: Duration) {
+        let (mut state, now) = (self.state.lock(), Instant::now());
+        let until = state.overloaded_until.max(now) + delay * OVERLOAD_MEMORY;
+        state.overloaded_until = until.min(now + self.election_timeout * OVERLOAD_MEMORY);
+    }
+
+    /// Whether the tasks of this member have recently run late, and so have its answers.
+    pub fn is_overloaded(&self) -> bool {
+        Instant::now() < self.state.lock().overloaded_until
     }
 
     /// The shortest wait that is reported.
@@ -241,5 +258,22 @@ impl Tracker {
     /// The last heartbeat of another member, if it is recent.
     pub fn heard(&self) -> Option<Heard> {
         self.state.lock().heard.filter(|heard| heard.at.elapsed() <= self.election_timeout * 2)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn an_overload_is_remembered_for_a_limited_time() {
+        let (tracker, ms) = (Tracker::new(Duration::from_millis(500)), Duration::from_millis);
+        for (ticks, memory_ms) in [(1, 2_000), (3, 6_000), (500, 10_000)] {
+            (0..ticks).for_each(|_| tracker.record_late_tick(ms(100)));
+            tokio::time::advance(ms(memory_ms - 1)).await;
+            assert!(tracker.is_overloaded());
+            tokio::time::advance(ms(1)).await;
+            assert!(!tracker.is_overloaded());
+        }
     }
 }

@@ -12,6 +12,8 @@ pub struct WriteProgress {
     pub obstacles: Vec<Obstacle>,
     /// The members that this one reaches only through another one, by id.
     pub detours: Vec<Detour>,
+    /// The members that have given way and may not lead yet, by id. Only on the leader.
+    pub on_probation: Vec<u64>,
 }
 
 /// Why writes through this member do not commit. The first that applies is reported.

@@ -10,26 +10,42 @@ use std::time::Duration;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use meridian_record::peer::{self, Lane, RefusalCode, envelope::Body};
 use meridian_storage::mutant;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use crate::network::connection::CallError;
-use crate::network::probe;
+use crate::network::{probe, route};
 use crate::replica::Core;
 
 /// Time for a new connection, or for TCP to repeat a packet that is lost twice.
 const ROUND_TRIPS: u32 = 4;
+/// An overloaded member reads answers late, so its probes wait for so many election timeouts.
+const OVERLOADED_TIMEOUTS: u32 = 4;
 
 impl Core {
     /// Whether this member passes the test without the help of the `excluded` voters.
     pub(super) async fn is_fit(&self, excluded: &BTreeSet<u64>) -> bool {
-        if self.has_bad_disk() {
-            return false;
-        }
+        !self.has_bad_disk() && self.reaches_quorum(excluded, |id| self.probe(id)).await
+    }
 
+    /// Waits until new connections reach a quorum, or their time is up. Open ones can outlive a
+    /// change of a firewall, but a leader also needs new ones, to its learners.
+    pub(super) async fn try_new_connections(&self, excluded: &BTreeSet<u64>) {
+        let dial = |id| async move {
+            let link = self.peers.link_of(id)?;
+            let probe = route::passes(&self.peers, &link, link.route().via());
+            timeout(self.probe_patience(id), probe).await.ok()?.then_some(id)
+        };
+        self.reaches_quorum(excluded, dial).await;
+    }
+
+    async fn reaches_quorum<F>(&self, excluded: &BTreeSet<u64>, probe: impl Fn(u64) -> F) -> bool
+    where
+        F: Future<Output = Option<u64>>,
+    {
         let roster = self.peers.roster();
         let membership = roster.membership();
         let others = membership.voter_ids().filter(|id| *id != self.id() && !excluded.contains(id));
-        let mut probes: FuturesUnordered<_> = others.map(|id| self.probe(id)).collect();
+        let mut probes: FuturesUnordered<_> = others.map(probe).collect();
         let mut usable = BTreeSet::from([self.id()]);
         while !roster.is_quorum(&usable) {
             let Some(answer) = probes.next().await else { return false };
@@ -62,7 +78,8 @@ impl Core {
 
     /// How long a probe waits for any progress.
     pub(super) fn probe_patience(&self, id: u64) -> Duration {
-        self.election_timeout + self.peers.round_trip_to(id) * ROUND_TRIPS
+        let timeouts = if self.tracker.is_overloaded() { OVERLOADED_TIMEOUTS } else { 1 };
+        self.election_timeout * timeouts + self.peers.round_trip_to(id) * ROUND_TRIPS
     }
 
     pub(crate) fn answer_probe(&self, probe: peer::Probe) -> Body {

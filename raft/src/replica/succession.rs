@@ -179,11 +179,16 @@ impl Core {
     /// it does not vote for a shorter log.
     pub(crate) async fn answer_fitness(&self, question: peer::FitnessQuestion) -> Body {
         let now = *self.leadership.borrow();
+        let excluded = BTreeSet::from([question.leader]);
+        // The leader takes the first voters that answer, so one that cannot dial is its last choice.
+        let test = async {
+            tokio::join!(biased; self.is_fit(&excluded), self.try_new_connections(&excluded)).0
+        };
         let is_fit = (now.leader, now.term) == (Some(question.leader), question.term)
             && !self.is_fenced()
             && !self.is_recovering()
             && !self.pressure.is_full_here()
-            && self.is_fit(&BTreeSet::from([question.leader])).await;
+            && test.await;
         if is_fit {
             self.probation.set(false);
         }

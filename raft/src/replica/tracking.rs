@@ -5,17 +5,33 @@ use std::time::Duration;
 
 use meridian_record::peer::{self, Lane};
 use openraft::async_runtime::watch::WatchReceiver as _;
+use tokio::time::Instant;
 
 use crate::progress::{Detour, Observation, Stall, WriteProgress};
 use crate::replica::Core;
 use crate::tick::next_tick;
 use crate::type_config;
 
+/// All links are checked at most once in so many election timeouts.
+const CHECK_TIMEOUTS: u32 = 3;
+/// An overloaded member waits so many election timeouts for its leader. That outlasts the two for
+/// which openraft silences a leader whose quorum has answered late.
+const EXCUSED_TIMEOUTS: u32 = 5;
+/// The same for a leader that is heard in between, but has not got its quorum back.
+const EXCUSED_TIMEOUTS_MAX: u32 = 20;
+
 /// Updates the tracker of a member, and whether it may campaign. Runs until the member stops.
 pub async fn track(core: Arc<Core>) {
     let mut was_stalled = false;
+    let mut check_from = Instant::now();
+    let interval = core.election_timeout / 8;
     loop {
-        next_tick(core.election_timeout / 8).await;
+        let tick = next_tick(interval);
+        let due = tick.deadline();
+        tick.await;
+        if due.elapsed() > interval {
+            core.tracker.record_late_tick(due.elapsed());
+        }
         if core.member_state.borrow().leader.is_some() {
             core.tracker.record_leader();
         }
@@ -25,6 +41,13 @@ pub async fn track(core: Arc<Core>) {
             core.track_members(now.term);
         } else {
             core.tracker.end_leading();
+        }
+
+        // Unused links hide their faults. Otherwise the search for detours would only begin after
+        // each election.
+        if Instant::now() >= check_from && core.may_lose_leader() && !core.excuses_silence() {
+            check_from = Instant::now() + core.election_timeout * CHECK_TIMEOUTS;
+            core.peers.doubt_all();
         }
 
         let stalled = core.log.flushes().stalled();
@@ -37,11 +60,29 @@ pub async fn track(core: Arc<Core>) {
             (true, false) => tracing::info!("the disk of the log makes progress again"),
             _ => {}
         }
-        core.raft.runtime_config().elect(core.may_campaign());
+        core.raft.runtime_config().elect(core.may_campaign() && !core.excuses_silence());
     }
 }
 
 impl Core {
+    /// Whether a silence of the leader may be the fault of this member. Another leader would get
+    /// the same late answers, and each election adds to the overload.
+    pub(crate) fn excuses_silence(&self) -> bool {
+        let term = self.leadership.borrow().term;
+        self.tracker.is_overloaded()
+            && !self.contact.is_silent(term, self.election_timeout * EXCUSED_TIMEOUTS)
+            && self.contact.is_recent(term, self.election_timeout * EXCUSED_TIMEOUTS_MAX)
+    }
+
+    /// Whether the leader is silent, commits nothing, or does not get the writes of this member.
+    fn may_lose_leader(&self) -> bool {
+        let (now, time) = (*self.leadership.borrow(), self.election_timeout);
+        let Some(leader) = now.leader.filter(|_| !now.is_local) else { return false };
+        self.contact.is_silent(now.term, time)
+            || self.tracker.heard().is_some_and(|heard| heard.uncommitted >= time)
+            || self.peers.link_of(leader).is_some_and(|link| link.loses_requests())
+    }
+
     /// Gives the tracker the positions of this leader and of the other members.
     fn track_members(&self, term: u64) {
         let committed = self.raft.data_metrics().borrow_watched().local_committed;
@@ -77,6 +118,7 @@ impl Core {
             stall: self.stall(),
             obstacles: self.tracker.obstacles(),
             detours: detours.collect(),
+            on_probation: self.tracker.reporting(|report| report.is_unfit).into_iter().collect(),
         }
     }
 

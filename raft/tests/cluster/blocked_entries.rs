@@ -158,6 +158,7 @@ async fn a_leader_that_loses_large_messages_gives_way_only_if_others_do_better()
             members.iter().any(|it| it.id == ids[old] && !it.is_suitable).then_some(())
         };
         eventually("the probation of the former leader", is_avoided).await;
+        assert_eq!(cluster.replica(new).write_progress().on_probation, [ids[old]]);
         rule.send_replace(Rule::default());
     };
     let large = "1".repeat(4_000);
