@@ -297,3 +297,14 @@ tests:
         eval_time: 2h
         exp_samples:
           - {labels: '{alertname="MeridianAuthorityExpires"}', value: 1}
+  - name: one member refuses the writes of a tenant
+    interval: 1h
+    input_series:
+      - {series: 'meridian_node_build_info{job="m", instance="a"}', values: 1x3}
+      - {series: 'meridian_node_tenant_share_used{job="m", instance="a"}', values: 0x3}
+      - {series: 'meridian_node_tenant_share_used{job="m", instance="b"}', values: 1x3}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2h
+        exp_samples:
+          - {labels: '{alertname="MeridianTenantShareUsed"}', value: 1}

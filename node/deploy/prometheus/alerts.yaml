@@ -26,6 +26,14 @@ groups:
         annotations:
           summary: "Writes through {{ $labels.instance }} fail: {{ $labels.cause }}"
           description: "Other members accept writes. `meridian status --cluster` and `/health` of this member name the disk or link at fault, and the next step."
+      - alert: MeridianTenantShareUsed
+        expr: max by (job, namespace) (meridian_node_tenant_share_used) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A tenant of {{ $labels.job }} accepts no writes"
+          description: "It has used its share of the nearly full store. Free space in it, or raise --quota-backend-bytes. `meridian status` names the tenant and the remedy."
       - alert: MeridianNoLeader
         expr: max by (job) (etcd_server_has_leader) == 0
         for: 1m

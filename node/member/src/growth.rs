@@ -9,9 +9,10 @@ use std::time::Duration;
 use meridian_domain::name::TenantId;
 use meridian_storage::audit::Trail;
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use crate::old_versions::reach::Reach;
-use crate::shortage::Shortage;
+use crate::shortage::{self, Shortage};
 
 const WINDOW: Duration = Duration::from_hours(24);
 /// The distance between the samples that are kept.
@@ -61,6 +62,8 @@ pub struct Sample {
 #[derive(Debug, Default)]
 pub struct Series {
     samples: VecDeque<Sample>,
+    /// The highest values since the space was last emptied.
+    peak: Sample,
 }
 
 impl Series {
@@ -72,6 +75,8 @@ impl Series {
         free: u64,
         retention: Duration,
     ) -> Option<Full> {
+        self.forget_removed(now, |sample| &mut sample.total);
+        self.forget_removed(now, |sample| &mut sample.lasting);
         if self.samples.back().is_none_or(|last| now.at >= last.at + STEP) {
             self.samples.push_back(now);
         }
@@ -99,12 +104,39 @@ impl Series {
         full(first.total, now.total, retention.saturating_sub(covered.unwrap_or_default()))
             .or_else(|| full(first.lasting, now.lasting, HORIZON))
     }
+
+    /// When most of the bytes were removed, growth counts from the rest. The samples keep their
+    /// times, because the first seconds after each regular compaction would look like a trend.
+    fn forget_removed(&mut self, mut now: Sample, bytes: fn(&mut Sample) -> &mut u64) {
+        let (now, peak) = (*bytes(&mut now), bytes(&mut self.peak));
+        if now >= *peak / 2 {
+            *peak = now.max(*peak);
+            return;
+        }
+        *peak = now;
+        for sample in &mut self.samples {
+            *bytes(sample) = now;
+        }
+    }
+}
+
+/// What a measurement of the quotas leaves for the next one.
+#[derive(Debug, Default)]
+pub struct QuotaMeter {
+    pub series: Series,
+    pub shortages: shortage::Search,
+    /// The time of the first sample.
+    pub began: Option<Instant>,
+    /// Until then, the last results stay in use.
+    pub rests_until: Option<Instant>,
 }
 
 /// The results of the last measurement.
 #[derive(Debug, Default)]
 pub struct Growth {
-    full: Mutex<Option<Full>>,
+    pub quota_meter: Mutex<QuotaMeter>,
+    pub full_quota: Mutex<Option<Full>>,
+    pub full_disk: Mutex<Option<Full>>,
     /// The quotas that are almost used up: that of the store, and then the fullest tenants first.
     pub shortages: Mutex<Vec<Shortage>>,
     /// How far the history of keys reaches; `None` before the first measurement.
@@ -116,11 +148,8 @@ pub struct Growth {
 impl Growth {
     /// The space that is full first; `None` if nothing grows.
     pub fn full(&self) -> Option<Full> {
-        *self.full.lock()
-    }
-
-    pub fn set_full(&self, full: Option<Full>) {
-        *self.full.lock() = full;
+        let quota = *self.full_quota.lock();
+        quota.into_iter().chain(*self.full_disk.lock()).min_by_key(|full| full.after)
     }
 
     pub fn set_record_bytes(&self, averages: HashMap<TenantId, u64>) {
@@ -196,6 +225,14 @@ mod tests {
         };
         assert_eq!(after_a_minute(5_000), None);
         assert!(after_a_minute(150_000).is_some());
+    }
+
+    #[test]
+    fn only_new_growth_counts_after_the_store_was_emptied() {
+        let bytes =
+            |hour: u64| [0, 900_000, 9_000, 9_000, 45_000].map(|it| (it, it))[hour as usize];
+        let forecasts = [1, 2, 3, 4].map(|hours| after(hours, Duration::ZERO, bytes));
+        assert_eq!(forecasts, [Some(0), None, None, Some(40)]);
     }
 
     #[test]

@@ -1,18 +1,21 @@
 //! The quotas that are almost used up, and what fills them. Versions that give way do not count.
 //!
-//! A background task looks for them, so that the status and the alerts visit no rows. It visits
-//! the rows of a tenant only near a quota, and again when its size has changed by a hundredth.
+//! A search visits the rows of a tenant only near a quota, and again when its size has changed by
+//! a hundredth.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Bound::Unbounded;
 
 use meridian_domain::key::Space;
+use meridian_domain::limits::PUT_OVERHEAD_BYTES;
 use meridian_domain::name::{TenantId, TenantName};
 use meridian_storage::mvcc::Keyspace;
 use meridian_storage::mvcc::tree::Filter;
 use meridian_storage::store::{Store, Tenant};
 
+use crate::admission::quota::{TenantSpace, exceeded_share};
+use crate::admission::refusals::Refusals;
 use crate::old_versions::{Rule, Sizes};
 use crate::settings::Settings;
 
@@ -24,6 +27,8 @@ pub const TENANT_PERCENT: u32 = 90;
 #[derive(Clone, Debug)]
 pub struct Shortage {
     pub limit: Limit,
+    /// The value of that limit, in bytes or keys.
+    pub quota: u64,
     pub used_percent: u32,
     /// The owner of the quota; for the store, its largest tenant.
     pub tenant: TenantName,
@@ -38,6 +43,8 @@ pub struct Shortage {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Limit {
     Store,
+    /// The part of a nearly full store that a tenant may use. Only reported when it refuses writes.
+    Share,
     TenantBytes,
     TenantKeys,
 }
@@ -103,7 +110,7 @@ impl Shortage {
     /// The remedy. It names no tenant.
     pub fn next_step(&self) -> String {
         let quota = match self.limit {
-            Limit::Store => "--quota-backend-bytes",
+            Limit::Store | Limit::Share => "--quota-backend-bytes",
             Limit::TenantBytes | Limit::TenantKeys => "the quota with `meridian tenant quota`",
         };
         let compact = "remove old versions with `meridian kv compact`";
@@ -123,12 +130,17 @@ impl Shortage {
 }
 
 /// The largest part of each tenant with a shortage, and the tenant's size at that time.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub struct Search(HashMap<(TenantId, Limit), (u64, (Content, u64))>);
 
 impl Search {
     /// Finds the shortage of the store, and then those of the fullest tenants. Blocks.
-    pub fn run(&mut self, store: &Store, settings: &Settings) -> Vec<Shortage> {
+    pub fn run(
+        &mut self,
+        store: &Store,
+        settings: &Settings,
+        refusals: &Refusals,
+    ) -> Vec<Shortage> {
         let known = std::mem::take(&mut self.0);
         let lasting = |tenant: &Tenant| Sizes::of_tenant(settings, tenant).lasting;
         let mut describe = |tenant: &Tenant, limit: Limit, used: u64, quota: u64| {
@@ -142,6 +154,7 @@ impl Search {
             let (_, (content, amount)) = measured;
             Shortage {
                 limit,
+                quota,
                 used_percent: percent(used, quota),
                 tenant: root.record().name.clone(),
                 content,
@@ -167,6 +180,16 @@ impl Search {
 
         let used = Sizes::of_store(settings, store).lasting;
         let quota = settings.quota_bytes().unwrap_or(0);
+        let (free, refused) = (quota.saturating_sub(used), refusals.recent());
+        for tenant in tenants.iter().filter(|_| quota > 0) {
+            // A write of almost the whole quota may never fit, and says nothing about the store.
+            let cost =
+                refused.get(&tenant.id()).map_or(PUT_OVERHEAD_BYTES, |cost| (quota / 2).min(*cost));
+            let space = TenantSpace { stored: lasting(tenant), ..TenantSpace::of(&tenant.root()) };
+            let share = exceeded_share(space, tenants.len(), cost, quota, free);
+            found.extend(share.map(|share| describe(tenant, Limit::Share, space.stored, share)));
+        }
+
         if percent(used, quota) >= STORE_PERCENT
             && let Some(largest) = tenants.iter().max_by_key(|it| lasting(it))
         {

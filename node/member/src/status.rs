@@ -225,9 +225,9 @@ pub enum EtcdError {
     /// Only the leader serves this request.
     #[error("etcdserver: not leader")]
     NotLeader,
-    /// The target is unknown or a learner.
+    /// The target is unknown, a learner, or unable to lead.
     #[error("etcdserver: bad leader transferee")]
-    BadLeaderTransferee,
+    BadLeaderTransferee { reason: Option<String> },
     /// The transfer timed out. The gRPC code is Unknown(2), as in etcd.
     #[error("etcdserver: request timed out, leader transfer took too long")]
     LeaderTransferTimedOut,
@@ -319,7 +319,7 @@ impl EtcdError {
             | Self::LearnerNotReady
             | Self::ClusterIdMismatch
             | Self::NotLeader
-            | Self::BadLeaderTransferee
+            | Self::BadLeaderTransferee { .. }
             | Self::NoDowngrade
             | Self::AuthenticationRequired
             | Self::IdentityMismatch { .. }
@@ -387,7 +387,7 @@ impl EtcdError {
             Self::UnhealthyCluster => "UNHEALTHY_CLUSTER",
             Self::ClusterIdMismatch => "CLUSTER_ID_MISMATCH",
             Self::NotLeader => "NOT_LEADER",
-            Self::BadLeaderTransferee => "BAD_LEADER_TRANSFEREE",
+            Self::BadLeaderTransferee { .. } => "BAD_LEADER_TRANSFEREE",
             Self::LeaderTransferTimedOut => "LEADER_TRANSFER_TIMED_OUT",
             Self::DowngradeVersionFormat => "DOWNGRADE_VERSION_FORMAT",
             Self::DowngradeVersionInvalid => "DOWNGRADE_VERSION_INVALID",
@@ -415,6 +415,10 @@ impl EtcdError {
                     .into()
             }
             Self::NotAdmitted { reason } => format!("this member waits to join a cluster: {reason}"),
+            Self::BadLeaderTransferee { reason } => return reason.clone(),
+            Self::LeaderTransferTimedOut => {
+                "`meridian status --cluster` shows who leads, and the problems of that member".into()
+            }
             Self::Sealed => "open it with `meridian keys unseal`, or use another endpoint".into(),
             Self::OldEpoch { .. } => "stop this member, or remove it from the endpoints".into(),
             Self::TooStale { .. } => "use another member, or allow older data".into(),

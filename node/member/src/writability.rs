@@ -12,6 +12,9 @@
 //! It reads local state and sends no message, so it also works without a majority. The texts name
 //! members, but no tenants, because probes need no credential. They contain no durations, because
 //! an alert is stored again whenever its text changes.
+//!
+//! A tenant that has [used its share](used_share) blocks no member, because others can write. So it
+//! is among the [`faults`], and fails the verdict, but no health check.
 
 use std::time::Duration;
 
@@ -21,6 +24,7 @@ use meridian_proto::api::v1::WriteProblem;
 use meridian_raft::{Cause, Obstacle, Stall, Status, Unavailable};
 
 use crate::pipeline::Pipeline;
+use crate::shortage::Limit;
 
 /// While flushes and commits take less, writes are slow, but succeed.
 const DELAY_MAX: Duration = Duration::from_secs(3);
@@ -66,9 +70,12 @@ pub enum Kind {
     /// It has not applied what the cluster has committed.
     Behind,
     AuditJournalFull,
+    /// A tenant has used its share of a nearly full store. Never a blocker.
+    ShareUsed,
 }
 
 impl Kind {
+    /// The kinds of blockers.
     pub const ALL: [Self; 13] = [
         Self::Removed,
         Self::DirectoryLost,
@@ -101,6 +108,7 @@ impl Kind {
             Self::DisksFull => "disks_full",
             Self::Behind => "behind",
             Self::AuditJournalFull => "audit_journal_full",
+            Self::ShareUsed => "share_used",
         }
     }
 
@@ -119,6 +127,14 @@ impl Kind {
 impl Problem {
     fn new(kind: Kind, cause: impl Into<String>, next_step: impl Into<String>) -> Self {
         Self { kind, cause: cause.into(), next_step: next_step.into() }
+    }
+
+    /// The problem of a link that only small messages pass.
+    pub fn no_entries(leader: &str, member: &str) -> Self {
+        let cause = format!(
+            "the link from the leader {leader} to {member} carries heartbeats, but no entries"
+        );
+        Self::new(Kind::Link, cause, CHECK_LINK)
     }
 
     /// The problem of a member that knows no leader.
@@ -145,9 +161,9 @@ pub fn blockers(pipeline: &Pipeline) -> Vec<Problem> {
     found
 }
 
-/// The disks and links of other members that this member knows to be faulty. Writes may commit
-/// nevertheless.
-pub fn faults(pipeline: &Pipeline) -> Vec<Problem> {
+/// The faulty disks and links of other members, and the tenants without space, as far as this member
+/// knows them. Other writes may commit nevertheless.
+pub fn faults(pipeline: &Pipeline, sees_tenants: bool) -> Vec<Problem> {
     let (status, progress) = (pipeline.replica.status(), pipeline.replica.write_progress());
     let own = &pipeline.settings.name;
 
@@ -157,7 +173,46 @@ pub fn faults(pipeline: &Pipeline) -> Vec<Problem> {
         let cause = format!("the link from {own} to {member} is broken; {via} relays for it");
         Problem::new(Kind::Link, cause, CHECK_LINK)
     });
-    obstacles.chain(detours).collect()
+    obstacles.chain(detours).chain(used_share(pipeline, sees_tenants)).collect()
+}
+
+/// The largest tenant whose writes this member refuses, to leave the rest of the store to others.
+pub fn used_share(pipeline: &Pipeline, sees_tenants: bool) -> Option<Problem> {
+    let shortages = pipeline.growth.shortages.lock();
+    let shares = || shortages.iter().filter(|it| it.limit == Limit::Share);
+    let share = shares().max_by_key(|it| it.used_percent)?;
+    if !sees_tenants {
+        let cause =
+            "a tenant has used its share of the nearly full store, and its puts are refused";
+        let next_step = "free space in that tenant, or raise --quota-backend-bytes. `meridian \
+                         status` names it to those who may list tenants";
+        return Some(Problem::new(Kind::ShareUsed, cause, next_step));
+    }
+
+    let (tenant, bytes) = (&share.tenant, share.quota);
+    let others = match shares().count() {
+        1 => "other tenants can write".to_owned(),
+        count => format!("this applies to {count} tenants"),
+    };
+    let cause = format!(
+        "tenant {tenant} has used its share of the nearly full store ({bytes} bytes), and its \
+         puts are refused; {others}"
+    );
+    let next_step = format!("{}. Commands need `--tenant {tenant}`", share.next_step());
+    Some(Problem::new(Kind::ShareUsed, cause, next_step))
+}
+
+/// Why a voter would refuse to take over from this leader, and the next step.
+pub fn refusal_to_lead(pipeline: &Pipeline, member: u64) -> Option<String> {
+    let (status, progress) = (pipeline.replica.status(), pipeline.replica.write_progress());
+    (is_voter(&status, member) && progress.on_probation.contains(&member)).then(|| {
+        format!(
+            "{} gave up leadership because it could not commit, and refuses it until its disk \
+             works and large messages reach a majority; `meridian status --cluster` names the \
+             disk or link",
+            name(&status, member)
+        )
+    })
 }
 
 /// Blockers in the state and the files of this member.
@@ -212,7 +267,7 @@ fn of_replication(pipeline: &Pipeline, status: &Status) -> Option<Problem> {
             return None;
         }
         Stall::OwnDisk { .. } => stalled_disk(own),
-        Stall::NoEntries { leader, .. } => link(no_entries(&name(status, leader), own)),
+        Stall::NoEntries { leader, .. } => Problem::no_entries(&name(status, leader), own),
         Stall::NoRoute { leader } => {
             let leader = name(status, leader);
             link(format!("the link from {own} to the leader {leader} loses large messages"))
@@ -272,21 +327,19 @@ fn of_obstacle(status: &Status, leader: &str, obstacle: &Obstacle) -> Problem {
             "check that member, and the link between the two; `meridian member move-leader` avoids \
              a broken link",
         ),
-        Cause::NoEntries => Problem::new(Kind::Link, no_entries(leader, &member), CHECK_LINK),
+        Cause::NoEntries => Problem::no_entries(leader, &member),
         Cause::DiskStalled => stalled_disk(&member),
-        Cause::DiskFull => {
-            Problem::new(Kind::DiskFull, format!("the disk of {member} is full"), FREE_DISK)
-        }
+        Cause::DiskFull => Problem::new(
+            Kind::DiskFull,
+            format!("the disk of the member {member} is full"),
+            FREE_DISK,
+        ),
     }
 }
 
 fn stalled_disk(member: &str) -> Problem {
     let cause = format!("the disk of {member} hangs: a flush of its log does not finish");
     Problem::new(Kind::DiskStalled, cause, CHECK_DISK)
-}
-
-fn no_entries(leader: &str, member: &str) -> String {
-    format!("the link from the leader {leader} to {member} carries heartbeats, but no entries")
 }
 
 fn is_voter(status: &Status, id: u64) -> bool {

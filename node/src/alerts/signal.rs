@@ -3,7 +3,7 @@
 //! | signal | tenant | condition |
 //! |---|---|---|
 //! | metrics of the leader ([`METRICS`]) | `default` | a value is above its limit |
-//! | writes ([`writability`]) | `default` | writes through the leader fail |
+//! | writes ([`writability`]) | `default` | writes through the leader fail, or a tenant has used its share |
 //! | members | `default` | a member does not answer, or reports an error |
 //! | jobs ([`meridian_member::jobs`]) | `default` | a background job of a member keeps failing |
 //! | certificates | `default` | one of a member expires soon |
@@ -342,7 +342,8 @@ pub async fn watch(shared: Arc<Shared>, status: Arc<LocalStatus>) {
                 let metric =
                     |signal: &MetricSignal| metric(signal, &families, pausing(signal, &backups));
                 observations.extend(METRICS.iter().map(metric));
-                observations.push(no_writes(writability::blockers(&shared.pipeline).first()));
+                let blockers = writability::blockers(&shared.pipeline);
+                observations.push(no_writes(blockers.first(), &survey.members));
                 let members = survey.members.iter().flat_map(member_conditions);
                 observations.push(observation(MEMBERS, 3 * MINUTE_MS, members.collect()));
                 observations.push(certificates(&survey.members, now_ms));
@@ -422,10 +423,13 @@ fn pausing(signal: &MetricSignal, backups: &BackupState) -> Option<&'static str>
 }
 
 /// The blocker of the leader stops the writes through all members.
-fn no_writes(blocker: Option<&Problem>) -> Observation {
-    let conditions = blocker.map(|Problem { cause, next_step, .. }| {
+fn no_writes(blocker: Option<&Problem>, members: &[MemberOverview]) -> Observation {
+    let of_cluster = blocker.map(|it| ("NoWrites", "The cluster", &it.cause, &it.next_step));
+    let of_tenant = overview::used_share(members)
+        .map(|it| ("TenantShareUsed", "A tenant", &it.cause, &it.next_step));
+    let conditions = of_cluster.or(of_tenant).map(|(alert, subject, cause, next_step)| {
         let hint = format!("Cause: {cause}. Next: {next_step}.");
-        condition("NoWrites", "critical", None, "The cluster accepts no writes", &hint)
+        condition(alert, "critical", None, &format!("{subject} accepts no writes"), &hint)
     });
     observation(WRITES, 30 * SECOND_MS, conditions.into_iter().collect())
 }
@@ -647,6 +651,7 @@ mod tests {
         let name = |name| TenantName::new(name).unwrap();
         let shortages = [Limit::Store, Limit::TenantBytes].map(|limit| Shortage {
             limit,
+            quota: 1_000,
             used_percent: 95,
             tenant: name("acme"),
             content: meridian_member::shortage::Content::History,

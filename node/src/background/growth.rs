@@ -12,7 +12,6 @@ use meridian_member::growth::{Full, Sample, Series, Space, hash_bytes, sealed_bo
 use meridian_member::old_versions::{Rule, Sizes, reach};
 use meridian_member::pipeline::Pipeline;
 use meridian_member::settings::AutoCompaction;
-use meridian_member::shortage;
 use meridian_member::survey::Tenants;
 use meridian_runtime::clock::unix_time;
 use meridian_runtime::task;
@@ -24,6 +23,8 @@ use tokio::time::Instant;
 use crate::audit::trees;
 
 const INTERVAL: Duration = Duration::from_secs(5);
+/// A measurement of the quotas is followed by a rest of so many times its duration.
+const REST_FACTOR: u32 = 20;
 /// How long before the day a member warns.
 pub const WARNING_TIME: Duration = Duration::from_hours(30 * 24);
 const WARNING_INTERVAL: Duration = Duration::from_hours(1);
@@ -33,9 +34,7 @@ const BYTES_READ_MAX: usize = 1 << 20;
 
 #[derive(Default)]
 struct Measurements {
-    quota: Series,
     disk: Series,
-    shortages: shortage::Search,
     reach: reach::Search,
     /// For each trail, its number of records when it was read, and their average size.
     records: HashMap<TenantId, (u64, u64)>,
@@ -119,37 +118,53 @@ fn survey_tenants(pipeline: &Pipeline, age_max: Duration) -> Tenants {
     })
 }
 
+/// Updates the shortages and the forecast for the quota, unless that has just been done. The status
+/// calls it too, so that an operator sees the effect of a remedy at once. Blocks.
+pub fn measure_quotas(pipeline: &Pipeline) {
+    let Pipeline { store, settings, growth, quota, .. } = pipeline;
+    let Some(mut meter) = growth.quota_meter.try_lock() else { return };
+    let now = Instant::now();
+    if meter.rests_until > Some(now) || !pipeline.joining.is_complete() {
+        return;
+    }
+
+    let at = now.duration_since(*meter.began.get_or_insert(now));
+    let full = forecast_quota(&mut meter.series, pipeline, at);
+    let shortages = meter.shortages.run(store, settings, &quota.refusals);
+    *growth.full_quota.lock() = full;
+    *growth.shortages.lock() = shortages;
+    meter.rests_until = Some(Instant::now() + INTERVAL.min(now.elapsed() * REST_FACTOR));
+}
+
+fn forecast_quota(series: &mut Series, pipeline: &Pipeline, at: Duration) -> Option<Full> {
+    let settings = &pipeline.settings;
+    let limit = settings.quota_bytes()?;
+    let mut sample = Sample { at, ..Sample::default() };
+    let mut longest = match settings.auto_compaction() {
+        Some(AutoCompaction::Period(period)) if !settings.compaction.by_space => period,
+        _ => Duration::ZERO,
+    };
+    for tenant in pipeline.store.tenants() {
+        let (root, stored) = (tenant.root(), Sizes::of_tenant(settings, &tenant).lasting);
+        let is_compacted = is_compacted(pipeline, &tenant);
+        sample.total += stored;
+        sample.lasting += if is_compacted { root.usage().bytes } else { stored };
+        longest = longest.max(Duration::from_secs(root.record().retention.seconds));
+    }
+
+    let space = if settings.compaction.by_space { Space::QuotaByLastingData } else { Space::Quota };
+    series.add(space, sample, limit.saturating_sub(sample.total), longest)
+}
+
 impl Measurements {
     /// Reads the disk.
     fn update(&mut self, pipeline: &Pipeline, at: Duration) {
-        let found = [self.update_quota(pipeline, at), self.update_disk(pipeline, at)];
-        pipeline.growth.set_full(found.into_iter().flatten().min_by_key(|full| full.after));
-        let shortages = self.shortages.run(&pipeline.store, &pipeline.settings);
-        *pipeline.growth.shortages.lock() = shortages;
+        measure_quotas(pipeline);
+        let full = self.update_disk(pipeline, at);
+        *pipeline.growth.full_disk.lock() = full;
         let reach = self.reach.run(&pipeline.store);
         *pipeline.growth.reach.lock() = Some(reach);
         survey_tenants(pipeline, Duration::ZERO);
-    }
-
-    fn update_quota(&mut self, pipeline: &Pipeline, at: Duration) -> Option<Full> {
-        let settings = &pipeline.settings;
-        let limit = settings.quota_bytes()?;
-        let mut sample = Sample { at, ..Sample::default() };
-        let mut longest = match settings.auto_compaction() {
-            Some(AutoCompaction::Period(period)) if !settings.compaction.by_space => period,
-            _ => Duration::ZERO,
-        };
-        for tenant in pipeline.store.tenants() {
-            let (root, stored) = (tenant.root(), Sizes::of_tenant(settings, &tenant).lasting);
-            let is_compacted = is_compacted(pipeline, &tenant);
-            sample.total += stored;
-            sample.lasting += if is_compacted { root.usage().bytes } else { stored };
-            longest = longest.max(Duration::from_secs(root.record().retention.seconds));
-        }
-
-        let space =
-            if settings.compaction.by_space { Space::QuotaByLastingData } else { Space::Quota };
-        self.quota.add(space, sample, limit.saturating_sub(sample.total), longest)
     }
 
     fn update_disk(&mut self, pipeline: &Pipeline, at: Duration) -> Option<Full> {

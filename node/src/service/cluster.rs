@@ -92,8 +92,8 @@ impl LocalStatus {
         members
     }
 
-    /// Reads the status from the state of this member.
-    pub async fn read(&self) -> Result<ClusterStatusResponse, RequestError> {
+    /// Reads the status from the state of this member. `sees_tenants`: its faults may name one.
+    pub async fn read(&self, sees_tenants: bool) -> Result<ClusterStatusResponse, RequestError> {
         let status = self.pipeline.replica.status();
         let members = self.members(&status);
         let recent: Vec<StateDigest> = self.pipeline.store.digests().iter().map(digest).collect();
@@ -122,7 +122,10 @@ impl LocalStatus {
             uptime_seconds: self.began.elapsed().as_secs(),
             errors,
             blocker: writability::blockers(&self.pipeline).into_iter().next().map(Into::into),
-            faults: writability::faults(&self.pipeline).into_iter().map(Into::into).collect(),
+            faults: writability::faults(&self.pipeline, sees_tenants)
+                .into_iter()
+                .map(Into::into)
+                .collect(),
             members,
             hosts: hosts(&self.pipeline),
             failing_jobs: failing_jobs(&self.pipeline, false),
@@ -149,6 +152,7 @@ pub(super) fn sees_tenants(pipeline: &Pipeline, requester: &Requester) -> bool {
 
 /// The parts of the status that need the disk.
 fn status_from_files(pipeline: &Pipeline) -> ClusterStatusResponse {
+    growth::measure_quotas(pipeline);
     let full = pipeline.growth.full().map(|full| GrowthForecast {
         full_unix_ms: unix_ms() + full.after.as_millis() as u64,
         bytes_per_day: full.bytes_per_day,
@@ -186,7 +190,7 @@ pub(super) fn space_warnings(pipeline: &Pipeline, sees_tenants: bool) -> Vec<Spa
     let all = pipeline.growth.shortages.lock();
     let visible =
         all.iter().take(WARNINGS_MAX).filter(|it| sees_tenants || it.limit == Limit::Store);
-    let warnings = visible.map(|shortage| {
+    let warnings = visible.filter_map(|shortage| {
         let Shortage { limit, used_percent, tenant, content, content_percent, .. } = shortage;
         let part = format!("{content_percent} % for {}", content.name());
         let problem = match limit {
@@ -197,6 +201,8 @@ pub(super) fn space_warnings(pipeline: &Pipeline, sees_tenants: bool) -> Vec<Spa
                 "the store uses {used_percent} % of its quota, above all for {}",
                 content.name()
             ),
+            // It is more than a warning, so the verdict has it.
+            Limit::Share => return None,
             Limit::TenantBytes => {
                 format!("tenant {tenant} uses {used_percent} % of its quota of bytes: {part}")
             }
@@ -205,12 +211,12 @@ pub(super) fn space_warnings(pipeline: &Pipeline, sees_tenants: bool) -> Vec<Spa
             }
         };
         let tenant = if *limit == Limit::Store { String::new() } else { tenant.to_string() };
-        SpaceWarning {
+        Some(SpaceWarning {
             tenant,
             used_percent: *used_percent,
             problem,
             next_step: shortage.next_step(),
-        }
+        })
     });
     warnings.collect()
 }
@@ -291,10 +297,10 @@ impl ClusterService for Cluster {
         self.pipeline.permit_operation(&ctx, operation).await?;
 
         let sees_tenants = sees_tenants(&self.pipeline, &ctx.requester);
+        let status = self.local.read(sees_tenants).await?;
         let space_warnings = space_warnings(&self.pipeline, sees_tenants);
         let failing_jobs = failing_jobs(&self.pipeline, sees_tenants);
         let history = super::history_reach::status(&self.pipeline, sees_tenants);
-        let status = self.local.read().await?;
         Ok(Response::new(ClusterStatusResponse { space_warnings, failing_jobs, history, ..status }))
     }
 

@@ -113,7 +113,11 @@ impl Delegate for MemberDelegate {
                 report::ASK_BACKUP => self.backups.answer(body),
                 ASK_PLACEMENT => Ok(self.controller.answer()),
                 ASK_STATUS => {
-                    let status = self.status.read().await.map_err(to_unavailable)?;
+                    let status = self
+                        .status
+                        .read(body == overview::WITH_TENANTS)
+                        .await
+                        .map_err(to_unavailable)?;
                     Ok(status.encode_to_vec().into())
                 }
                 ASK_ACTIVITY => Ok(overview::answer_activity(&self.pipeline, body)),

@@ -3,7 +3,7 @@
 //! Like `/readyz`, it follows the [blockers](meridian_member::writability) of writes, apart from a full store.
 
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::{Stream, StreamExt};
@@ -13,20 +13,50 @@ use meridian_member::writability;
 use meridian_proto::health::health_check_response::ServingStatus;
 use meridian_proto::health::health_server;
 use meridian_proto::health::{HealthCheckRequest, HealthCheckResponse};
+use meridian_runtime::task;
+use parking_lot::Mutex;
+use tokio::sync::watch;
 use tokio_stream::wrappers::WatchStream;
 use tonic::{Request, Response, Status};
 
-/// How often a watch looks for blockers. It notices a change of the leader at once.
+/// How often blockers are looked for while there are watches. A change of the leader counts at once.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The health service. Known service names are the empty one (the member) and those of all gRPC services.
 pub struct Health {
     pipeline: Arc<Pipeline>,
+    /// The result that all open watches share.
+    watched: Mutex<Weak<watch::Receiver<bool>>>,
 }
 
 impl Health {
     pub fn new(pipeline: Arc<Pipeline>) -> Self {
-        Self { pipeline }
+        Self { pipeline, watched: Mutex::default() }
+    }
+
+    /// Whether this member can serve. One task updates it until the last holder has left.
+    fn shared_result(&self) -> Arc<watch::Receiver<bool>> {
+        let mut watched = self.watched.lock();
+        watched.upgrade().unwrap_or_else(|| {
+            let (sender, receiver) = watch::channel(can_serve(&self.pipeline));
+            task::spawn(publish(Arc::clone(&self.pipeline), sender));
+            let receiver = Arc::new(receiver);
+            *watched = Arc::downgrade(&receiver);
+            receiver
+        })
+    }
+}
+
+async fn publish(pipeline: Arc<Pipeline>, result: watch::Sender<bool>) {
+    let mut leadership = pipeline.replica.watch_state();
+    loop {
+        tokio::select! {
+            () = result.closed() => return,
+            Ok(()) = leadership.changed() => {}
+            () = tokio::time::sleep(WATCH_INTERVAL) => {}
+        }
+        let now = can_serve(&pipeline);
+        result.send_if_modified(|last| std::mem::replace(last, now) != now);
     }
 }
 
@@ -58,16 +88,10 @@ impl health_server::Health for Health {
                 futures::stream::once(async move { Ok(unknown) }).chain(futures::stream::pending());
             return Ok(Response::new(Box::pin(answers)));
         }
-        let mut last = None;
-        let leadership = WatchStream::new(self.pipeline.replica.watch_state()).map(drop);
-        let ticks = futures::stream::repeat(()).then(|()| tokio::time::sleep(WATCH_INTERVAL));
-        let pipeline = Arc::clone(&self.pipeline);
-        let answers = futures::stream::select(leadership, ticks).filter_map(move |()| {
-            let now = can_serve(&pipeline);
-            let changed = (last != Some(now)).then(|| Ok(answer(now)));
-            last = Some(now);
-            futures::future::ready(changed)
-        });
+
+        let result = self.shared_result();
+        let changes = WatchStream::new(watch::Receiver::clone(&result));
+        let answers = changes.map(move |_| Ok(answer(*result.borrow())));
         Ok(Response::new(Box::pin(answers)))
     }
 }

@@ -222,7 +222,7 @@ fn is_alarm(kind: Kind) -> bool {
 fn health_reason(kind: Kind) -> &'static str {
     match kind {
         Kind::Corrupt | Kind::Fenced => "ALARM CORRUPT",
-        Kind::StoreFull | Kind::DiskFull | Kind::DisksFull => "ALARM NOSPACE",
+        Kind::StoreFull | Kind::ShareUsed | Kind::DiskFull | Kind::DisksFull => "ALARM NOSPACE",
         Kind::NoLeader | Kind::Removed => "RAFT NO LEADER",
         Kind::DirectoryLost => "DATA DIRECTORY LOST",
         Kind::Behind => "MEMBER NOT CAUGHT UP",

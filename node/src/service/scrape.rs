@@ -96,6 +96,8 @@ metric!(TENANT_BYTES_LIMIT: IntGaugeVec = register_int_gauge_vec!(
     "meridian_node_tenant_bytes_limit", "Quota of a tenant in bytes; 0 is no limit.", &["tenant"]));
 metric!(TENANT_QUOTA_USED: prometheus::Gauge = register_gauge!(
     "meridian_node_tenant_quota_used_ratio", "The largest part of its quota in bytes that any tenant uses, with old versions; 1 is all of it. Without a name, so that it needs no token."));
+metric!(TENANT_SHARE_USED: IntGauge = register_int_gauge!(
+    "meridian_node_tenant_share_used", "1 while this member refuses the puts of a tenant that has used its share of the nearly full store."));
 metric!(TENANT_KEYS: IntGaugeVec = register_int_gauge_vec!(
     "meridian_node_tenant_keys", "Live keys of a tenant; the largest 200 are shown.", &["tenant"]));
 metric!(RESIDENT: IntGauge = register_int_gauge!(
@@ -191,6 +193,7 @@ fn update_tenant_metrics(pipeline: &Pipeline) {
         let stored = Sizes::of_tenant(&pipeline.settings, &tenant).lasting;
         Some(stored as f64 / record.quota.bytes as f64)
     });
+    TENANT_SHARE_USED.set(writability::used_share(pipeline, false).is_some().into());
     TENANT_QUOTA_USED.set(used.fold(0.0, f64::max));
     tenants.sort_by_key(|(_, usage)| std::cmp::Reverse(usage.bytes));
     for series in [&*TENANT_BYTES, &*TENANT_HISTORY_BYTES, &*TENANT_BYTES_LIMIT, &*TENANT_KEYS] {

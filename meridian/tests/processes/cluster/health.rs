@@ -73,11 +73,57 @@ async fn a_full_store_fails_status_and_keeps_its_member_ready() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_tenant_without_space_fails_status_on_all_members_until_it_has_space() {
+    let flags = ["--quota-backend-bytes", "1000000", "--auto-compaction-by-space"];
+    let cluster = Cluster::start(2, &flags).await;
+    let (writer, other) = (&cluster.members[0].endpoint, &cluster.members[1].endpoint);
+    meridian(writer, "tenant create shop").await.ok();
+    let value = "x".repeat(120_000);
+    for key in 0..8 {
+        let put = meridian(writer, &format!("--tenant shop kv put k{key} {value}")).await;
+        assert_eq!(put.err.contains("of 500000 bytes"), key == 7, "{}", put.err);
+    }
+
+    let status_with = |code| {
+        until("the verdict changes", move || async move {
+            Some(meridian(other, "status --strict").await)
+                .filter(|it| it.code == code && !it.out.starts_with("at risk"))
+        })
+    };
+    let status = status_with(1).await;
+    for text in ["no writes: tenant shop", "(500000 bytes)", "delete keys", "--quota-backend-bytes"]
+    {
+        assert!(status.err.contains(text), "{status:?}");
+    }
+    assert!(cluster.http(0, "/metrics").await.contains("\nmeridian_node_tenant_share_used 1\n"));
+    meridian(writer, "kv put other tenant").await.ok();
+    expect_blocker(&cluster, 0, None, true).await;
+
+    meridian(writer, "--tenant shop kv delete k --prefix").await.ok();
+    let status = status_with(0).await;
+    assert!(!status.out.contains("Low on space"), "{status:?}");
+    meridian(writer, &format!("--tenant shop kv put k {value}")).await.ok();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_caller_with_a_password_learns_that_there_is_no_leader() {
     let mut cluster = Cluster::start(2, &[]).await;
     let at = &cluster.members[0].endpoint.clone();
     meridian(at, "auth enable --password correct-horse-battery").await.ok();
+    let mut health = HealthClient::new(cluster.connect(0).await.unwrap());
+    let mut watches = vec![];
+    for _ in 0..3 {
+        let mut watch = health.watch(HealthCheckRequest::default()).await.unwrap().into_inner();
+        while watch.message().await.unwrap().unwrap().status() != ServingStatus::Serving {}
+        watches.push(watch);
+    }
+
+    // The watches share a result, which must outlive the first of them.
+    drop(watches.remove(0));
     cluster.kill(1);
+    for mut watch in watches {
+        assert_eq!(watch.message().await.unwrap().unwrap().status(), ServingStatus::NotServing);
+    }
     until("the leader is missed", || async {
         cluster.http(0, "/health").await.contains("RAFT NO LEADER").then_some(())
     })

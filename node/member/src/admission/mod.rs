@@ -27,6 +27,7 @@ pub mod bucket;
 pub mod overload;
 mod queue;
 pub mod quota;
+pub mod refusals;
 mod stop_reserve;
 mod window;
 

@@ -23,6 +23,7 @@ use meridian_domain::txn::Op;
 use meridian_domain::{level, tenant};
 use meridian_storage::mvcc::Keyspace;
 
+use super::refusals::Refusals;
 use super::stop_reserve::StopReserve;
 use crate::turns::Turns;
 
@@ -108,7 +109,7 @@ pub fn exceeded_share(
     limit: u64,
     free: u64,
 ) -> Option<u64> {
-    if tenants < 2 {
+    if tenants < 2 || !needs_reserve(limit.saturating_sub(free), cost, limit) {
         return None;
     }
     let by_free_space = free.saturating_sub(cost).saturating_mul(FREE_SPACE_FACTOR);
@@ -122,6 +123,7 @@ pub struct Quota {
     /// The size of writes whose outcome is not known yet, in bytes.
     reserved: AtomicU64,
     pub stops: StopReserve,
+    pub refusals: Refusals,
     /// One write at a time makes room in the store. Tenants take turns, so a burst delays others little.
     pub(crate) store_turns: Turns,
     /// One write of each tenant makes room in its own quota.
@@ -135,6 +137,7 @@ impl Default for Quota {
         Self {
             reserved: AtomicU64::default(),
             stops: StopReserve::default(),
+            refusals: Refusals::default(),
             store_turns: Turns::new(1, 1),
             tenant_turns: Turns::new(1, TENANTS_MAX),
             missed_bytes: AtomicU64::default(),

@@ -22,7 +22,7 @@ impl From<MembershipError> for RequestError {
             MembershipError::LearnerNotReady => EtcdError::LearnerNotReady,
             MembershipError::NotEnoughStarted => EtcdError::NotEnoughStartedMembers,
             MembershipError::Unhealthy => EtcdError::UnhealthyCluster,
-            MembershipError::BadTransferee => EtcdError::BadLeaderTransferee,
+            MembershipError::BadTransferee => EtcdError::BadLeaderTransferee { reason: None },
             MembershipError::TransferTimedOut => EtcdError::LeaderTransferTimedOut,
             MembershipError::NotLeader => EtcdError::NotLeader,
             MembershipError::Unavailable(unavailable) => return unavailable.into(),

@@ -14,11 +14,11 @@ use meridian_domain::view::ClusterView as _;
 use meridian_member::activity::milliseconds;
 use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::Pipeline;
-use meridian_member::writability::{self, Problem};
+use meridian_member::writability::{self, Kind, Problem};
 use meridian_proto::api::incident::halt;
 use meridian_proto::api::v1::{
-    ClusterActivity, ClusterHealth, ClusterMember, ClusterOverviewRequest, ClusterOverviewResponse,
-    ClusterStatusResponse, MemberOverview,
+    ClusterActivity, ClusterMember, ClusterOverviewRequest, ClusterOverviewResponse,
+    ClusterStatusResponse, MemberOverview, WriteProblem,
 };
 use prost::Message as _;
 use tokio::time::Instant;
@@ -28,6 +28,8 @@ use crate::service::cluster::{LocalStatus, space_warnings};
 
 /// The peer method that returns the status of a member: an empty request to [`ClusterStatusResponse`].
 pub const ASK_STATUS: u16 = 21;
+/// The request instead of the empty one if faults may name tenants. Earlier versions ignore it.
+pub const WITH_TENANTS: &[u8] = &[1];
 
 /// The peer method that returns the activity of a member: [`ClusterOverviewRequest`] to [`ClusterActivity`].
 pub const ASK_ACTIVITY: u16 = 82;
@@ -54,7 +56,8 @@ pub async fn collect(
     let status = pipeline.replica.status();
     let blocker = writability::blockers(pipeline).into_iter().next();
     let known = local.members(&status);
-    let answers = join_all(known.iter().map(|member| ask(local, member.id, request))).await;
+    let answers =
+        join_all(known.iter().map(|member| ask(local, member.id, request, sees_tenants))).await;
 
     // The members may know a newer position than this one.
     let statuses = || answers.iter().filter_map(|answers| answers.status.as_ref());
@@ -78,7 +81,7 @@ pub async fn collect(
         largest_tenant: sees_tenants.then(|| largest_tenant(pipeline)).flatten(),
         now_ms: unix_ms(),
     };
-    let verdict = evidence.verdict();
+    let (verdict, writable) = (evidence.verdict(), evidence.blocker.is_none());
 
     let activities = answers.into_iter().filter_map(|answers| answers.activity).collect();
     ClusterOverviewResponse {
@@ -86,7 +89,7 @@ pub async fn collect(
         leader_id,
         term: status.term,
         committed_index: committed,
-        writable: verdict.health() != ClusterHealth::NoWrites,
+        writable,
         alarms: all_alarms(pipeline)
             .into_iter()
             .map(|(member, kind)| format!("{member:x}: {}", alarm_name(kind)))
@@ -111,23 +114,35 @@ async fn settle(pipeline: &Pipeline) {
     }
 }
 
+/// A tenant whose writes some member refuses for its share. Only that member may know their size.
+pub fn used_share(members: &[MemberOverview]) -> Option<&WriteProblem> {
+    let mut faults = members.iter().flat_map(|member| &member.faults);
+    faults.find(|fault| fault.kind == Kind::ShareUsed.name())
+}
+
 fn largest_tenant(pipeline: &Pipeline) -> Option<String> {
     let tenants = pipeline.store.tenants();
     let largest = tenants.iter().max_by_key(|tenant| tenant.root().stored_bytes())?;
     Some(largest.root().record().name.to_string())
 }
 
-async fn ask(local: &LocalStatus, id: u64, request: ClusterOverviewRequest) -> Answers {
+async fn ask(
+    local: &LocalStatus,
+    id: u64,
+    request: ClusterOverviewRequest,
+    sees_tenants: bool,
+) -> Answers {
     let pipeline = &local.pipeline;
     if id == pipeline.ids.member {
         let activity = request.activity.then(|| pipeline.activity.read(unix_ms()));
-        return Answers { status: local.read().await.ok(), activity, round_trip: None };
+        return Answers { status: local.read(sees_tenants).await.ok(), activity, round_trip: None };
     }
 
     let send = |method, body: Vec<u8>| {
         pipeline.replica.request_member(id, method, body.into(), Instant::now() + ANSWER_TIMEOUT)
     };
-    let Ok(status) = send(ASK_STATUS, vec![]).await else { return Answers::default() };
+    let question = if sees_tenants { WITH_TENANTS.to_vec() } else { vec![] };
+    let Ok(status) = send(ASK_STATUS, question).await else { return Answers::default() };
 
     // The first question has opened the connection and read files. This one only takes the way.
     let sent = Instant::now();

@@ -4,15 +4,25 @@
 //! as its health checks do. The answers of the others only make the cause more precise, and show
 //! risks. So a member that is slow to answer is never an outage, and a verdict also exists without
 //! a majority. `meridian status` and the console show the result.
+//!
+//! A tenant that has used its share of the store also has "no writes", whichever member refuses them.
+
+use std::collections::BTreeSet;
 
 use meridian_member::writability::{Kind, Problem};
-use meridian_proto::api::v1::{ClusterHealth, ClusterVerdict, MemberOverview, Role, SpaceWarning};
+use meridian_proto::api::v1::{
+    ClusterHealth, ClusterVerdict, MemberOverview, Role, SpaceWarning, WriteProblem,
+};
+
+use super::used_share;
 
 /// A member whose data is older than this does not keep up, in milliseconds. The shipped alert
 /// rule has the same limit.
 const STALENESS_MAX_MS: u64 = 10_000;
 /// Certificates that end within this time are a risk, in milliseconds.
 const EXPIRES_SOON_MS: u64 = 7 * 24 * 60 * 60 * 1_000;
+/// The most problems that one verdict describes.
+const CAUSES_MAX: usize = 4;
 
 /// What the responding member knows about its cluster.
 pub(super) struct Evidence<'a> {
@@ -35,6 +45,8 @@ impl Evidence<'_> {
     pub(super) fn verdict(&self) -> ClusterVerdict {
         let (health, (cause, next_step)) = if let Some(blocker) = &self.blocker {
             (ClusterHealth::NoWrites, self.outage(blocker))
+        } else if let Some(share) = used_share(self.members) {
+            (ClusterHealth::NoWrites, (share.cause.clone(), share.next_step.clone()))
         } else if let Some(finding) = self.silence().or_else(|| self.other_risk()) {
             (ClusterHealth::AtRisk, finding)
         } else {
@@ -99,16 +111,17 @@ impl Evidence<'_> {
         (format!("there is no leader, and {}", do_not_answer(&silent)), next_step)
     }
 
-    /// Members that do not answer.
+    /// Members that do not answer, unless the leader knows that all of them run.
     fn silence(&self) -> Option<Finding> {
         let silent: Vec<_> = self.members.iter().filter(|it| !it.answered).collect();
-        if silent.is_empty() {
+        if silent.iter().all(|member| self.gets_only_heartbeats(member)) {
             return None;
         }
 
         let it = if silent.len() == 1 { "it" } else { "them" };
         let next_step = format!(
-            "start {it} again, or repair the network. A member that has lost its data returns with `--join`"
+            "start {it} if stopped; otherwise check the network to {it}, and its MTU. A member that \
+             has lost its data returns with `--join`"
         );
 
         // Writes commit, so a silent leader or majority is only slow. It needs no restart.
@@ -130,7 +143,17 @@ impl Evidence<'_> {
                 spare => format!("writes survive the loss of {}", count(spare, "more voter")),
             }
         };
-        Some((format!("{}; {consequence}", do_not_answer(&silent)), next_step))
+        let blockers = self.members.iter().filter_map(|member| member.blocker.as_ref());
+        let mut parts = vec![do_not_answer(&silent), consequence];
+        parts.extend(causes_of(blockers));
+        Some((parts.join("; "), next_step))
+    }
+
+    /// The status of such a member is too large for its link, like the entries.
+    fn gets_only_heartbeats(&self, member: &MemberOverview) -> bool {
+        self.leader().is_some_and(|leader| {
+            leader.faults.contains(&Problem::no_entries(name(leader), name(member)).into())
+        })
     }
 
     fn other_risk(&self) -> Option<Finding> {
@@ -140,8 +163,10 @@ impl Evidence<'_> {
         let (symptoms, causes): (Vec<_>, Vec<_>) = blockers
             .partition(|it| [Kind::NoLeader.name(), Kind::Behind.name()].contains(&&*it.kind));
         let faults = self.members.iter().flat_map(|member| &member.faults);
-        if let Some(problem) = causes.into_iter().chain(faults).chain(symptoms).next() {
-            return Some((problem.cause.clone(), problem.next_step.clone()));
+        let problems: Vec<_> = causes.into_iter().chain(faults).chain(symptoms).collect();
+        if let Some(first) = problems.first() {
+            let alike = problems.iter().copied().filter(|it| it.kind == first.kind);
+            return Some((causes_of(alike).join("; "), first.next_step.clone()));
         }
 
         let of_member = self.members.iter().find_map(|member| self.risk_of(member));
@@ -202,6 +227,16 @@ impl Evidence<'_> {
     fn majority(&self) -> usize {
         self.voters().count() / 2 + 1
     }
+}
+
+/// The first causes, and the number of the others. Both ends of a link can report the same one.
+fn causes_of<'a>(problems: impl Iterator<Item = &'a WriteProblem>) -> Vec<String> {
+    let mut seen = BTreeSet::new();
+    let mut distinct = problems.map(|it| &it.cause).filter(|cause| seen.insert(*cause));
+    let mut causes: Vec<String> = distinct.by_ref().take(CAUSES_MAX).cloned().collect();
+    let more = distinct.count();
+    causes.extend((more > 0).then(|| format!("and {more} more")));
+    causes
 }
 
 /// The next step for the first error of a member. Some errors already say what to do.
@@ -270,6 +305,14 @@ mod tests {
             Some(problem(kind, name))
         };
 
+        let faults = |name: &str| {
+            let narrow = ["m3", "m4"].into_iter().filter(|to| name == "m1" && has("mtu", to));
+            let mut faults: Vec<_> = narrow.map(|to| Problem::no_entries(name, to)).collect();
+            faults.extend(has("fault", name).then(|| problem(Kind::Link, name)));
+            faults.extend(has("share", name).then(|| problem(Kind::ShareUsed, name)));
+            faults.into_iter().map(Into::into).collect()
+        };
+
         let members = [
             ("m1", Role::Leader, "eu"),
             ("m2", Role::Follower, "eu"),
@@ -283,7 +326,7 @@ mod tests {
             region: region.into(),
             answered: !has("silent", name),
             blocker: blocker(name).map(Into::into),
-            faults: Vec::from_iter(has("fault", name).then(|| problem(Kind::Link, name).into())),
+            faults: faults(name),
             errors: Vec::from_iter(has("clock", name).then(|| "meridian: wrong time".to_owned())),
             clock_differs: has("clock", name),
             staleness_ms: has("stale", name).then_some(60_000),
@@ -319,6 +362,13 @@ mod tests {
         m4 | silent=m2,m3 | AtRisk: m2 and m3 in eu do not answer in time
         m1 | disk_stalled=m2 fault=m1 | AtRisk: disk_stalled of m2 -> repair disk_stalled of m2
         m2 | fault=m1 no_leader=m4 | AtRisk: link of m1 -> repair link of m1
+        m1 | no_leader=m3,m4 | AtRisk: no_leader of m3; no_leader of m4 -> repair
+        m1 | link=m3 fault=m3,m4 | AtRisk: link of m3; link of m4 -> repair
+        m1 | silent=m4 link=m3 | AtRisk: m4 in us does not answer; writes need no learner, but its \
+            programs get no changes; link of m3 -> start it if stopped
+        m2 | silent=m4 mtu=m4 | AtRisk: the link from the leader m1 to m4 carries heartbeats, but \
+            no entries -> repair the link
+        m1 | share=m2 silent=m4 shortage=all | NoWrites: share_used of m2 -> repair
         m1 | clock=m3 | AtRisk: m3: wrong time -> synchronise its clock
         m1 | stale=m4 | AtRisk: m4: its data may be 60 s old
         m1 | expiring=m2 | AtRisk: m2: a certificate expires within a week

@@ -493,8 +493,14 @@ impl maintenance_server::Maintenance for Maintenance {
             return Err(EtcdError::NotLeader.into());
         }
         if target != self.pipeline.ids.member {
-            let moved = self.pipeline.replica.transfer_leader(target, ctx.deadline);
-            let moved = async { moved.await.map_err(RequestError::from) };
+            let moved = async {
+                // The transfer could wait for entries to arrive until the caller has left.
+                if let reason @ Some(_) = writability::refusal_to_lead(&self.pipeline, target) {
+                    return Err(EtcdError::BadLeaderTransferee { reason }.into());
+                }
+                let moved = self.pipeline.replica.transfer_leader(target, ctx.deadline);
+                moved.await.map_err(RequestError::from)
+            };
             let what = format!("leadership to {target:x}");
             self.pipeline
                 .audited_operation(&ctx, AuditAction::Member, Verb::ClusterMember, what, moved)
