@@ -311,7 +311,7 @@ impl Client {
             let status = match outcome {
                 Ok(answer) => {
                     inner.budget.earn();
-                    return Ok(answer);
+                    return self.prefer_current(call, answer, deadline, send).await;
                 }
                 Err(status) => retry::with_time_of_call(status, began.elapsed().min(time_limit)),
             };
@@ -362,6 +362,51 @@ impl Client {
                 tried_members.clear();
             }
             member = next;
+        }
+    }
+
+    /// Returns an answer, unless it has old data and a current member answers too.
+    async fn prefer_current(
+        &self,
+        call: &Call,
+        answer: Answered<Message>,
+        deadline: Instant,
+        send: &SendRequest<'_>,
+    ) -> Result<Answered<Message>> {
+        if !answer.is_stale || self.has_one_member(call) || call.effect.is_write() {
+            return Ok(answer);
+        }
+        // Boxed, because it would make the state of every call larger.
+        let current = Box::pin(self.ask_current_member(call, &answer.member, deadline, send)).await;
+        current.unwrap_or(Ok(answer))
+    }
+
+    /// Repeats a read that a member has answered although it is cut off. `None` if no current member
+    /// answers; old data is then better than none.
+    async fn ask_current_member(
+        &self,
+        call: &Call,
+        cut_off: &Member,
+        deadline: Instant,
+        send: &SendRequest<'_>,
+    ) -> Option<Result<Answered<Message>>> {
+        let left = || deadline.saturating_duration_since(Instant::now());
+        let member = self.pool().current_member(cut_off, left() / 2).await?;
+
+        let (session, mut metadata) = (self.session_of(call).await.ok()?, MetadataMap::new());
+        self.add_metadata(&mut metadata, call, None, session.as_ref()).ok()?;
+
+        // The old data must still reach a caller that has the same deadline.
+        let limit = self.inner().options.attempt_timeout + member.latency() * 2;
+        let limit = limit.min(left().mul_f64(0.9));
+        let attempt = Attempt { metadata, limit, is_stream: call.is_stream };
+        match self.send_once(&member, attempt, send).await {
+            Ok(answer) => Some(Ok(answer)),
+            Err(status) => {
+                // A rejection is current, too: the data may have been deleted or denied since.
+                self.record_failure(&member, &status);
+                Some(call.error(status, &member, false)).filter(Error::is_permanent).map(Err)
+            }
         }
     }
 

@@ -108,10 +108,18 @@ pub(crate) async fn first_answer(pool: &Pool, timeout: Duration) -> Result<()> {
 /// Asks a member for its status and records the result. An error status from the server also shows that it is
 /// reachable.
 pub(super) async fn probe(pool: &Pool, member: &Arc<Member>) -> Result<(), Status> {
+    probe_within(pool, member, PROBE_TIMEOUT).await
+}
+
+pub(super) async fn probe_within(
+    pool: &Pool,
+    member: &Arc<Member>,
+    limit: Duration,
+) -> Result<(), Status> {
     let started = Instant::now();
-    let answer = match tokio::time::timeout(PROBE_TIMEOUT, ask_status(member)).await {
+    let answer = match tokio::time::timeout(limit, ask_status(member)).await {
         Ok(answer) => answer,
-        Err(_) => Err(timeout_status(PROBE_TIMEOUT)),
+        Err(_) => Err(timeout_status(limit)),
     };
     let answer = answer.and_then(|status| {
         pool.epoch.check(status.metadata())?;

@@ -6,11 +6,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use tokio::sync::watch;
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
+use tokio::sync::{OnceCell, watch};
 use tokio::time::Instant;
 use tonic::metadata::MetadataMap;
 
-use super::probe::PROBE_TIMEOUT;
+use super::probe::{PROBE_TIMEOUT, probe_within};
 use super::{Member, Pool, ServerKind};
 
 /// The code of a member without contact with its cluster.
@@ -20,6 +22,8 @@ pub(crate) const MOVED: &str =
     "the stream has left a distant or cut-off member, and is not open again yet";
 /// A new stream stays until a round of probes has shown whether better members still answer.
 const STAY: Duration = PROBE_TIMEOUT.saturating_add(Duration::from_secs(1));
+/// In their second chance, members may take so many times as long as one that is cut off.
+const SLOWNESS_MAX: u32 = 4;
 
 /// How suitable a member is that answers. The first is the best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,6 +51,8 @@ pub(super) struct Ranking {
     /// When the first requests stop waiting for probes. Each probe notifies the receivers.
     decide_at: watch::Sender<Instant>,
     is_settled: AtomicBool,
+    /// Set when silent members have had their second chance. Regular probes find them afterwards.
+    second_chance: OnceCell<()>,
 }
 
 impl Ranking {
@@ -54,6 +60,7 @@ impl Ranking {
         Self {
             decide_at: watch::Sender::new(Instant::now() + PROBE_TIMEOUT),
             is_settled: AtomicBool::new(false),
+            second_chance: OnceCell::new(),
         }
     }
 }
@@ -103,6 +110,36 @@ impl Pool {
                 return;
             }
         }
+    }
+
+    /// A current member to ask instead of one that has answered with old data. Waits at most `limit`.
+    ///
+    /// The first probes have fixed time limits, so a client without processor time takes healthy
+    /// members for silent ones. The latency of the member that did answer shows how slow it is.
+    pub(super) async fn current_member(
+        &self,
+        cut_off: &Member,
+        limit: Duration,
+    ) -> Option<Arc<Member>> {
+        let current =
+            || Some(self.pick(None, false, &[])).filter(|it| it.is_reachable() && !it.is_cut_off());
+        let probe_again = || async {
+            let patience = Rank::Distant.patience() + cut_off.latency() * SLOWNESS_MAX;
+            let mut probes = FuturesUnordered::new();
+            for member in self.members() {
+                if !member.is_cut_off() {
+                    probes.push(probe_within(self, member, patience));
+                }
+            }
+            while current().is_none() && probes.next().await.is_some() {}
+        };
+
+        let second_chance = &self.ranking.as_ref()?.second_chance;
+        if tokio::time::timeout(limit, second_chance.get_or_init(probe_again)).await.is_err() {
+            // This fails if another call is still probing, which then sets it.
+            let _ = second_chance.set(());
+        }
+        current()
     }
 
     /// Completes when a stream should leave its member for a better one. Cancel-safe.

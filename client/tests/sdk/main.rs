@@ -13,3 +13,4 @@ mod at_most_once;
 mod audit_file;
 mod cluster;
 mod etcd;
+mod slow_answers;
