@@ -52,6 +52,9 @@ pub struct Verified {
     pub signed: Option<u64>,
     /// Names of the signing keys.
     pub signers: Vec<String>,
+    /// The names in the signatures of the newest checkpoint, if no trusted key is among them. These
+    /// signatures are not verified.
+    pub untrusted_signers: Vec<String>,
     /// Whether the keys were taken from the file.
     pub keys_of_its_own: bool,
     /// Sizes of the outside checkpoints that match.
@@ -172,6 +175,7 @@ struct Check {
     continues: Vec<Continuation>,
     signed: Option<u64>,
     signers: Vec<String>,
+    untrusted_signers: Vec<String>,
 }
 
 impl Check {
@@ -193,6 +197,7 @@ impl Check {
             continues: vec![],
             signed: None,
             signers: vec![],
+            untrusted_signers: vec![],
         })
     }
 
@@ -234,6 +239,7 @@ impl Check {
             return Err(InvalidExport::Signature { size });
         }
         if valid.is_empty() {
+            self.untrusted_signers = parsed.1.into_iter().map(|line| line.name).collect();
             // With given keys, a checkpoint may be signed only by members whose keys are not among them. At least one
             // checkpoint must have a trusted signature, see `finish`.
             return if self.keys_of_its_own {
@@ -243,6 +249,7 @@ impl Check {
             };
         }
         self.signed = Some(size);
+        self.untrusted_signers.clear();
         for key in valid {
             if !self.signers.contains(&key.name) {
                 self.signers.push(key.name.clone());
@@ -311,6 +318,7 @@ impl Check {
             checkpoints: self.walk.checkpoints(),
             signed: self.signed,
             signers: self.signers,
+            untrusted_signers: self.untrusted_signers,
             keys_of_its_own: self.keys_of_its_own,
             outside: self.matched,
             unreached: self.held.into_keys().collect(),

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 use meridian_client::Client;
-use meridian_client::audit::verify::{Trust, Verified, file, signature_is_valid};
+use meridian_client::audit::verify::{InvalidExport, Trust, Verified, file, signature_is_valid};
 use meridian_client::audit::{Checkpoint, Search, TrailState, VerifierKey};
 use meridian_domain::audit::checkpoint::Signature;
 use meridian_domain::audit::continuation::Continuation;
@@ -27,6 +27,10 @@ const BUFFER: usize = 1 << 20;
 /// The header of results.
 const HEADER: [&str; 2] = ["VERIFIED", ""];
 
+/// The next step for signatures of keys that are not trusted.
+const NEW_KEYS: &str = "each new or restored member has its own key: if the signer is one of yours, \
+                        add the output of `meridian audit checkpoint --keys` to the trusted keys";
+
 #[derive(Debug, Args)]
 pub(super) struct Verify {
     /// The exported file, or a compliance report with its signature in FILE.sig; without it, the trail of the cluster is verified
@@ -44,6 +48,15 @@ pub(super) struct Verify {
 
 /// A checkpoint with its signatures.
 type Note = (Checkpoint, Vec<Signature>);
+
+/// How far the checkpoints of a cluster are signed.
+#[derive(Default)]
+struct Signed {
+    /// The size of the newest checkpoint that is signed with a known key.
+    size: Option<u64>,
+    /// As [`Verified::untrusted_signers`].
+    untrusted_signers: Vec<String>,
+}
 
 impl Verify {
     pub(super) async fn run(
@@ -106,7 +119,10 @@ impl Verify {
                         return Err(other_trail(checkpoint, &trail));
                     }
                     proven?;
-                    continues.push((checkpoint.origin.clone(), earlier));
+                    let continued = (checkpoint.origin.clone(), earlier);
+                    if continues.iter().all(|(origin, _)| *origin != continued.0) {
+                        continues.push(continued);
+                    }
                 }
             }
             progress_bar.inc(1);
@@ -116,7 +132,7 @@ impl Verify {
             progress_bar.inc(1);
         }
         progress_bar.finish_and_clear();
-        report_trail(out, &trail, signed, held.len(), notes.len(), own_keys, &continues)?;
+        report_trail(out, &trail, &signed, held.len(), notes.len(), own_keys, &continues)?;
         Ok(ExitCode::SUCCESS)
     }
 
@@ -195,16 +211,12 @@ pub(super) fn trusted_keys(trusted: Vec<VerifierKey>, returned: &[String]) -> Ve
     }
 }
 
-/// The size of the newest checkpoint that is signed with a known key.
+/// Checks the signatures of the checkpoints of a cluster.
 ///
 /// A restored cluster has its first own checkpoint some seconds after its start. Until then, there are only those of the earlier
 /// cluster, whose keys it does not name.
-fn signed_up_to(
-    notes: &[Note],
-    known: &[VerifierKey],
-    origin: &str,
-) -> Result<Option<u64>, Failure> {
-    let mut signed = None;
+fn signed_up_to(notes: &[Note], known: &[VerifierKey], origin: &str) -> Result<Signed, Failure> {
+    let mut signed = Signed::default();
     for note in notes {
         let size = note.0.size;
         let (signing_keys, is_invalid) = signers(note, known, &signature_is_valid);
@@ -214,13 +226,16 @@ fn signed_up_to(
             )));
         }
         if !signing_keys.is_empty() {
-            signed = Some(size);
+            signed = Signed { size: Some(size), untrusted_signers: vec![] };
+        } else if note.0.origin == origin {
+            signed.untrusted_signers = note.1.iter().map(|line| line.name.clone()).collect();
         }
     }
-    if signed.is_none() && notes.iter().any(|(checkpoint, _)| checkpoint.origin == *origin) {
+    if signed.size.is_none() && notes.iter().any(|(checkpoint, _)| checkpoint.origin == *origin) {
         return Err(Failure::general(
             "none of the cluster's checkpoints is signed with a trusted key",
-        ));
+        )
+        .hint(NEW_KEYS));
     }
     Ok(signed)
 }
@@ -229,7 +244,7 @@ fn signed_up_to(
 fn report_trail(
     out: &mut Out,
     trail: &TrailState,
-    signed: Option<u64>,
+    signed: &Signed,
     external: usize,
     own: usize,
     own_keys: bool,
@@ -240,7 +255,8 @@ fn report_trail(
         "origin": trail.origin,
         "size": trail.size,
         "root": hex(trail.root),
-        "signed": signed,
+        "signed": signed.size,
+        "untrusted_signers": signed.untrusted_signers,
         "checkpoints": own,
         "outside": external,
         "keys_of_its_own": own_keys,
@@ -252,7 +268,7 @@ fn report_trail(
             ("trail", trail.origin.clone()),
             ("records", trail.size.to_string()),
             ("root", hex(trail.root)),
-            ("signed up to", signed_size(signed)),
+            ("signed up to", signed_size(signed.size)),
             ("begins with", begins_with),
             ("keys", key_origin(own_keys).into()),
         ];
@@ -263,8 +279,22 @@ fn report_trail(
             };
             rows.push(("continues", text));
         }
-        Ok(out.properties(HEADER, rows)?)
+        out.properties(HEADER, rows)?;
+
+        let uncovered = trail.size.saturating_sub(signed.size.unwrap_or(0));
+        if uncovered > 0 && !signed.untrusted_signers.is_empty() {
+            note_untrusted(uncovered, &signed.untrusted_signers);
+        }
+        Ok(())
     })
+}
+
+fn note_untrusted(records: u64, signers: &[String]) {
+    eprintln!(
+        "Note: the last {records} records have no trusted signature. The newest checkpoint names \
+         the key {:?}, which is not among the trusted keys\n  Next: {NEW_KEYS}",
+        signers.join(", ")
+    );
 }
 
 /// The file with the signature of a compliance report.
@@ -327,8 +357,11 @@ fn offline(
     let outcome = file(reader, &trust, &mut |_, at| progress_bar.set_position(at));
     progress_bar.finish_and_clear();
     let verified = outcome.map_err(|error| {
-        Failure::general(format!("{shown_path} is not valid: {error}"))
-            .hint("compare it with another copy; if the cluster still has these records, export them again")
+        let hint = match error {
+            InvalidExport::Stranger { .. } if !trust.keys.is_empty() => NEW_KEYS,
+            _ => "compare it with another copy; if the cluster still has these records, export them again",
+        };
+        Failure::general(format!("{shown_path} is not valid: {error}")).hint(hint)
     })?;
     report(out, &shown_path, &verified)?;
     if let Some(size) = verified.unreached.first() {
@@ -357,6 +390,7 @@ fn report(out: &mut Out, path: &str, verified: &Verified) -> Result<(), Failure>
         "checkpoints": verified.checkpoints,
         "signed": verified.signed,
         "signers": verified.signers,
+        "untrusted_signers": verified.untrusted_signers,
         "keys_of_its_own": verified.keys_of_its_own,
         "outside": verified.outside,
         "unreached": verified.unreached,
@@ -399,7 +433,9 @@ fn report(out: &mut Out, path: &str, verified: &Verified) -> Result<(), Failure>
         }
         out.properties(HEADER, rows)?;
         let unsigned = head.to.saturating_sub(verified.signed.unwrap_or(head.from));
-        if unsigned > 0 {
+        if unsigned > 0 && !verified.untrusted_signers.is_empty() {
+            note_untrusted(unsigned, &verified.untrusted_signers);
+        } else if unsigned > 0 {
             eprintln!("Note: the last {unsigned} records are not signed yet; export again after the next checkpoint");
         }
         Ok(())
