@@ -217,6 +217,11 @@ pub enum EtcdError {
     /// The cluster may lose its quorum.
     #[error("etcdserver: unhealthy cluster")]
     UnhealthyCluster,
+    /// The removal would leave too few copies of parts of audit trails.
+    #[error(
+        "meridian: the member has audit records that the remaining voters have not fetched yet"
+    )]
+    AuditRecordsNeeded,
     /// The request names another cluster.
     #[error("etcdserver: cluster ID mismatch")]
     ClusterIdMismatch,
@@ -317,6 +322,7 @@ impl EtcdError {
             | Self::TooManyLearners
             | Self::NotLearner
             | Self::LearnerNotReady
+            | Self::AuditRecordsNeeded
             | Self::ClusterIdMismatch
             | Self::NotLeader
             | Self::BadLeaderTransferee { .. }
@@ -385,6 +391,7 @@ impl EtcdError {
             Self::LearnerNotReady => "LEARNER_NOT_READY",
             Self::NotEnoughStartedMembers => "NOT_ENOUGH_STARTED_MEMBERS",
             Self::UnhealthyCluster => "UNHEALTHY_CLUSTER",
+            Self::AuditRecordsNeeded => "AUDIT_RECORDS_NEEDED",
             Self::ClusterIdMismatch => "CLUSTER_ID_MISMATCH",
             Self::NotLeader => "NOT_LEADER",
             Self::BadLeaderTransferee { .. } => "BAD_LEADER_TRANSFEREE",
@@ -428,6 +435,11 @@ impl EtcdError {
                     .into()
             }
             Self::Contended { .. } => "try again, or split it into smaller changes".into(),
+            Self::AuditRecordsNeeded => {
+                "keep it running, and repeat the removal later; `meridian status --cluster` shows \
+                 how many records each member lacks"
+                    .into()
+            }
             Self::PeerUrlsExist => {
                 "`meridian member list` shows the member with this URL. If it is lost, remove it first with `meridian member remove`"
                     .into()

@@ -23,8 +23,8 @@ const SNAPSHOTS: Job = Job::new(
 const AUDIT_PARTS: Job = Job::new(
     "audit-parts",
     "parts of the audit trails are missing on this member, or cannot be written",
-    "remove no other member until this one has fetched them; if that does not progress, check its \
-     disk, and see \"Missing parts\" in docs/audit.md",
+    "keep the other members and their disks until this one has fetched them; if that does not \
+     progress, check its disk, and see \"Missing parts\" in docs/audit.md",
 );
 
 const USAGE_FILE: Job = Job::new(
@@ -50,17 +50,20 @@ metric!(MISSING_RECORDS: IntGauge = register_int_gauge!(
     "Number of audit records in parts that this member has not fetched yet, or has lost."
 ));
 
-/// Fails while audit records are missing on this member, or cannot be sealed.
-fn check_audit_parts(pipeline: &Pipeline) -> Result<(), String> {
+/// Reports audit records that are missing on this member, or cannot be sealed.
+pub fn check_audit_parts(pipeline: &Pipeline) {
     let (parts, references) = (pipeline.store.audit_parts(), references(&pipeline.store));
     let gaps = references.iter().flat_map(|reference| parts.gaps(reference));
     let missing: u64 = gaps.map(|gap| gap.end - gap.start).sum();
     MISSING_RECORDS.set(missing as i64);
-    match pipeline.replica.audit_parts_failure() {
-        Some(fault) => Err(fault.to_string()),
-        None if missing > 0 => Err(format!("{missing} records are missing")),
-        None => Ok(()),
-    }
+
+    // Without delay: who replaces one disk after the other relies on the status.
+    let urgent = AUDIT_PARTS.reported_after(Duration::ZERO);
+    let fetched = if missing > 0 { Err(format!("{missing} records are missing")) } else { Ok(()) };
+    pipeline.jobs.record(&urgent, &fetched);
+
+    let written = pipeline.replica.audit_parts_failure().map_or(Ok(()), Err);
+    pipeline.jobs.record_for(&AUDIT_PARTS, "writing", &written);
 }
 
 /// Runs until the task is aborted.
@@ -68,7 +71,7 @@ pub async fn publish(pipeline: Arc<Pipeline>) {
     let mut known = BTreeSet::from([SNAPSHOTS.name]);
     loop {
         pipeline.jobs.record(&SNAPSHOTS, &pipeline.replica.snapshot_failure().map_or(Ok(()), Err));
-        pipeline.jobs.record(&AUDIT_PARTS, &check_audit_parts(&pipeline));
+        check_audit_parts(&pipeline);
 
         pipeline.jobs.record(&USAGE_FILE, &pipeline.metering.save_failure().map_or(Ok(()), Err));
         let flags = &pipeline.settings.flags;

@@ -173,6 +173,9 @@ fn status_from_files(pipeline: &Pipeline) -> ClusterStatusResponse {
 /// These are not among the errors of etcd's status: tools restart a member with such an error, and a
 /// member whose key is gone must keep running.
 fn failing_jobs(pipeline: &Pipeline, sees_tenants: bool) -> Vec<FailingJob> {
+    // A member that has just joined must not look complete until its next periodic check.
+    crate::background::failures::check_audit_parts(pipeline);
+
     let jobs = pipeline.failing_jobs().into_iter().map(|failing| FailingJob {
         name: failing.job.name.into(),
         problem: failing.job.problem.into(),

@@ -69,14 +69,21 @@ pub async fn answer(
         return Ok(None);
     };
     let tenant = TenantId(tenant);
-    // The member that has sealed these records first may be gone.
-    snapshots.seal(machine, tenant, to).await?;
+    // The member that has sealed these records first may be gone. A member that cannot seal, such
+    // as one that is replaced because its disk is full, still sends the parts that it has.
+    if let Err(fault) = snapshots.seal(machine, tenant, to).await {
+        tracing::debug!(%fault, "could not seal audit records for another member");
+    }
 
     let parts = store.audit_parts().clone();
     let piece = run_blocking(move || {
         let Some(id) = parts.newest_in(tenant, &(from..to)) else {
             return Ok(None);
         };
+        // A damaged part would be offered again and again, and hide the older ones.
+        if offset == 0 && parts.read(id)?.is_none() {
+            return Ok(None);
+        }
         let piece = parts.read_piece(id, offset, PIECE_BYTES)?;
         Ok(piece.map(|(size, data)| Piece { part: id.to_string(), size, data }))
     });

@@ -10,6 +10,7 @@
 //! first rounds at a new level are the migration of the existing trails.
 
 pub mod fetch;
+pub(crate) mod holdings;
 
 use std::time::Duration;
 

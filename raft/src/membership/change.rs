@@ -46,13 +46,18 @@ pub enum MembershipError {
     /// This member is not the leader.
     #[error("etcdserver: not leader")]
     NotLeader,
+    /// The removal would leave too few copies of parts of audit trails.
+    #[error(
+        "meridian: the member has audit records that the remaining voters have not fetched yet"
+    )]
+    AuditRecordsNeeded,
     /// Temporarily unavailable.
     #[error(transparent)]
     Unavailable(#[from] Unavailable),
 }
 
 impl MembershipError {
-    const CODES: [Self; 13] = [
+    const CODES: [Self; 14] = [
         Self::NotFound,
         Self::IdExists,
         Self::PeerUrlExists,
@@ -66,6 +71,7 @@ impl MembershipError {
         Self::BadTransferee,
         Self::TransferTimedOut,
         Self::NotLeader,
+        Self::AuditRecordsNeeded,
     ];
 
     /// The code in the peer protocol; zero means success.

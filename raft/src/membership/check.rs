@@ -12,7 +12,7 @@
 //! | admit a member that asks for it | | |
 //!
 //! "Voters" here are all members except learners: a member that was added as a voter counts before it has caught up.
-//! Without the strict check, the only restriction is that the last voter cannot be removed.
+//! Without the strict check, the only restriction here is that the last voter cannot be removed.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -7,6 +7,7 @@
 //! Changes are serialised, and each is committed before the next begins: openraft is least reliable when changes follow
 //! each other quickly during elections (openraft #1544).
 
+mod audit_records;
 mod change;
 mod check;
 mod lag;
@@ -22,6 +23,7 @@ use std::time::Duration;
 use meridian_core::host::HostState;
 use meridian_core::revision::LogId;
 use meridian_storage::mutant;
+use meridian_storage::store::Store;
 use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
@@ -49,12 +51,15 @@ pub use self::votes::{VoteChange, VoteChangeError};
 
 /// The interval for checking whether joining members have caught up.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// A removal stops waiting this long before its deadline, so that the caller learns the reason.
+const REFUSAL_MARGIN: Duration = Duration::from_secs(1);
 
 /// Makes membership changes on the leader.
 pub struct Changes {
     raft: Raft,
     peers: Arc<Peers>,
     roster: Roster,
+    store: Store,
     learners_max: usize,
     /// etcd's `--strict-reconfig-check`.
     strict: bool,
@@ -86,6 +91,7 @@ impl Changes {
     pub fn new(
         raft: Raft,
         peers: Arc<Peers>,
+        store: Store,
         leadership: watch::Receiver<Leadership>,
         suitability: Suitability,
         settings: &Settings,
@@ -94,6 +100,7 @@ impl Changes {
             raft,
             roster: peers.roster().clone(),
             peers,
+            store,
             learners_max: settings.learners_max,
             strict: settings.strict_reconfiguration,
             election_timeout: settings.election_timeout(),
@@ -154,10 +161,23 @@ impl Changes {
     /// Makes a change and waits until it is committed. Returns its log position.
     pub async fn make(&self, change: Change, deadline: Instant) -> Result<LogId, MembershipError> {
         let timed_out = |_| MembershipError::Unavailable(Unavailable::TimedOut(Delay::Plain));
-        let _one = timeout_at(deadline, self.change_lock.lock()).await.map_err(timed_out)?;
         let promotes = matches!(change, Change::Promote(_));
-        let result =
-            timeout_at(deadline, self.retry_while_unhealthy(change)).await.map_err(timed_out)?;
+        let result = loop {
+            // Other changes continue between the attempts.
+            let attempt = async {
+                let _one = self.change_lock.lock().await;
+                self.retry_while_unhealthy(change.clone()).await
+            };
+            match timeout_at(deadline, attempt).await.map_err(timed_out)? {
+                Err(MembershipError::AuditRecordsNeeded)
+                    if Instant::now() + REFUSAL_MARGIN < deadline =>
+                {
+                    tokio::time::sleep(CHECK_INTERVAL).await;
+                }
+                result => break result,
+            }
+        };
+
         if promotes {
             match &result {
                 Ok(_) => metrics::LEARNER_PROMOTIONS.inc(),
@@ -219,6 +239,7 @@ impl Changes {
             }
             Change::Remove(id) => {
                 let peer = self.check_remove(&peers, id)?;
+                self.check_audit_records(&peers, id).await?;
                 let membership = self.roster.membership();
                 let address = membership.membership().get_node(&id);
                 let address = address.ok_or(MembershipError::NotFound)?;

@@ -24,6 +24,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use crate::audit_parts::fetch::{self, ASK_AUDIT_PART};
+use crate::audit_parts::holdings::{ASK_AUDIT_HOLDINGS, Holdings};
 use crate::encoding::{self, Malformed};
 use crate::join;
 use crate::membership::{Change, MembershipError};
@@ -64,6 +65,9 @@ pub async fn answer(core: &Arc<Core>, lane: Lane, cluster: u64, body: Body) -> B
         Body::ReadIndex(request) => read_index(core, &request).await,
         Body::Ask(request) if request.method == u32::from(ASK_AUDIT_PART) => {
             audit_part(core, request).await
+        }
+        Body::Ask(request) if request.method == u32::from(ASK_AUDIT_HOLDINGS) => {
+            audit_holdings(core).await
         }
         Body::Ask(request) => ask(core, request).await,
         Body::Digest(request) => Ok(digests(core, request.from_index)),
@@ -316,6 +320,12 @@ async fn audit_part(core: &Core, request: peer::Ask) -> Answer {
     let piece = fetch::answer(&core.store, &core.snapshots, &core.machine, request.body).await;
     let piece = piece.map_err(|fault| Failed(RefusalCode::Fault, fault.to_string()))?;
     Ok(Body::AskReply(peer::AskReply { body: piece.ok_or(Malformed("request for a part"))? }))
+}
+
+async fn audit_holdings(core: &Core) -> Answer {
+    let held = Holdings::of(&core.store).await;
+    let held = held.map_err(|fault| Failed(RefusalCode::Fault, fault.to_string()))?;
+    Ok(Body::AskReply(peer::AskReply { body: held.to_bytes() }))
 }
 
 fn digests(core: &Core, from_index: u64) -> Body {

@@ -277,7 +277,8 @@ impl Parts {
             tracker: self.tracker.clone(),
         };
         let (peers, leads) = (self.peers.clone(), leadership.clone());
-        let changes = Changes::new(raft.clone(), peers, leads, suitability, settings);
+        let changes =
+            Changes::new(raft.clone(), peers, self.store.clone(), leads, suitability, settings);
         let read_index = ReadIndex::new(leadership.clone(), self.applied, election_timeout * 2);
         let proposer = Proposer {
             waiters: self.waiters,

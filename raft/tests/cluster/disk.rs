@@ -24,6 +24,7 @@ struct Conditions {
 struct Condition {
     stalled: bool,
     full: bool,
+    refuses_parts: bool,
 }
 
 impl Default for ControlledDisk {
@@ -37,6 +38,11 @@ impl ControlledDisk {
     pub fn stall(&self, stalled: bool) {
         self.conditions.current.lock().stalled = stalled;
         self.conditions.changed.notify_all();
+    }
+
+    /// Sets whether the disk appears full only for parts of audit trails.
+    pub fn refuse_parts(&self, refuses: bool) {
+        self.conditions.current.lock().refuses_parts = refuses;
     }
 
     /// Sets whether the disk appears full.
@@ -56,7 +62,9 @@ impl Conditions {
 
 impl Disk for ControlledDisk {
     fn create(&self, path: &Path) -> Result<Arc<dyn File>, Fault> {
-        if self.conditions.current.lock().full {
+        let is_part = path.parent().is_some_and(|dir| dir.ends_with("audit-parts"));
+        let is_refused = is_part && self.conditions.current.lock().refuses_parts;
+        if is_refused || self.conditions.current.lock().full {
             return Err(Fault::DiskFull { path: path.into(), available: 0, reserve: 0 });
         }
         Ok(Arc::new(ControlledFile(self.os_disk.create(path)?, self.conditions.clone())))

@@ -22,6 +22,7 @@ impl From<MembershipError> for RequestError {
             MembershipError::LearnerNotReady => EtcdError::LearnerNotReady,
             MembershipError::NotEnoughStarted => EtcdError::NotEnoughStartedMembers,
             MembershipError::Unhealthy => EtcdError::UnhealthyCluster,
+            MembershipError::AuditRecordsNeeded => EtcdError::AuditRecordsNeeded,
             MembershipError::BadTransferee => EtcdError::BadLeaderTransferee { reason: None },
             MembershipError::TransferTimedOut => EtcdError::LeaderTransferTimedOut,
             MembershipError::NotLeader => EtcdError::NotLeader,
