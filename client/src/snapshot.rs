@@ -19,11 +19,21 @@ impl Client {
     /// Starts to download a snapshot from the member at `endpoint`. The snapshot has one revision; writes continue
     /// during the download.
     pub async fn snapshot(&self, endpoint: &str) -> Result<Snapshot> {
+        self.snapshot_as(endpoint, "meridian").await
+    }
+
+    /// As [`Client::snapshot`], for a member on which that fails with `AUDIT_PART_MISSING`. The
+    /// snapshot lacks the audit records that the member lacks, and a restore reports them.
+    pub async fn incomplete_snapshot(&self, endpoint: &str) -> Result<Snapshot> {
+        self.snapshot_as(endpoint, "meridian-incomplete").await
+    }
+
+    async fn snapshot_as(&self, endpoint: &str, format: &'static str) -> Result<Snapshot> {
         let member = self.member_at("snapshot", endpoint)?;
         let mut request = tonic::Request::new(wire::SnapshotRequest {});
         self.add_stream_metadata(request.metadata_mut(), "snapshot").await?;
         // Selects a snapshot of all data. The default is an etcd snapshot file of the tenant.
-        let format = MetadataValue::from_static("meridian");
+        let format = MetadataValue::from_static(format);
         request.metadata_mut().insert("meridian-snapshot-format", format);
         let mut service =
             MaintenanceClient::new(member.channel()).max_decoding_message_size(usize::MAX);

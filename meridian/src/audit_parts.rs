@@ -3,13 +3,14 @@
 //! Parts that no source has prevent no restore, because keys and values do not depend on them.
 //! The command warns, and the member reports them for as long as they are missing.
 
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
 use meridian_archive::full::audit::download;
 use meridian_cli::failure::Failure;
 use meridian_member::directory::Directory;
-use meridian_storage::audit::{Parts, Reference, parts_dir};
+use meridian_storage::audit::{Part, Parts, Reference, parts_dir};
 use meridian_storage::disk::{OsDisk, ReadOnlyDisk};
 use meridian_storage::fault::Fault;
 use meridian_storage::machine::part_references;
@@ -56,6 +57,24 @@ impl NewParts {
     pub fn copy_from(&self, source: &Parts) -> Result<(), Failure> {
         let copied = self.references.iter().try_for_each(|of| self.parts.copy_from(source, of));
         copied.map_err(|fault| Failure::general(fault.to_string()))
+    }
+
+    /// Adds the missing parts that a verified snapshot file contains.
+    pub fn extract(&self, file: &Path) -> Result<(), Failure> {
+        let mut add = |part: Part| {
+            let id = part.id();
+            let is_needed = |reference: &&Reference| {
+                let is_filled = |gap: &Range<u64>| id.from < gap.end && gap.start < id.to;
+                reference.tenant == id.tenant && self.parts.gaps(reference).iter().any(is_filled)
+            };
+            match self.references.iter().find(is_needed).map(|of| self.parts.add(of, part)) {
+                Some(Err(fault)) if !fault.is_damage() => Err(fault),
+                // A part of another trail leaves the gap.
+                _ => Ok(()),
+            }
+        };
+        let extracted = snapshot::attached_parts(&ReadOnlyDisk::new(), file, &mut add);
+        extracted.map(drop).map_err(|fault| Failure::general(fault.to_string()))
     }
 
     /// Adds the missing parts that the archive of the old cluster has.

@@ -316,7 +316,12 @@ pub(super) fn copy_audit_parts<'a>(
         others.into_iter().filter(|it| (it.cluster, it.epoch) == (best.cluster, best.epoch));
     for copy in std::iter::once(best).chain(others) {
         match &copy.data {
-            Data::Files { audit_parts, .. } => parts.copy_from(audit_parts)?,
+            Data::Files { audit_parts, .. } => {
+                if copy.path.is_file() {
+                    parts.extract(&copy.path)?;
+                }
+                parts.copy_from(audit_parts)?;
+            }
             Data::Archive(source) => parts.download(source)?,
         }
     }

@@ -236,6 +236,7 @@ fn from_file(
     let source = new.write_rows(rows.as_mut(), directory).map_err(fault)?;
     if !backup.etcd {
         let parts = NewParts::of(directory)?;
+        parts.extract(file)?;
         parts.copy_from(&audit_parts::beside(file).map_err(fault)?)?;
         parts.warn();
     }

@@ -8,7 +8,7 @@ use meridian_cli::snapshot::spinner;
 use meridian_domain::hex::hex;
 use meridian_storage::disk::OsDisk;
 use meridian_storage::fault::Fault;
-use meridian_storage::snapshot::{Inspection, inspect};
+use meridian_storage::snapshot::{Inspection, attached_parts, inspect};
 use serde_json::json;
 
 /// Verifies a snapshot file and prints its content.
@@ -17,7 +17,13 @@ pub(super) fn run(out: &mut Out, path: &Path) -> Result<(), Failure> {
         return super::etcd::show(out, path, &inspection);
     }
     let inspection = verify(path)?;
-    show(out, &inspection)
+
+    let missing = attached_parts(&OsDisk::new(), path, &mut |_| Ok(()));
+    let missing = missing.map_err(|fault| snapshot_failure(path, &fault))?;
+    if missing > 0 {
+        eprintln!("meridian: {missing} records of the audit trails are not in this file");
+    }
+    show(out, &inspection, missing)
 }
 
 /// Verifies a whole snapshot file of Meridian and returns its properties.
@@ -42,7 +48,7 @@ pub(super) fn snapshot_failure(path: &Path, fault: &Fault) -> Failure {
     }
 }
 
-fn show(out: &mut Out, inspection: &Inspection) -> Result<(), Failure> {
+fn show(out: &mut Out, inspection: &Inspection, missing_records: u64) -> Result<(), Failure> {
     let hash = hex(inspection.hash);
     let cluster = member_id(inspection.cluster);
     let keys: u64 = inspection.tenants.iter().map(|tenant| tenant.keys).sum();
@@ -67,6 +73,7 @@ fn show(out: &mut Out, inspection: &Inspection) -> Result<(), Failure> {
         "sha256": hash,
         "keys": keys,
         "tenants": tenants,
+        "missing_audit_records": missing_records,
     });
     let lines = [format!("{hash}, {}, {keys}, {}", inspection.applied, size(inspection.bytes))];
     let rows = [

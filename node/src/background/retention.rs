@@ -129,7 +129,13 @@ fn expired_before(trail: &Trail, bound: u64, before_ms: u64) -> Result<Option<u6
     while low < high {
         let middle = low + (high - low).div_ceil(2);
         let last = middle * TILE_HASHES - 1;
-        let found = trail.records(last, 1, 1)?;
+
+        // A lost part must not end the retention. Its records are older than the next existing one.
+        let mut later =
+            (last..bound).step_by(TILE_HASHES as usize).map(|at| trail.records(at, 1, 1));
+        let found = later.find(|read| !matches!(read, Err(Fault::AuditPartMissing { .. })));
+        let found = found.transpose()?.unwrap_or_default();
+
         let stamp = found.first().and_then(|(_, bytes)| decode(bytes).ok());
         if stamp.is_some_and(|record| record.stamp.unix_ms < before_ms) {
             low = middle;

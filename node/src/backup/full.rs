@@ -364,9 +364,8 @@ impl Upkeep<'_> {
         let verified = Verified { index: full.manifest.applied.index, through, time_ms: unix_ms() };
         mark_verified(self.archive, &verified).await?;
 
-        // Keys and values can be restored without the old audit records, so the backup counts.
-        let parts = audit::verify(self.archive, full, Scope::Daily { now_ms: unix_ms() }).await;
-        parts.inspect_err(|_| self.show_verified(&verified))?;
+        // After the note, because keys and values can be restored without the old audit records.
+        audit::verify(self.archive, full, Scope::Daily { now_ms: unix_ms() }).await?;
         Ok(verified)
     }
 

@@ -43,6 +43,7 @@
 //! Encryption is the task of the disk ([`EncryptedDisk`](crate::disk::EncryptedDisk)), so what is sent to other members is
 //! not encrypted with a key of this one.
 
+mod attached;
 mod complete;
 pub mod read;
 pub mod restore;
@@ -64,6 +65,7 @@ use crate::disk::{Disk, if_present};
 use crate::fault::Fault;
 use crate::seal::Progress;
 
+pub use attached::{attach_parts, attached_parts};
 pub use complete::complete;
 pub use read::{SnapshotRows, open, open_received, refers_to_parts};
 pub use stream::{Incoming, Outgoing};

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use meridian_core::name::TenantId;
 use meridian_core::revision::LogId;
 
+use super::attached::ATTACHED;
 use super::frame::{FORMAT_WITHOUT_PARTS, FrameReader, Head, Next};
 use super::verify;
 use super::write::{FACT, TENANT, VERSION};
@@ -69,6 +70,22 @@ impl SnapshotRows {
     pub fn membership(&self) -> Option<Bytes> {
         self.head.membership.clone()
     }
+
+    /// The rows of the state, and those of attached parts.
+    pub(super) fn all_rows(
+        &self,
+        each: &mut dyn FnMut(TenantId, Version) -> Result<(), Fault>,
+    ) -> Result<(), Fault> {
+        let (mut frames, _) = FrameReader::begin(self.file.as_ref(), false)?;
+        let mut last = None;
+        while let Next::Chunk(mut chunk) = frames.next(Memory::Own)? {
+            records(&frames, &mut chunk, &mut last, &mut |record| match record {
+                Record::Fact(..) => Ok(()),
+                Record::Version(tenant, version) => each(tenant, version),
+            })?;
+        }
+        Ok(())
+    }
 }
 
 impl Rows for SnapshotRows {
@@ -100,15 +117,9 @@ impl Rows for SnapshotRows {
         &mut self,
         each: &mut dyn FnMut(TenantId, Version) -> Result<(), Fault>,
     ) -> Result<(), Fault> {
-        let (mut frames, _) = FrameReader::begin(self.file.as_ref(), false)?;
-        let mut last = None;
-        while let Next::Chunk(mut chunk) = frames.next(Memory::Own)? {
-            records(&frames, &mut chunk, &mut last, &mut |record| match record {
-                Record::Fact(..) => Ok(()),
-                Record::Version(tenant, version) => each(tenant, version),
-            })?;
-        }
-        Ok(())
+        self.all_rows(&mut |number, row| {
+            if number == ATTACHED { Ok(()) } else { each(number, row) }
+        })
     }
 }
 

@@ -40,6 +40,9 @@ enum Verb {
     Save {
         /// The file to write; an existing file is replaced after the complete download
         file: PathBuf,
+        /// If no endpoint has all audit records, save the snapshot without the missing ones
+        #[arg(long)]
+        allow_missing_audit_records: bool,
     },
     /// Verify a snapshot file of Meridian or etcd and show its content
     Status {
@@ -131,7 +134,9 @@ impl Snapshot {
         out: &mut Out,
     ) -> Result<ExitCode, Failure> {
         match &self.verb {
-            Verb::Save { file } => save::run(global, out, file).await?,
+            Verb::Save { file, allow_missing_audit_records } => {
+                save::run(global, out, file, *allow_missing_audit_records).await?;
+            }
             Verb::Status { file } => offline(Offline::Status(file), out)?,
             Verb::Restore(restore) => offline(Offline::Restore(restore), out)?,
         }

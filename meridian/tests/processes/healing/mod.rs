@@ -2,6 +2,7 @@
 
 mod archive;
 mod archived;
+mod audit_parts;
 mod backups;
 mod certificates;
 mod copies;

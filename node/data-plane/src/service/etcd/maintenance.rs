@@ -107,7 +107,7 @@ impl Maintenance {
     async fn copy<T>(&self, request: &Request<T>) -> Result<OutgoingSnapshot, RequestError> {
         let (pipeline, format) = (&self.pipeline, Format::from_metadata(request.metadata())?);
         let ctx = pipeline.context(request)?;
-        if format == Format::Meridian {
+        if format != Format::Etcd {
             let tenant = self.tenant(request, Operation::Snapshot).await?;
             let what = "a snapshot of everything".to_owned();
             let taken = self.create_snapshot(tenant, format);

@@ -3,9 +3,10 @@
 //! ```text
 //!   meridian-snapshot-format: (absent)     one tenant, as a snapshot file of etcd
 //!                             meridian     all tenants and all data, as a snapshot file of Meridian
+//!                             meridian-incomplete     the same, even if audit records are missing
 //! ```
 //!
-//! Both are created from a new snapshot of this member, and sent in pieces. For etcd's format a temporary file is
+//! All are created from a new snapshot of this member, and sent in pieces. For etcd's format a temporary file is
 //! written first, if the disk has space for twice the size of the snapshot, because pages are never full. The file is
 //! padded with zeroes to a multiple of 512 bytes, by which etcd's clients recognize a complete snapshot. The SHA-256 of
 //! everything follows at the end.
@@ -61,6 +62,8 @@ pub enum Format {
     Etcd,
     /// Meridian's format, with all data.
     Meridian,
+    /// The same, without the audit records that this member lacks.
+    Incomplete,
 }
 
 impl Format {
@@ -69,6 +72,7 @@ impl Format {
         match metadata.get(FORMAT_KEY).map(MetadataValue::as_bytes) {
             None | Some(b"etcd") => Ok(Self::Etcd),
             Some(b"meridian") => Ok(Self::Meridian),
+            Some(b"meridian-incomplete") => Ok(Self::Incomplete),
             Some(_) => Err(EtcdError::NotSupported {
                 what: "this meridian-snapshot-format (use etcd or meridian)",
             }
@@ -113,10 +117,13 @@ impl OutgoingSnapshot {
             let file = newest.ok_or_else(|| Fault::Inconsistent {
                 what: format!("the snapshot of {applied} is gone"),
             })?;
-            if format == Format::Meridian {
-                let reserve = store.history().reserve_bytes();
-                return snapshot::complete(&disk, &file, store.audit_parts(), reserve);
+            let (parts, reserve) = (store.audit_parts(), store.history().reserve_bytes());
+            match format {
+                Format::Meridian => return snapshot::complete(&disk, &file, parts, reserve),
+                Format::Incomplete => return snapshot::attach_parts(&disk, &file, parts, reserve),
+                Format::Etcd => {}
             }
+
             let (available, reserve) = (disk.available_space(&dir)?, file.bytes.saturating_mul(2));
             if available < reserve {
                 return Err(Fault::DiskFull { path: dir, available, reserve });
