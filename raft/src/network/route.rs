@@ -88,7 +88,7 @@ pub async fn watch(peers: Arc<Peers>, election_timeout: Duration) {
 
 /// Chooses the route of a link until the direct one works. Returns the id of its member.
 async fn keep(peers: &Peers, link: Arc<Link>, election_timeout: Duration) -> u64 {
-    let mut backoff = Duration::ZERO;
+    let (mut backoff, mut is_first) = (Duration::ZERO, true);
     while peers.has_link(&link) {
         // The backoff also extends the search, because the distance of a member may be unknown.
         let round_trips = longest_round_trip(peers, &link) * SEARCH_ROUND_TRIPS;
@@ -107,6 +107,11 @@ async fn keep(peers: &Peers, link: Arc<Link>, election_timeout: Duration) -> u64
         if matches!(route, Route::Missing { .. }) {
             // The fault may be on this side, where open connections hide it.
             peers.roster().membership().voter_ids().for_each(|id| peers.doubt_by_hint(id));
+
+            // The member may have been elected meanwhile, and only a later search counts against it.
+            if std::mem::take(&mut is_first) {
+                continue;
+            }
         }
         sleep(PAUSE).await;
         if has_moved {
