@@ -259,6 +259,45 @@ fn no_record_is_lost_by_a_crash_at_any_step_of_sealing_and_pruning() {
 }
 
 #[test]
+fn sealing_and_pruning_on_a_full_disk_lose_nothing_and_continue_with_space() {
+    let mut member = Member::with_parts(&[512]);
+    member.grow_to(900);
+    member.prune(256);
+    let (records, id) = (all(&member.trail()), member.ids()[0]);
+
+    for left in [0, 100] {
+        member.disk.fill_up_to(left);
+        assert!(member.seal().is_err() && member.parts().prune(id, 256).is_err());
+        assert_eq!(all(&member.trail()), records);
+        assert_eq!(member.disk.list(&parts_dir(snapshots())).unwrap(), [format!("{id}.part")]);
+    }
+
+    member.disk.set_capacity(None);
+    member.seal().unwrap();
+    member.parts().prune(id, 256).unwrap();
+    assert_eq!((member.trail().sealed(), all(&member.trail())), (768, records));
+}
+
+#[test]
+fn a_snapshot_has_the_intact_parts_on_both_sides_of_a_damaged_one() {
+    // The hashes in the first part need several rows.
+    let mut member = Member::with_parts(&[2_048, 2_304, 2_560]);
+    member.prune(1_792);
+    member.parts().prune(member.ids()[0], 1_792).unwrap();
+    let (file, ids) = (member.seal().unwrap(), member.ids());
+    member.disk.flip(&path(ids[1]), 50, 1);
+
+    let saved = snapshot::attach_parts(&member.disk, &file, &member.parts(), 0).unwrap();
+    let copy = Path::new("/member/copy");
+    member.disk.create(copy).unwrap().write_at(&saved.read(0, usize::MAX).unwrap(), 0).unwrap();
+
+    let parts = Parts::open(Arc::new(FaultyDisk::new()), parts_dir(snapshots())).unwrap();
+    let mut add = |part| parts.add(&member.reference(), part);
+    assert_eq!(snapshot::attached_parts(&member.disk, copy, &mut add).unwrap(), 256);
+    assert_eq!(parts.of(&member.reference()), [ids[0], ids[2]]);
+}
+
+#[test]
 fn every_flipped_byte_of_a_part_is_found() {
     let mut member = Member::with_parts(&[512]);
     member.prune(256);
