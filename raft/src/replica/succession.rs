@@ -178,6 +178,11 @@ impl Core {
     /// Tells the leader whether this member could replace it. The leader does not count, because
     /// it does not vote for a shorter log.
     pub(crate) async fn answer_fitness(&self, question: peer::FitnessQuestion) -> Body {
+        // This member may not have noticed any fault, and may soon need detours to the learners.
+        if !self.tracker.is_overloaded() {
+            self.peers.doubt_all();
+        }
+
         let now = *self.leadership.borrow();
         let excluded = BTreeSet::from([question.leader]);
         // The leader takes the first voters that answer, so one that cannot dial is its last choice.

@@ -7,7 +7,7 @@ use meridian_record::peer::{self, Lane};
 use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::time::Instant;
 
-use crate::progress::{Detour, Observation, Stall, WriteProgress};
+use crate::progress::{Cause, Detour, Observation, Stall, WriteProgress};
 use crate::replica::Core;
 use crate::tick::next_tick;
 use crate::type_config;
@@ -74,12 +74,23 @@ impl Core {
             && self.contact.is_recent(term, self.election_timeout * EXCUSED_TIMEOUTS_MAX)
     }
 
-    /// Whether the leader is silent, commits nothing, or does not get the writes of this member.
+    /// Whether the leader is silent, commits nothing, or has a link that loses entries or writes.
     fn may_lose_leader(&self) -> bool {
         let (now, time) = (*self.leadership.borrow(), self.election_timeout);
-        let Some(leader) = now.leader.filter(|_| !now.is_local) else { return false };
+        // A member can lack entries for days, so only the beginning of that counts.
+        let has_begun = |wait: Duration| (time..time * (1 + CHECK_TIMEOUTS)).contains(&wait);
+        if now.is_local {
+            let waits = self.tracker.waited_for(time);
+            return !self.tracker.is_overloaded()
+                && waits.iter().any(|it| it.cause == Cause::NoEntries && has_begun(it.time));
+        }
+
+        let Some(leader) = now.leader else { return false };
         self.contact.is_silent(now.term, time)
-            || self.tracker.heard().is_some_and(|heard| heard.uncommitted >= time)
+            || self
+                .tracker
+                .heard()
+                .is_some_and(|it| it.uncommitted >= time || has_begun(it.no_entries))
             || self.peers.link_of(leader).is_some_and(|link| link.loses_requests())
     }
 
