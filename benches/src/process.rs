@@ -14,6 +14,24 @@ pub fn rss_bytes(pid: u32) -> Result<u64, BenchError> {
     Ok(kib * 1024)
 }
 
+/// Resident memory without the pages of the program file, whose size depends on the build, in bytes.
+pub fn data_bytes(pid: u32) -> Result<u64, BenchError> {
+    let program = std::fs::read_link(format!("/proc/{pid}/exe"))?.display().to_string();
+    let (mut kib, mut is_program) = (0, false);
+    for line in std::fs::read_to_string(format!("/proc/{pid}/smaps"))?.lines() {
+        // Each mapping has a line with its path, and then lines of the form `Name: 4 kB`.
+        let mut words = line.split_whitespace();
+        match words.next() {
+            Some("Rss:") if !is_program => {
+                kib += words.next().and_then(|n| n.parse::<u64>().ok()).unwrap_or(0);
+            }
+            Some(word) if !word.ends_with(':') => is_program = line.ends_with(&program),
+            _ => {}
+        }
+    }
+    Ok(kib * 1024)
+}
+
 /// The user and system time used so far, in microseconds (the kernel counts in ticks of 10 ms).
 pub fn cpu_us(pid: u32) -> Result<u64, BenchError> {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;

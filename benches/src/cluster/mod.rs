@@ -415,6 +415,11 @@ impl Cluster {
         self.pids().into_iter().map(process::rss_bytes).collect()
     }
 
+    /// As [`Cluster::rss_bytes`], without the pages of the program.
+    pub fn data_bytes(&self) -> Result<Vec<u64>, BenchError> {
+        self.pids().into_iter().map(process::data_bytes).collect()
+    }
+
     /// Returns a function that reports the CPU time used by all members together, in microseconds.
     pub fn cpu_clock(&self) -> impl Fn() -> Result<u64, BenchError> + Send + 'static {
         let pids = self.pids();

@@ -94,20 +94,19 @@ pub async fn during_puts(product: Product, arguments: &Arguments) -> Result<Figu
     const INTERVAL: Duration = Duration::from_micros(500);
     let cluster = Cluster::start(product, arguments).await?;
 
-    let (begun, mut samples) = (Instant::now(), vec![]);
+    let (begun, mut resident, mut data) = (Instant::now(), vec![], vec![]);
     let mut puts = std::pin::pin!(put_keys(&cluster, PUTS, 10_000, INTERVAL));
     loop {
-        match tokio::time::timeout(Duration::from_secs(1), &mut puts).await {
-            Ok(done) => break done?,
-            Err(_) => samples.push(megabytes(&cluster)?),
+        if let Ok(done) = tokio::time::timeout(Duration::from_secs(1), &mut puts).await {
+            break done?;
         }
+        resident.push(mean_megabytes(&cluster.rss_bytes()?));
+        data.push(mean_megabytes(&cluster.data_bytes()?));
     }
 
-    let figure = |samples: Option<&[f64]>| samples.and_then(median).unwrap_or(f64::NAN);
     Ok(vec![
-        ("MB in the first minute", figure(Some(&samples))),
-        ("MB in its first 10 s", figure(samples.chunks(10).next())),
-        ("MB in its last 10 s", figure(samples.rchunks(10).next())),
+        ("MB", median(&resident).unwrap_or(f64::NAN)),
+        ("MB without the program", median(&data).unwrap_or(f64::NAN)),
         ("puts/s", PUTS as f64 / begun.elapsed().as_secs_f64()),
     ])
 }
@@ -115,13 +114,11 @@ pub async fn during_puts(product: Product, arguments: &Arguments) -> Result<Figu
 /// The mean resident memory of the members after five seconds.
 async fn settled_megabytes(cluster: &Cluster) -> Result<f64, BenchError> {
     tokio::time::sleep(Duration::from_secs(5)).await;
-    megabytes(cluster)
+    Ok(mean_megabytes(&cluster.rss_bytes()?))
 }
 
-/// The mean resident memory of the members.
-fn megabytes(cluster: &Cluster) -> Result<f64, BenchError> {
-    let rss = cluster.rss_bytes()?;
-    Ok(rss.iter().sum::<u64>() as f64 / rss.len().max(1) as f64 / 1e6)
+fn mean_megabytes(bytes: &[u64]) -> f64 {
+    bytes.iter().sum::<u64>() as f64 / bytes.len().max(1) as f64 / 1e6
 }
 
 /// The disk space of all files below a folder.

@@ -402,8 +402,8 @@ pub const ALL: &[Row] = &[
     },
     Row {
         name: "put-memory",
-        description: "memory of a member during 2,000 puts per second",
-        targets: &[("MB in the first minute", "<= 1")],
+        description: "memory of a member during a minute of 2,000 puts per second",
+        targets: &[("MB", "<= 1")],
         kind: Kind::MemoryDuringPuts,
     },
     Row {
