@@ -26,8 +26,6 @@ use std::time::Duration;
 use meridian_storage::wal::Wal;
 use openraft::async_runtime::watch::WatchReceiver as _;
 
-use crate::network::lanes::Peers;
-use crate::replicated;
 use crate::settings::Settings;
 use crate::snapshot::Snapshots;
 use crate::state_machine::Raft;
@@ -88,12 +86,12 @@ impl LogRetention {
     }
 }
 
-/// Purges the log until this member stops.
-pub async fn run(
+/// Purges the log until this member stops. `replicated` returns the last index that all members have.
+pub async fn run<F: Future<Output = Option<u64>>>(
     raft: Raft,
-    peers: Arc<Peers>,
     retention: Arc<LogRetention>,
     snapshots: Snapshots,
+    replicated: impl Fn() -> F,
 ) {
     let (mut requested, mut removed_before) = (0, 0);
     let (mut previous_snapshot, mut newest_snapshot) = (0, 0);
@@ -116,12 +114,13 @@ pub async fn run(
 
         let mut last = retention.purged_up_to(snapshot);
         if round.is_multiple_of(REPLICATED_ROUNDS) {
-            let voters = peers.roster().membership().voter_ids().count();
+            let voters =
+                raft.server_metrics().borrow_watched().membership_config.voter_ids().count();
             let covered = if voters < RECOVERING_VOTERS_MIN { previous_snapshot } else { snapshot };
             let old = retention.wal.last_before_newest(retention.bytes_max / REPLICATED_PART);
             let unneeded = old.unwrap_or_default().min(covered).min(snapshot);
             if unneeded > last.max(purged)
-                && let Some(replicated) = replicated::index(&raft, &peers).await
+                && let Some(replicated) = replicated().await
             {
                 last = last.max(unneeded.min(replicated));
             }

@@ -22,10 +22,10 @@ pub fn index_at_leader(raft: &Raft) -> Option<u64> {
 }
 
 /// The index of that entry. `None` if the leader does not answer, or has an earlier version.
-pub async fn index(raft: &Raft, peers: &Arc<Peers>) -> Option<u64> {
+pub async fn index(raft: Raft, peers: Arc<Peers>) -> Option<u64> {
     let leader = raft.server_metrics().borrow_watched().current_leader?;
     if leader == peers.roster().identity().member_id {
-        return index_at_leader(raft);
+        return index_at_leader(&raft);
     }
 
     // No digest has this index, so the response contains none.

@@ -38,10 +38,13 @@ pub struct Settings {
     /// last snapshot if that is more. A large snapshot that would free no space waits for twice that size.
     pub snapshot_log_bytes: u64,
     /// This many of the newest entries stay in the log even if a snapshot covers them, so that a member that was cut off for some
-    /// minutes does not need the snapshot.
+    /// minutes does not need the snapshot. Fewer stay while all members have them.
     pub entries_kept: u64,
     /// The maximum size of these entries, in bytes. They use at most an eighth of the free disk space.
     pub log_bytes_kept: u64,
+    /// Whether the log may have entries that an archive lacks. They are then kept from the start
+    /// until the first call of [`Replica::keep_log_after`](crate::Replica::keep_log_after).
+    pub may_have_archive: bool,
     /// The maximum number of learners (etcd's `--experimental-max-learners`, which is 1).
     pub learners_max: usize,
     /// Reject membership changes that would leave too few working members (etcd's `--strict-reconfig-check`).
@@ -129,6 +132,7 @@ impl Settings {
             // Five minutes at 1,000 writes per second.
             entries_kept: 300_000,
             log_bytes_kept: 256 * 1024 * 1024,
+            may_have_archive: false,
             learners_max: 8,
             strict_reconfiguration: true,
             writes_waiting_max: 16_384,

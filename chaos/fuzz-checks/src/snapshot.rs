@@ -172,7 +172,8 @@ fn fix_checksums(file: &mut [u8]) {
 
 /// Counts the records of a chunk up to the first invalid one.
 fn count(chunk: &[u8], facts: &mut u64, versions: &mut u64) {
-    let mut chunk = Unpacker::new(bytes::Bytes::copy_from_slice(chunk), Memory::Shared);
+    let chunk = bytes::Bytes::copy_from_slice(chunk);
+    let mut chunk = Unpacker::new(chunk, Memory::Shared).with_prefixes();
     loop {
         let read = match chunk.byte() {
             Ok(1) => chunk.bytes().and_then(|_| chunk.bytes()).map(|_| *facts += 1),

@@ -133,6 +133,10 @@ impl File for SlowFile {
         self.file.truncate(size)
     }
 
+    fn discard(&self, range: std::ops::Range<u64>) -> Result<(), Fault> {
+        self.file.discard(range)
+    }
+
     fn sync_data(&self) -> Result<(), Fault> {
         self.disk.delay_flush(self.file.path());
         self.file.sync_data()

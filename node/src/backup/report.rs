@@ -72,7 +72,8 @@ pub(super) async fn run(backups: &Backups) {
     let mut ticks = tokio::time::interval(INTERVAL);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let mut active_since = None;
-    let mut is_holding = false;
+    // A restart forgets how far the archive is, so the replica starts by keeping its whole log.
+    let mut is_holding = true;
     let mut leadership = backups.pipeline.leadership.clone();
     loop {
         // A new leader must learn at once whether the writer is still there.

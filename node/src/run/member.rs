@@ -489,6 +489,7 @@ async fn start_replica(
     let files = |count| count * u64::from(settings.wal_segment_bytes);
     raft.log_bytes_kept =
         raft.log_bytes_kept.clamp(files(LOG_FILES_KEPT_MIN), files(LOG_FILES_KEPT_MAX));
+    raft.may_have_archive = true;
     raft.learners_max = settings.cluster.max_learners;
     raft.strict_reconfiguration = settings.cluster.strict_reconfig_check;
     let replica = Replica::start(raft, engine, sockets).await;

@@ -15,7 +15,7 @@ use crate::snapshot::Due;
 use crate::status::MemberState;
 use crate::suitability::Suitability;
 use crate::unavailable::Unavailable;
-use crate::{audit_parts, digest, handover, log_retention, removal, staleness};
+use crate::{audit_parts, digest, handover, log_retention, removal, replicated, staleness};
 
 /// Publishes the status. The receivers are in [`Core`] and, for the loss of the quorum, in `Senders`.
 pub(super) struct StatusSenders {
@@ -32,6 +32,10 @@ impl Core {
         status: StatusSenders,
         listeners: Vec<TcpListener>,
     ) {
+        if settings.may_have_archive {
+            self.log.keep_after(Some(0));
+        }
+
         self.publish_status(status, settings.election_timeout());
         self.process_requests(listeners);
         self.watch_health(settings);
@@ -40,7 +44,9 @@ impl Core {
         self.spawn(audit_parts::maintain(store, snapshots, self.machine.clone()));
         self.spawn(audit_parts::fetch::run(self.store.clone(), self.peers.clone()));
         let (retention, snapshots) = (self.retention.clone(), self.snapshots.clone());
-        self.spawn(log_retention::run(self.raft.clone(), self.peers.clone(), retention, snapshots));
+        let (raft, peers) = (self.raft.clone(), self.peers.clone());
+        let replicated = move || replicated::index(raft.clone(), peers.clone());
+        self.spawn(log_retention::run(self.raft.clone(), retention, snapshots, replicated));
     }
 
     fn publish_status(&self, status: StatusSenders, election_timeout: Duration) {

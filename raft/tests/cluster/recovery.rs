@@ -57,6 +57,30 @@ async fn a_single_member_restarts_from_its_snapshot_and_the_log_behind_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restart_keeps_the_log_until_the_end_of_the_archive_is_known() {
+    let mut cluster = Cluster::unstarted(1).await;
+    cluster.tune = Box::new(|settings| {
+        settings.entries_kept = 5;
+        settings.may_have_archive = true;
+    });
+    cluster.start_all().await;
+    for i in 0..30 {
+        cluster.member(0).put(&format!("k{i}"), "v").await.unwrap();
+    }
+    cluster.replica(0).snapshot().await.unwrap();
+    cluster.kill(0).await;
+    cluster.start_member(0).await;
+
+    let replica = cluster.replica(0);
+    eventually("Raft to drop entries", || (replica.status().purged.index > 20).then_some(())).await;
+    assert_eq!(replica.first_log_index(), 1);
+
+    replica.keep_log_after(Some(10));
+    eventually("the log to be purged", || (replica.first_log_index() == 11).then_some(())).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_single_member_keeps_less_of_its_log() {
     const KEPT_MIB: u64 = 32;
     let mut cluster = Cluster::unstarted(1).await;

@@ -32,7 +32,10 @@ impl RowLog {
     /// Releases space after a batch of `written` bytes, which limits the work.
     pub(super) fn reclaim(&self, writer: &mut Writer, written: u64) -> Result<(), Fault> {
         // More than a third of the space is used by replaced and removed rows. Small stores may have two such segments.
-        let tolerated = |live| live / 2 + 2 * self.segment_bytes(live);
+        let tolerated = |index: &Index| {
+            let waste_max = index.live() / 2 + 2 * self.segment_bytes(index.live());
+            waste_max.saturating_sub(index.holes() / HOLES_PART)
+        };
         let budget = written.saturating_mul(MOVED_PER_WRITTEN).saturating_add(MOVED_BYTES);
         self.empty_oldest(writer, budget, &tolerated)
     }
@@ -40,7 +43,7 @@ impl RowLog {
     /// Releases some space although little is wasted. Returns whether another call would release more.
     pub(super) fn reclaim_eagerly(&self, writer: &mut Writer) -> Result<bool, Fault> {
         // More than the headers and tables need, so that this ends.
-        let tolerated = |live| live / 4 + self.options.segment_bytes_min / 4;
+        let tolerated = |index: &Index| index.live() / 4 + self.options.segment_bytes_min / 4;
         if !is_wasteful(&self.index.read(), &tolerated) {
             return Ok(false);
         }
@@ -51,13 +54,13 @@ impl RowLog {
         Ok(is_wasteful(&self.index.read(), &tolerated))
     }
 
-    /// Moves about `budget` bytes of rows out of the oldest segments while more space is wasted than `tolerated` returns for the size
-    /// of all rows. Deletes segments without rows.
+    /// Moves about `budget` bytes of rows out of the oldest segments while more space is wasted than `tolerated` returns.
+    /// Deletes segments without rows.
     fn empty_oldest(
         &self,
         writer: &mut Writer,
         mut budget: u64,
-        tolerated: &dyn Fn(u64) -> u64,
+        tolerated: &dyn Fn(&Index) -> u64,
     ) -> Result<(), Fault> {
         while budget > 0 {
             let (number, file, end) = {
@@ -116,7 +119,6 @@ impl RowLog {
     }
 }
 
-fn is_wasteful(index: &Index, tolerated: &dyn Fn(u64) -> u64) -> bool {
-    let live = index.live();
-    index.size().saturating_sub(live) + index.holes() / HOLES_PART > tolerated(live)
+fn is_wasteful(index: &Index, tolerated: &dyn Fn(&Index) -> u64) -> bool {
+    index.size().saturating_sub(index.live()) > tolerated(index)
 }

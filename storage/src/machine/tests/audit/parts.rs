@@ -419,7 +419,23 @@ fn the_formats_are_unchanged() {
     let mut member = Member::with_parts(&[256, 768]);
     member.prune(512);
     member.parts().prune(member.ids()[1], 512).unwrap();
-    assert!(frozen("snapshot-3.bin", &member.snapshot()) == member.snapshot());
+    let written = member.snapshot();
+    assert!(frozen("snapshot-3-prefixes.bin", &written) == written);
+
+    // Prefixes are optional, so a sample with whole keys has the same rows.
+    let rows = |bytes: &[u8]| {
+        let (disk, path, mut rows) = (FaultyDisk::new(), Path::new("/copy/file"), vec![]);
+        disk.create_dir_all(Path::new("/copy")).unwrap();
+        disk.create(path).unwrap().write_at(bytes, 0).unwrap();
+        let mut file = snapshot::open(&disk, path).unwrap();
+        let mut collect = |series, row| {
+            rows.push((series, row));
+            Ok(())
+        };
+        file.versions(&mut collect).unwrap();
+        (file.facts().unwrap(), rows)
+    };
+    assert_eq!(rows(&frozen("snapshot-3.bin", &written)), rows(&written));
 
     // Another version of zstd may compress differently, so the part is only read.
     let id = member.ids()[1];
