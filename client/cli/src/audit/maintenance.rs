@@ -109,7 +109,9 @@ pub(super) async fn gaps(
     })?;
     if lost > 0 {
         eprintln!(
-            "{lost} journals were lost: records of their members after the shown position are missing on the trail"
+            "{lost} journals were lost: logins, denials and audited reads after the shown position \
+             are not on the trail; writes are. A member that was connected until its removal had \
+             replicated all but the last ones"
         );
         return Ok(ExitCode::from(1));
     }

@@ -132,6 +132,10 @@ impl Verify {
             progress_bar.inc(1);
         }
         progress_bar.finish_and_clear();
+
+        if !own_keys && signed.size.is_none() && held.iter().all(|(it, _)| it.size < trail.size) {
+            return Err(unsigned("the trail").hint("verify it again after the next checkpoint"));
+        }
         report_trail(out, &trail, &signed, held.len(), notes.len(), own_keys, &continues)?;
         Ok(ExitCode::SUCCESS)
     }
@@ -289,6 +293,10 @@ fn report_trail(
     })
 }
 
+fn unsigned(what: &str) -> Failure {
+    Failure::general(format!("{what} has no checkpoint that a key of --signed-by has signed"))
+}
+
 fn note_untrusted(records: u64, signers: &[String]) {
     eprintln!(
         "Note: the last {records} records have no trusted signature. The newest checkpoint names \
@@ -363,6 +371,12 @@ fn offline(
         };
         Failure::general(format!("{shown_path} is not valid: {error}")).hint(hint)
     })?;
+
+    // Anybody can compute the hashes of forged records, so given keys demand a signature.
+    let is_held = verified.outside.contains(&verified.head.to);
+    if !verified.keys_of_its_own && verified.signed.is_none() && !is_held {
+        return Err(unsigned(&shown_path).hint("export it again, up to the next checkpoint"));
+    }
     report(out, &shown_path, &verified)?;
     if let Some(size) = verified.unreached.first() {
         return Err(Failure::general(format!(

@@ -149,3 +149,22 @@ async fn a_verification_names_a_new_key_and_each_earlier_trail_once() {
     let verified: Value = serde_json::from_str(&verified).unwrap();
     assert_eq!(verified["continues"].as_array().unwrap().len(), 1, "{verified}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn trusted_keys_accept_no_export_without_a_signature() {
+    let cluster = audited().await;
+    let root = cluster.dir.path();
+    until(&cluster, "audit checkpoint", |_| true).await;
+    fs::write(root.join("keys"), cluster.meridian(0, &["audit", "checkpoint", "--keys"])).unwrap();
+    expect(&cluster, "audit export trail", true, "saved");
+    expect(&cluster, "audit verify trail --signed-by keys", true, "");
+
+    // Not every one of these records is followed by a checkpoint.
+    futures::future::join_all((0..20).map(|_| cluster.put(0, "k", "v"))).await;
+    let is_unsigned = |at: u64| {
+        expect(&cluster, &format!("audit export one --from {at} --to {}", at + 1), true, "saved");
+        expect(&cluster, "audit verify one", true, "").contains("nothing")
+    };
+    assert!((5..20).any(is_unsigned));
+    expect(&cluster, "audit verify one --signed-by keys", false, "has no checkpoint");
+}
