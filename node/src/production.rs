@@ -341,6 +341,9 @@ fn peer_url(pipeline: &Pipeline) -> Option<String> {
 
 /// After a lost disk, a member finds its cluster only through `join`.
 fn join(pipeline: &Pipeline) -> Option<String> {
+    // Without a leader, the file may be newer than the list of members.
+    pipeline.leadership.borrow().leader?;
+
     let (listed, status) = (pipeline.settings.next_join()?, pipeline.replica.status());
     let others = status.members.iter().filter(|member| member.voter && member.id != status.id);
     let missing: Vec<&str> = others

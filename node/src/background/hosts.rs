@@ -1,5 +1,6 @@
 //! The leader updates the records of the hosts after each change of the membership, and creates
-//! them at the end of an upgrade.
+//! them at the end of an upgrade. A member without a leader gets no records, so it follows the
+//! hosts in its settings file.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,6 +8,7 @@ use std::time::Duration;
 use meridian_domain::host::HostState;
 use meridian_member::host_records::HostRecords;
 use meridian_member::pipeline::Pipeline;
+use meridian_runtime::task;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -20,7 +22,17 @@ pub async fn keep(pipeline: Arc<Pipeline>) {
         if pipeline.leadership.borrow().is_leader {
             HostRecords::new(&pipeline).try_update().await;
             end_abandoned_replacements(&pipeline).await;
+        } else if pipeline.leadership.borrow().leader.is_none() {
+            read_join_again(&pipeline).await;
         }
+    }
+}
+
+/// If all voters were replaced during a cut, no known host can vouch for the new ones.
+async fn read_join_again(pipeline: &Arc<Pipeline>) {
+    let reader = Arc::clone(pipeline);
+    if let Ok(Some(urls)) = task::spawn_blocking(move || reader.settings.next_join()).await {
+        pipeline.replica.set_further_known_urls(urls);
     }
 }
 

@@ -9,6 +9,7 @@
 //! | the newest membership | the normal case |
 //! | the records of the hosts | a host has no member while it is replaced, or after a recovery |
 //! | the operator's settings | the hosts of a new cluster have no records yet, and a member may have moved |
+//! | later edits of these settings | all known hosts may have been replaced while this member was cut off |
 //! | the members at the first start | only until this member has the record of its own host |
 //! | the member lists of the hosts above | this member may have been down when another one was added |
 //!
@@ -43,6 +44,7 @@ const LIST_LIFETIME: Duration = Duration::from_mins(1);
 pub struct MemberHosts {
     roster: Roster,
     configured: Vec<String>,
+    edited: Mutex<Vec<String>>,
     remembered: Vec<String>,
     reported: Mutex<Reported>,
 }
@@ -52,7 +54,8 @@ pub struct MemberHosts {
 pub enum HostRefusal {
     #[error(
         "the certificate is not valid for the host of any known member. Add a new member first (`meridian member add`), and give \
-         it a --peer-cert-file for the host of its peer URL"
+         it a --peer-cert-file for the host of its peer URL. If the refusing member has missed the addition, add the host to `join` \
+         in its settings"
     )]
     Unknown,
     #[error("{}", join::retirement_notice(.0))]
@@ -71,7 +74,18 @@ impl MemberHosts {
     pub fn new(roster: Roster, known: &[String], remembered: &[String]) -> Self {
         let (remembered, configured) =
             known.iter().cloned().partition(|url| remembered.contains(url));
-        Self { roster, configured, remembered, reported: Mutex::default() }
+        Self {
+            roster,
+            configured,
+            edited: Mutex::default(),
+            remembered,
+            reported: Mutex::default(),
+        }
+    }
+
+    /// Replaces the URLs that the operator has listed since the start.
+    pub fn set_edited(&self, urls: Vec<String>) {
+        *self.edited.lock() = urls;
     }
 
     /// Checks that a certificate with a verified chain is valid for the host of a member.
@@ -148,9 +162,11 @@ impl MemberHosts {
         let remembered = self.remembered.iter().filter(|_| !has_record);
         let (retired, expected): (Vec<&Host>, Vec<&Host>) =
             hosts.records.iter().partition(|host| host.is_retired());
+        let edited = self.edited.lock().clone();
         let listed = self
             .configured
             .iter()
+            .chain(&edited)
             .chain(remembered)
             .filter(|url| !retired.iter().any(|host| host.is_at(std::slice::from_ref(*url))));
         let recorded = expected.iter().flat_map(|host| &host.peer_urls);

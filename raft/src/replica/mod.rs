@@ -431,6 +431,11 @@ impl Replica {
         self.core.log.keep_after(index);
     }
 
+    /// Accepts the certificates of these hosts like those of [`Settings::known_urls`](crate::Settings).
+    pub fn set_further_known_urls(&self, urls: Vec<String>) {
+        self.core.member_hosts.set_edited(urls);
+    }
+
     /// Stops this member. All waiting callers get an error. The log and the state may be closed afterwards.
     pub fn shutdown(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {

@@ -176,3 +176,20 @@ async fn a_member_that_was_down_accepts_a_leader_on_a_host_that_was_added_meanwh
     assert_eq!(cluster.leader().await, new);
     cluster.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_host_that_is_listed_later_is_accepted_without_a_restart() {
+    let authority = Authority::new();
+    let mut cluster = lay_out(&authority).await;
+    cluster.start_all().await;
+    let (url, tls) = (&cluster.initial_members[0].peer_urls[0], authority.host("new.test"));
+    let added_later = Identity { cluster_id: cluster.id, member_id: 99, instance: 1 };
+    let hello = dial::hello(&added_later, 0, Lane::Entries, u64::MAX);
+
+    for is_listed in [false, true, false] {
+        let listed = is_listed.then(|| "https://new.test:2380".to_owned());
+        cluster.replica(0).set_further_known_urls(Vec::from_iter(listed));
+        assert_eq!(dial::dial(url, Some(&tls), &hello, soon()).await.is_ok(), is_listed);
+    }
+    cluster.stop().await;
+}

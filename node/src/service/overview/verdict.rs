@@ -118,9 +118,9 @@ impl Evidence<'_> {
             return None;
         }
 
-        let it = if silent.len() == 1 { "it" } else { "them" };
+        let (it, log) = if silent.len() == 1 { ("it", "its log") } else { ("them", "their logs") };
         let next_step = format!(
-            "start {it} if stopped; otherwise check the network to {it}, and its MTU. A member that \
+            "start {it} if stopped; otherwise check {log}, the network and the MTU. A member that \
              has lost its data returns with `--join`"
         );
 
