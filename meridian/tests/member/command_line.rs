@@ -16,7 +16,7 @@ use tokio::process::Command;
 pub struct CommandOutput {
     out: String,
     pub err: String,
-    code: i32,
+    pub code: i32,
 }
 
 impl CommandOutput {

@@ -135,6 +135,27 @@ async fn the_alarm_ends_with_its_cause() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn one_refused_large_write_neither_stops_small_ones_nor_fails_the_status() {
+    let member = TestMember::with(&BY_SPACE).await;
+    run(&member, "tenant create shop").await.ok();
+    for (key, bytes) in [("a", 700_000), ("b", 150_000)] {
+        write(&member, "shop", key, bytes).await;
+
+        // It exceeds the share of the first tenant, and the free space for the second.
+        for tenant in ["shop", "default"] {
+            let large = under(tenant, put("large", &"x".repeat(350_000)));
+            let refused = member.kv().await.put(large).await.unwrap_err();
+            assert_eq!(refused.code(), Code::ResourceExhausted);
+        }
+        assert!(!has_alarm(&member).await);
+
+        write(&member, "shop", "small", 3_000).await;
+        until("the status succeeds", async || run(&member, "status").await.code == 0).await;
+    }
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_alarm_that_was_raised_by_hand_stays_until_it_is_disarmed() {
     let member = TestMember::start().await;
     write(&member, "default", "k", 1).await;

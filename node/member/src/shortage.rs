@@ -14,7 +14,7 @@ use meridian_storage::mvcc::Keyspace;
 use meridian_storage::mvcc::tree::Filter;
 use meridian_storage::store::{Store, Tenant};
 
-use crate::admission::quota::{TenantSpace, exceeded_share};
+use crate::admission::quota::{RESERVED_PART, TenantSpace, exceeded_share};
 use crate::admission::refusals::Refusals;
 use crate::old_versions::{Rule, Sizes};
 use crate::settings::Settings;
@@ -182,10 +182,12 @@ impl Search {
         let quota = settings.quota_bytes().unwrap_or(0);
         let (free, refused) = (quota.saturating_sub(used), refusals.recent());
         for tenant in tenants.iter().filter(|_| quota > 0) {
-            // A write of almost the whole quota may never fit, and says nothing about the store.
-            let cost =
-                refused.get(&tenant.id()).map_or(PUT_OVERHEAD_BYTES, |cost| (quota / 2).min(*cost));
-            let space = TenantSpace { stored: lasting(tenant), ..TenantSpace::of(&tenant.root()) };
+            let root = tenant.root();
+            let last = refused.get(&tenant.id()).filter(|it| it.revision == root.revision());
+
+            // A write that is larger than the reserve says nothing about the store.
+            let cost = last.map_or(PUT_OVERHEAD_BYTES, |it| it.cost.min(quota / RESERVED_PART));
+            let space = TenantSpace { stored: lasting(tenant), ..TenantSpace::of(&root) };
             let share = exceeded_share(space, tenants.len(), cost, quota, free);
             found.extend(share.map(|share| describe(tenant, Limit::Share, space.stored, share)));
         }

@@ -31,7 +31,7 @@ use crate::turns::Turns;
 const LEASE_BYTES: u64 = 64;
 
 /// The part of the quota that is reserved for tenants that use little.
-const RESERVED_PART: u64 = 10;
+pub(crate) const RESERVED_PART: u64 = 10;
 
 /// A tenant may use reserved space while it stores less than this multiple of the free space. So the tenant that has filled the store
 /// stops first, and each further one leaves a fifth of what was free.

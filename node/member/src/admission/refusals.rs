@@ -1,35 +1,46 @@
-//! The size of the last write of each tenant that this member has refused for space.
+//! The last write of each tenant that this member has refused for space.
 //!
 //! Refused writes leave a tenant just below its limit, so its size alone does not show that its
-//! writers fail. The verdict therefore asks whether such a write would fit now.
+//! writers fail. The verdict therefore asks whether such a write would fit now, unless the tenant
+//! has written something since.
 
 use std::collections::HashMap;
 use std::time::Duration;
 
 use meridian_domain::limits::TENANTS_MAX;
 use meridian_domain::name::TenantId;
+use meridian_domain::revision::Revision;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// A single large write must not count as an outage for ever.
 const MEMORY: Duration = Duration::from_mins(10);
 
+#[derive(Clone, Copy, Debug)]
+pub struct Refusal {
+    /// The size of the write, in bytes.
+    pub cost: u64,
+    /// The revision of its tenant at that time.
+    pub revision: Revision,
+    at: Instant,
+}
+
 /// Has at most [`TENANTS_MAX`] entries.
 #[derive(Debug, Default)]
-pub struct Refusals(Mutex<HashMap<TenantId, (u64, Instant)>>);
+pub struct Refusals(Mutex<HashMap<TenantId, Refusal>>);
 
 impl Refusals {
-    pub fn record(&self, tenant: TenantId, cost: u64) {
+    pub fn record(&self, tenant: TenantId, revision: Revision, cost: u64) {
         let mut all = self.0.lock();
         if all.len() < TENANTS_MAX || all.contains_key(&tenant) {
-            all.insert(tenant, (cost, Instant::now()));
+            all.insert(tenant, Refusal { cost, revision, at: Instant::now() });
         }
     }
 
-    /// The sizes of the recent ones, in bytes. Forgets the others.
-    pub fn recent(&self) -> HashMap<TenantId, u64> {
+    /// The recent ones. Forgets the others.
+    pub fn recent(&self) -> HashMap<TenantId, Refusal> {
         let mut all = self.0.lock();
-        all.retain(|_, (_, at)| at.elapsed() < MEMORY);
-        all.iter().map(|(tenant, (cost, _))| (*tenant, *cost)).collect()
+        all.retain(|_, refusal| refusal.at.elapsed() < MEMORY);
+        all.clone()
     }
 }

@@ -105,7 +105,7 @@ impl Pipeline {
             if let Some(exceeded) = self.exceeded_space(ctx, tenant, cost, has_reserve) {
                 // Other writes of the tenant may have taken the room that was just made.
                 if is_last && self.cut_for_write(tenant, cost).is_none() {
-                    self.quota.refusals.record(tenant.id(), cost);
+                    self.quota.refusals.record(tenant.id(), tenant.root().revision(), cost);
                     return Err(exceeded.into());
                 }
             } else if let Some(reservation) = self.make_room_in_store(ctx, tenant, cost).await? {

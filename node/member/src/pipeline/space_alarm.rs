@@ -4,6 +4,9 @@
 //! all tenants. Unlike in etcd, that member also ends it: when the refused write would fit, and a
 //! twentieth of the quota is free. Members can have different quotas, so each judges its own alarm.
 //!
+//! A member that bounds its history by space runs unattended. One large write must not stop the
+//! small ones there, so it raises no alarm while that twentieth is free.
+//!
 //! An alarm that somebody has raised by hand has no cause that could end. It stays until it is
 //! disarmed, unless its member has been short of space or restarts.
 
@@ -56,8 +59,9 @@ impl Pipeline {
     pub(super) async fn refuse_for_space(&self, cost: u64) -> RequestError {
         let (limit, stored) = (self.store_quota(), Sizes::of_store(&self.settings, &self.store));
 
-        // A write of almost the whole quota may never fit, and says nothing about the store.
-        let missed = cost.min(limit / 2);
+        // A write of a large part of the quota may never fit, and says nothing about the store.
+        let part = if self.settings.compaction.by_space { FREE_PART } else { 2 };
+        let missed = cost.min(limit / part);
         if stored.lasting.saturating_add(missed) >= limit {
             tracing::warn!(
                 stored = stored.lasting,
