@@ -14,7 +14,7 @@ use meridian_storage::mvcc::Keyspace;
 use meridian_storage::mvcc::tree::Filter;
 use meridian_storage::store::{Store, Tenant};
 
-use crate::admission::quota::{RESERVED_PART, TenantSpace, exceeded_share};
+use crate::admission::quota::{TenantSpace, exceeded_share, reserve};
 use crate::admission::refusals::Refusals;
 use crate::old_versions::{Rule, Sizes};
 use crate::settings::Settings;
@@ -186,7 +186,7 @@ impl Search {
             let last = refused.get(&tenant.id()).filter(|it| it.revision == root.revision());
 
             // A write that is larger than the reserve says nothing about the store.
-            let cost = last.map_or(PUT_OVERHEAD_BYTES, |it| it.cost.min(quota / RESERVED_PART));
+            let cost = last.map_or(PUT_OVERHEAD_BYTES, |it| it.cost.min(reserve(quota)));
             let space = TenantSpace { stored: lasting(tenant), ..TenantSpace::of(&root) };
             let share = exceeded_share(space, tenants.len(), cost, quota, free);
             found.extend(share.map(|share| describe(tenant, Limit::Share, space.stored, share)));

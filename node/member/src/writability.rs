@@ -140,7 +140,7 @@ impl Problem {
     /// The problem of a member that knows no leader.
     pub fn no_leader(member: &str) -> Self {
         let next_step = "an election takes a few seconds; if this lasts, check that a majority of \
-                         the voters runs, and the network to them";
+                         the voters runs, the network to them, and that `join` lists new ones";
         Self::new(Kind::NoLeader, format!("{member} has no contact with a leader"), next_step)
     }
 }

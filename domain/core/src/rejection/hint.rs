@@ -10,8 +10,8 @@ impl Rejection {
             Self::Feature(rejection) => return rejection.hint(),
             Self::QuotaExceeded { tenant, kind: kind @ QuotaKind::OldVersions, used, limit } => format!(
                 "tenant {tenant} would use {used} of {limit} {kind}; an operator of the cluster can keep fewer of them with \
-                 `meridian tenant quota {tenant} --keep-revisions NUMBER`. Or remove them once with `meridian kv compact REVISION`, \
-                 up to the oldest revision that readers and watchers still need"
+                 `meridian tenant quota {tenant} --keep-revisions NUMBER --keep-for 0s`, as the longer rule counts. Or remove \
+                 them once with `meridian kv compact REVISION`, up to the oldest revision that readers and watchers still need"
             ),
             Self::QuotaExceeded {
                 tenant,

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use meridian_domain::command::Command;
-use meridian_domain::limits::TENANTS_MAX;
+use meridian_domain::limits::{REQUEST_BYTES_DEFAULT, TENANTS_MAX};
 use meridian_domain::plan::Plan;
 use meridian_domain::reserve::quota_for_row;
 use meridian_domain::tenant::QuotaKind;
@@ -31,7 +31,9 @@ use crate::turns::Turns;
 const LEASE_BYTES: u64 = 64;
 
 /// The part of the quota that is reserved for tenants that use little.
-pub(crate) const RESERVED_PART: u64 = 10;
+const RESERVED_PART: u64 = 10;
+/// Room for one request of the default maximum size, in bytes. A tenth of a small quota is less.
+const RESERVED_BYTES_MIN: u64 = REQUEST_BYTES_DEFAULT as u64;
 
 /// A tenant may use reserved space while it stores less than this multiple of the free space. So the tenant that has filled the store
 /// stops first, and each further one leaves a fifth of what was free.
@@ -96,9 +98,15 @@ pub fn has_reserve(plan: &Plan) -> bool {
     })
 }
 
+/// The space that is reserved for tenants that use little. It is at most a quarter of the quota.
+pub fn reserve(limit: u64) -> u64 {
+    let part = limit / RESERVED_PART;
+    if RESERVED_BYTES_MIN <= limit / 4 { part.max(RESERVED_BYTES_MIN) } else { part }
+}
+
 /// Whether a write of `cost` bytes may need the space that is reserved for tenants that use little.
 pub fn needs_reserve(stored: u64, cost: u64, limit: u64) -> bool {
-    stored.saturating_add(cost) >= limit - limit / RESERVED_PART
+    stored.saturating_add(cost) >= limit - reserve(limit)
 }
 
 /// The share of a tenant if a write of `cost` bytes exceeds it. `tenants` is the number of all tenants.
@@ -245,5 +253,21 @@ mod tests {
         assert!(second.is_some(), "a rejected write reserves nothing");
         drop((first, second));
         assert!(Quota::reserve(&quota, 50, 49, 100).is_some());
+    }
+
+    #[test]
+    fn a_tenant_that_fills_a_small_store_leaves_room_for_a_large_value() {
+        const LARGE: u64 = 1_000_000;
+        for limit in [6_500_000, 8_000_000, 20_000_000] {
+            let is_refused = |stored, cost, free| {
+                let space = TenantSpace { stored, live: stored, quota: 0, can_compact: false };
+                exceeded_share(space, 3, cost, limit, free).is_some()
+            };
+            let mut free = limit - LARGE;
+            while !is_refused(limit - LARGE - free, 1_000, free) {
+                free -= 1_000;
+            }
+            assert!(free > LARGE && !is_refused(LARGE, LARGE, free), "{free} of {limit}");
+        }
     }
 }

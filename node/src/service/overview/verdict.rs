@@ -96,7 +96,8 @@ impl Evidence<'_> {
                 do_not_answer(&silent)
             );
             let next_step = "start them again, or repair the network: if they run, this member is \
-                             cut off. Only if they are lost for good, use `meridian recover`";
+                             cut off. If other hosts have replaced them, list those in its `join`. \
+                             Only if they are lost for good, use `meridian recover`";
             return (cause, next_step.into());
         }
 
