@@ -272,6 +272,13 @@ impl Client {
         self.call(Call::read("audit gaps"), request, audit_methods::GAPS).await
     }
 
+    /// Records all lost journals on the trail of the cluster, and returns them. They are no longer reported as gaps.
+    pub async fn audit_acknowledge_gaps(&self, reason: &str) -> Result<Vec<api::AuditJournal>> {
+        let request = api::AuditAcknowledgeGapsRequest { reason: reason.into() };
+        let call = Call::write("audit acknowledge");
+        Ok(self.change(call, request, audit_methods::ACKNOWLEDGE_GAPS).await?.journals)
+    }
+
     /// Opens a stream at the first member that accepts it. Returns it with the URL of the member and the generation of its
     /// cluster.
     async fn open<Q, A, F, R>(

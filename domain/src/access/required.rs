@@ -135,14 +135,14 @@ fn is_admin_allowed_for_system(command: &AdminCommand) -> bool {
         | AdminCommand::AuditBatch { .. }
         | AdminCommand::AuditCheckpoint { .. }
         | AdminCommand::AuditPrune { .. }
+        | AdminCommand::AuditGap { .. }
         | AdminCommand::AuditSigner { .. }
         | AdminCommand::AuditTaken { .. } => true,
         AdminCommand::TenantCreate { .. }
         | AdminCommand::TenantChange { .. }
         | AdminCommand::TenantDelete { .. }
         | AdminCommand::TenantSwap { .. }
-        | AdminCommand::AuditSwitch { .. }
-        | AdminCommand::AuditGap { .. } => false,
+        | AdminCommand::AuditSwitch { .. } => false,
     }
 }
 

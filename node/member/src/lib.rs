@@ -33,6 +33,7 @@ pub mod writability;
 pub mod changes;
 pub mod cluster_halt;
 pub mod host_records;
+pub mod journal_closing;
 pub mod logins;
 pub mod people;
 pub mod secrets;

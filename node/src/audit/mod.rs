@@ -10,6 +10,7 @@
 
 pub mod checkpoints;
 pub mod export;
+pub mod journals;
 pub mod key;
 pub mod meter;
 pub mod ocsf;

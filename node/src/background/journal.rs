@@ -126,8 +126,8 @@ async fn batch(pipeline: &Arc<Pipeline>, log: &AuditLog) -> Option<bool> {
         }
         Err(_) => return Some(false),
     };
-    // An empty batch is sent once to register the incarnation.
-    if records.is_empty() && known.is_some() {
+    // An empty batch is sent once to register the incarnation, unless this member is leaving.
+    if records.is_empty() && (known.is_some() || pipeline.journal.is_closed()) {
         return None;
     }
     let ctx = pipeline.system_context(TenantName::new(TenantName::DEFAULT).ok()?);

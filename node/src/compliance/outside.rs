@@ -99,7 +99,7 @@ pub(super) fn add(
         .audit
         .keep_bodies()
         .map(|kept| u32::try_from(kept.as_secs() / 86_400).unwrap_or(u32::MAX));
-    outside.lost_journals = lost_journals(pipeline);
+    outside.lost_journals = crate::audit::journals::lost(pipeline).len();
     Ok(())
 }
 
@@ -307,20 +307,6 @@ fn sinks(pipeline: &Pipeline, tenant: &Tenant) -> Result<Vec<Sink>, RequestError
         });
     }
     Ok(found)
-}
-
-/// The number of journals whose records are missing: those that are not the latest of their member, or whose member has left.
-fn lost_journals(pipeline: &Pipeline) -> usize {
-    let cluster = pipeline.store.cluster();
-    let (journals, members) = (cluster.journals(), cluster.members());
-    let is_lost = |journal: &&meridian_domain::command::JournalPosition| {
-        let is_there = members.iter().any(|member| member.id == journal.node);
-        let mut newer = journals.iter();
-        let is_replaced = newer
-            .any(|other| other.node == journal.node && other.incarnation > journal.incarnation);
-        !is_there || is_replaced
-    };
-    journals.iter().filter(is_lost).count()
 }
 
 #[cfg(test)]

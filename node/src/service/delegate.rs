@@ -11,6 +11,7 @@ use meridian_member::audience::Audience;
 use meridian_member::audience::starts::ASK_START;
 use meridian_member::flag_usage::{ASK_EFFECT, ASK_USAGE, FlagUsage};
 use meridian_member::instances::Registry;
+use meridian_member::journal_closing::{self, ASK_CLOSE_JOURNAL};
 use meridian_member::metering::{ASK_TENANT_USAGE, Metering};
 use meridian_member::pipeline::Pipeline;
 use meridian_member::request_counts::{ASK_REQUESTS, RequestCounts};
@@ -126,6 +127,9 @@ impl Delegate for MemberDelegate {
                 ASK_CONTROLS => self.controls.answer(&body).await,
                 ASK_ADMISSION => self.admissions.answer(body, deadline).await,
                 ASK_SLOT_TRIAL => slot_trial::answer(&self.pipeline, body).await,
+                ASK_CLOSE_JOURNAL => journal_closing::answer(&self.pipeline, body, deadline)
+                    .await
+                    .map_err(to_unavailable),
                 _ => Err(Unavailable::NotCapable),
             }
         })

@@ -115,6 +115,8 @@ pub enum AppendError {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Status {
     pub incarnation: u64,
+    /// The number of the last accepted record, which may still wait for its flush.
+    pub last: u64,
     /// The number of the last durable record.
     pub durable: u64,
     /// All records up to this number are in the replicated state and were removed here.
@@ -375,6 +377,7 @@ impl AuditLog {
         let stuck = self.shared().check_space(&state, Priority::BeforeResponse).is_err();
         Status {
             incarnation: state.incarnation,
+            last: state.last,
             durable: state.durable,
             removed_up_to: state.segments.removed_up_to(),
             bytes: state.segments.bytes(),

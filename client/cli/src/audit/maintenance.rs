@@ -1,8 +1,9 @@
-//! `meridian audit checkpoint`, `gaps` and `prune`: state and maintenance of the trail.
+//! `meridian audit checkpoint`, `gaps`, `acknowledge` and `prune`: state and maintenance of the trail.
 
 use std::process::ExitCode;
 
-use serde_json::json;
+use meridian_proto::api::v1::AuditJournal;
+use serde_json::{Value, json};
 
 use crate::failure::Failure;
 use crate::global_options::GlobalOptions;
@@ -59,18 +60,7 @@ pub(super) async fn gaps(
     let client = global.client()?;
     let gaps = client.audit_gaps(cluster).await?;
     let lost = gaps.journals.iter().filter(|journal| journal.lost).count();
-    let journals: Vec<_> = gaps
-        .journals
-        .iter()
-        .map(|journal| {
-            json!({
-                "member": member_id(journal.member),
-                "incarnation": format!("{:x}", journal.incarnation),
-                "last": journal.last,
-                "lost": journal.lost,
-            })
-        })
-        .collect();
+    let journals: Vec<_> = gaps.journals.iter().map(journal_json).collect();
     let sinks: Vec<_> = gaps
                 .sinks
                 .iter()
@@ -109,13 +99,45 @@ pub(super) async fn gaps(
     })?;
     if lost > 0 {
         eprintln!(
-            "{lost} journals were lost: logins, denials and audited reads after the shown position \
-             are not on the trail; writes are. A member that was connected until its removal had \
-             replicated all but the last ones"
+            "{} lost: logins, denials and audited reads after the shown position may be missing on \
+             the trail; writes are not. An administrator of the cluster records the cause with \
+             `meridian audit acknowledge --reason TEXT`",
+            counted(lost, "journal")
         );
         return Ok(ExitCode::from(1));
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Records the lost journals on the trail of the cluster.
+pub(super) async fn acknowledge(
+    global: &GlobalOptions,
+    out: &mut Out,
+    reason: &str,
+) -> Result<(), Failure> {
+    let journals = global.client()?.audit_acknowledge_gaps(reason).await?;
+    let members: Vec<_> = journals.iter().map(|journal| member_id(journal.member)).collect();
+    let text = if members.is_empty() {
+        "no journal is lost".to_owned()
+    } else {
+        format!(
+            "recorded {} on the trail: {}",
+            counted(members.len(), "lost journal"),
+            members.join(", ")
+        )
+    };
+    let journals: Vec<_> = journals.iter().map(journal_json).collect();
+    out.done(&json!({"journals": journals}), text)?;
+    Ok(())
+}
+
+fn journal_json(journal: &AuditJournal) -> Value {
+    json!({
+        "member": member_id(journal.member),
+        "incarnation": format!("{:x}", journal.incarnation),
+        "last": journal.last,
+        "lost": journal.lost,
+    })
 }
 
 /// Deletes the bodies of old records.

@@ -5,7 +5,8 @@
 //!   export --FILE--> verify                      verify exported records without the cluster
 //!   checkpoint --FILE--> verify --checkpoint     verify the trail with a checkpoint that was kept outside the cluster
 //!   prove                                        prove that a record is in the signed tree
-//!   gaps, prune                                  show missing records and delays; delete the bodies of old records
+//!   gaps, acknowledge                            show missing records and delays; account for lost journals
+//!   prune                                        delete the bodies of old records
 //! ```
 //!
 //! A failed verification has exit code 1 and names the first wrong record.
@@ -99,6 +100,12 @@ enum Verb {
         #[command(flatten)]
         tree: TrailOptions,
     },
+    /// Record the lost journals of members on the trail of the cluster, so that they are no longer reported
+    Acknowledge {
+        /// Why the journals were lost
+        #[arg(long)]
+        reason: String,
+    },
     /// Delete the bodies of old records; their hashes remain, and all proofs stay valid
     Prune {
         /// Index after the last record to prune; rounded down to a multiple of 256
@@ -141,6 +148,7 @@ impl Audit {
                 maintenance::checkpoint(global, out, *all, *keys, tree.cluster).await?;
             }
             Verb::Gaps { tree } => return maintenance::gaps(global, out, tree.cluster).await,
+            Verb::Acknowledge { reason } => maintenance::acknowledge(global, out, reason).await?,
             Verb::Prune { before, yes, tree } => {
                 maintenance::prune(global, out, *before, *yes, tree.cluster).await?;
             }

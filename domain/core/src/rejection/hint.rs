@@ -88,7 +88,7 @@ impl Rejection {
                 "`meridian audit gaps` lists the known journals".into()
             }
             Self::TooManyAuditJournals { .. } => {
-                "account for lost journals; `meridian audit gaps` lists them".into()
+                "account for lost journals with `meridian audit acknowledge`".into()
             }
             Self::LevelTooLow { .. } => {
                 "start every member, upgrade those with an older version, and then run `meridian upgrade finish`"

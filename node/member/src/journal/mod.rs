@@ -21,12 +21,14 @@ mod samples;
 
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use meridian_domain::audit::record::{Outcome, Record};
 use meridian_storage::audit_log::{AppendError, AuditLog, Priority, Settings};
 use meridian_storage::disk::Disk;
 use meridian_storage::fault::Fault;
 use meridian_storage::seal::Seal;
+use parking_lot::RwLock;
 use prometheus::{IntCounterVec, register_int_counter_vec};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
@@ -50,6 +52,8 @@ metric!(RECORDS: IntCounterVec = register_int_counter_vec!(
 #[derive(Default)]
 pub struct Journal {
     log: OnceLock<AuditLog>,
+    /// Set for the removal of this member. Appending holds the lock, so no record follows a closing.
+    closed_until: RwLock<Option<Instant>>,
     floods: Floods,
     pub(crate) reads: ReadSummaries,
     /// Notified when a batch is full.
@@ -79,6 +83,16 @@ impl Journal {
     /// Whether the journal rejects all records. Then this member is not healthy.
     pub fn is_blocked(&self) -> bool {
         self.log.get().is_some_and(|log| log.status().rejects_all)
+    }
+
+    /// Rejects all records for this time. It replaces any earlier time.
+    pub(crate) fn close_for(&self, time: Duration) {
+        *self.closed_until.write() = Some(Instant::now() + time);
+    }
+
+    /// Whether this member is being removed, see [`crate::journal_closing`].
+    pub fn is_closed(&self) -> bool {
+        self.closed_until.read().is_some_and(|until| Instant::now() < until)
     }
 
     /// Returns the record if it must be written individually. Only failures are counted, so that no successful access
@@ -130,6 +144,13 @@ impl Journal {
                 cause: "the journal is not open yet".into(),
             }));
         };
+        let closed_until = self.closed_until.read();
+        if closed_until.is_some_and(|until| Instant::now() < until) {
+            return Err(refused(&AppendError::Stopped {
+                cause: "this member is being removed; use another one".into(),
+            }));
+        }
+
         let done = Box::new(move |outcome| {
             if let Some(waiter) = waiter {
                 // The waiting request may have been cancelled.

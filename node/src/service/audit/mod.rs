@@ -35,6 +35,7 @@ use meridian_storage::store::Tenant;
 use tonic::{Request, Response, Status};
 
 use crate::audit::checkpoints::CheckpointStore;
+use crate::audit::journals;
 use crate::audit::key::signer_name;
 use crate::audit::trees::{Tree, cluster};
 use crate::background::retention::prunable_before;
@@ -286,5 +287,31 @@ impl AuditService for Trails {
     ) -> Answer<api::AuditGapsResponse> {
         let opened = self.open_to_read(&request, request.get_ref().cluster).await?;
         Ok(Response::new(self.gap_overview(&opened)))
+    }
+
+    async fn acknowledge_gaps(
+        &self,
+        request: Request<api::AuditAcknowledgeGapsRequest>,
+    ) -> Answer<api::AuditAcknowledgeGapsResponse> {
+        let mut ctx = self.pipeline.context(&request)?;
+        ctx.tenant = TenantName::new(TenantName::DEFAULT)?;
+        // Each journal is a write of its own, and a repeated request finds those that are left.
+        ctx.request_id = None;
+        let reason = request.into_inner().reason;
+        let gap = |node, incarnation| {
+            Intent::Admin(AdminCommand::AuditGap { node, incarnation, reason: (*reason).into() })
+        };
+        let tenant = self.pipeline.tenant(&ctx).await?;
+        self.pipeline.permit(&ctx, &tenant, Action::Write(&gap(0, 0))).await?;
+
+        // A member that lags must not take the journal of a new member for a lost one.
+        self.pipeline.barrier(&ctx).await?;
+        let mut response = api::AuditAcknowledgeGapsResponse::default();
+        for journal in journals::lost(&self.pipeline) {
+            let written = self.pipeline.write(&ctx, gap(journal.node, journal.incarnation)).await?;
+            response.revision = written.revision;
+            response.journals.push(prove::show_journal(journal, true));
+        }
+        Ok(Response::new(response))
     }
 }

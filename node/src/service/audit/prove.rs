@@ -5,12 +5,14 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use meridian_domain::access::{Action, Operation};
 use meridian_domain::audit::tree::empty_root;
+use meridian_domain::command::JournalPosition;
 use meridian_domain::view::ClusterView;
 use meridian_member::status::RequestError;
 use meridian_proto::api::audit as wire;
 use meridian_proto::api::v1 as api;
 
 use super::{AuthorizedTree, Trails, out_of_range, read_blocking};
+use crate::audit::journals;
 use crate::audit::trees::{Tree, origin};
 
 /// Maximum number of checkpoints in a response.
@@ -83,24 +85,9 @@ impl Trails {
     pub(super) fn gap_overview(&self, opened: &AuthorizedTree) -> api::AuditGapsResponse {
         let Tree { tenant, name, trail } = opened.tree();
         let facts = self.pipeline.store.cluster();
-        let (journals, members) = (facts.journals(), facts.members());
-        let newest = |node: u64| {
-            let of = journals.iter().filter(|journal| journal.node == node);
-            of.map(|journal| journal.incarnation).max()
-        };
-        let mut shown: Vec<api::AuditJournal> = journals
-            .iter()
-            .map(|journal| {
-                let is_there = members.iter().any(|member| member.id == journal.node);
-                let is_newest = newest(journal.node) == Some(journal.incarnation);
-                api::AuditJournal {
-                    member: journal.node,
-                    incarnation: journal.incarnation,
-                    last: journal.last_seq,
-                    lost: !(is_there && is_newest),
-                }
-            })
-            .collect();
+        let lost = journals::lost(&self.pipeline);
+        let all = facts.journals().into_iter();
+        let mut shown: Vec<_> = all.map(|it| show_journal(it, lost.contains(&it))).collect();
         shown.sort_by_key(|journal| (journal.lost, journal.member, journal.incarnation));
         let signed = trail.checkpoint().map_or(0, |known| known.size);
         let taken = facts.sink_progress().into_iter().filter(|taken| taken.tenant == tenant);
@@ -117,6 +104,11 @@ impl Trails {
             size: trail.size(),
         }
     }
+}
+
+pub(super) fn show_journal(journal: JournalPosition, lost: bool) -> api::AuditJournal {
+    let JournalPosition { node: member, incarnation, last_seq: last } = journal;
+    api::AuditJournal { member, incarnation, last, lost }
 }
 
 /// The positions of sinks, including configured ones that have never received anything.

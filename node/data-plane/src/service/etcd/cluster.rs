@@ -15,6 +15,7 @@ use meridian_domain::intent::Intent;
 use meridian_domain::level;
 use meridian_domain::view::ClusterView;
 use meridian_member::host_records::HostRecords;
+use meridian_member::journal_closing;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::request::RequestContext;
 use meridian_member::status::{EtcdError, RequestError};
@@ -79,7 +80,7 @@ impl Cluster {
             HostRecords::new(pipeline).try_update().await;
         }
 
-        match pipeline.replica.remove(id, ctx.deadline).await {
+        match journal_closing::remove(pipeline, id, ctx.deadline).await {
             Ok(()) | Err(MembershipError::NotFound) if state == Some(HostState::Vacant) => {
                 HostRecords::new(pipeline).set_state(id, HostState::Retired).await?;
             }
