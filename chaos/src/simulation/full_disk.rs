@@ -44,7 +44,7 @@ pub async fn fill_leader(
 }
 
 /// Whether the other voters that serve are a majority. A member that lost its disk can still be a voter, because its removal failed.
-fn is_dispensable(leader: &ServingMember, serving: &[ServingMember]) -> bool {
+pub(super) fn is_dispensable(leader: &ServingMember, serving: &[ServingMember]) -> bool {
     let status = leader.replica.status();
     let voters: Vec<u64> = status.members.iter().filter(|it| it.voter).map(|it| it.id).collect();
     let others = serving.iter().map(|member| member.replica.status());

@@ -49,6 +49,7 @@ mod nemesis;
 
 mod address_change;
 mod convergence;
+mod deposed_leader;
 mod full_disk;
 mod lasting_faults;
 mod observer;
@@ -172,6 +173,11 @@ async fn simulate(seed: u64) -> Report {
     if converged.is_ok() {
         converged =
             lasting_faults::write_through_faults(&mut nemesis, &record, CONVERGENCE_TIMEOUT).await;
+    }
+    if converged.is_ok() {
+        converged =
+            deposed_leader::read_after_replacement(&mut nemesis, &record, CONVERGENCE_TIMEOUT)
+                .await;
     }
     if converged.is_ok() {
         converged =

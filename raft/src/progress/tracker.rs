@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use meridian_record::peer;
+use meridian_storage::mutant;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -209,6 +210,10 @@ impl Tracker {
 
     /// The members that answer heartbeats, but lack a route from or to this leader.
     pub fn without_route(&self) -> BTreeSet<u64> {
+        // The failed search for a route would hide the wrong probe of this mutant.
+        if mutant::is_on("leader-tests-heartbeat-lane") {
+            return BTreeSet::new();
+        }
         let state = self.state.lock();
         let members = state.leading.members.iter();
         members.filter(|(_, follower)| follower.lacks_route).map(|(id, _)| *id).collect()
