@@ -259,6 +259,12 @@ features! {
 
     /// Snapshots refer to finished parts of audit trails. Older members cannot read such snapshots.
     AUDIT_PARTS = 7, "compressed audit trails that snapshots and backups do not repeat";
+
+    /// A waiting change can restore one environment or document. Older members cannot read it.
+    PARTIAL_ROLLBACKS = 7, "proposing `config rollback` for one environment or document";
+
+    /// A row says when an environment's own value of a secret was removed. Older members would not write it.
+    SECRET_REMOVALS = 7, "reads at compacted revisions that notice a secret which was deleted for good";
 }
 
 /// The highest level that this program supports.
