@@ -377,6 +377,8 @@ fn notes(input: &Input<'_>) -> &'static [&'static str] {
         Input::File(..) | Input::Archive(_) => &[
             "Access returns to the state of the backup: tokens that were revoked later are valid again, and newer ones are unknown.\n\
              After the start, check `meridian access token list`, revoke those tokens again, and issue new ones for your programs.",
+            "People who were disabled or deleted later can log in again, with the passwords and roles of that time.\n\
+             Lock them out again with `meridian access user disable NAME`.",
         ],
     }
 }
