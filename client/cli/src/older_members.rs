@@ -56,6 +56,15 @@ pub(crate) async fn require<const LEVEL: u32>(
     }
 }
 
+/// Explains the answer of a member that does not know the only edit of a change. It sees an empty one.
+pub(crate) fn unknown_edit(failure: Failure, what: &str) -> Failure {
+    if !failure.message().contains("the change lacks an edit") {
+        return failure;
+    }
+    Failure::general(format!("the member has an earlier version, which cannot do {what}; nothing was changed"))
+        .hint("name only upgraded members in --endpoints, or upgrade all and run `meridian upgrade finish`")
+}
+
 /// Calls a method that came with a level, and returns whether the answer shows that the whole cluster has it. The status of the cluster
 /// needs a permission that few callers have, but a member that lacks a method says so to every caller.
 async fn ask_member(member: &Client, wanted: u32) -> Result<bool, Error> {

@@ -279,8 +279,8 @@ const MISPLACED_VALUES: &[(&str, &str)] = &[
     ),
     (
         "config rollback",
-        "--to names a time, revision or label, and --application limits the rollback; `meridian change revert CHANGE` undoes one \
-         change of a document, and `meridian config history` lists them",
+        "--to names a time, revision or label, and a document, --application or --env limits the rollback; \
+         `meridian change revert CHANGE` undoes one change, and `meridian config history` lists them",
     ),
     (
         "config diff",
@@ -310,6 +310,13 @@ pub fn complete_error(
             help::requested(whole, arguments).unwrap_or(error)
         }
         ErrorKind::InvalidValue => suggest_format(error, whole, arguments),
+        // A surplus word can be taken for an optional argument, such as the document of a rollback.
+        ErrorKind::ValueValidation => {
+            match quoted_time(&error, arguments).or_else(|| separate_name(&error, arguments)) {
+                Some(text) => with_tip(error, text),
+                None => complete_message(error, whole, arguments),
+            }
+        }
         _ => complete_message(error, whole, arguments),
     }
 }
@@ -446,9 +453,22 @@ fn missing_separator(
         let text = "the command comes after two hyphens: `meridian run shop -- npm start`";
         return words.all(|word| word != "--").then(|| text.into());
     }
+    separate_name(error, arguments)
+}
+
+/// The suggestion for `--propose NAME` without `=`.
+fn separate_name(error: &clap::Error, arguments: &[impl AsRef<OsStr>]) -> Option<String> {
+    let words = arguments.iter().filter_map(|word| word.as_ref().to_str());
     let name = words.skip_while(|word| *word != "--propose").nth(1)?;
-    let is_surplus = error.kind() == ErrorKind::UnknownArgument && !name.starts_with('-');
-    is_surplus.then(|| format!("the name of a change needs an equals sign: --propose={name}"))
+    let is_surplus = error.kind() == ErrorKind::UnknownArgument || is_about(error, name);
+    (is_surplus && !name.starts_with('-'))
+        .then(|| format!("the name of a change needs an equals sign: --propose={name}"))
+}
+
+/// Whether an error rejects this word, as an unknown argument or as a value.
+fn is_about(error: &clap::Error, word: &str) -> bool {
+    let mut parts = [ContextKind::InvalidArg, ContextKind::InvalidValue].into_iter();
+    parts.any(|kind| matches!(error.get(kind), Some(ContextValue::String(typed)) if typed == word))
 }
 
 /// The suggestion from [`ABSENT_OPTIONS`]. The error may be about another word, because a value can begin with hyphens.
@@ -462,7 +482,7 @@ fn absent_option(command: &str, arguments: &[impl AsRef<OsStr>]) -> Option<&'sta
 
 /// The suggestion for a time such as `--to 2h ago` without quotation marks.
 fn quoted_time(error: &clap::Error, arguments: &[impl AsRef<OsStr>]) -> Option<String> {
-    let ago = matches!(error.get(ContextKind::InvalidArg), Some(ContextValue::String(typed)) if typed == "ago");
+    let ago = is_about(error, "ago");
     let words: Vec<&str> = arguments.iter().filter_map(|word| word.as_ref().to_str()).collect();
     let at = words.iter().position(|word| *word == "ago").filter(|_| ago)?;
     let before = words.get(at.checked_sub(1)?)?;
@@ -679,7 +699,8 @@ mod tests {
                 "`meridian env create prod-eu --parent prod`",
             ),
             ("meridian config get a/b -o yaml", "use --format yaml"),
-            ("meridian config rollback shop/settings", "`meridian change revert CHANGE`"),
+            ("meridian config rollback --to 3 --propose back", "--propose=back"),
+            ("meridian config rollback shop/settings 3", "`meridian change revert CHANGE`"),
             ("meridian config diff a/b staging prod", "--env staging --against prod"),
             ("meridian kv put k v --ttl 60", "`meridian lease grant SECONDS`"),
             ("meridian kv put k --ttl 60", "`meridian lease grant SECONDS`"),

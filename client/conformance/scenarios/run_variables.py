@@ -105,13 +105,13 @@ def notes(run: Run) -> None:
     for command, expected in [
         (f"config set {run.limits} /a 1", "ignores MERIDIAN_ENVIRONMENT"),
         (f"secret rotate {run.application}/key", "ignores MERIDIAN_ENVIRONMENT"),
-        (f"config rollback --application {run.application} --to {revision} --dry-run", f"{run.application}/key"),
+        (f"config rollback --application {run.application} --to {revision} --dry-run -o simple", f"{run.application}/key"),
         (f"config get {run.limits}", "ignores MERIDIAN_ENVIRONMENT"),
         (f"run {run.limits} --env staging -- true", "MERIDIAN_ENVIRONMENT=prod is ignored"),
         (f"run {run.application} --env production -- true", "did you mean `prod`"),
         (f"run {run.application} npm start", "after two hyphens"),
         (f"config set {run.limits} /a 2 --propose fix", "--propose=fix"),
-        (f"config set {run.limits} /smtp.port 26 --dry-run", "/smtp/port"),
+        (f"config set {run.limits} /smtp.port 26 --dry-run -o simple", "/smtp/port"),
         (f"app list --endpoints {run.clusters.open().endpoints}/ui/", "remove /ui"),
     ]:
         told = meridian(run, _PROD, *command.split()).told

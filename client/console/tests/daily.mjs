@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 
 import { go, lastChange } from './browser.mjs';
-import { context } from './context.mjs';
+import { context, UNAPPROVED } from './context.mjs';
 
 /** The names and contents in a ZIP archive without compression, found by its central directory. */
 function* unpack(archive) {
@@ -58,9 +58,17 @@ export function daily(visit) {
     await set('Second');
     await page.getByRole('button', { name: 'Back to it: release/1' }).click();
     await page.getByRole('dialog').locator('.before', { hasText: 'Second' }).waitFor();
+    const part = page.waitForRequest((request) => /"restore_part".*"document":"labelled"/.test(request.postData() ?? ''));
+    await page.getByRole('dialog').getByLabel('Application or document').fill('storefront/labelled');
+    assert.equal((await (await part).response()).status(), 200);
+    await page.getByRole('dialog').locator('.before', { hasText: 'Second' }).waitFor();
     await page.getByRole('dialog').getByRole('button', { name: 'Cancel' }).click();
+
+    // Programs of prod can be pinned to the label.
     await page.getByRole('button', { name: 'Remove release/1' }).click();
-    await apply(page);
+    await page.getByRole('dialog').getByRole('button', { name: 'Propose for approval' }).waitFor();
+    await page.getByRole('dialog').getByRole('button', { name: 'Cancel' }).click();
+    await member.cli(['label', 'delete', 'release/1', ...UNAPPROVED]);
     await page.getByRole('row', { name: /^release\/1/ }).waitFor({ state: 'detached' });
     await visit.close(page);
   });

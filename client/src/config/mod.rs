@@ -90,11 +90,12 @@ pub mod api {
         ProposeChangeResponse, PutSchema, RawKeys, ReachedEnvironment, ReadObjectsRequest,
         ReadObjectsResponse, ReassignedFlag, RebaseChangeRequest, RefuseExceptions, RemoveContent,
         ReplacedKeys, ReportInstanceRequest, ReportInstanceResponse, ReportedDocument, Restore,
-        ReviewExceptionRequest, ReviewExceptionResponse, SchemaCompatibility, SearchChangesRequest,
-        SearchConfigRequest, SearchConfigResponse, SecretEffect, SetApplication, SetContent,
-        SetEnvironment, SetFreeze, SetLabel, SetPath, SetSecret, UnreachedValue, UnsetPath,
-        WaitingChange, WaitingPlansRequest, WatchConfigRequest, WatchConfigResponse,
-        WatchDocumentsRequest, WatchDocumentsResponse, WithdrawChangeRequest, WrittenLayer,
+        RestorePart, ReviewExceptionRequest, ReviewExceptionResponse, SchemaCompatibility,
+        SearchChangesRequest, SearchConfigRequest, SearchConfigResponse, SecretEffect,
+        SetApplication, SetContent, SetEnvironment, SetFreeze, SetLabel, SetPath, SetSecret,
+        UnreachedValue, UnsetPath, WaitingChange, WaitingPlansRequest, WatchConfigRequest,
+        WatchConfigResponse, WatchDocumentsRequest, WatchDocumentsResponse, WithdrawChangeRequest,
+        WrittenLayer,
     };
     pub use meridian_api::v1::{
         ChangeTimelineRequest, ChangeTimelineResponse, EffectDescription, EffectHint,

@@ -151,6 +151,16 @@ fn describe_edit(edit: &Edit) -> String {
             format!("restore an earlier state of {name}")
         }
         Edit::Restore { .. } => "restore an earlier state".into(),
+        Edit::RestorePart { application, document, environment, .. } => {
+            let of = match (application, document) {
+                (Some(application), Some(document)) => format!(" of {application}/{document}"),
+                (Some(application), None) => format!(" of {application}"),
+                (None, Some(document)) => format!(" of */{document}"),
+                (None, None) => String::new(),
+            };
+            let place = environment.as_ref().map(|name| format!(" in {name}")).unwrap_or_default();
+            format!("restore an earlier state{of}{place}")
+        }
         Edit::RefuseExceptions { environment, .. } => {
             format!("set the exceptions that {environment} refuses")
         }

@@ -373,6 +373,7 @@ row_kinds! {
         TenantKeys = b'k',
         Mask = b'm',
         SubjectSecret = b'o',
+        Removal = b'r',
         SubjectKey = b's',
         Token = b't',
         Value = b'v',

@@ -96,6 +96,9 @@ names! {
 pub struct RevisionLabel(Arc<str>);
 
 impl RevisionLabel {
+    /// For Spring's clients, these mean the present state unless such a label exists. They use them as names of Git branches.
+    pub const PRESENT: [&str; 2] = ["main", "master"];
+
     pub fn new(name: &str) -> Result<Self, ConfigRejection> {
         if name.len() <= limits::CONFIG_NAME_BYTES_MAX && name.split('/').all(is_name) {
             return Ok(Self(name.into()));

@@ -213,6 +213,17 @@ rejections! {
         #[error("meridian: {what} did not exist at this time")]
         NotYetCreated { what: String } => Precondition "CONFIG_NOT_YET_CREATED",
             "restoring this state would delete everything since then: choose a later time or revision, see `meridian config history`";
+        /// The records of an exchange of tenants lack rows, or the revision lies between the exchange and its records.
+        #[error("meridian: the history cannot rebuild revision {revision}: it does not have the exchange of tenants {change:?} completely")]
+        HistoryIncomplete { revision: Revision, change: String } => Precondition "HISTORY_INCOMPLETE",
+            "choose the revision of another change from `meridian config history`, or undo the exchange with `meridian tenant swap`";
+        /// The time of a rollback has not come yet.
+        #[error("meridian: the time to restore is in the future, in {}", length(.seconds))]
+        FutureTime { seconds: u64 } => Invalid State "CONFIG_FUTURE_TIME",
+            "check its time zone; --not-before schedules a rollback";
+        /// A revert or a rollback would restore a reference to a secret that is gone.
+        #[error("meridian: the earlier state of {layer} needs the secret {name:?}, which was deleted or renamed")]
+        EarlierSecretMissing { layer: String, name: String, remedy: String } => NotFound "CONFIG_NOT_FOUND", "{remedy}";
         /// A required part of the change is missing.
         #[error("meridian: the change lacks {what}")]
         Incomplete { what: &'static str } => Invalid "CHANGE_LACKS";
@@ -246,7 +257,7 @@ rejections! {
     fn details(&self) -> Vec<(Detail, String)> {
         let origin = |layer: &str, path: &str| [(Detail::Layer, layer.into()), (Detail::Path, path.into())];
         match self {
-            Self::NotFound { name, .. } => vec![(Detail::Name, name.clone())],
+            Self::NotFound { name, .. } | Self::EarlierSecretMissing { name, .. } => vec![(Detail::Name, name.clone())],
             Self::InvalidSchema { name, fault } => {
                 let path = fault.path().map(|path| (Detail::Path, path.to_owned()));
                 [(Detail::Schema, name.clone())].into_iter().chain(path).collect()

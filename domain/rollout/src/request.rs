@@ -253,7 +253,8 @@ impl StartRollout {
     /// The documents whose effective values the change alters.
     fn documents(&self, effects: Vec<Effect>) -> Result<BTreeSet<DocumentPlace>, Rejection> {
         // A document that the change deletes stays until the commit.
-        let effects = effects.into_iter().filter(|effect| effect.after.is_some());
+        // Programs on a label are no instances of a rollout.
+        let effects = effects.into_iter().filter(|it| it.after.is_some() && it.label.is_none());
         let documents = effects.map(|effect| DocumentPlace {
             application: effect.application,
             document: effect.document,

@@ -243,6 +243,7 @@ impl SecretWrite {
         let mut ops: Vec<Op> = lost.map(|id| rows::delete_owner(id, &self.name)).collect();
         if purged.versions.all().is_empty() {
             ops.extend(rows::delete_ops(&self.name));
+            ops.extend(rows::removal_op(&RowReader::of(view), &self.name)?);
             return Ok((None, ops));
         }
         Ok((Some(purged), ops))

@@ -47,6 +47,7 @@ impl PreviewObjectives {
             let is_wanted = *shown == Disclosure::Full
                 && effect.document.as_str() == Purpose::ServiceLevels.schema()
                 && (effect.target.region.is_none() && effect.target.labels.is_empty())
+                && effect.label.is_none()
                 && found.len() < DOCUMENTS_MAX;
             let after = effect.after.as_ref().filter(|_| is_wanted);
             let Some(content) = after.and_then(|it| plain_json::from_value(it).ok()) else {

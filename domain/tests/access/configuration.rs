@@ -88,6 +88,13 @@ fn edits() -> Vec<Edit> {
         Edit::RemoveLabel { name: label() },
         Edit::Revert { change: change_id(), scope: Scope::Values },
         Edit::Restore { to: When::Revision(1), application: None, scope: Scope::Values },
+        Edit::RestorePart {
+            to: When::Revision(1),
+            application: None,
+            document: None,
+            environment: Some(environment()),
+            scope: Scope::Values,
+        },
         Edit::SetSecret(SecretEdit {
             name: "app/none".parse().unwrap(),
             expected: None,
@@ -116,6 +123,7 @@ fn edits() -> Vec<Edit> {
             | Edit::RemoveLabel { .. }
             | Edit::Revert { .. }
             | Edit::Restore { .. }
+            | Edit::RestorePart { .. }
             | Edit::Schema(_)
             | Edit::SetSecret(_)
             | Edit::RemoveSecret { .. }

@@ -51,6 +51,22 @@ impl ConfigFixture {
     }
 }
 
+#[test]
+fn a_plan_warns_of_a_dotted_name_and_of_a_secret_without_its_application() {
+    let mut fixture = ConfigFixture::with_keys();
+    for (edits, expected) in [
+        (vec![path("shop/limits@defaults", "/retry.times", "4")], &["dotted-name"][..]),
+        (vec![path("shop/limits@defaults", "/smtp.port", "4")], &[]),
+        (vec![fixture.secret_edit("bank/db", 1)], &["unknown-application"]),
+        (vec![fixture.secret_edit("bank/db", 1), application("bank")], &[]),
+        (vec![fixture.secret_edit("shop/db", 1)], &[]),
+    ] {
+        let set = fixture.set(edits);
+        let hints = fixture.read(&query::DryRun { set }).unwrap().description.hints;
+        assert_eq!(hints.iter().map(|hint| hint.kind.name()).collect::<Vec<_>>(), expected);
+    }
+}
+
 fn revert(change: &ChangeId) -> Vec<Edit> {
     vec![Edit::Revert { change: change.clone(), scope: Scope::Values }]
 }
@@ -170,7 +186,18 @@ fn reverting_a_change_makes_the_earlier_version_current_again() {
 
     // A version that others have stored since then is not replaced.
     fixture.put_secret("shop/db", 3).unwrap();
-    assert_eq!(code(fixture.commit("bob", revert(&redone))), "CONFIG_MOVED");
+    let set = fixture.set(revert(&redone));
+    let hints = fixture.read(&query::DryRun { set }).unwrap().description.hints;
+    assert!(hints[0].text.contains("one was replaced later: shop/db"), "{hints:?}");
+    fixture.commit("bob", revert(&redone)).unwrap();
+    assert_eq!(fixture.value_of("shop/db").unwrap(), 3);
+    assert!(!fixture.revealed("prod").unwrap().contains("port"));
+
+    // Without documents, nothing would be left to revert.
+    let alone = fixture.commit_secret("shop/key", 4).unwrap();
+    fixture.put_secret("shop/key", 5).unwrap();
+    assert_eq!(code(fixture.commit("bob", revert(&alone))), "CONFIG_MOVED");
+
     // The system behind the secret may not accept its earlier values any more.
     let restore =
         Edit::Restore { to: When::Revision(before), application: None, scope: Scope::Settings };

@@ -29,6 +29,7 @@ mod oracle;
 mod outcomes;
 mod raw;
 mod reserve;
+mod rollbacks;
 mod rollout_errors;
 mod rollouts;
 mod schemas;

@@ -396,7 +396,11 @@ impl ChangeService for ChangeApi {
         let revision =
             self.write(ctx.clone(), ChangeOperation::Apply { change: change.clone() }).await?;
 
-        let mut description = describe(&self.pipeline, &ctx, Written::Applied(&change, &[])).await;
+        // What a rollback leaves is as important now as it was in its plan.
+        let edits = waiting.iter().flat_map(|waiting| &waiting.set.edits);
+        let edits: Vec<_> = edits.filter(|edit| edit.goes_back()).cloned().collect();
+        let written = Written::Applied(&change, &edits);
+        let mut description = describe(&self.pipeline, &ctx, written).await;
         let aborts = Aborts::read(&self.pipeline, &ctx).await;
         if let Some(warning) = waiting.ok().and_then(|waiting| aborts.warning(&waiting)) {
             let hint = v1::EffectHint {

@@ -28,7 +28,8 @@ pub async fn add_on_call_changes(
     let effects = planned.effects.iter().zip(&planned.effects_shown);
     let effects = effects.filter(|(effect, shown)| {
         let target = &effect.target;
-        let is_general = target.region.is_none() && target.labels.is_empty();
+        let is_general =
+            target.region.is_none() && target.labels.is_empty() && effect.label.is_none();
         **shown == Disclosure::Full && effect.document.as_str() == ESCALATION && is_general
     });
     for (effect, _) in effects.take(DOCUMENTS_MAX) {

@@ -240,6 +240,7 @@ fn edit(edit: &v1::ConfigEdit) -> Result<Edit, ConfigRejection> {
         Wire::RevertWithSettings(change) => revert(change, Scope::Settings)?,
         Wire::Restore(to) => restore(to, Scope::Values)?,
         Wire::RestoreWithSettings(to) => restore(to, Scope::Settings)?,
+        Wire::RestorePart(part) => restore_part(part)?,
         Wire::PutSchema(put) => Edit::Schema(schema::put(put)?),
         Wire::RemoveSchema(name) => Edit::Schema(schema::remove(name)?),
         Wire::BindSchema(bind) => Edit::Schema(schema::bind(bind)?),
@@ -319,6 +320,23 @@ fn restore(restore: &v1::Restore, scope: Scope) -> Result<Edit, ConfigRejection>
         to: when(restore)?,
         application: optional(&restore.application, Application::new)?,
         scope,
+    })
+}
+
+fn restore_part(part: &v1::RestorePart) -> Result<Edit, ConfigRejection> {
+    // An empty variable in a script must not restore everything.
+    if part.document.is_empty() && part.environment.is_empty() {
+        return Err(ConfigRejection::Incomplete {
+            what: "a document or an environment to restore",
+        });
+    }
+    let to = part.to.clone().unwrap_or_default();
+    Ok(Edit::RestorePart {
+        to: when(&to)?,
+        application: optional(&to.application, Application::new)?,
+        document: optional(&part.document, Document::new)?,
+        environment: optional(&part.environment, Environment::new)?,
+        scope: if part.with_settings { Scope::Settings } else { Scope::Values },
     })
 }
 
@@ -418,6 +436,7 @@ fn effect(effect: &Effect, values: Disclosure) -> v1::ChangeEffect {
     let differences = differences.iter().map(|leaf| difference(leaf, values));
     v1::ChangeEffect {
         differences: differences.collect(),
+        revision_label: effect.label.as_ref().map(ToString::to_string).unwrap_or_default(),
         ..effective_document(&effect.application, &effect.document, &effect.target)
     }
 }
@@ -436,6 +455,7 @@ pub(super) fn effective_document(
         region: text(target.region.as_ref().map(ToString::to_string)),
         labels: target.labels.to_string(),
         differences: vec![],
+        revision_label: String::new(),
     }
 }
 

@@ -40,6 +40,11 @@ pub(super) fn notes(description: Option<&EffectDescription>) -> Vec<&str> {
     hints(description).filter(|hint| hint.kind == NOTE).map(|hint| hint.text.as_str()).collect()
 }
 
+/// Whether readers do not get the state that a rollback names.
+pub(super) fn still_differs(description: Option<&EffectDescription>) -> bool {
+    hints(description).any(|hint| ["still-differs", "rollout-continues"].contains(&&*hint.kind))
+}
+
 /// Says on standard error what a write has done.
 pub(crate) fn report(description: Option<&EffectDescription>) {
     report_as("", description);

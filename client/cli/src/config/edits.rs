@@ -1,18 +1,17 @@
 //! The commands of `meridian config` that change configuration with one edit.
 
 use std::path::PathBuf;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use clap::Args;
 use meridian_client::config::api;
 use meridian_client::{Client, Kind};
 
-use super::arguments::{ChangeOptions, DocumentPath, LayerOptions, check_when, parse_when};
+use super::arguments::{ChangeOptions, DocumentPath, LayerOptions};
 use super::commands::{name_invalid_file, read_content, set_content};
 use super::{Sources, json_or_text, notes};
 use crate::config::commands::is_text;
 use crate::failure::Failure;
-use crate::out::Out;
 
 #[derive(Debug, Args)]
 pub(super) struct SetArgs {
@@ -74,7 +73,6 @@ impl SetArgs {
         client: &Client,
         edit: &api::Edit,
     ) -> Result<(), Failure> {
-        notes::report_dotted_path(client, edit).await;
         super::layer_file::reject_text_over_values(client, edit).await?;
         self.reject_empty_input(client, edit).await
     }
@@ -133,71 +131,6 @@ impl UnsetArgs {
         match &self.pointer {
             Some(pointer) => api::Edit::UnsetPath(api::UnsetPath { layer, path: pointer.clone() }),
             None => api::Edit::RemoveContent(api::RemoveContent { layer, base: None }),
-        }
-    }
-}
-
-#[derive(Debug, Args)]
-pub(super) struct RollbackArgs {
-    /// The state to restore: a revision, a time such as 2026-01-31T12:00:00+01:00, or a label
-    #[arg(long, value_name = "WHEN", value_parser = check_when)]
-    to: String,
-    /// Restore only documents of this application
-    #[arg(long, value_name = "NAME", default_value = "")]
-    application: String,
-    /// Also restore applications, environments with their approvals, and schemas
-    #[arg(long)]
-    with_settings: bool,
-    #[command(flatten)]
-    pub(super) options: ChangeOptions,
-}
-
-impl RollbackArgs {
-    pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
-        super::submit_edits(client, out, &self.options, vec![self.edit()]).await?;
-        self.note_later_secrets(client).await;
-        Ok(())
-    }
-
-    /// A rollback never changes secrets, so an old host can meet a new password.
-    async fn note_later_secrets(&self, client: &Client) {
-        const NAMES_MAX: usize = 10;
-
-        // The rollback does not need the permission to list secrets.
-        let mut later = client.secrets(&self.application).await.unwrap_or_default();
-        match parse_when(&self.to) {
-            api::When::Revision(revision) => later.retain(|it| it.revision > revision),
-            api::When::UnixMs(ms) => {
-                later.retain(|it| it.changed > UNIX_EPOCH + Duration::from_millis(ms));
-            }
-            api::When::Label(name) => {
-                let all = client.config_labels(api::ListLabelsRequest {}).await.unwrap_or_default();
-                let label = all.labels.iter().find(|label| label.name == name);
-                later.retain(|it| label.is_none_or(|label| it.revision > label.revision));
-            }
-        }
-
-        if !later.is_empty() {
-            let names: Vec<&str> = later.iter().take(NAMES_MAX).map(|it| &*it.name).collect();
-            eprintln!(
-                "meridian: secrets that were changed later keep their values, such as {}; `change revert` and `secret rollback` restore them",
-                names.join(", ")
-            );
-        }
-    }
-
-    pub(super) fn edit(&self) -> api::Edit {
-        let mut restore =
-            api::Restore { application: self.application.clone(), ..api::Restore::default() };
-        match parse_when(&self.to) {
-            api::When::Revision(revision) => restore.revision = revision,
-            api::When::UnixMs(unix_ms) => restore.unix_ms = unix_ms,
-            api::When::Label(label) => restore.label = label,
-        }
-        if self.with_settings {
-            api::Edit::RestoreWithSettings(restore)
-        } else {
-            api::Edit::Restore(restore)
         }
     }
 }

@@ -17,6 +17,7 @@ mod on_call;
 mod plan;
 pub(crate) mod profiles;
 mod replacement;
+mod rollback;
 mod search;
 mod secret_files;
 pub(crate) mod secret_value;
@@ -57,7 +58,8 @@ use serde_json::json;
 use self::commands::{
     compare, edit, format_of_member, is_document_missing, list, show_content, show_document, watch,
 };
-use self::edits::{KeepArgs, RollbackArgs, SetArgs, UnsetArgs};
+use self::edits::{KeepArgs, SetArgs, UnsetArgs};
+use self::rollback::RollbackArgs;
 use self::transfer::{Named, Operation};
 use super::failure::Failure;
 use super::out::Out;

@@ -6,10 +6,7 @@
 //! - In properties and env files, `true` is a boolean, while `TRUE` and `"true"` are texts: programs receive a text as it was
 //!   typed. Schemas and references distinguish both.
 
-use meridian_client::Client;
-use meridian_client::config::api;
 use meridian_domain::config::format::{Format, yaml};
-use meridian_domain::config::pointer::Pointer;
 use meridian_domain::config::row::RowState as _;
 use meridian_domain::config::source::{Content, STATE_BYTES_MAX, Source};
 use meridian_domain::config::value::Value;
@@ -52,26 +49,6 @@ pub(crate) fn report(file: &str, body: &[u8], format: &str) {
              boolean",
             names.join(", ")
         );
-    }
-}
-
-/// Prints a note if an edit sets `/smtp.port` in a document that has `/smtp/port`.
-pub(super) async fn report_dotted_path(client: &Client, edit: &api::Edit) {
-    let api::Edit::SetPath(api::SetPath { layer: Some(layer), path, .. }) = edit else { return };
-    let nested = Pointer::parse(&path.replace('.', "/")).filter(|_| path.contains('.'));
-    let Some(nested) = nested else { return };
-
-    let environment = layer.place.strip_prefix("environment/").unwrap_or_default().into();
-    let request = api::GetConfigRequest {
-        application: layer.application.clone(),
-        document: layer.document.clone(),
-        target: Some(api::ConfigTarget { environment, ..api::ConfigTarget::default() }),
-        ..api::GetConfigRequest::default()
-    };
-    // The edit needs neither an existing document nor the permission to read it.
-    let Ok(found) = client.config_get_masked(request).await else { return };
-    if parse_document(&found.body, "json").is_ok_and(|document| document.at(&nested).is_some()) {
-        eprintln!("meridian: {path} is one name with a dot; did you mean the existing {nested}?");
     }
 }
 

@@ -53,7 +53,10 @@ pub(crate) fn effects(out: &mut Out, plan: &api::PlanChangeResponse) -> Result<(
     for effect in &plan.effects {
         let target = [&effect.environment, &effect.region, &effect.labels];
         let document = effective_document_name(&effect.application, &effect.document, target);
-        out.line(plain(&document))?;
+        out.line(plain(&match effect.revision_label.as_str() {
+            "" => document,
+            label => format!("{document}, for programs on label {label}"),
+        }))?;
         differences(out, &effect.differences)?;
     }
     if plan.effects_hidden > 0 {
@@ -366,6 +369,7 @@ pub(crate) fn plan_json(plan: &api::PlanChangeResponse) -> Value {
             "environment": effect.environment,
             "region": effect.region,
             "labels": effect.labels,
+            "revision_label": effect.revision_label,
             "differences": effect.differences.iter().map(difference_json).collect::<Vec<_>>(),
         })
     });

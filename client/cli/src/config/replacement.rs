@@ -24,7 +24,9 @@ pub(super) fn of(set: &api::ChangeSet) -> Replacement {
         api::Edit::SetContent(set) | api::Edit::SetFlatContent(set) if set.base.is_none() => {
             Replacement::Removed
         }
-        api::Edit::Restore(_) | api::Edit::RestoreWithSettings(_) => Replacement::All,
+        api::Edit::Restore(_) | api::Edit::RestoreWithSettings(_) | api::Edit::RestorePart(_) => {
+            Replacement::All
+        }
         _ => Replacement::None,
     });
     each.max_by_key(|replacement| *replacement as u8).unwrap_or(Replacement::None)

@@ -98,7 +98,11 @@ async fn submit(
             let committed = client.change_commit(request).await?;
 
             let revision = committed.revision;
-            let line = if committed.unchanged {
+            let line = if committed.unchanged
+                && description::still_differs(committed.description.as_ref())
+            {
+                format!("nothing changed, but programs do not get this state, revision {revision}")
+            } else if committed.unchanged {
                 format!(
                     "nothing changed: the configuration already has this state, revision {revision}"
                 )

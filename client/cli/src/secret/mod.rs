@@ -11,7 +11,6 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use meridian_client::Client;
-use meridian_client::config::api::ListApplicationsRequest;
 use meridian_client::secret::{
     PutSecretRequest, Replacement, Secret, SecretDescription, SecretMask, SecretValue, SecretWrite,
 };
@@ -235,9 +234,7 @@ impl Secrets {
                 if request.value.is_empty() && !allow_empty {
                     reject_if_present(client, &request.name).await?;
                 }
-                if replace(client, out, name, guard, Replacement::Put(request)).await? == 1 {
-                    warn_of_unknown_application(client, &name.secret).await;
-                }
+                replace(client, out, name, guard, Replacement::Put(request)).await?;
             }
             Verb::Get { name, version, label, masked } => {
                 let value = match version {
@@ -350,28 +347,17 @@ async fn reject_if_present(client: &Client, name: &str) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Warns of a new secret that probably has a misspelt name. It is stored in any case, because secrets may be created before the
-/// application that uses them.
-async fn warn_of_unknown_application(client: &Client, secret: &str) {
-    let name = secret.split('/').next().unwrap_or_default();
-    let found = client.config_applications(ListApplicationsRequest {}).await;
-    let all = found.map(|found| found.applications).unwrap_or_default();
-    if !all.is_empty() && all.iter().all(|application| application.name != name) {
-        eprintln!("meridian: there is no application {name} yet; see `meridian app list`");
-    }
-}
-
-/// Makes another version current, and names the environments that get it. Returns its number; zero if it only waits for approval.
+/// Makes another version current, and names the environments that get it.
 async fn replace(
     client: &Client,
     out: &mut Out,
     name: &Name,
     guard: &DirectOptions,
     how: Replacement,
-) -> Result<u32, Failure> {
+) -> Result<(), Failure> {
     let written = guard.client(client).await?.secret_write(SecretWrite::Replace(how)).await?;
     if guard.show_proposal(client, out).await? {
-        return Ok(0);
+        return Ok(());
     }
     let (version, name) = (written.version, name.full());
     let json = json!({"name": name, "version": version, "revision": written.revision, "environments": written.environments});
@@ -380,8 +366,7 @@ async fn replace(
         json,
         &format!("{name}: version {version} is current"),
         written.description.as_ref(),
-    )?;
-    Ok(version)
+    )
 }
 
 async fn detection(

@@ -94,6 +94,7 @@ export type Edit =
   | { copy: Transfer }
   | { rename: Transfer }
   | { restore: { revision: number; application?: string } }
+  | { restore_part: { to: { revision: number; application: string }; document: string; environment: string } }
   | { set_environment: { name: string; state: Partial<NonNullable<Environment['state']>>; base?: number } }
   | { remove_environment: string }
   | { set_freeze: { name: string; state: NonNullable<Freeze['state']> } }

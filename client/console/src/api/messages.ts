@@ -620,6 +620,8 @@ export interface components {
             labels: string;
             /** @description The region; empty means none. */
             region: string;
+            /** @description The label of a revision that the change moves or deletes, if this is what its programs get; otherwise empty. */
+            revision_label: string;
         };
         /** @description Applied changes. */
         ChangeHistoryResponse: {
@@ -965,6 +967,8 @@ export interface components {
             rename?: components["schemas"]["CopyItem"];
             /** @description Restores the values of an earlier point in time. */
             restore?: components["schemas"]["Restore"];
+            /** @description Restores a part of the configuration. Members of 0.3.0 reject it. */
+            restore_part?: components["schemas"]["RestorePart"];
             /** @description Restores values, applications, environments with their approvals, and schemas. */
             restore_with_settings?: components["schemas"]["Restore"];
             /** @description Reverts the values of the change with this ID, unless they were changed since. A change without values is reverted completely. */
@@ -1847,7 +1851,7 @@ export interface components {
         EffectHint: {
             /** @description A command that does what the author probably wants; it may be empty. */
             command: string;
-            /** @description The kind: similar-name, other-type, removed-parent, anchor, secrets-stay, still-off, idle-rule, partial-exclusion, stays-on, scheduled, locked-out or unknown-readers; note for those that a plan also has in `unreached` and `warnings`. */
+            /** @description The kind: similar-name, other-type, removed-parent, anchor, secrets-stay, still-off, idle-rule, partial-exclusion, stays-on, still-differs, rollout-continues, pinned-programs, dotted-name, unknown-application, scheduled, locked-out or unknown-readers; note for those that a plan also has in `unreached` and `warnings`. */
             kind: string;
             /** @description The sentence. */
             text: string;
@@ -4780,6 +4784,17 @@ export interface components {
             revision: number;
             /** @description The keys that stay as they are because of their leases. */
             skipped: components["schemas"]["SkippedKey"][];
+        };
+        /** @description A rollback of one document, of one environment, or of both. At least one of them must be set. */
+        RestorePart: {
+            /** @description The document of that application; without an application, its layers for all applications. Empty means all documents. */
+            document: string;
+            /** @description Only the layers of this environment and of its descendants; empty means all layers. */
+            environment: string;
+            /** @description The point in time, and the application. */
+            to?: components["schemas"]["Restore"];
+            /** @description Whether the bindings of these layers are restored, too. For a whole environment, so are its parent, profiles and approvals. */
+            with_settings: boolean;
         };
         /** @description The response of Restore. */
         RestoreSecretsResponse: {

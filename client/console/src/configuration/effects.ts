@@ -22,7 +22,7 @@ export function groupEffects(effects: readonly Effect[]): EffectGroup[] {
     const document = nameOf(effect);
     const key = JSON.stringify([document, effect.differences]);
     const group = groups.get(key) ?? { document, targets: [], differences: effect.differences };
-    group.targets.push(targetText(effect));
+    group.targets.push(effect.revision_label ? `${targetText(effect)} on label ${effect.revision_label}` : targetText(effect));
     groups.set(key, group);
   }
   return [...groups.values()];

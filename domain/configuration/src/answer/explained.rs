@@ -13,7 +13,6 @@ use crate::explain::{Explanation, Leaf, explain, hide};
 use crate::format::json;
 use crate::pointer::Pointer;
 use crate::query::{self, LeafPage};
-use crate::reader::RowReader;
 use crate::resolve::{Effective, Resolver, no_document};
 use crate::value::Value;
 use crate::visibility::Visibility;
@@ -42,7 +41,7 @@ impl Read for query::ExplainedPage {
 
     fn answer(&self, call: Call<'_>) -> Result<LeafPage, Rejection> {
         let query::Effective { application, document, target, when, .. } = &self.document;
-        query_at(&RowReader::of(call.view), when, |rows| {
+        query_at(call.view, when, |rows, _| {
             let found = Resolver::new(rows).effective(application, document, target)?;
             let effective = found.ok_or_else(|| no_document(application, document))?;
             let (leaves, count) = self.leaves(&effective, call.principal);

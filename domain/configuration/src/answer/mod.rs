@@ -32,8 +32,7 @@ use meridian_secret_value::MASK;
 
 use self::lists::environments;
 use self::secret_heirs::secrets_at;
-use crate::change::history;
-use crate::change::past_rows::PastRows;
+use crate::change::past_state::PastState;
 use crate::key::{self, Key};
 use crate::parts::{parts, with_unique_names};
 use crate::paths::{any_key, below, effective_path, layer_path, path, place_of};
@@ -60,7 +59,7 @@ fn only(requirement: Requirement) -> Requirements {
 impl query::Effective {
     /// Only the values, for features whose settings are documents. No permission is checked.
     pub fn value(&self, view: &dyn View) -> Result<Arc<Value>, Rejection> {
-        query_at(&RowReader::of(view), &self.when, |rows| {
+        query_at(view, &self.when, |rows, _| {
             let found =
                 Resolver::new(rows).effective(&self.application, &self.document, &self.target)?;
             let effective = found.ok_or_else(|| no_document(&self.application, &self.document))?;
@@ -78,7 +77,7 @@ impl Read for query::Effective {
     }
 
     fn answer(&self, call: Call<'_>) -> Result<EffectiveDocument, Rejection> {
-        query_at(&RowReader::of(call.view), &self.when, |rows| {
+        query_at(call.view, &self.when, |rows, past| {
             let resolver = Resolver::new(rows);
             let found = resolver.effective(&self.application, &self.document, &self.target)?;
             let effective = found.ok_or_else(|| no_document(&self.application, &self.document))?;
@@ -93,7 +92,7 @@ impl Read for query::Effective {
             Ok(EffectiveDocument {
                 layers: layers.map(|filled| filled.layer.clone()).collect(),
                 value,
-                secrets: secrets_at(call.view, &self.when, &self.target, effective.secrets)?,
+                secrets: secrets_at(call.view, past, &self.target, effective.secrets)?,
                 revision: effective.revision,
                 leaves,
             })
@@ -157,7 +156,7 @@ impl Read for query::AllEffective {
     }
 
     fn answer(&self, call: Call<'_>) -> Result<Vec<ResolvedDocument>, Rejection> {
-        query_at(&RowReader::of(call.view), &self.when, |rows| {
+        query_at(call.view, &self.when, |rows, past| {
             let resolver = Resolver::new(rows).with_optional(&self.application);
             let resolver = resolver.with_values_max(VALUES_READ_MAX);
             // Return an error for a missing environment, even if there are no documents.
@@ -175,12 +174,7 @@ impl Read for query::AllEffective {
                         revision: effective.revision,
                         parts: parts(&effective),
                         value: effective.value,
-                        secrets: secrets_at(
-                            call.view,
-                            &self.when,
-                            &self.target,
-                            effective.secrets,
-                        )?,
+                        secrets: secrets_at(call.view, past, &self.target, effective.secrets)?,
                     });
                 }
             }
@@ -208,7 +202,7 @@ impl Read for query::Content {
     }
 
     fn answer(&self, call: Call<'_>) -> Result<LayerContent, Rejection> {
-        query_at(&RowReader::of(call.view), &self.when, |rows| {
+        query_at(call.view, &self.when, |rows, _| {
             let held = rows.get(&Key::Content(self.layer.clone()))?;
             let held = held.ok_or_else(|| ConfigRejection::NotFound {
                 what: "content of",
@@ -269,20 +263,14 @@ pub fn latest_write(held: &DecodedRow) -> Result<WriteStamp, ConfigRejection> {
     Ok(WriteStamp { revision: held.revision, ..stamp.clone() })
 }
 
-/// Runs a query at a point in the past: on the old revision, or, if it was compacted, on rows restored from history.
+/// Runs a query on the present rows or on an earlier state, which it also gets.
 fn query_at<T>(
-    reader: &RowReader<'_>,
+    view: &dyn View,
     when: &When,
-    query: impl Fn(&dyn Rows) -> Result<T, Rejection>,
+    query: impl Fn(&dyn Rows, Option<&PastState<'_>>) -> Result<T, Rejection>,
 ) -> Result<T, Rejection> {
-    let view = reader.view();
-    let revision = history::revision_of(reader, view, when)?;
-    if revision == view.revision() {
-        return query(reader);
+    match PastState::of(view, when)? {
+        Some(past) => query(&past.reader(), Some(&past)),
+        None => query(&RowReader::of(view), None),
     }
-    if revision >= view.compacted() {
-        return query(&RowReader::at(view, revision));
-    }
-    history::check_retained(reader, revision)?;
-    query(&PastRows::with_stamps(view, revision)?.reader())
 }

@@ -15,6 +15,7 @@ use meridian_core::requirement::Target;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
+use crate::change::past_state::PastState;
 use crate::layer;
 use crate::name::{Environment, SecretName};
 use crate::paths::secret_of_path;
@@ -22,7 +23,6 @@ use crate::query::HoldersWithHeirs;
 use crate::reader::RowReader;
 use crate::resolve::Resolver;
 use crate::secret::resolve::{AppliedSecret, Candidate, DocumentSecrets, candidates, nearest};
-use crate::time::When;
 
 /// Whether an environment gets the value of `secret`: it is below its place, and nothing between them
 /// overrides it. `all` are the values of that name.
@@ -41,24 +41,30 @@ fn inherits(
     Ok(nearest(all, &lineage).is_none_or(|(name, ..)| name.environment.is_none()))
 }
 
-/// Finds [`DocumentSecrets::no_longer_inherited`] if a document was resolved for the past.
+/// Finds [`DocumentSecrets::no_longer_inherited`] and [`DocumentSecrets::forgotten`] if a document
+/// was resolved for the past.
 pub(super) fn secrets_at(
     view: &dyn View,
-    when: &When,
+    state: Option<&PastState<'_>>,
     target: &layer::Target,
     secrets: Option<Arc<DocumentSecrets>>,
 ) -> Result<Option<Arc<DocumentSecrets>>, Rejection> {
-    let (Some(past), Some(heir), false) = (&secrets, &target.environment, *when == When::Now)
-    else {
+    let (Some(past), Some(state)) = (&secrets, state) else {
         return Ok(secrets);
     };
     let (reader, mut marked) = (RowReader::of(view), DocumentSecrets::clone(past));
     let resolver = Resolver::new(&reader);
+    let lineage = Resolver::new(&state.reader()).lineage(target.environment.as_ref())?;
 
     for AppliedSecret { name, .. } in &past.secrets {
-        let is_foreign = name.environment.as_ref().is_some_and(|owner| owner != heir);
-        if is_foreign && !inherits(&resolver, &candidates(&reader, name)?, heir, name)? {
+        if let Some(heir) = &target.environment
+            && name.environment.as_ref().is_some_and(|owner| owner != heir)
+            && !inherits(&resolver, &candidates(&reader, name)?, heir, name)?
+        {
             marked.no_longer_inherited.push(name.clone());
+        }
+        if !state.is_known(&lineage, name)? {
+            marked.forgotten.push(name.clone());
         }
     }
     Ok(Some(Arc::new(marked)))

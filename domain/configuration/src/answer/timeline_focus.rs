@@ -23,11 +23,10 @@ use crate::row::{ChangedRow, EnvironmentState, RowState as _};
 use crate::visibility::{Disclosure, Visibility};
 
 /// The rows that all applications share, and that belong to no document.
-const SHARED: [RowKind; 9] = [
+const SHARED: [RowKind; 8] = [
     RowKind::Detection,
     RowKind::Exchange,
     RowKind::Freeze,
-    RowKind::Label,
     RowKind::RawBinding,
     RowKind::Refusals,
     RowKind::Retention,
@@ -129,7 +128,7 @@ impl<'f> TimelineFocus<'f> {
         reader: &RowReader<'_>,
         selected: &Application,
     ) -> Result<(), Rejection> {
-        let mut prefixes = BTreeSet::from([RowKind::Environment.prefix()]);
+        let mut prefixes = BTreeSet::from([RowKind::Environment.prefix(), RowKind::Label.prefix()]);
         if self.query.document.is_none() {
             prefixes
                 .extend(SHARED.map(RowKind::prefix).into_iter().chain([key::secrets_of(selected)]));

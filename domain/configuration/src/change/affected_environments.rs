@@ -13,6 +13,7 @@
 //!   the setting for credentials        those in which it becomes weaker
 //!   a shorter retention of history,    all
 //!     the agreement to an exchange
+//!   a label that is moved or deleted   those of its programs (`label_effects`)
 //!   a setting of another feature       those that get its secret or its layer, or all
 //! ```
 

@@ -36,7 +36,8 @@ impl<'e> AffectedInstances<'e> {
     /// Creates the index from the effects of a change and the variants of the affected documents.
     pub fn new(effects: &'e [Effect], documents: &'e DocumentVariants) -> Self {
         let mut targets: BTreeMap<_, BTreeSet<&Target>> = BTreeMap::new();
-        for effect in effects.iter().filter(|effect| effect.is_changed()) {
+        for effect in effects.iter().filter(|effect| effect.is_changed() && effect.label.is_none())
+        {
             let document_key = (&effect.application, &effect.document);
             targets.entry(document_key).or_default().insert(&effect.target);
         }

@@ -16,8 +16,8 @@ use crate::change::plan::read_waiting;
 use crate::change::reapply::SamePath;
 use crate::change::set::Edit;
 use crate::change::{
-    consistency, flat_names, history, inherited_lists, kill_switch, revert, schema_edit, secret,
-    waiting,
+    consistency, flat_names, history, inherited_lists, kill_switch, revert, rollback, schema_edit,
+    secret, waiting,
 };
 use crate::key::{self, Key};
 use crate::layer::Layer;
@@ -136,9 +136,7 @@ fn apply_edit(draft: &mut Draft<'_, '_>, edit: &Edit, now: &WriteStamp) -> Resul
             remove(draft, &Key::Label(name.clone()), "label", name.as_str(), now)
         }
         Edit::Revert { change, scope } => revert::revert(draft, change, *scope, now),
-        Edit::Restore { to, application, scope } => {
-            revert::restore(draft, to, application.as_ref(), *scope, now)
-        }
+        Edit::Restore { .. } | Edit::RestorePart { .. } => rollback::apply(draft, edit, now),
         Edit::Schema(edit) => schema_edit::apply(draft, edit, now),
         Edit::SetSecret(edit) => secret::set(draft, edit, now),
         Edit::RemoveSecret { name, expected } => secret::remove(draft, name, *expected, now),

@@ -315,13 +315,17 @@ pub fn expired(
 
 /// Returns an error if history no longer covers a revision.
 pub fn check_retained(rows: &impl Rows, revision: Revision) -> Result<(), Rejection> {
-    if rows.get(&Key::Retention)?.is_none() {
+    let has_limit = rows.get(&Key::Retention)?.is_some();
+    let Some(begins) = HistoryIndex::of(rows)?.begins().filter(|it| revision < *it) else {
         return Ok(());
+    };
+
+    // A limit that was reverted can have removed records, too.
+    let key = Key::Retention.encode();
+    if has_limit || !RowHistory::after(rows.unguarded(), 0)?.keys(&key).is_empty() {
+        return Err(ConfigRejection::HistoryExpired { begins }.into());
     }
-    match HistoryIndex::of(rows)?.begins() {
-        Some(begins) if revision < begins => Err(ConfigRejection::HistoryExpired { begins }.into()),
-        _ => Ok(()),
-    }
+    Ok(())
 }
 
 /// The old states of all rows that have changed since a revision. This works for the whole history, also after compaction.

@@ -23,10 +23,10 @@ use crate::change::plan_notes::Notes;
 use crate::change::readers::Readers;
 use crate::change::record::changed_rows;
 use crate::change::sensitive::{self, Sensitive};
-use crate::change::{error_budget, kept_effects, protection};
+use crate::change::{error_budget, kept_effects, label_effects, protection};
 use crate::key::Key;
 use crate::layer::Target;
-use crate::name::{Application, Document, Environment};
+use crate::name::{Application, Document, Environment, RevisionLabel};
 use crate::reader::{Draft, Rows};
 use crate::rejection::Violation;
 use crate::resolve::{Resolver, too_many_values};
@@ -47,6 +47,8 @@ pub struct Effect {
     pub application: Application,
     pub document: Document,
     pub target: Target,
+    /// The label whose programs get this; `None` for those that follow the present state.
+    pub label: Option<RevisionLabel>,
     /// The present value, if there is one. It contains references to secrets as they are written, so that another
     /// reference is another value; or, if another version of a secret applies after the change, masks with the versions.
     pub before: Option<Arc<Value>>,
@@ -78,6 +80,7 @@ impl Effect {
             application,
             document,
             target,
+            label: None,
             before,
             after,
             differences: KnownDifferences::default(),
@@ -87,6 +90,11 @@ impl Effect {
     /// The same effect for another target.
     pub(super) fn for_target(&self, target: Target) -> Self {
         Self { target, ..self.clone() }
+    }
+
+    /// The same effect for the programs that are pinned to a label.
+    pub(super) fn on_label(self, name: &RevisionLabel) -> Self {
+        Self { label: Some(name.clone()), ..self }
     }
 
     /// Whether the value, or the order of its members, would change.
@@ -141,6 +149,8 @@ pub struct Impact {
     pub environments: usize,
     /// The environments that need fewer approvals below another parent, with both numbers. Only together with the notes.
     pub weakened: BTreeMap<Environment, [u32; 2]>,
+    /// The moved or deleted labels whose effects could not be computed.
+    pub unlisted_labels: Vec<RevisionLabel>,
     /// The affected raw keys.
     pub raw: raw_keys::AffectedKeys,
 }
@@ -260,7 +270,9 @@ fn compare(draft: &Draft<'_, '_>, request: &Request<'_>) -> Result<Impact, Rejec
         found.add_exposed(draft, sides, rules)?;
     }
     let DocumentEffects { effects, checked, resolved, documents, is_partial, .. } = compared;
-    Ok(Impact { effects, checked, resolved, is_partial, documents, ..found })
+    let mut found = Impact { effects, checked, resolved, is_partial, documents, ..found };
+    label_effects::add(&mut found, draft, sides, request)?;
+    Ok(found)
 }
 
 /// `of_rows` is the effect without documents.
@@ -328,7 +340,7 @@ fn has_only_implied_effects(
 }
 
 /// The memory for the differences of effects: a response repeats them for each target.
-fn bytes_for_showing(effects: &[Effect]) -> usize {
+pub(super) fn bytes_for_showing(effects: &[Effect]) -> usize {
     let mut known = BTreeMap::new();
     let each = effects.iter().map(|effect| {
         let addresses = [&effect.before, &effect.after].map(|side| side.as_ref().map(Arc::as_ptr));

@@ -31,7 +31,11 @@
 //! | `past_impact` | the same effect for a change of the history |
 //! | [`affected_instances`] | the live instances that would receive another value |
 //! | `inherited_lists` | single values below an inherited list |
-//! | `revert` | reverting changes and restoring old states |
+//! | `revert` | reverting changes |
+//! | `rollback`, `rollback_permissions` | the rows that return to an earlier state, and the permissions for them |
+//! | `past_state`, `past_difference` | what readers get from an earlier state, and how another one differs |
+//! | `label_effects` | what pinned programs get when their label moves |
+//! | `history_gaps` | the earlier states that the records cannot rebuild |
 //! | `reapply` | repeating an edit on content that others have edited since then |
 //! | `named_list`, `rule_intention` | the same for single rules of flags |
 //! | `waiting` | applying a waiting change to the present rows |
@@ -82,12 +86,14 @@ mod flag_excerpt;
 mod flat_names;
 pub mod guard;
 pub mod history;
+mod history_gaps;
 mod history_index;
 pub mod history_redaction;
 pub mod impact;
 mod inherited_lists;
 mod kept_effects;
 pub(crate) mod kill_switch;
+mod label_effects;
 mod later_edits;
 mod later_switch;
 pub mod layer_files;
@@ -96,8 +102,10 @@ mod named_list;
 pub mod outbound_permissions;
 pub mod ownership;
 mod parent_secrets;
+mod past_difference;
 pub mod past_impact;
 pub(crate) mod past_rows;
+pub(crate) mod past_state;
 pub mod permissions;
 pub mod permitted;
 pub mod persons;
@@ -113,6 +121,8 @@ pub mod recent_activity;
 mod record;
 mod revert;
 pub mod review;
+mod rollback;
+mod rollback_permissions;
 pub(crate) mod row_history;
 mod rule_intention;
 mod rule_words;

@@ -210,7 +210,8 @@ fn may_matter(reader: &RowReader<'_>, set: &ChangeSet) -> Result<bool, Rejection
             Edit::SetEnvironment { .. }
             | Edit::SetApplication { .. }
             | Edit::Revert { .. }
-            | Edit::Restore { .. } => return Ok(true),
+            | Edit::Restore { .. }
+            | Edit::RestorePart { .. } => return Ok(true),
             Edit::RemoveEnvironment { .. }
             | Edit::RemoveApplication { .. }
             | Edit::SetFreeze { .. }

@@ -29,9 +29,7 @@ pub fn require(
     set: &ChangeSet,
     required: &mut Requirements,
 ) -> Result<(), Rejection> {
-    let moves = |edit: &Edit| {
-        matches!(edit, Edit::SetEnvironment { .. } | Edit::Revert { .. } | Edit::Restore { .. })
-    };
+    let moves = |edit: &Edit| matches!(edit, Edit::SetEnvironment { .. }) || edit.goes_back();
     if !set.edits.iter().any(moves) {
         return Ok(());
     }

@@ -8,6 +8,8 @@
 //!   rollback          revert and restore                 read       values; list: names
 //! ```
 //!
+//! A revert or a rollback needs its verb on the rows that it changes ([`super::rollback_permissions`]).
+//!
 //! The permissions for its edits are also enough to apply a waiting change, unless `apply` is denied. The approvals
 //! that its environments demand are checked when it is applied ([`crate::change::protection`]).
 //!
@@ -43,7 +45,8 @@ use crate::change::plan::read_waiting;
 use crate::change::set::schema::SchemaEdit;
 use crate::change::set::{ChangeSet, Edit};
 use crate::change::{
-    ChangeOperation, draft, history, kill_switch, outbound_permissions, parent_secrets, waiting,
+    ChangeOperation, draft, history, kill_switch, outbound_permissions, parent_secrets,
+    rollback_permissions, waiting,
 };
 use crate::key::Key;
 use crate::layer::{Layer, Place};
@@ -72,7 +75,7 @@ enum Part {
     /// The author must also be able to read what the change makes visible. With a verb, it is required for all edits instead of their
     /// own.
     Author(Option<Verb>),
-    /// Others need only the verb, or those of the edits. No stored row is read for this: a row that this version cannot read must not
+    /// Others need only the verb, or those of the edits. A stored row that this version cannot read must not
     /// keep them from stopping a change.
     Other(Option<Verb>),
 }
@@ -101,13 +104,18 @@ pub fn write_by(view: &dyn View, operation: &ChangeOperation, caller: Option<&Ca
     {
         return Ok(required);
     }
+    if let Some(lacking) =
+        caller.and_then(|it| rollback_permissions::lacking(operation, &it.rights))
+    {
+        return Ok(lacking);
+    }
     let mut required = write(view, operation)?;
     let Some(Caller { rights, .. }) = caller else {
         return Ok(required);
     };
     // Otherwise the caller is denied anyway, and the history need not be read.
     if !is_allowed(rights, &required) {
-        return Ok(required);
+        return Ok(rollback_permissions::concealed(operation, rights, required));
     }
     let reader = RowReader::of(view);
     let set = match operation {
@@ -359,10 +367,9 @@ fn edits(
             Edit::RemoveLabel { name } => {
                 required.push(path(verb_or(Verb::Delete), format!("label/{name}")));
             }
-            Edit::Revert { change, .. } => {
-                applied_change(reader, change, verb_or(Verb::Rollback), required);
+            Edit::Revert { .. } | Edit::Restore { .. } | Edit::RestorePart { .. } => {
+                going_back(reader, &set.id, edit, part, required);
             }
-            Edit::Restore { .. } => required.push(everything(verb_or(Verb::Rollback))),
             Edit::Schema(edit) => schema(edit, part, required),
             Edit::SetSecret(edit) => {
                 required.push(path(verb_or(Verb::Write), secret_path(&edit.name)));
@@ -382,6 +389,24 @@ fn edits(
         }
     }
     Ok(())
+}
+
+/// Adds the requirements of a revert or a rollback in the change `id`.
+fn going_back(
+    reader: &RowReader<'_>,
+    id: &ChangeId,
+    edit: &Edit,
+    part: Part,
+    required: &mut Requirements,
+) {
+    let verb = part.verb_or(Verb::Rollback);
+    match (edit, part) {
+        (Edit::Revert { change, .. }, _) => applied_change(reader, change, verb, required),
+        (_, Part::Other(Some(Verb::Propose | Verb::ReadMasked))) => {
+            required.extend(rollback_permissions::on_proposed_rows(reader, id, verb));
+        }
+        _ => required.extend(rollback_permissions::on_present_rows(reader, edit, verb)),
+    }
 }
 
 /// The defaults of the flags that a change also edits for an environment, as when it creates a flag
@@ -500,8 +525,7 @@ fn restored(
     set: &ChangeSet,
     required: &mut Requirements,
 ) -> Result<(), Rejection> {
-    let undoes = |edit: &Edit| matches!(edit, Edit::Revert { .. } | Edit::Restore { .. });
-    if !set.edits.iter().any(undoes) {
+    if !set.edits.iter().any(Edit::goes_back) {
         return Ok(());
     }
     let by = WriteStamp { revision: 0, author: "".into(), at_ms: 0, change: set.id.clone() };

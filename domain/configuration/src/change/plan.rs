@@ -31,7 +31,8 @@ use crate::change::record::{self, changed_rows};
 use crate::change::set::ChangeSet;
 use crate::change::{
     Approval, ChangeOperation, ConfigIntent, WaitingChange, applied_files, credentials, draft,
-    inherited_lists, layer_states, ownership, revert, review, rule_intention, secret, waiting,
+    inherited_lists, layer_states, ownership, revert, review, rollback, rule_intention, secret,
+    waiting,
 };
 use crate::key::{Key, KeySelector};
 use crate::name::{ChangeId, Environment};
@@ -283,6 +284,7 @@ fn commit_by_system(
 pub fn dry_run(call: Call<'_>, set: &ChangeSet) -> Result<DryRun, Rejection> {
     let Call { view, principal, now_ms, .. } = call;
     set.check()?;
+    rollback::check_times(&set.edits, now_ms)?;
     let reader = RowReader::of(view);
     let mut draft = Draft::over(&reader);
     let now = stamp(&author(call)?, now_ms, &set.id);
@@ -363,6 +365,7 @@ fn commit(
 ) -> Result<PlannedCommit, Rejection> {
     set.check()?;
     set.check_level(reader.view().cluster().level(), false)?;
+    rollback::check_times(&set.edits, by.now_ms)?;
     if waiting.is_none() && by.now_ms < set.not_before_ms {
         return Err(not_yet(set, by.now_ms));
     }
@@ -528,6 +531,7 @@ fn propose(
         return Err(ConfigRejection::Incomplete { what: "edits" }.into());
     }
     set.check_level(reader.view().cluster().level(), true)?;
+    rollback::check_times(&set.edits, now_ms)?;
     let set = &revert::with_revisions(reader, set)?;
     let key_guards = secret::key_guards(reader.view(), set, is_rebased)?;
     let key = Key::Waiting(set.id.clone());

@@ -1,17 +1,16 @@
-//! Reverting a change, and restoring the configuration of a point in the past.
+//! Reverting a change, and giving rows their earlier states for it and for [rollbacks](super::rollback).
 //!
 //! ```text
 //!                                        Scope::Values    Scope::Settings
 //!   content of documents                 restored         restored
-//!   secrets                              revert: the earlier version becomes CURRENT; restore: unchanged
+//!   secrets                              the earlier version becomes CURRENT
 //!   applications, environments with      only if deleted  restored
 //!     their approvals                      and needed
 //!   schemas and bindings                 unchanged        restored
-//!   freeze windows, labels, retention    unchanged        revert: restored; restore: unchanged
+//!   freeze windows, labels, retention    unchanged        restored
 //! ```
 //!
-//! A change without content and secrets is always reverted completely, because the caller cannot mean anything else. Restoring
-//! leaves secrets alone: the systems that they belong to may not accept the earlier values any more.
+//! A change without content and secrets is always reverted completely, because the caller cannot mean anything else.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,23 +29,25 @@ use crate::change::reapply::SamePath;
 use crate::change::set::{ChangeSet, Edit, Scope};
 use crate::change::waiting::{content_of, repeat_state};
 use crate::change::{history, secret};
-use crate::key::Key;
+use crate::key::{self, Key};
 use crate::layer::{Layer, Place};
-use crate::name::{Application, ChangeId};
+use crate::name::ChangeId;
 use crate::pointer::Pointer;
-use crate::reader::{Draft, RowReader, Rows as _};
+use crate::reader::{Draft, RowReader, Rows};
 use crate::rejection::ConfigRejection;
 use crate::row::{EnvironmentState, RowState as _, WriteStamp};
+use crate::secret::resolve::candidates;
+use crate::secret::usage::referenced_secrets;
 use crate::source::Content;
 use crate::time::When;
 use crate::value::Value;
 
 /// Old states of rows, by key; none if the row did not exist.
-type OldStates = BTreeMap<Key, Option<Bytes>>;
+pub(super) type OldStates = BTreeMap<Key, Option<Bytes>>;
 
 /// Whether edits do nothing but return to earlier states.
 pub(super) fn is_revert(edits: &[Edit]) -> bool {
-    edits.iter().all(|edit| matches!(edit, Edit::Revert { .. } | Edit::Restore { .. }))
+    edits.iter().all(Edit::goes_back)
 }
 
 /// Reverts a change. Later edits of other paths and of other rules of a flag stay; another edit of
@@ -70,6 +71,8 @@ pub(super) fn revert(
     }
     let is_value = |key: &Key| matches!(key, Key::Content(_) | Key::Secret(_));
     let has_values = before.keys().any(is_value);
+    let keeps_secrets = keeps_secrets(draft, &before, &after)?;
+
     // Restored documents can refer to a secret that the change has deleted.
     let (secrets, others): (Vec<_>, Vec<_>) =
         before.iter().partition(|(key, _)| matches!(key, Key::Secret(_)));
@@ -78,6 +81,9 @@ pub(super) fn revert(
             continue;
         }
         if let Key::Secret(name) = key {
+            if keeps_secrets {
+                continue;
+            }
             let written = after.get(key).and_then(Option::as_ref);
             secret::revert(draft, name, state.as_ref(), written, past.revision, now)?;
             continue;
@@ -97,6 +103,28 @@ pub(super) fn revert(
         restore_row(draft, key, &before, restored, now)?;
     }
     Ok(())
+}
+
+/// Whether only the documents of a change are reverted, because one of its secrets was replaced
+/// later. That secret may have leaked, and its other secrets may belong to it. If the change has
+/// renamed a secret, its documents would return to the replaced value, so that stays a conflict.
+fn keeps_secrets(
+    draft: &Draft<'_, '_>,
+    before: &OldStates,
+    after: &OldStates,
+) -> Result<bool, Rejection> {
+    let mut is_replaced = false;
+    for (key, written) in after.iter().filter(|(key, _)| matches!(key, Key::Secret(_))) {
+        if secret::has_same_current(written.as_ref(), None)? {
+            return Ok(false);
+        }
+        let held = draft.get(key)?;
+        let present = held.as_ref().map(|held| &held.row.state);
+        let earlier = before.get(key).and_then(Option::as_ref);
+        is_replaced |= !secret::has_same_current(written.as_ref(), present)?
+            && !secret::has_same_current(earlier, present)?;
+    }
+    Ok(is_replaced && before.keys().any(|key| matches!(key, Key::Content(_))))
 }
 
 /// The present content of a layer without what a change did to it. Fails if another change has edited the same path since then.
@@ -189,11 +217,18 @@ pub(super) fn with_revisions(
     set: &ChangeSet,
 ) -> Result<ChangeSet, Rejection> {
     let mut set = set.clone();
+    let is_scheduled = set.scheduled_ms().is_some();
     let has_only_values = reader.level() < level::LAYER_SOURCES;
     for edit in &mut set.edits {
         match edit {
-            Edit::Restore { to, .. } => {
+            Edit::Restore { to, .. } | Edit::RestorePart { to, .. } => {
                 *to = When::Revision(history::revision_to_restore(reader, reader.view(), to)?);
+            }
+            // Otherwise each later change would alter the effect of the move, and cancel its approvals.
+            Edit::SetLabel { name, revision: revision @ 0 }
+                if !is_scheduled && reader.get(&Key::Label(name.clone()))?.is_some() =>
+            {
+                *revision = reader.view().revision();
             }
             Edit::SetContent { content, source, .. } if has_only_values => {
                 (*content, *source) = (content.sorted(), None);
@@ -223,57 +258,12 @@ pub(super) fn check_labels(
     Ok(())
 }
 
-/// Restores rows to their states at a point in the past: all rows, or those of one application.
-pub(super) fn restore(
-    draft: &mut Draft<'_, '_>,
-    to: &When,
-    application: Option<&Application>,
-    scope: Scope,
-    now: &WriteStamp,
-) -> Result<(), Rejection> {
-    let revision = history::revision_to_restore(draft.stored(), draft.stored().view(), to)?;
-    let mut before = OldStates::new();
-    for (bytes, state) in history::states_at(draft, revision)? {
-        before.insert(decode_key(&bytes)?, state);
-    }
-    if let Some(name) = application
-        && before.get(&Key::Application(name.clone())) == Some(&None)
-    {
-        let what = format!("the application {:?}", name.as_str());
-        return Err(ConfigRejection::NotYetCreated { what }.into());
-    }
-    for (key, state) in &before {
-        let is_selected = match (key, application) {
-            (
-                Key::Freeze(_)
-                | Key::Retention
-                | Key::Label(_)
-                | Key::Secret(_)
-                | Key::Detection(_)
-                | Key::Exchange
-                | Key::Setting { .. },
-                _,
-            ) => false,
-            (Key::Content(_), None) => true,
-            (Key::Content(layer), Some(name)) => layer.application.as_ref() == Some(name),
-            (_, None) => scope == Scope::Settings,
-            (Key::Application(held), Some(name)) => scope == Scope::Settings && held == name,
-            _ => false,
-        };
-        let current = draft.get(key)?.map(|held| held.row.state.clone());
-        if is_selected && current != *state {
-            restore_row(draft, key, &before, state.clone(), now)?;
-        }
-    }
-    Ok(())
-}
-
-fn decode_key(bytes: &Bytes) -> Result<Key, ConfigRejection> {
+pub(super) fn decode_key(bytes: &Bytes) -> Result<Key, ConfigRejection> {
     Key::decode(bytes).ok_or(ConfigRejection::Unreadable { what: "a key" })
 }
 
 /// Restores one row. With content, it also restores the application and environments that the content needs.
-fn restore_row(
+pub(super) fn restore_row(
     draft: &mut Draft<'_, '_>,
     key: &Key,
     before: &OldStates,
@@ -285,43 +275,72 @@ fn restore_row(
     };
     draft.add_restored(&layer.document);
     let content = content_of(state.as_ref())?;
-    if content.is_some() {
-        restore_parents(draft, layer, before, now)?;
+    if let Some(content) = &content {
+        check_secrets(draft, layer, &content.value)?;
+        for (key, state) in missing_parents(draft, layer, before)? {
+            set(draft, &key, Some(state), now)?;
+        }
     }
     set_layer(draft, layer, content, now)
 }
 
-/// Restores the application and the environments of a layer if they were deleted. Existing ones do not change.
-fn restore_parents(
-    draft: &mut Draft<'_, '_>,
+/// Fails if earlier content needs a secret that was deleted or renamed, and says how to get it back.
+fn check_secrets(draft: &Draft<'_, '_>, layer: &Layer, earlier: &Value) -> Result<(), Rejection> {
+    let needed = referenced_secrets(earlier);
+    if needed.is_empty() {
+        return Ok(());
+    }
+    let held = draft.get(&Key::Content(layer.clone()))?;
+    let present = held.map(|held| held.content()).transpose()?;
+    let used = present.as_deref().map(referenced_secrets).unwrap_or_default();
+
+    for name in needed.iter().filter(|name| !used.contains(name)) {
+        if !candidates(draft, name)?.is_empty() {
+            continue;
+        }
+        let deleted = draft.scan(&key::secrets(&name.application, &name.key))?;
+        let remedy = if deleted.is_empty() {
+            format!("store it again with `meridian secret put {name}`")
+        } else {
+            format!(
+                "`meridian secret restore {name}`, with --env where it had one, brings back its last value"
+            )
+        };
+        let remedy = format!(
+            "if it was renamed, run `meridian secret copy NEW_NAME {name}`; otherwise {remedy}"
+        );
+        let (layer, name) = (layer.to_string(), name.to_string());
+        return Err(ConfigRejection::EarlierSecretMissing { layer, name, remedy }.into());
+    }
+    Ok(())
+}
+
+/// The application and the environments of a layer that were deleted, with their earlier states.
+pub(super) fn missing_parents(
+    rows: &dyn Rows,
     layer: &Layer,
     before: &OldStates,
-    now: &WriteStamp,
-) -> Result<(), Rejection> {
-    let mut restore_missing = |key: Key| -> Result<Option<Bytes>, Rejection> {
+) -> Result<Vec<(Key, Bytes)>, Rejection> {
+    let missing = |key: Key| -> Result<Option<(Key, Bytes)>, Rejection> {
         let Some(Some(state)) = before.get(&key) else {
             return Ok(None);
         };
-        if draft.get(&key)?.is_some() {
-            return Ok(None);
-        }
-        set(draft, &key, Some(state.clone()), now)?;
-        Ok(Some(state.clone()))
+        Ok(rows.get(&key)?.is_none().then(|| (key, state.clone())))
     };
+
+    let mut found = vec![];
     if let Some(name) = &layer.application {
-        restore_missing(Key::Application(name.clone()))?;
+        found.extend(missing(Key::Application(name.clone()))?);
     }
     let mut next = match &layer.place {
         Place::Environment(name) => Some(name.clone()),
         _ => None,
     };
     for _ in 0..limits::ENVIRONMENT_DEPTH_MAX {
-        let Some(name) = next else {
-            break;
-        };
-        let state = restore_missing(Key::Environment(name))?;
-        let state = state.map(|state| EnvironmentState::decode(&state));
-        next = state.transpose()?.and_then(|state| state.parent);
+        let Some(name) = next else { break };
+        let Some((key, state)) = missing(Key::Environment(name))? else { break };
+        next = EnvironmentState::decode(&state)?.parent;
+        found.push((key, state));
     }
-    Ok(())
+    Ok(found)
 }

@@ -184,9 +184,18 @@ impl<'v> RowHistory<'v> {
 
     /// The rows with a prefix that records have changed.
     pub(crate) fn keys(&self, prefix: &Bytes) -> Vec<Key> {
+        self.keys_after(prefix, 0)
+    }
+
+    /// The rows with a prefix that records after a revision have changed.
+    pub(super) fn keys_after(&self, prefix: &Bytes, revision: Revision) -> Vec<Key> {
         let mut found = vec![];
-        self.visit(prefix, |key, _| {
-            key.starts_with(prefix).then(|| found.extend(Key::decode(key))).is_some()
+        self.visit(prefix, |key, positions| {
+            let is_inside = key.starts_with(prefix);
+            if is_inside && positions.back().is_some_and(|last| last.revision > revision) {
+                found.extend(Key::decode(key));
+            }
+            is_inside
         });
         found
     }

@@ -143,6 +143,10 @@ rejections! {
         /// The stored value is missing or damaged, or its key was destroyed.
         #[error("meridian: the secret {name:?} cannot be encrypted or decrypted: {why}")]
         Unreadable { name: String, why: Box<str> } => Unreadable "SECRET_UNREADABLE";
+        /// A read at a compacted revision needs a secret that has changed since then.
+        #[error("meridian: the secret {name:?} has changed since this revision, which is compacted, so its value at that time is unknown")]
+        Forgotten { name: String } => Precondition "SECRET_VERSION",
+            "read a label instead (`meridian label set NAME REVISION`): programs on a label get the current secrets";
         /// The keys of the tenant need a key that only the tenant has.
         #[error("meridian: the secrets of this tenant are locked with a key of the tenant")]
         TenantLocked => Precondition "SECRET_TENANT_LOCKED",

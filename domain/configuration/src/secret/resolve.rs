@@ -9,8 +9,9 @@
 //! secret. The member that serves the document replaces the masks that the reader may see ([`DocumentSecrets::reveal`]).
 //!
 //! The value of the nearest environment applies: that of the target, of its parents, and then that for all environments.
-//! Texts like `${secret:..}` that name no existing secret do not change: documents from before there were secrets can contain
-//! such placeholders of other tools. New ones are rejected when the document is written ([`super::usage`]).
+//! A reference without a value is an error. The only exception is a name without any row: documents from before there were
+//! secrets can contain such placeholders of other tools. No other layer has one, because a new reference needs its secret, and a secret
+//! in use cannot be deleted ([`super::usage`]). Earlier states get a row for each secret that was removed since.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -50,6 +51,9 @@ pub struct DocumentSecrets {
     /// Only in a document of the past: the secrets of other environments that its own does not inherit
     /// any more. They can still be in use there, so reading them needs the permission there, too.
     pub no_longer_inherited: Vec<SecretName>,
+    /// Only in a document of a compacted revision: the secrets whose version at that time is not
+    /// known any more. They are never revealed.
+    pub forgotten: Vec<SecretName>,
     texts: Vec<SecretText>,
 }
 
@@ -304,10 +308,20 @@ impl MaskedDocument<'_> {
         name: SecretName,
     ) -> Result<Option<usize>, ReferenceError<Rejection>> {
         let candidates = candidates(self.rows, &name).map_err(ReferenceError::Lookup)?;
-        if candidates.is_empty() {
+        let unresolved = |why: &str| ReferenceError::Reference {
+            at: at.clone(),
+            reference: format!("secret:{text}"),
+            why: why.into(),
+        };
+        if candidates.iter().all(|(_, versions, _)| versions.all().is_empty()) {
+            let rows = self.rows.scan(&key::secrets(&name.application, &name.key));
+            if !rows.map_err(ReferenceError::Lookup)?.is_empty() {
+                return Err(unresolved("refers to a secret that was deleted or renamed"));
+            }
             self.known.insert(name, None);
             return Ok(None);
         }
+
         let current = Selector::Label(Label::Current);
         let found = nearest(&candidates, self.environments);
         let found = found.and_then(|(name, versions, revision)| {
@@ -316,11 +330,7 @@ impl MaskedDocument<'_> {
             Some((AppliedSecret { name, version }, *revision))
         });
         let Some((secret, revision)) = found else {
-            return Err(ReferenceError::Reference {
-                at: at.clone(),
-                reference: format!("secret:{text}"),
-                why: "refers to a secret that has no value for this environment".into(),
-            });
+            return Err(unresolved("refers to a secret that has no value for this environment"));
         };
         self.revision = self.revision.max(revision);
         let index = self.found.secrets.len();

@@ -5,6 +5,7 @@
 //!   space secret   k                                                     the keys of the tenant, encrypted
 //!                  v <application> 0 <name> 0 <environment> 0 <number 4>  a sealed value
 //!                  d                                                    destroyed keys that can be restored
+//!                  r <application> 0 <name> 0 <environment> 0           a value that was removed for good; empty
 //!                  s <id 16>                                            the key of a data subject, encrypted
 //!                  o <id 16> <application> 0 <name> 0 <environment>      a secret that belongs to the subject; empty
 //! ```
@@ -14,6 +15,7 @@
 use bytes::Bytes;
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::kv::{KeyValue, Range};
+use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 use meridian_core::txn::{Compare, Op, Operand};
@@ -23,7 +25,7 @@ use meridian_secret_value::{
 };
 
 use super::{SecretName, SecretRejection};
-use crate::key::{Key, SecretRowKind};
+use crate::key::{self, Key, SecretRowKind};
 use crate::name::ChangeId;
 use crate::reader::{RowReader, Rows as _};
 use crate::rejection::ConfigRejection;
@@ -42,9 +44,13 @@ impl RowState for Versions {
 
 /// The prefix of all sealed values of a secret for one environment.
 fn values(name: &SecretName) -> Vec<u8> {
-    // The same as the key of its versions, with another letter.
+    with_kind(SecretRowKind::Value, name)
+}
+
+/// The key of the versions of a secret with another letter, and the byte zero.
+fn with_kind(kind: SecretRowKind, name: &SecretName) -> Vec<u8> {
     let key = Key::Secret(name.clone()).encode();
-    let mut bytes = vec![SecretRowKind::Value as u8];
+    let mut bytes = vec![kind as u8];
     bytes.extend_from_slice(key.get(1..).unwrap_or_default());
     bytes.push(0);
     bytes
@@ -216,6 +222,30 @@ pub fn edit_ops(
 pub fn delete_ops(name: &SecretName) -> Vec<Op> {
     let row = KeyRange::single(Key::Secret(name.clone()).encode());
     vec![Op::delete(Space::CONFIG, row), delete_values(name)]
+}
+
+/// The operation that notes the removal of a secret. An inherited value then takes its place, and a
+/// compaction would leave no trace that it was ever overridden. The notes end with the last value.
+pub fn removal_op(reader: &RowReader<'_>, name: &SecretName) -> Result<Option<Op>, Rejection> {
+    if reader.level() < level::SECRET_REMOVALS {
+        return Ok(None);
+    }
+    let (own, prefix) = (Key::Secret(name.clone()), key::secrets(&name.application, &name.key));
+    if reader.peek(&prefix, false)?.iter().any(|(key, _)| *key != own) {
+        let key = with_kind(SecretRowKind::Removal, name).into();
+        return Ok(name.environment.is_some().then(|| Op::put(Space::SECRET, key, Bytes::new())));
+    }
+
+    let all = [&SecretRowKind::Removal.prefix(), prefix.get(1..).unwrap_or_default()].concat();
+    let all = KeyRange::prefix(all.into());
+    let has_notes = Space::SECRET.count(reader.view(), all.clone())? > 0;
+    Ok(has_notes.then(|| Op::delete(Space::SECRET, all)))
+}
+
+/// The revision of the last [removal](removal_op) of a secret; zero if none is known.
+pub fn removed_at(view: &dyn View, name: &SecretName) -> Result<Revision, Rejection> {
+    let found = single(view, with_kind(SecretRowKind::Removal, name).into())?;
+    Ok(found.map_or(0, |row| row.mod_revision))
 }
 
 /// Deletes the sealed values of a secret. Its versions stay, and documents show a mask.

@@ -167,9 +167,13 @@ fn lineage(rows: &dyn Rows, leaf: &Environment) -> Result<Vec<Environment>, Reje
     Ok(found)
 }
 
-/// The layers whose references would have no value without a secret.
-fn dependent_layers(rows: &dyn Rows, name: &SecretName) -> Result<Vec<Layer>, Rejection> {
-    let Some(owner) = &name.environment else { return layers(rows, name) };
+/// Those of the layers that refer to a secret whose references would have no value without it.
+pub(crate) fn dependent_among(
+    rows: &dyn Rows,
+    name: &SecretName,
+    referring: Vec<Layer>,
+) -> Result<Vec<Layer>, Rejection> {
+    let Some(owner) = &name.environment else { return Ok(referring) };
     let own = lineage(rows, owner)?;
     let Some((_, ancestors)) = own.split_first() else { return Ok(vec![]) };
     let all = candidates(rows, name)?;
@@ -178,7 +182,7 @@ fn dependent_layers(rows: &dyn Rows, name: &SecretName) -> Result<Vec<Layer>, Re
     }
 
     let mut found = vec![];
-    for layer in layers(rows, name)? {
+    for layer in referring {
         let is_related = match &layer.place {
             Place::Environment(other) => {
                 let theirs = lineage(rows, other)?;
@@ -195,7 +199,7 @@ fn dependent_layers(rows: &dyn Rows, name: &SecretName) -> Result<Vec<Layer>, Re
 
 /// Rejects the deletion of a secret if a document would lose its value. An inherited value replaces that of an environment.
 pub fn check_unused(rows: &dyn Rows, name: &SecretName) -> Result<(), Rejection> {
-    let layers = dependent_layers(rows, name)?;
+    let layers = dependent_among(rows, name, layers(rows, name)?)?;
     if layers.is_empty() {
         return Ok(());
     }

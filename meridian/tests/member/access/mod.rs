@@ -12,6 +12,7 @@ mod daily;
 mod etcdctl;
 mod exceptions;
 mod github;
+mod going_back;
 mod guard;
 mod issuer_rules;
 pub mod jwt;

@@ -287,13 +287,19 @@ async fn the_reader_of_a_child_counts_for_its_parent_until_the_secret_is_overrid
     let warning =
         "ok also reads the secrets that preview inherits from the protected environment prod";
     let who = "access who reveal secret/environment/prod/shop/db --config";
-    let past = "config get shop/limits /db --env preview --at start";
+    let pinned = "config get shop/limits /db --env preview --at start";
     let steps = [
         (ed, "config set shop/limits /db ${secret:shop/db} --env prod --propose=db", "ok"),
         (otto, "change approve db", "ok"),
         (ed, "change apply db", "ok"),
         (ed, "env create preview --parent prod", "ok"),
-        (root, "label set start", "ok"),
+    ];
+    expect(&secured, &steps).await;
+
+    let (_, labelled) = run(&secured, root, "label set start -o json").await;
+    let revision = &serde_json::from_str::<serde_json::Value>(&labelled).unwrap()["revision"];
+    let past = &*format!("config get shop/limits /db --env preview --at {revision}");
+    let steps = [
         (ed, "env list -o table", "ok 1 approval (from prod)"),
         (root, &format!("{bind} --dry-run"), warning),
         (root, bind, warning),
@@ -304,6 +310,7 @@ async fn the_reader_of_a_child_counts_for_its_parent_until_the_secret_is_overrid
         (root, "secret put shop/db --env preview --file build.rs", "ok"),
         (con, past, "no is masked"),
         (root, past, "ok [package]"),
+        (con, pinned, "ok fn main"),
         (ed, "env create next --parent prod", "no approval"),
         (ed, "env create next --parent preview", "ok"),
     ];

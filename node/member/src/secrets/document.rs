@@ -17,7 +17,9 @@ use meridian_domain::config::value::Value;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::secret::read::ReadValue;
 use meridian_domain::secret::resolve::{AppliedSecret, DocumentSecrets, check_revealed_bytes};
-use meridian_domain::secret::{Class, Label, SecretName, Selector, VersionId, rows};
+use meridian_domain::secret::{
+    Class, Label, SecretName, SecretRejection, Selector, VersionId, rows,
+};
 use meridian_domain::view::View;
 use meridian_storage::store::Tenant;
 
@@ -200,6 +202,13 @@ impl Secrets<'_> {
         for (index, (secret, visible)) in secrets.secrets.iter().zip(visible).enumerate() {
             if visible.is_none() {
                 values.push((recipient != Recipient::Person).then(|| "".into()));
+                continue;
+            }
+            if secrets.forgotten.contains(&secret.name) {
+                if recipient != Recipient::Person {
+                    return Err(SecretRejection::Forgotten { name: secret.name.to_string() }.into());
+                }
+                values.push(None);
                 continue;
             }
             let Some(sealed) = rows::sealed_value(&view, &secret.name, secret.version.number)?

@@ -36,6 +36,7 @@ pub async fn add_reassigned_users(
         // Members evaluate for an environment, and not for regions and labels.
         effect.document.as_str() == DOCUMENT
             && effect.is_changed()
+            && effect.label.is_none()
             && effect.target.region.is_none()
             && effect.target.labels.is_empty()
             && **shown == Disclosure::Full

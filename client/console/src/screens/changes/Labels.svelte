@@ -1,9 +1,10 @@
 <!-- Names of revisions, for example of a release, and going back to one. -->
 <script lang="ts">
   import { readLabels } from '../../api/configuration';
-  import { below, everywhere, May } from '../../api/may.svelte';
+  import { below, May } from '../../api/may.svelte';
   import { Resource } from '../../api/resource.svelte';
   import ChangeDialog from '../../configuration/ChangeDialog.svelte';
+  import Rollback from '../../configuration/Rollback.svelte';
   import { command } from '../../parts/command';
   import Empty from '../../parts/Empty.svelte';
   import Filter from '../../parts/Filter.svelte';
@@ -16,8 +17,8 @@
   const may = new May(() => ({
     write: below('write', 'label'),
     propose: below('propose', 'label'),
-    rollback: everywhere('rollback'),
-    restore: everywhere('propose'),
+    rollback: below('rollback'),
+    restore: below('propose'),
   }));
   const filter = $derived(router.get('filter').trim().toLowerCase());
   const found = $derived(labels.data?.filter((one) => one.name.toLowerCase().includes(filter)).toSorted((a, b) => b.revision - a.revision));
@@ -54,11 +55,5 @@
   {@const name = router.get('of')}
   <ChangeDialog title="Remove the label {name}" edits={[{ remove_label: name }]} name="remove label {name}" onclose={close} />
 {:else if asked === 'back' && chosen}
-  <ChangeDialog
-    title="Set all values back to {chosen.name}"
-    edits={[{ restore: { revision: chosen.revision } }]}
-    name="back to label {chosen.name}"
-    suggestion="Back to {chosen.name}"
-    onclose={close}
-  />
+  <Rollback title="Set values back to {chosen.name}" revision={chosen.revision} suggestion="Back to {chosen.name}" onclose={close} />
 {/if}

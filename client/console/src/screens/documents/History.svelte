@@ -1,12 +1,11 @@
 <!-- The changes of a document, the differences between any two revisions, and restoring one. -->
 <script lang="ts">
-  import { type Applied, type Edit, readTimeline, type Target } from '../../api/configuration';
-  import { everywhere, May } from '../../api/may.svelte';
+  import { ALL, type Applied, readTimeline, type Target } from '../../api/configuration';
+  import { below, May } from '../../api/may.svelte';
   import { Resource } from '../../api/resource.svelte';
   import Comparison from '../../configuration/Comparison.svelte';
-  import Review from '../../configuration/Review.svelte';
+  import Rollback from '../../configuration/Rollback.svelte';
   import Timeline from '../../configuration/Timeline.svelte';
-  import Dialog from '../../parts/Dialog.svelte';
   import Empty from '../../parts/Empty.svelte';
   import { count } from '../../parts/format';
   import Loaded from '../../parts/Loaded.svelte';
@@ -35,10 +34,9 @@
   /** By default, the last change is shown. */
   const to = $derived(Number(router.get('to')) || newest);
   const from = $derived(Number(router.get('from')) || (history.data?.changes.find((change) => change.revision < to)?.revision ?? 0));
-  const edits = $derived<Edit[]>([{ restore: { revision: back, application } }]);
 
-  // Going back changes all layers of the application that differ.
-  const may = new May(() => ({ rollback: everywhere('rollback'), propose: everywhere('propose') }));
+  // Which layers differ is only known from the plan.
+  const may = new May(() => ({ rollback: below('rollback'), propose: below('propose') }));
 
   const point = (revision: number): Target => ({ ...target, at: String(revision) });
 
@@ -111,15 +109,14 @@
 </Loaded>
 
 {#if back > 0}
-  <Dialog title="Back to revision {count(back)}" onclose={() => goBack(0)} wide>
-    <div class="form">
-      <p class="muted">
-        This sets all values of {application || 'all applications'} back to this revision. Approvals, schemas and freeze
-        windows stay as they are.
-      </p>
-      <Review {edits} name="back {application} {back}" suggestion="Back to revision {back}" oncancel={() => goBack(0)} ondone={() => router.change({ from: undefined, to: undefined })} />
-    </div>
-  </Dialog>
+  <Rollback
+    title="Back to revision {count(back)}"
+    revision={back}
+    suggestion="Back to revision {back}"
+    part="{application || ALL}/{document}"
+    onclose={() => goBack(0)}
+    ondone={() => router.change({ from: undefined, to: undefined })}
+  />
 {/if}
 
 <style>

@@ -76,7 +76,8 @@ impl Detail {
         sensitive: &Arc<Sensitive>,
     ) -> Result<Self, Rejection> {
         let mut states = rows.iter().flat_map(|row| row.before.iter().chain(&row.after));
-        let mut refers = states.any(|state| has_reference(state));
+        // Neither do they show the references of the earlier state that a label names.
+        let mut refers = effect.label.is_some() || states.any(|state| has_reference(state));
         for application in [None, Some(&effect.application)] {
             let layers = reader.peek(&key::layers(application, &effect.document), false)?;
             refers |= layers.iter().any(|(_, held)| has_reference(&held.row.state));

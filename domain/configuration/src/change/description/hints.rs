@@ -6,6 +6,7 @@ use bytes::Bytes;
 use meridian_access::request::Call;
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::kv::Range;
+use meridian_core::verb::Verb;
 use meridian_core::view::View;
 use meridian_flags::comparison::Effort;
 use meridian_schema::fields::closest;
@@ -86,6 +87,8 @@ impl Selection<'_> {
         let effort = Effort::new(served::STEPS_MAX);
         let mut hints =
             Hints { selection: self, view, visibility, effort, found: found.unwrap_or_default() };
+        hints.found.extend(super::rollbacks::hints(self, view, visibility, edits));
+        hints.found.extend(super::labels::hints(self, view, visibility));
         for (key, row, _) in self.rows.iter().take(EXAMINED_MAX) {
             hints.of_row(key, row);
             // The present secrets say nothing about the past creation of their environment.
@@ -98,7 +101,7 @@ impl Selection<'_> {
         // Most environments share their documents, and would repeat the same hints.
         let mut known = BTreeSet::new();
         let readable = self.notable_documents().into_iter().filter(|(_, it)| it.is_complete());
-        for (effect, _) in readable.take(EXAMINED_MAX) {
+        for (effect, _) in readable.filter(|(it, _)| it.label.is_none()).take(EXAMINED_MAX) {
             let addresses =
                 [&effect.before, &effect.after].map(|side| side.as_deref().map(std::ptr::from_ref));
             if known.insert((&effect.application, &effect.document, addresses)) {
@@ -199,6 +202,9 @@ impl Hints<'_> {
             let others = self.other_names(prefix, |other| could_be_misspelt(&name, other));
             self.compare_name(&label, &name, others.iter().map(String::as_str).collect());
         }
+        if let (Key::Secret(name), None) = (key, &row.before) {
+            self.of_owner(&name.application);
+        }
         if let (Key::Application(application), None) = (key, &row.after) {
             let secrets = self.other_names(key::secrets_of(application), |_| true);
             let secrets: Vec<_> =
@@ -209,6 +215,21 @@ impl Hints<'_> {
                     format!("{} {verb}: {}", counted(secrets.len(), "secret"), listed(&secrets));
                 self.add(HintKind::SecretsStay, text);
             }
+        }
+    }
+
+    /// A secret may be created before its application, but a misspelt name is more likely.
+    fn of_owner(&mut self, application: &Application) {
+        let key = Key::Application(application.clone());
+        let has_rows = |range| Space::CONFIG.count(self.view, range).is_ok_and(|count| count > 0);
+        let is_unknown = self.visibility.allows_row(Verb::List, &key)
+            && self.selection.rows.iter().all(|(edited, ..)| *edited != key)
+            && !has_rows(KeyRange::single(key.encode()))
+            && has_rows(KeyRange::prefix(RowKind::Application.prefix()));
+        if is_unknown {
+            let text =
+                format!("there is no application {application} yet; see `meridian app list`");
+            self.add(HintKind::UnknownApplication, text);
         }
     }
 
@@ -242,6 +263,7 @@ impl Hints<'_> {
                 let parents = [before.at(&parent), after.at(&parent)];
                 match below(parents, name) {
                     [None, Some(_)] => {
+                        self.of_dotted_name(&document, before, &parent, name);
                         self.compare_name(
                             &format!("{document} {}/", path(&parent)),
                             name,
@@ -258,6 +280,18 @@ impl Hints<'_> {
                     _ => {}
                 }
             }
+        }
+    }
+
+    /// A new `/smtp.port` in a document that has `/smtp/port`.
+    fn of_dotted_name(&mut self, document: &str, before: &Value, parent: &Pointer, name: &str) {
+        let nested = name.split('.').fold(parent.clone(), |at, step| at.child(step));
+        if before.at(&nested).is_some() {
+            let (at, nested) = (path(&parent.child(name)), path(&nested));
+            let text = format!(
+                "{document} {at} is one name with a dot; did you mean the existing {nested}?"
+            );
+            self.add(HintKind::DottedName, text);
         }
     }
 

@@ -15,6 +15,8 @@
 //! | `flags`, `served` | flags, rules and segments; what users get |
 //! | `access` | who can read more or less |
 //! | `hints` | likely mistakes |
+//! | `rollbacks` | what still differs for readers after a rollback or a revert |
+//! | `labels` | the secrets that pinned programs lack |
 //! | `schedules` | the scheduled changes of a flag that is switched |
 //!
 //! A description is derived when it is read, and is never stored. It is short: the complete differences are beside it.
@@ -25,6 +27,8 @@ mod access;
 mod detail;
 mod flags;
 mod hints;
+mod labels;
+mod rollbacks;
 mod rows;
 mod schedules;
 mod selection;
@@ -204,10 +208,15 @@ named! {
     }
     HintKind {
         SimilarName = "similar-name",
+        DottedName = "dotted-name",
+        UnknownApplication = "unknown-application",
         OtherType = "other-type",
         RemovedParent = "removed-parent",
         Anchor = "anchor",
         SecretsStay = "secrets-stay",
+        StillDiffers = "still-differs",
+        RolloutContinues = "rollout-continues",
+        PinnedPrograms = "pinned-programs",
         StillOff = "still-off",
         IdleRule = "idle-rule",
         PartialExclusion = "partial-exclusion",

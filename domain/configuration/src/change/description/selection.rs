@@ -19,7 +19,7 @@ use crate::change::impact::{Effect, Impact};
 use crate::change::sensitive::Sensitive;
 use crate::key::Key;
 use crate::layer::{Layer, Place, Target};
-use crate::name::{Application, Environment};
+use crate::name::{Application, Environment, RevisionLabel};
 use crate::paths::environment_of;
 use crate::pointer::Pointer;
 use crate::reader::RowReader;
@@ -107,11 +107,11 @@ impl<'c> Selection<'c> {
         }
         for AccessFact { fact, environment } in &self.access {
             let target = Target { environment: environment.clone(), ..Target::default() };
-            all.add_effect(fact.head.clone(), &target, || vec![fact.clone()]);
+            all.add_effect(fact.head.clone(), &target, None, || vec![fact.clone()]);
         }
         for secret in &self.secrets {
             let target = Target { environment: secret.environment.clone(), ..Target::default() };
-            all.add_effect(format!("secret {}", secret.name), &target, || {
+            all.add_effect(format!("secret {}", secret.name), &target, None, || {
                 vec![rows::of_secret(secret)]
             });
         }
@@ -231,12 +231,14 @@ impl<'c> Selection<'c> {
 
         // Most environments have the same flags, which are compared once.
         let (effort, mut known) = (Effort::new(served::STEPS_MAX), BTreeMap::new());
-        for (Effect { application, document, target, before, after, .. }, detail) in documents {
+        for (Effect { application, document, target, label, before, after, .. }, detail) in
+            documents
+        {
             let sides = [before.as_deref(), after.as_deref()];
             let edits = || {
                 values::of_document(Some(application), document, sides, Origin::Effective, detail)
             };
-            all.add_effect(format!("{application}/{document}"), target, || {
+            all.add_effect(format!("{application}/{document}"), target, label.as_ref(), || {
                 if document.as_str() != meridian_flags::DOCUMENT {
                     return edits();
                 }
@@ -281,8 +283,8 @@ enum Scope {
     /// Not at all: its subject has them.
     Row,
     Layer(String),
-    /// By its environments, and these regions and labels.
-    Targets(String),
+    /// By its environments, these regions and labels, and the label of a revision that programs use.
+    Targets(String, Option<RevisionLabel>),
 }
 
 /// A statement that can still get further environments.
@@ -301,10 +303,17 @@ struct Statements {
 }
 
 impl Statements {
-    fn add_effect(&mut self, object: String, target: &Target, facts: impl FnOnce() -> Vec<Fact>) {
+    fn add_effect(
+        &mut self,
+        object: String,
+        target: &Target,
+        label: Option<&RevisionLabel>,
+        facts: impl FnOnce() -> Vec<Fact>,
+    ) {
         let region = target.region.iter().map(|name| format!("region {name}"));
         let labels = (!target.labels.is_empty()).then(|| format!("labels {}", target.labels));
-        let scope = Scope::Targets(region.chain(labels).collect::<Vec<_>>().join(", "));
+        let scope =
+            Scope::Targets(region.chain(labels).collect::<Vec<_>>().join(", "), label.cloned());
         self.add(object, target.environment.as_ref(), &scope, facts);
     }
 
@@ -319,7 +328,8 @@ impl Statements {
             self.omitted.insert(object);
             return;
         }
-        let (environment, unlimited) = (environment.cloned(), Scope::Targets(String::new()));
+        let label = if let Scope::Targets(_, label) = scope { label.clone() } else { None };
+        let (environment, unlimited) = (environment.cloned(), Scope::Targets(String::new(), label));
         for fact in facts() {
             let mut same = self.found.iter().filter(|one| one.fact == fact);
             if same.any(|one| one.scope == unlimited && one.environments.contains(&environment)) {
@@ -353,8 +363,13 @@ impl OpenStatement {
         let (places, scope) = match self.scope {
             Scope::Row => (String::new(), String::new()),
             Scope::Layer(place) => (format!(" at {place}"), place),
-            Scope::Targets(limit) if limit.is_empty() => (named, limit),
-            Scope::Targets(limit) => (format!("{named}, only with {limit}"), limit),
+            Scope::Targets(limit, Some(label)) => {
+                let with = if limit.is_empty() { limit } else { format!(" with {limit}") };
+                let scope = format!("programs on label {label}{with}");
+                (format!("{named}, only for {scope}"), scope)
+            }
+            Scope::Targets(limit, None) if limit.is_empty() => (named, limit),
+            Scope::Targets(limit, None) => (format!("{named}, only with {limit}"), limit),
         };
         let text = format!("{}{places}{}", self.fact.head, self.fact.tail);
         Statement { fact: self.fact, environments, scope, text }

@@ -318,19 +318,25 @@ fn digest(
     for effect in impact.effects.iter().filter(|it| is_here(&it.target.environment) && is_shown(it))
     {
         for Difference { pointer, after, .. } in effect.differences() {
-            if !is_scheduled_value(set, effect, &pointer, after.as_ref()) {
+            if effect.label.is_some() || !is_scheduled_value(set, effect, &pointer, after.as_ref())
+            {
                 // The number of a new version of a secret is only final when it is stored.
                 let after = after.map(|after| without_versions(&json::write(&after)));
                 let name = (effect.application.clone(), effect.document.clone());
-                found.entry((name, pointer, after)).or_default().push(&effect.target);
+                found
+                    .entry((name, &effect.label, pointer, after))
+                    .or_default()
+                    .push(&effect.target);
             }
         }
     }
     let mut differences: BTreeSet<(String, Option<String>)> = BTreeSet::new();
-    for ((name, pointer, after), targets) in found {
+    for ((name, label, pointer, after), targets) in found {
         let variants = impact.documents.get(&name).map_or(&[][..], |all| all.as_slice());
         let (application, document) = name;
-        let at = format!("{application}/{document}{pointer}\0{}", extent(variants, &targets));
+        let label = label.as_ref().map(|name| format!("label:{name}\0")).unwrap_or_default();
+        let at =
+            format!("{label}{application}/{document}{pointer}\0{}", extent(variants, &targets));
         differences.insert((at, after));
     }
     for secret in impact.secrets.iter().filter(|secret| is_here(&secret.environment)) {

@@ -105,6 +105,8 @@ fn of_secrets(kind: SecretRowKind) -> Effective {
         SecretRowKind::DestroyedKeys
         | SecretRowKind::SubjectKey
         | SecretRowKind::SubjectSecret
+        // It only describes the past.
+        | SecretRowKind::Removal
         // These belong to no environment, and have permissions of their own.
         | SecretRowKind::Mask
         | SecretRowKind::Token => Effective::Never,

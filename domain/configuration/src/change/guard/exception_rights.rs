@@ -18,7 +18,7 @@ use crate::change::protection::lineage;
 use crate::change::reauthorization;
 use crate::key::Key;
 use crate::layer::{Layer, Place};
-use crate::name::Environment;
+use crate::name::{Environment, RevisionLabel};
 use crate::paths::{layer_of_path, path, row_path, secret_of_path};
 use crate::reader::Draft;
 use crate::rejection::ConfigRejection;
@@ -95,6 +95,11 @@ impl ExceptionalWrite<'_, '_, '_> {
             Key::Secret(secret) => secret.environment.as_ref().is_none_or(is_inherited),
             Key::Environment(name) | Key::Refusals(name) => is_inherited(name),
             Key::Detection(name) => name.as_ref().is_none_or(is_inherited),
+            // Creating a label reaches no environment by itself.
+            Key::Label(name) => {
+                RevisionLabel::PRESENT.contains(&name.as_str())
+                    || self.rows.iter().any(|row| row.before.is_some() && row.key == key.encode())
+            }
             // The others belong to no place, so the permission for them is one for all environments.
             _ => false,
         };

@@ -46,6 +46,12 @@ pub const AGREEMENT_MS: u64 = HOUR_MS;
 const RECORDED_BYTES_MAX: usize = 2 << 20;
 /// The property that says which of several records of an exchange this is.
 const PART: &str = "record";
+/// The path of the item that marks a record of an exchange, and the beginning of its name.
+const PATH: &str = "environment";
+const NAME: &str = "exchange with tenant ";
+/// The end of the reason of a record without its rows. Stored records have no other mark, so it
+/// must never change.
+const GAP: &str = "its content could not be recorded, so only `tenant swap` undoes it";
 
 /// Whether the tenant has recently agreed to an exchange with `other`.
 pub fn is_agreed(view: &dyn View, other: &TenantName, now_ms: u64) -> Result<bool, Rejection> {
@@ -73,18 +79,37 @@ fn item(other: &TenantName, part: Option<String>) -> ChangedRow {
     let mut after = vec![("tenant", other.to_string())];
     after.extend(part.map(|part| (PART, part)));
     setting_row(&Setting {
-        what: format!("exchange with tenant {other}"),
-        path: "environment".into(),
+        what: format!("{NAME}{other}"),
+        path: PATH.into(),
         before: vec![],
         after,
     })
 }
 
+/// The beginning of the keys of the items that mark records of exchanges.
+pub(in crate::change) fn item_prefix() -> bytes::Bytes {
+    Key::Setting { path: PATH.into(), what: NAME.into() }.encode()
+}
+
 /// Whether an item says that its record has only a part of an exchange.
 pub(crate) fn marks_part(item: &ChangedRow) -> bool {
+    part(item).is_some()
+}
+
+fn part(item: &ChangedRow) -> Option<Value> {
     let setting = Some(item).filter(|item| RowKind::of(&item.key) == Some(RowKind::Setting));
-    let state = setting.and_then(|item| Value::decode(item.after.as_ref()?).ok());
-    state.is_some_and(|state| state.as_object().is_some_and(|all| all.get(PART).is_some()))
+    Value::decode(setting?.after.as_ref()?).ok()?.as_object()?.get(PART).cloned()
+}
+
+/// How many records an exchange has, according to one of them.
+pub(in crate::change) fn number_of_records(record: &Record) -> usize {
+    let Some(Value::Text(part)) = record.items.iter().find_map(part) else { return 1 };
+    part.rsplit(' ').next().and_then(|count| count.parse().ok()).unwrap_or(1)
+}
+
+/// Whether a record of an exchange is the substitute for one that could not be stored.
+pub(in crate::change) fn lacks_rows(record: &Record) -> bool {
+    record.items.len() == 1 && record.reason.ends_with(GAP)
 }
 
 /// The rows that an exchange replaces, if a tenant has `view` before it and `other` afterwards.
@@ -173,8 +198,7 @@ impl RecordExchange {
         if let ExchangeStep::After { rows, .. } = &mut self.step {
             rows.clear();
         }
-        let gap = "its content could not be recorded, so only `tenant swap` undoes it";
-        self.reason = format!("{}; {gap}", self.recorded_reason()).into();
+        self.reason = format!("{}; {GAP}", self.recorded_reason()).into();
         self
     }
 

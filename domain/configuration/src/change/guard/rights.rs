@@ -21,8 +21,9 @@ pub(super) struct Scope<'b> {
     environments: Vec<Environment>,
     documents: BTreeSet<(&'b Application, &'b Document)>,
     secrets: Vec<&'b SecretName>,
-    /// Whether its secrets get further readers. That concerns the environment as a whole.
-    is_exposed: bool,
+    /// Whether the write concerns the environment as a whole: its secrets get further readers, or
+    /// the documents that a label changes are not listed.
+    is_whole: bool,
 }
 
 impl<'b> Scope<'b> {
@@ -43,7 +44,8 @@ impl<'b> Scope<'b> {
                 .collect(),
             documents: effects.map(|effect| (&effect.application, &effect.document)).collect(),
             secrets: secrets.map(|secret| &secret.name).collect(),
-            is_exposed: impact.readers.exposed().any(|name| name == environment),
+            is_whole: !impact.unlisted_labels.is_empty()
+                || impact.readers.exposed().any(|name| name == environment),
         })
     }
 
@@ -72,7 +74,7 @@ impl<'b> Scope<'b> {
         });
         let secrets = self.secrets.iter();
         let secrets = secrets.map(|name| secret_path(&name.at(Some(environment.clone()))));
-        let whole = self.is_exposed.then(|| format!("environment/{environment}"));
+        let whole = self.is_whole.then(|| format!("environment/{environment}"));
         documents.chain(secrets).chain(whole).map(|at| path(verb, at)).collect()
     }
 }

@@ -43,6 +43,8 @@ encoding! {
         21 => Prepared(write),
         30 => RemoveSecret { name, expected },
         32 => SetContent { layer, content as sized, base, source as present },
+        44 => RestorePart { to, application, document, environment; scope: Scope::Values },
+        45 => RestorePart { to, application, document, environment; scope: Scope::Settings },
     }
     enum When { 0 => Now, 1 => Revision(revision), 2 => Time(at_ms), 3 => Label(name) }
 }
@@ -233,6 +235,23 @@ mod tests {
         let set = ChangeSet::new(ChangeId::new("c1").unwrap(), edits);
         let bytes = set.encode();
         assert_eq!(&bytes[..], b"\x02c1\x02\x10\x01m\x11\x03\x03a/b\0\0\0\0\0");
+        assert_eq!(ChangeSet::decode(&bytes), Ok(set));
+    }
+
+    #[test]
+    fn frozen_bytes_of_edits_that_restore_a_part() {
+        let part = |document: &str, environment: &str, scope| Edit::RestorePart {
+            to: When::Revision(9),
+            application: None,
+            document: Document::new(document).ok(),
+            environment: Environment::new(environment).ok(),
+            scope,
+        };
+        let edits = vec![part("doc", "", Scope::Values), part("", "prod", Scope::Settings)];
+        let set = ChangeSet::new(ChangeId::new("c1").unwrap(), edits);
+        let bytes = set.encode();
+        let frozen = b"\x02c1\x02\x2c\x01\x09\0\x01\x03doc\0\x2d\x01\x09\0\0\x01\x04prod\0\0\0\0";
+        assert_eq!(&bytes[..], frozen);
         assert_eq!(ChangeSet::decode(&bytes), Ok(set));
     }
 

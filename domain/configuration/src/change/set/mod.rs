@@ -15,7 +15,9 @@ use crate::change::guard::external_review::ExternalReview;
 use crate::change::guard::prepared_write::PreparedWrite;
 use crate::change::history;
 use crate::layer::Layer;
-use crate::name::{Application, ChangeId, Environment, FreezeName, RevisionLabel, SecretName};
+use crate::name::{
+    Application, ChangeId, Document, Environment, FreezeName, RevisionLabel, SecretName,
+};
 use crate::pointer::Pointer;
 use crate::reader::Rows;
 use crate::rejection::ConfigRejection;
@@ -88,6 +90,15 @@ pub enum Edit {
         application: Option<Application>,
         scope: Scope,
     },
+    /// The same for one document, for one environment with its descendants, or for both.
+    RestorePart {
+        to: When,
+        /// With a document, none means its layers for all applications.
+        application: Option<Application>,
+        document: Option<Document>,
+        environment: Option<Environment>,
+        scope: Scope,
+    },
     /// Changes schemas or their bindings.
     Schema(SchemaEdit),
     /// Stores a new version of a secret. Documents of the same change can refer to it, in any order.
@@ -118,6 +129,11 @@ pub enum Scope {
 }
 
 impl Edit {
+    /// Whether this is a revert or a rollback.
+    pub fn goes_back(&self) -> bool {
+        matches!(self, Self::Revert { .. } | Self::Restore { .. } | Self::RestorePart { .. })
+    }
+
     /// Whether this removes something, and adds nothing but the record of the change.
     fn removes(&self, rows: &impl Rows, now_ms: u64) -> bool {
         match self {
@@ -144,6 +160,7 @@ impl Edit {
             | Self::SetLabel { .. }
             | Self::Revert { .. }
             | Self::Restore { .. }
+            | Self::RestorePart { .. }
             | Self::Schema(
                 SchemaEdit::Put { .. } | SchemaEdit::Bind { .. } | SchemaEdit::BindKeys { .. },
             )
@@ -161,6 +178,7 @@ impl Edit {
             Self::Revert { scope: Scope::Settings, .. }
             | Self::Restore { scope: Scope::Settings, .. } => level::CONFIGURATION,
             Self::Restore { to: When::Label(name), .. } if name.has_slash() => level::CONFIGURATION,
+            Self::RestorePart { .. } => level::PARTIAL_ROLLBACKS,
             _ => self.level_for_commit(),
         }
     }
@@ -266,6 +284,8 @@ impl ChangeSet {
                 edit,
                 Edit::SetSecret(_)
                     | Edit::Restore { .. }
+                    | Edit::RestorePart { .. }
+                    | Edit::SetLabel { .. }
                     | Edit::SetContent { .. }
                     | Edit::SetPath { .. }
             )

@@ -144,6 +144,7 @@ impl Flags {
             effect.application == call.name.application
                 && effect.document.as_str() == DOCUMENT
                 && effect.target == target
+                && effect.label.is_none()
                 && **shown == Disclosure::Full
         });
         let Some((effect, _)) = effect else {

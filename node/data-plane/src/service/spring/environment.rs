@@ -59,8 +59,6 @@ const READS_MAX: usize = 256;
 const DOCUMENTS_BYTES_MAX: usize = 64 << 20;
 /// The memory for a value in addition to its text, in bytes.
 const VALUE_BYTES: usize = 32;
-/// Labels that mean the current state. Clients use them as names of git branches.
-const NOW: [&str; 2] = ["main", "master"];
 /// The profile of the first request, before a client knows its active profiles.
 const DEFAULT: &str = "default";
 /// The property with which a client ignores a source unless a profile is active.
@@ -153,7 +151,7 @@ pub async fn read(
             tenant: &tenant,
             placement,
             when: when(*label)?,
-            is_now: label.is_none_or(|label| NOW.contains(&label)),
+            is_now: label.is_none_or(|label| RevisionLabel::PRESENT.contains(&label)),
             label: label.filter(|_| labels.len() > 1),
             bytes: found.bytes,
         };
