@@ -68,6 +68,6 @@ pub mod config {
     pub use meridian_configuration::{
         binding, exchange, explain, format, key, layer, manifest, merge, name, order, outcome,
         parts, paths, pointer, query, reader, reference, rejection, resolve, row, segment, source,
-        spring_files, validation, value, visibility,
+        spring_files, stop, validation, value, visibility,
     };
 }

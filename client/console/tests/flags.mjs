@@ -176,8 +176,15 @@ export function flags(visit) {
     await page.getByRole('button', { name: 'Disable in staging…' }).click();
     await dialog.getByRole('button', { name: 'Disable now' }).waitFor();
     await context.member.cli(['flag', 'off', 'storefront', 'search', '--env', 'staging']);
-    await dialog.getByRole('button', { name: 'Disable now' }).waitFor({ state: 'hidden' });
+    await dialog.getByText('Already disabled in staging').waitFor();
     await page.getByRole('heading', { name: 'Disable search in staging' }).waitFor();
+    await dialog.getByRole('button', { name: 'Cancel' }).click();
+
+    // A stop can be repeated, because a rollout may have enabled the flag for some instances.
+    await page.getByRole('button', { name: 'Stop again…' }).click();
+    await dialog.getByText('stopped at environment/staging').waitFor();
+    await dialog.getByRole('button', { name: 'Disable now' }).click();
+    await lastChange(page).getByText('stopped at environment/staging').waitFor();
     await visit.close(page);
   });
 

@@ -4,7 +4,7 @@
 //!   moves   environments, applications, content, references, schemas with their versions and bindings,
 //!           stored keys of segments
 //!   stays   history, labels, waiting changes and their rollouts, which name revisions of the tenant; secrets, which are encrypted for it;
-//!           freeze windows, refused exceptions and other settings
+//!           stops of flags, freeze windows, refused exceptions and other settings
 //! ```
 
 use meridian_core::key::{KeyRange, Space};

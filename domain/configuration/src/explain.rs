@@ -90,7 +90,12 @@ impl<'e> Explanation<'e> {
         let mut values = vec![];
         for (index, layer) in self.layers.iter().enumerate().take(top + 1) {
             let value = layer.value(pointer, from.contains(&index));
-            values.extend(value.filter(|value| !is_beside(&self.effective.value, value, pointer)));
+            let value = value.filter(|value| !is_beside(&self.effective.value, value, pointer));
+            // A stop takes the place of the value in its layer.
+            if value.is_some() && layer.filled.has_stops {
+                values.retain(|lower: &LayerValue| lower.layer != layer.filled.layer);
+            }
+            values.extend(value);
         }
         Leaf {
             pointer: pointer.clone(),

@@ -15,7 +15,7 @@ use crate::change::set::{ChangeSet, Edit};
 use crate::change::{ChangeOperation, ConfigIntent, permissions, plan};
 use crate::reader::RowReader;
 
-/// A kill switch stores its whole layer.
+/// Below the level of stops, a kill switch stores its whole layer.
 const STOP_RESERVE_BYTES: u64 = 32 << 20;
 
 impl FeatureWrite for ConfigIntent {

@@ -11,6 +11,7 @@
 //!   g <owner> 0 <key of an object>                   what a directory of files has applied last
 //!   h <unix ms, 8 bytes> <change>                    the history record of a change, ordered by time
 //!   i <as after c> 0 <series, 8 bytes> <number, 4>   an earlier state of a large layer, to which records refer
+//!   j <application> 0 <flag> 0 <field> <kind> <name> the switch of a flag in a layer; field: 0 enabled, 1 killed
 //!   k <0 one key, 1 prefix> <key>                    the binding of raw keys to a schema
 //!   l                                                the retention of history
 //!   m <name>                                         a label of a revision
@@ -43,10 +44,11 @@ use crate::name::{
     Application, ChangeId, Document, Environment, FreezeName, Profile, Region, RevisionLabel,
     SchemaName, SecretKey, SecretName,
 };
+use crate::switch::{Field, Switch};
 
 /// Whether documents are resolved from this kind of row: these rows are read often and rarely written.
 pub fn is_read_often(key: &[u8]) -> bool {
-    matches!(key.first(), Some(b'a' | b'b' | b'c' | b'e' | b'o' | b's' | b'v' | b'x'))
+    matches!(key.first(), Some(b'a' | b'b' | b'c' | b'e' | b'j' | b'o' | b's' | b'v' | b'x'))
 }
 
 /// The key of a row.
@@ -73,6 +75,8 @@ pub enum Key {
     },
     /// An earlier state of a large layer.
     LayerState(Layer, StateNumber),
+    /// The switch of a flag: a [stop](crate::stop), or an exemption from one.
+    Switch(Switch),
     /// The retention of history.
     Retention,
     /// The binding of raw keys to a schema.
@@ -131,6 +135,14 @@ pub struct StateNumber {
 }
 
 impl Key {
+    /// The layer whose values this row decides: by its content, or by the switch of a flag.
+    pub fn value_layer(&self) -> Option<&Layer> {
+        match self {
+            Self::Content(layer) | Self::Switch(Switch { layer, .. }) => Some(layer),
+            _ => None,
+        }
+    }
+
     pub fn encode(&self) -> Bytes {
         let mut bytes = vec![];
         match self {
@@ -154,6 +166,7 @@ impl Key {
                 bytes = [&layer_states(layer)[..], &series.to_be_bytes(), &number.to_be_bytes()]
                     .concat();
             }
+            Self::Switch(switch) => write_switch(&mut bytes, switch),
             Self::Retention => bytes.push(b'l'),
             Self::Withdrawal => bytes.push(b't'),
             Self::Exchange => bytes.push(b'y'),
@@ -212,6 +225,7 @@ impl Key {
                 Self::History { at_ms, change }
             }
             b'i' => read_layer_state(rest)?,
+            b'j' => Self::Switch(read_switch(rest)?),
             b'k' => {
                 let (kind, key) = rest.split_first()?;
                 Self::RawBinding(KeySelector {
@@ -283,6 +297,7 @@ impl std::fmt::Display for Key {
             Self::History { change, .. } => write!(f, "history of change {change}"),
             Self::Applied { owner, .. } => write!(f, "the directory of the owner {owner:?}"),
             Self::LayerState(layer, _) => write!(f, "history of {layer}"),
+            Self::Switch(switch) => write!(f, "switch {} of {}", switch.pointer(), switch.layer),
             Self::Retention => f.write_str("history retention"),
             Self::RawBinding(keys) => write!(f, "schema of keys {keys}"),
             Self::Label(name) => write!(f, "label {name}"),
@@ -346,6 +361,7 @@ row_kinds! {
         Applied = b'g',
         History = b'h',
         LayerState = b'i',
+        Switch = b'j',
         RawBinding = b'k',
         Retention = b'l',
         Label = b'm',
@@ -404,23 +420,34 @@ pub fn bindings(application: Option<&Application>, document: &Document) -> Bytes
     bytes.into()
 }
 
-/// The prefixes of the layers and of the bindings of one document, or of all.
+/// The prefixes of the layers, bindings and switches of one document, or of all.
 pub fn layers_and_bindings(
     application: Option<&Application>,
     document: Option<&Document>,
-) -> [Bytes; 2] {
-    if let Some(document) = document {
-        return [layers(application, document), bindings(application, document)];
-    }
+) -> Vec<Bytes> {
     let mut bound = vec![b'b'];
     write_optional(&mut bound, application);
-    [documents(application), bound.into()]
+    let mut found = match document {
+        Some(document) => vec![layers(application, document), bindings(application, document)],
+        None => vec![documents(application), bound.into()],
+    };
+    if document.is_none_or(|document| document.as_str() == meridian_flags::DOCUMENT) {
+        found.push(switches(application));
+    }
+    found
 }
 
 /// The prefix of all bindings of an application.
 pub fn bindings_of(application: &Application) -> Bytes {
     let mut bytes = vec![b'b'];
     write_optional(&mut bytes, Some(application));
+    bytes.into()
+}
+
+/// The prefix of the switches of the flags of an application; none means those for all applications.
+pub fn switches(application: Option<&Application>) -> Bytes {
+    let mut bytes = vec![b'j'];
+    write_optional(&mut bytes, application);
     bytes.into()
 }
 
@@ -482,6 +509,26 @@ fn read_layer_state(bytes: &[u8]) -> Option<Key> {
     Some(Key::LayerState(read_layer(layer.strip_suffix(b"\0")?)?, StateNumber { series, number }))
 }
 
+fn write_switch(bytes: &mut Vec<u8>, Switch { layer, flag, field }: &Switch) {
+    bytes.extend_from_slice(&switches(layer.application.as_ref()));
+    bytes.extend_from_slice(flag.as_bytes());
+    bytes.extend_from_slice(&[0, u8::from(*field == Field::Killed)]);
+    write_place(bytes, &layer.place);
+}
+
+fn read_switch(bytes: &[u8]) -> Option<Switch> {
+    let (application, rest) = split_part(bytes)?;
+    let (flag, rest) = split_part(rest)?;
+    let (field, place) = rest.split_first()?;
+    let layer = Layer {
+        application: optional(application)?,
+        document: Document::new(meridian_flags::DOCUMENT).ok()?,
+        place: read_place(place)?,
+    };
+    let field = *[Field::Enabled, Field::Killed].get(usize::from(*field))?;
+    Some(Switch { layer, flag: flag.into(), field })
+}
+
 fn read_applied(bytes: &[u8]) -> Option<Key> {
     let (owner, object) = split_part(bytes)?;
     Some(Key::Applied { owner: owner.into(), object: Bytes::copy_from_slice(object) })
@@ -521,7 +568,11 @@ fn write_layer(bytes: &mut Vec<u8>, layer: &Layer) {
     write_optional(bytes, layer.application.as_ref());
     bytes.extend_from_slice(layer.document.as_str().as_bytes());
     bytes.push(0);
-    let (kind, name) = match &layer.place {
+    write_place(bytes, &layer.place);
+}
+
+fn write_place(bytes: &mut Vec<u8>, place: &Place) {
+    let (kind, name) = match place {
         Place::Defaults => (0, String::new()),
         Place::Profile(name) => (1, name.to_string()),
         Place::Environment(name) => (2, name.to_string()),
@@ -549,20 +600,23 @@ fn optional(text: &str) -> Option<Option<Application>> {
 fn read_layer(bytes: &[u8]) -> Option<Layer> {
     let (application, rest) = split_part(bytes)?;
     let (document, rest) = split_part(rest)?;
-    let (kind, name) = rest.split_first()?;
+    Some(Layer {
+        application: optional(application)?,
+        document: Document::new(document).ok()?,
+        place: read_place(rest)?,
+    })
+}
+
+fn read_place(bytes: &[u8]) -> Option<Place> {
+    let (kind, name) = bytes.split_first()?;
     let name = std::str::from_utf8(name).ok()?;
-    let place = match kind {
+    Some(match kind {
         0 if name.is_empty() => Place::Defaults,
         1 => Place::Profile(Profile::new(name).ok()?),
         2 => Place::Environment(Environment::new(name).ok()?),
         3 => Place::Region(Region::new(name).ok()?),
         4 => Place::Labels(Labels::parse(name).ok().filter(|labels| !labels.is_empty())?),
         _ => return None,
-    };
-    Some(Layer {
-        application: optional(application)?,
-        document: Document::new(document).ok()?,
-        place,
     })
 }
 

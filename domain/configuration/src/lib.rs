@@ -4,6 +4,7 @@
 //!   application -> document -> content at any number of layers
 //!                                  |
 //!         layers that apply to a target, in a fixed order    [`layer`]
+//!                                  | add the stops of flags  [`stop`]
 //!                                  | merge                   [`merge`]
 //!                                  | resolve references      [`reference`]
 //!                                  v
@@ -35,6 +36,7 @@ mod purpose;
 pub mod reference;
 
 pub mod layer;
+mod switch;
 pub mod time;
 
 pub mod key;
@@ -52,6 +54,7 @@ mod links;
 mod shared;
 
 pub mod resolve;
+pub mod stop;
 
 pub mod explain;
 

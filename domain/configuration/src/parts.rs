@@ -149,6 +149,7 @@ mod tests {
                 },
                 held: DecodedRow::new(index as Revision + 1, row),
                 content: Arc::new(content),
+                has_stops: false,
             }
         });
         let layers: Arc<[FilledLayer]> = filled.collect();

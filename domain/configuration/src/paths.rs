@@ -26,6 +26,7 @@ use meridian_core::verb::Verb;
 use crate::key::{Key, KeySelector};
 use crate::layer::{self, Layer, Place};
 use crate::name::{Application, Document, Environment, SecretName};
+use crate::switch::Switch;
 
 /// Requires a verb on a path.
 pub fn path(verb: Verb, path: String) -> Requirement {
@@ -53,7 +54,7 @@ pub fn layer_of_path(path: &str) -> Option<Layer> {
 /// The permission path of a row; `None` for rows without one.
 pub fn row_path(key: &Key) -> Option<String> {
     Some(match key {
-        Key::Content(layer) => layer_path(layer),
+        Key::Content(layer) | Key::Switch(Switch { layer, .. }) => layer_path(layer),
         Key::Application(name) => format!("application/{name}"),
         Key::Environment(name) | Key::Refusals(name) => format!("environment/{name}"),
         Key::Exchange => "environment".into(),
@@ -82,7 +83,9 @@ pub fn row_path(key: &Key) -> Option<String> {
 /// The application to which a row belongs; `None` if all share it.
 pub fn application_of(key: &Key) -> Option<Application> {
     match key {
-        Key::Content(layer) | Key::Binding(layer) => layer.application.clone(),
+        Key::Content(layer) | Key::Binding(layer) | Key::Switch(Switch { layer, .. }) => {
+            layer.application.clone()
+        }
         Key::Application(name) => Some(name.clone()),
         Key::Secret(name) => Some(name.application.clone()),
         Key::Setting { path, .. } => match secret_of_path(path) {
@@ -101,6 +104,7 @@ pub fn environment_of(key: &Key) -> Option<&Environment> {
         | Key::Detection(Some(name))
         | Key::Secret(SecretName { environment: Some(name), .. })
         | Key::Content(Layer { place: Place::Environment(name), .. })
+        | Key::Switch(Switch { layer: Layer { place: Place::Environment(name), .. }, .. })
         | Key::Binding(Layer { place: Place::Environment(name), .. }) => Some(name),
         _ => None,
     }

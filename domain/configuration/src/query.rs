@@ -153,6 +153,13 @@ pub struct Documents {
     pub application: Option<Application>,
 }
 
+/// Lists the [stops](crate::stop) in the layers of an application that the caller may read.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Stops {
+    /// None means the layers for all applications.
+    pub application: Option<Application>,
+}
+
 /// Lists the documents of all applications, ordered by application and name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FindDocuments {

@@ -39,8 +39,9 @@ const ROW_BYTES: usize = 384;
 /// The maximum size of the keys in comparisons of single rows and prefixes, in bytes. Most of a request remains for the change.
 const GUARD_KEY_BYTES_MAX: usize = 256 << 10;
 /// The kinds of rows of which a change can read very many, and that are only removed together with a new record of the history.
-const RECORDED: [RowKind; 7] = [
+const RECORDED: [RowKind; 8] = [
     RowKind::LayerState,
+    RowKind::Switch,
     RowKind::Application,
     RowKind::Binding,
     RowKind::Content,
@@ -463,6 +464,8 @@ pub struct Draft<'s, 'v> {
     pub(crate) sets_retention: bool,
     /// The time of its change, in milliseconds since 1970-01-01T00:00:00Z. It decides which freeze windows are over.
     pub(crate) at_ms: u64,
+    /// The time before which its change could not be applied; zero if it has not waited for one.
+    pub(crate) not_before_ms: u64,
 }
 
 impl<'s, 'v> Draft<'s, 'v> {
@@ -478,6 +481,7 @@ impl<'s, 'v> Draft<'s, 'v> {
             is_stop: false,
             sets_retention: false,
             at_ms: 0,
+            not_before_ms: 0,
         }
     }
 

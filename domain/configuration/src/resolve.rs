@@ -1,7 +1,8 @@
 //! Resolving: computing the effective document for a target.
 //!
 //! The rows of the application, of the environments up to the root, and of the applicable layers are read from
-//! [`Rows`]. The layers are merged, then references are resolved for the same target.
+//! [`Rows`]. The layers are merged, with the [stops](crate::stop) of flags above them. Then references are resolved for the same
+//! target.
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,6 +24,8 @@ use crate::rejection::ConfigRejection;
 use crate::row::{ApplicationState, EnvironmentState};
 use crate::secret::{self, resolve::DocumentSecrets};
 use crate::shared::{MergedLayers, SharedValues};
+use crate::stop::overlay::{self, Overlay, Stops};
+use crate::stop::{Switch, SwitchRow};
 use crate::value::Value;
 
 pub use crate::shared::FilledLayer;
@@ -51,12 +54,25 @@ pub struct Effective {
     pub template: Arc<Value>,
     /// The secrets of the value, if it has any.
     pub secrets: Option<Arc<DocumentSecrets>>,
-    /// The layers with content, lowest first.
+    /// The layers with content, lowest first, and then those with stops.
     pub layers: Arc<[FilledLayer]>,
     /// The merge strategies of the layers.
     pub strategies: Arc<Strategies>,
     /// The newest revision of all rows it depends on.
     pub revision: Revision,
+}
+
+impl Effective {
+    /// The layers that contribute to the document, each once.
+    pub fn layer_names(&self) -> Vec<Layer> {
+        let mut names: Vec<Layer> = vec![];
+        for filled in self.layers.iter() {
+            if !filled.has_stops || !names.contains(&filled.layer) {
+                names.push(filled.layer.clone());
+            }
+        }
+        names
+    }
 }
 
 /// Resolves documents from rows, and caches intermediate results.
@@ -69,6 +85,7 @@ pub struct Resolver<'r> {
     merged: RefCell<BTreeMap<(Application, Document, Target), Option<MergedDocument>>>,
     shared: SharedValues<'r>,
     schemas: SchemaReader<'r>,
+    stops: Stops<'r>,
     /// The number of values in all resolved documents, and its limit.
     values: Cell<usize>,
     values_max: usize,
@@ -85,6 +102,8 @@ struct EnvironmentChain {
 #[derive(Clone, Debug)]
 struct MergedDocument {
     mixed: Arc<MergedLayers>,
+    /// The stops that can only be applied after the references.
+    referred_stops: Vec<Switch>,
     revision: Revision,
 }
 
@@ -98,6 +117,7 @@ impl<'r> Resolver<'r> {
             merged: RefCell::default(),
             shared: SharedValues::new(rows),
             schemas: SchemaReader::new(rows),
+            stops: Stops::new(rows),
             values: Cell::new(0),
             values_max: usize::MAX,
         }
@@ -130,7 +150,7 @@ impl<'r> Resolver<'r> {
         target: &Target,
     ) -> Result<Option<Effective>, Rejection> {
         let found = self.merged_document(application, document, target)?;
-        let Some(MergedDocument { mixed, mut revision }) = found else {
+        let Some(MergedDocument { mixed, referred_stops, mut revision }) = found else {
             return Ok(None);
         };
         let value = if mixed.has_placeholder && reference::has_reference(&mixed.value) {
@@ -150,8 +170,9 @@ impl<'r> Resolver<'r> {
             let mut references = ReferenceResolver::new(&mut merged);
             let followed = references.document(application, document, &mixed.value);
             let created = references.created_bytes();
-            let followed =
+            let mut followed =
                 followed.map_err(|error| unresolved(application, document, target, error))?;
+            overlay::stop_referred(&mut followed, &referred_stops);
             self.release_merged(application, document, target);
             self.count_values(&followed, created)?;
             self.share(followed, created)?
@@ -248,6 +269,7 @@ impl<'r> Resolver<'r> {
         };
         let mut layers = self.places(application, document)?;
         layers.extend(self.bound_layers(application, document)?);
+        layers.extend(self.switched_layers(application, document)?);
         let selectors = selectors(layers.iter());
         let environments = &chain.environments;
         Ok(layer::applicable_places(&own.profiles, environments, target, &selectors))
@@ -282,11 +304,57 @@ impl<'r> Resolver<'r> {
                 if let Some((layer, held)) = at.map(|at| written.swap_remove(at)) {
                     revision = revision.max(held.revision);
                     let content = held.content()?;
-                    found.push(FilledLayer { layer, held, content });
+                    found.push(FilledLayer { layer, held, content, has_stops: false });
                 }
             }
         }
         Ok((found, revision))
+    }
+
+    /// The stops at the places that apply to a target, also those from which it is exempt.
+    pub fn stops(
+        &self,
+        application: &Application,
+        document: &Document,
+        target: &Target,
+    ) -> Result<Vec<SwitchRow>, Rejection> {
+        let places = self.applicable_places(application, document, target)?;
+        let switches = self.stops.switches(application)?;
+        let stops = switches.iter().filter(|row| row.state.is_stop());
+        Ok(stops.filter(|row| places.contains(&row.switch.layer.place)).cloned().collect())
+    }
+
+    /// What the stops of flags add to the layers of a target.
+    fn stop_overlay(
+        &self,
+        application: &Application,
+        document: &Document,
+        target: &Target,
+        layers: &[FilledLayer],
+    ) -> Result<Overlay, Rejection> {
+        if document.as_str() != meridian_flags::DOCUMENT {
+            return Ok(Overlay::default());
+        }
+        let switches = self.stops.switches(application)?;
+        if switches.is_empty() {
+            return Ok(Overlay::default());
+        }
+        let places = self.applicable_places(application, document, target)?;
+        Ok(self.stops.overlay(&switches, &places, layers))
+    }
+
+    /// The layers of a document in which a switch has a row.
+    fn switched_layers(
+        &self,
+        application: &Application,
+        document: &Document,
+    ) -> Result<BTreeSet<Layer>, Rejection> {
+        if document.as_str() != meridian_flags::DOCUMENT {
+            return Ok(BTreeSet::new());
+        }
+        let switches = self.stops.switches(application)?;
+        let layers: BTreeSet<&Layer> = switches.iter().map(|row| &row.switch.layer).collect();
+        Ok(layers.into_iter().cloned().collect())
     }
 
     fn merged_document(
@@ -299,7 +367,7 @@ impl<'r> Resolver<'r> {
         if let Some(mixed) = self.merged.borrow().get(&cache_key) {
             return Ok(mixed.clone());
         }
-        let (layers, revision) = self.layers(application, document, target)?;
+        let (mut layers, revision) = self.layers(application, document, target)?;
         let contents: Vec<&Value> = layers.iter().map(|filled| &*filled.content).collect();
         let (mut strategies, strategies_revision) =
             self.schemas.strategies(application, document, &contents)?;
@@ -319,12 +387,16 @@ impl<'r> Resolver<'r> {
             revision = revision.max(bound_at);
         }
 
+        let overlay = self.stop_overlay(application, document, target, &layers)?;
+        layers.extend(overlay.layers);
+        let (referred_stops, revision) = (overlay.referred, revision.max(overlay.revision));
+
         self.rows.spend(TARGET_BYTES)?;
         let mixed = self.shared.merge(layers, strategies)?;
         if let Some(mixed) = &mixed {
             self.count_values(&mixed.value, 0)?;
         }
-        let found = mixed.map(|mixed| MergedDocument { mixed, revision });
+        let found = mixed.map(|mixed| MergedDocument { mixed, referred_stops, revision });
         self.merged.borrow_mut().insert(cache_key, found.clone());
         Ok(found)
     }
@@ -536,7 +608,7 @@ impl<'r> Resolver<'r> {
         self.variants_and_owners(application, document, &mut BTreeSet::new())
     }
 
-    /// As [`Self::variants`]. Adds the environments that have a layer or a binding of one of these documents to `owners`.
+    /// As [`Self::variants`]. Adds the environments that have a layer, a binding or a switch of one of these documents to `owners`.
     pub(crate) fn variants_and_owners(
         &self,
         application: &Application,
@@ -553,6 +625,7 @@ impl<'r> Resolver<'r> {
             }
             let mut layers = self.places(&application, &document)?;
             layers.extend(self.bound_layers(&application, &document)?);
+            layers.extend(self.switched_layers(&application, &document)?);
             for layer in layers {
                 let held = self.rows.get(&Key::Content(layer.clone()))?;
                 if let Some(held) = held.filter(|held| held.has_placeholder()) {

@@ -27,6 +27,8 @@ pub struct FilledLayer {
     /// The row of the layer.
     pub held: Arc<DecodedRow>,
     pub content: Arc<Value>,
+    /// Whether this is not the content of the layer, but its [stops](crate::stop) that are in force.
+    pub has_stops: bool,
 }
 
 /// Layers with the result of their merge.

@@ -265,6 +265,9 @@ features! {
 
     /// A row says when an environment's own value of a secret was removed. Older members would not write it.
     SECRET_REMOVALS = 7, "reads at compacted revisions that notice a secret which was deleted for good";
+
+    /// Stops of flags are rows of their own. Older members would serve a stopped flag.
+    FLAG_STOPS = 7, "stops of flags that hold against rollouts, rollbacks, imports and labels: until then, `flag off` edits a layer";
 }
 
 /// The highest level that this program supports.

@@ -76,6 +76,8 @@ pub struct ComparedDocument {
     pub state: DocumentState,
     /// The state according to the last report. It differs from `state` if the instance is silent.
     pub last_state: DocumentState,
+    /// Whether it uses the present content of a rollout. Its state is `Updating` then.
+    pub is_in_rollout: bool,
     /// The revision of the declared content; zero if there is none.
     pub declared_revision: Revision,
     /// The name of the exception that covers the drift, or the silence.
@@ -165,12 +167,10 @@ impl Comparison<'_> {
             return Ok(None);
         }
         let declared = self.declared.get(application, document, target)?;
-        let last_state = match DocumentState::of(reported, &declared) {
-            DocumentState::Outdated if self.takes_part(application, reported)? => {
-                DocumentState::Updating
-            }
-            state => state,
-        };
+        let last_state = DocumentState::of(reported, &declared);
+        let is_in_rollout = matches!(last_state, DocumentState::Outdated | DocumentState::Updating)
+            && self.takes_part(application, reported)?;
+        let last_state = if is_in_rollout { DocumentState::Updating } else { last_state };
         let state = if known.is_silent { DocumentState::Silent } else { last_state };
         let exception = if state.is_drift() || state == DocumentState::Silent {
             let exceptions = self.exceptions.get(application)?;
@@ -183,6 +183,7 @@ impl Comparison<'_> {
         Ok(Some(ComparedDocument {
             state,
             last_state,
+            is_in_rollout,
             declared_revision: declared.content.map_or(0, |(_, revision)| revision),
             exception,
         }))

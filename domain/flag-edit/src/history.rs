@@ -1,4 +1,4 @@
-//! The history of a flag: the applied changes that altered its definition in a layer of its application.
+//! The history of a flag: the applied changes that altered its definition or its stop in a layer of its application.
 //!
 //! Each change of the application's flags is compared. One answer examines a limited amount of them, and says where to continue.
 
@@ -119,7 +119,8 @@ impl Read for FlagHistory {
         let (reader, visibility) = (RowReader::of(call.view), Visibility::of(call.principal));
         let (mut found, mut search) = (FlagChanges::default(), Search::default());
         let before = if self.before > 0 { self.before } else { Revision::MAX };
-        let layers = [key::layers(Some(&self.application), &Document::new(DOCUMENT)?)].into();
+        let own = Some(&self.application);
+        let layers = [key::layers(own, &Document::new(DOCUMENT)?), key::switches(own)].into();
         for past in history::before(call.view, before, Some(&layers))? {
             let past = past?;
             let edited = self.edited(call.view, &past.record.items, visibility, &mut search)?;
@@ -167,7 +168,7 @@ impl FlagHistory {
         let own = Some(&self.application);
         selection
             .rows
-            .retain(|(key, ..)| matches!(key, Key::Content(it) if it.application.as_ref() == own));
+            .retain(|(key, ..)| key.value_layer().is_some_and(|it| it.application.as_ref() == own));
         selection.documents.retain(|(it, _)| it.application == self.application);
         let mut statements = selection.describe().statements;
         statements.retain(|it| {
@@ -188,11 +189,19 @@ impl FlagHistory {
         let mut found = vec![];
         for item in items {
             let Some(key) = Key::decode(&item.key) else { continue };
-            let Key::Content(layer) = &key else { continue };
+            let Some(layer) = key.value_layer() else { continue };
             if layer.application.as_ref() != Some(&self.application)
                 || layer.document.as_str() != DOCUMENT
                 || !visibility.can_read(layer)
             {
+                continue;
+            }
+            if let Key::Switch(switch) = &key {
+                // A repeated stop is a change, too, so the earlier one is left out.
+                let [before, after] = [&item.before, &item.after]
+                    .map(|state| diff::state_as_value(&key, state.as_deref()?).ok().flatten());
+                let before = before.filter(|before| Some(before) != after.as_ref());
+                found.push(EditedLayer { layer: switch.layer.clone(), before, after });
                 continue;
             }
             let item = layer_states::load_item(view, item)?;
@@ -225,8 +234,16 @@ impl FlagHistory {
         names.sort();
         names.dedup();
         let change = |flag: String| {
-            let layers = edited.iter().map(|one| (one.layer.clone(), one.differences(&flag)));
-            let layers: Vec<_> = layers.filter(|(_, found)| !found.is_empty()).collect();
+            // The content of a layer and its switch are two rows.
+            let mut layers: BTreeMap<Layer, Vec<Difference>> = BTreeMap::new();
+            for one in edited {
+                let found = layers.entry(one.layer.clone()).or_default();
+                let mut more = one.differences(&flag);
+                more.retain(|leaf| found.iter().all(|known| known.pointer != leaf.pointer));
+                found.append(&mut more);
+            }
+            let layers: Vec<_> =
+                layers.into_iter().filter(|(_, found)| !found.is_empty()).collect();
             (!layers.is_empty()).then(|| FlagChange {
                 flag,
                 entry: past.clone(),

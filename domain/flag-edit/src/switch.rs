@@ -1,12 +1,14 @@
 //! Switching a flag on and off.
 //!
 //! Only the switch is read and written, without an expected revision. So a flag can be disabled whatever state the definitions
-//! are in, and whoever edits them at the same time.
+//! are in, and whoever edits them at the same time. The member that applies these edits makes or lifts a
+//! [stop](meridian_configuration::stop).
 
 use meridian_configuration::change::set::Edit;
 use meridian_configuration::layer::{Layer, Place};
 use meridian_configuration::pointer::Pointer;
 use meridian_configuration::resolve::FilledLayer;
+use meridian_configuration::stop::SwitchRow;
 use meridian_configuration::value::Value;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -20,7 +22,14 @@ pub struct Switch {
 
 impl Switch {
     /// `layers` are those that apply together with `layer`, lowest first. `flag` is the path of the flag.
-    pub(crate) fn edits(self, layer: &Layer, layers: &[FilledLayer], flag: &Pointer) -> Vec<Edit> {
+    /// `stops` are those at the same places.
+    pub(crate) fn edits(
+        self,
+        layer: &Layer,
+        layers: &[FilledLayer],
+        stops: &[SwitchRow],
+        flag: &Pointer,
+    ) -> Vec<Edit> {
         let pointer = flag.child(if self.everywhere { "killed" } else { "enabled" });
         let value = Value::Bool(self.on != self.everywhere);
         let set = Edit::SetPath { layer: layer.clone(), pointer: pointer.clone(), value };
@@ -31,19 +40,21 @@ impl Switch {
         let off = Value::Bool(self.everywhere);
         let own = layers.iter().find(|filled| filled.layer == *layer);
         let own = own.and_then(|filled| filled.content.at(&pointer));
+        let stops = stops.iter().filter(|stop| stop.switch.pointer() == pointer);
+        let stopped: Vec<&Layer> = stops.map(|stop| &stop.switch.layer).collect();
         let mut lower = layers.iter().rev().filter(|filled| is_below(&filled.layer, layer));
-        if lower.find_map(|filled| filled.content.at(&pointer)) == Some(&off) {
+        if lower.find_map(|filled| filled.content.at(&pointer)) == Some(&off)
+            || stopped.iter().any(|other| is_below(other, layer))
+        {
             return vec![set];
         }
-        match own {
-            // A remaining "on" would hide the next switch of a lower layer. The value is set first, so that the removal also
-            // succeeds if somebody else was faster.
-            Some(own) if *own == off => {
-                vec![set, Edit::UnsetPath { layer: layer.clone(), pointer }]
-            }
-            _ if self.pin => vec![set],
-            _ => vec![],
+
+        // A remaining "on" would hide the next switch of a lower layer. The value is set first, so that the removal also
+        // succeeds if somebody else was faster.
+        if own == Some(&off) || stopped.contains(&layer) {
+            return vec![set, Edit::UnsetPath { layer: layer.clone(), pointer }];
         }
+        if self.pin { vec![set] } else { vec![] }
     }
 }
 

@@ -144,6 +144,7 @@ impl Environments {
 fn environment_of(key: &Key) -> Option<Environment> {
     let place = match key {
         Key::Content(layer) | Key::Binding(layer) => layer.place.clone(),
+        Key::Switch(switch) => switch.layer.place.clone(),
         Key::Environment(name) | Key::Refusals(name) => return Some(name.clone()),
         Key::Secret(name) => return name.environment.clone(),
         Key::Setting { path, .. } => match secret_of_path(path) {

@@ -22,8 +22,8 @@ use meridian_configuration::change::history::ChangedRow;
 use meridian_configuration::change::impact::Effect;
 use meridian_configuration::change::outbound_permissions::endpoint_permission;
 use meridian_configuration::change::persons::shared_person;
-use meridian_configuration::change::plan::{apply_rolled_out, author};
-use meridian_configuration::change::{WaitingChange, draft};
+use meridian_configuration::change::plan::{apply_rolled_out, author, read_waiting};
+use meridian_configuration::change::{WaitingChange, draft, switches};
 use meridian_configuration::key::{Key, RowKind};
 use meridian_configuration::layer::{Layer, Place};
 use meridian_configuration::name::ChangeId;
@@ -671,7 +671,10 @@ impl Read for OvertakenRollouts {
                 Err(Rejection::Feature(_)) => continue,
                 Err(rejection) => return Err(rejection),
             };
-            if self.conflicts_with(&reader, &waiting)? {
+            let edits = read_waiting(&reader, &stored.change)?.set.edits;
+            if self.conflicts_with(&reader, &waiting)?
+                || switches::would_lift(&reader, &edits, &self.rows)
+            {
                 overtaken.push(stored.change);
             }
         }

@@ -16,6 +16,7 @@ use meridian_configuration::change::layer_states::checksum;
 use meridian_configuration::key::Key;
 use meridian_configuration::layer::{Layer, Place};
 use meridian_configuration::name::{Application, Environment};
+use meridian_configuration::stop::Switch;
 use meridian_core::time::{DAY_MS, HOUR_MS};
 
 /// The days that these figures cover.
@@ -147,7 +148,7 @@ impl Changes {
         let changes = recent.into_iter().map(|entry| {
             let items = entry.record.items.into_iter();
             let layers = items.filter_map(|item| match Key::decode(&item.key)? {
-                Key::Content(layer) => {
+                Key::Content(layer) | Key::Switch(Switch { layer, .. }) => {
                     let [before, after] =
                         [item.before, item.after].map(|it| it.as_deref().map(checksum));
                     Some((layer, Edit { before, after }))

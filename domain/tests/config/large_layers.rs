@@ -78,7 +78,7 @@ fn one_layer_holds_ten_thousand_flags_after_the_upgrade() {
     let (mut fixture, all) = (upgraded(), flags(10_000));
     fixture.tenant.level = level::LAYER_DIFFERENCES - 1;
     assert_eq!(code(fixture.commit("ann", vec![all.clone()])), "CONFIG_TOO_LARGE");
-    fixture.tenant.level = level::NEWEST;
+    fixture.tenant.level = level::LAYER_DIFFERENCES;
     fixture.commit("ann", vec![all]).unwrap();
 
     let before = stored_bytes(&fixture);
@@ -90,6 +90,15 @@ fn one_layer_holds_ten_thousand_flags_after_the_upgrade() {
     let item =
         history::find(&RowReader::of(&fixture.tenant), &switch).unwrap().record.items.remove(0);
     assert_eq!(item.after.unwrap().len() - item.before.unwrap().len(), r#","killed":true"#.len());
+
+    // A stop does not write the layer.
+    fixture.tenant.level = level::FLAG_STOPS;
+    let before = fixture.tenant.revision;
+    fixture.commit("ann", vec![path("shop/flags@defaults", "/flags/f78/killed", "true")]).unwrap();
+    let written = fixture.tenant.keys.values().filter(|row| row.mod_revision > before);
+    assert!(
+        (1..4_000).contains(&written.map(|row| row.key.len() + row.value.len()).sum::<usize>())
+    );
 }
 
 #[test]

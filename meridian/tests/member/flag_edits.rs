@@ -149,6 +149,7 @@ async fn commands_report_what_a_member_finds_in_their_arguments() {
 async fn the_history_of_a_flag_has_only_its_own_changes_and_outlives_it() {
     let (secured, _) = start().await;
     let commands = [
+        "flag set checkout new-basket --owner payments --env prod",
         "flag off checkout new-basket --env prod -m incident",
         "flag set checkout colour --owner design",
         "flag remove checkout new-basket -m finished",

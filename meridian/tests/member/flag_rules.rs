@@ -289,7 +289,8 @@ async fn commands_for_flags_can_be_scheduled() {
 async fn no_part_of_a_promotion_selects_another_one() {
     let secured = start().await;
     // This leaves an empty layer.
-    run_all(&secured, &["flag off shop/pay --env staging", "flag on shop/pay --env staging"]).await;
+    let set = "config set shop/flags /flags/pay/owner ann --env staging";
+    run_all(&secured, &[set, "config unset shop/flags /flags/pay/owner --env staging"]).await;
     let rules = json!([{"name": "a", "percent": 5, "serve": "on"}, {"name": "b", "serve": "on"}]);
     let (members, key) = (r#"{"a":1,"b":2}"#, format!("Authorization: Bearer {}", secured.root));
 

@@ -264,12 +264,9 @@ async fn flags_are_created_rolled_out_counted_and_removed() {
 /// A flag that only one environment has is removed like others, and commands for other layers say where it is.
 async fn flags_of_one_environment_are_found(secured: &SecuredMember) {
     run_all(secured, &["flag create checkout trial --env prod"]).await;
-    for command in ["off checkout trial --everywhere", "rollout checkout trial 5"] {
-        let (succeeded, output) = run(secured, &secured.root, &format!("flag {command}")).await;
-        let says_where = output.contains("in defaults, only in environment/prod");
-        assert!(!succeeded && says_where, "{command}: {output}");
-    }
-    run_all(secured, &["flag remove checkout trial"]).await;
+    let (succeeded, output) = run(secured, &secured.root, "flag rollout checkout trial 5").await;
+    assert!(!succeeded && output.contains("in defaults, only in environment/prod"), "{output}");
+    run_all(secured, &["flag off checkout trial --everywhere", "flag remove checkout trial"]).await;
     let (succeeded, output) = run(secured, &secured.root, "flag remove checkout trial").await;
     assert!(!succeeded && output.contains("there is no flag"), "{output}");
 }

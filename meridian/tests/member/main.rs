@@ -29,6 +29,7 @@ mod experiments;
 mod first_sdk;
 mod flag_edits;
 mod flag_rules;
+mod flag_stops;
 mod flagd;
 mod flags;
 mod followed_documents;

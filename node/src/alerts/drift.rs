@@ -229,6 +229,7 @@ mod tests {
                 let compared = ComparedDocument {
                     state: *state,
                     last_state: *last_state,
+                    is_in_rollout: false,
                     declared_revision: 1,
                     exception: None,
                 };

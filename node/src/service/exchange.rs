@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use meridian_domain::change::guard::Passage;
 use meridian_domain::change::guard::exchange::{self, ExchangeStep, RecordExchange};
+use meridian_domain::change::guard::exchange_stops;
 use meridian_domain::intent::Intent;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::subject::protection::is_protected;
@@ -84,6 +85,12 @@ pub async fn with_configuration(
     origins::exchange(pipeline, [first, second]).await?;
     for side in sides.iter().filter(|side| !side.passage.bypassed.is_empty()) {
         side.write(pipeline, side.record.clone()).await?;
+    }
+    for (side, other) in sides.iter().zip([second, first]) {
+        let stops = exchange_stops::lacking(&side.own.view(), &other.view())?;
+        if !stops.is_empty() {
+            side.write(pipeline, side.record.with_stops(stops)?).await?;
+        }
     }
     for (receiver, lacking) in secrets {
         for secret in lacking {

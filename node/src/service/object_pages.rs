@@ -14,9 +14,9 @@ use meridian_member::status::RequestError;
 use meridian_member::threads::block_in_place;
 use meridian_proto::api::v1::object_name::Name;
 use meridian_proto::api::v1::{
-    GetContentRequest, GetSchemaRequest, ObjectContent, ObjectName, WrittenLayer,
+    FlagStop, GetContentRequest, GetSchemaRequest, ObjectContent, ObjectName, WrittenLayer,
 };
-use meridian_proto::api::{config, schema};
+use meridian_proto::api::{change, config, schema};
 use prost::Message as _;
 
 const OBJECTS_MAX: usize = 500;
@@ -70,7 +70,16 @@ impl Reader<'_> {
                         change: stamp.change,
                     }
                 });
-                Ok(ObjectContent { layers: layers.collect(), ..ObjectContent::default() })
+                let layers = layers.collect();
+
+                let stops =
+                    self.read(&query::Stops { application: query.application.clone() }).await?;
+                let stops = stops.iter().map(|switch| FlagStop {
+                    layer: Some(change::write_layer(&switch.layer)),
+                    flag: switch.flag.to_string(),
+                    command: switch.lifting_command(),
+                });
+                Ok(ObjectContent { layers, stops: stops.collect(), ..ObjectContent::default() })
             }
 
             Name::Layer(layer) => {
@@ -82,10 +91,10 @@ impl Reader<'_> {
                 let found = self.read(&query).await?;
                 let file = block_in_place(|| config::write_content(&found, config::SOURCE))?;
                 Ok(ObjectContent {
-                    layers: vec![],
                     body: file.body,
                     extension: file.extension,
                     is_source: file.is_source,
+                    ..ObjectContent::default()
                 })
             }
 

@@ -423,10 +423,7 @@ fn item(item: &ChangedRow, values: Disclosure) -> Result<v1::ChangeItem, ConfigR
     };
     Ok(v1::ChangeItem {
         what: key.to_string(),
-        layer: match &key {
-            Key::Content(layer) => Some(write_layer(layer)),
-            _ => None,
-        },
+        layer: key.value_layer().map(write_layer),
         differences,
     })
 }

@@ -101,6 +101,7 @@ pub fn document(reported: &ReportedDocument, compared: &ComparedDocument) -> v1:
         region: text(target.region.as_ref().map(ToString::to_string)),
         labels: target.labels.to_string(),
         state: compared.state.name().into(),
+        in_rollout: compared.is_in_rollout,
         revision: reported.revision,
         declared_revision: compared.declared_revision,
         rejected_revision: reported.rejected_revision,

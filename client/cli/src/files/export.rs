@@ -7,6 +7,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 use meridian_client::Client;
+use meridian_client::config::api;
 use meridian_domain::config::binding::rows::{SchemaRef, URN, parse_urn};
 use meridian_domain::text::counted;
 use serde_json::json;
@@ -20,7 +21,7 @@ use super::state::ConfigObject;
 use super::texts;
 use super::tree::{Tree, WrittenFiles};
 use crate::failure::Failure;
-use crate::out::Out;
+use crate::out::{Out, plain};
 
 #[derive(Debug, Args)]
 pub(crate) struct Export {
@@ -60,6 +61,16 @@ impl Export {
         for version in later_schema_versions(store) {
             eprintln!(
                 "meridian: the files name the schema version {version}, but an empty tenant gets only the latest text, as version 1; change the number before you validate them or apply them there"
+            );
+        }
+        if let Some(first) = store.stops.first() {
+            let api::ConfigLayer { application, place, .. } =
+                first.layer.clone().unwrap_or_default();
+            let application = if application.is_empty() { "*" } else { &application };
+            eprintln!(
+                "meridian: no file contains the stops of flags ({}, such as {application}/{} at {place}); in another tenant, repeat them with `meridian flag off`",
+                store.stops.len(),
+                plain(&first.flag)
             );
         }
         self.report(out, &merged, &written, &outdated)?;

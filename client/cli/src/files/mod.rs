@@ -45,6 +45,7 @@ pub(super) use self::import::{ImportFrom, exported, is_folder};
 
 pub(super) use self::apply::{Apply, Plan};
 pub(super) use self::export::Export;
+pub(super) use self::pages::stops;
 pub(super) use self::state::ConfigObject;
 pub(super) use self::steps::effective_approvals;
 pub(super) use self::tree::{LayerKey, Tree};

@@ -17,7 +17,8 @@ use super::digest::Digest;
 use super::merge;
 use super::state::ConfigObject;
 use super::switches::{self, Switches, without_ended};
-use super::tree::{LayerKey, Tree};
+use super::tree::{LayerKey, Tree, api_layer};
+use crate::config::set_content;
 
 /// The maximum number of paths that a note or a conflict names for one write of a layer.
 const PATHS_MAX: usize = 10;
@@ -84,7 +85,7 @@ impl Reconciliation<'_> {
         }
         let options = CompareOptions { prune: false, overwrite: true, ..self.options };
         outcome.difference.edits = compare(&wanted, &self.states.current, options).edits;
-        let spared = self.spared(&stored, &mut outcome.kept);
+        let spared = self.spared(&stored, &mut outcome);
         self.name_overrides(&spared, &mut outcome.kept);
         if self.options.prune {
             let is_pruned = |object: &ConfigObject, stamp: &_| {
@@ -242,45 +243,71 @@ impl Reconciliation<'_> {
         }
     }
 
-    /// What the owner has applied and removed from the files, but somebody has edited since. It is not pruned.
+    /// What the owner has applied and removed from the files, but somebody has edited since, or a flag that is off needs. It is
+    /// not pruned.
     fn spared(
         &self,
         stored: &BTreeMap<ConfigObject, Digest>,
-        kept: &mut Vec<String>,
+        outcome: &mut Outcome,
     ) -> BTreeSet<ConfigObject> {
         let is_edited = |object: &ConfigObject, stamp: &api::ConfigStamp| match stored.get(object) {
             Some(found) => !self.base(object).has_values_of(found),
             None => !self.states.current.is_written_by(self.options.owner, stamp),
         };
-        let has_switch = |object: &ConfigObject| match object {
-            ConfigObject::Document((application, document, _)) if document == FLAGS => {
-                !self.switches.off(application).is_empty()
-            }
-            ConfigObject::Application(application) => !self.switches.off(application).is_empty(),
-            _ => false,
+        let layers = &self.states.current.tree.documents;
+        let remainder = |key: &LayerKey| {
+            let store = values(layers.get(key).filter(|_| key.1 == FLAGS)?)?;
+            let (remainder, flags) = self.switches.remainder(key, &store)?;
+            Some((Some(remainder).filter(|it| *it != store), flags))
         };
-        let in_files = self.states.files.digests();
-        let mut spared = BTreeSet::new();
+
+        let (in_files, mut spared) = (self.states.files.digests(), BTreeSet::new());
         for (object, stamp) in &self.states.current.stamps {
-            let stays = has_switch(object) || !self.options.overwrite && is_edited(object, stamp);
-            if stays && !in_files.contains_key(object) && self.states.is_owned(object, stamp) {
-                let edit = match object {
-                    ConfigObject::Document(key) => self.authors.of(key, &Pointer::root()),
-                    _ => Some(stamp),
-                };
-                let remedy = if has_switch(object) {
-                    "it stays while a flag of its application is disabled"
-                } else {
-                    "give it a file, or delete it with --prune --overwrite"
-                };
-                kept.push(format!(
-                    "{object} is not deleted (last edited {}), although it has no file: {remedy}",
-                    written(edit)
-                ));
-                spared.insert(object.clone());
-                if let ConfigObject::Document((application, ..)) = object {
-                    spared.insert(ConfigObject::Application(application.clone()));
+            if in_files.contains_key(object) || !self.states.is_owned(object, stamp) {
+                continue;
+            }
+            let (rest, flags) = match object {
+                ConfigObject::Document(key) => remainder(key).unwrap_or_default(),
+                ConfigObject::Application(name) => {
+                    let own = layers.keys().filter(|key| key.0 == *name).filter_map(remainder);
+                    (None, own.flat_map(|(_, flags)| flags).collect())
                 }
+                _ => (None, vec![]),
+            };
+            let stays_whole = !self.options.overwrite && is_edited(object, stamp);
+            if flags.is_empty() && !stays_whole {
+                continue;
+            }
+
+            let remedy = if stays_whole {
+                "give it a file, or delete it with --prune --overwrite".into()
+            } else {
+                let names = listed(flags.iter().map(ToString::to_string));
+                format!("it keeps the flags that are off until `meridian flag on`{names}")
+            };
+            let edit = match object {
+                ConfigObject::Document(key) => self.authors.of(key, &Pointer::root()),
+                _ => Some(stamp),
+            };
+            outcome.kept.push(format!(
+                "{object} is not deleted (last edited {}), although it has no file: {remedy}",
+                written(edit)
+            ));
+            spared.insert(object.clone());
+
+            let ConfigObject::Document(key) = object else { continue };
+            spared.insert(ConfigObject::Application(key.0.clone()));
+            if let Some(rest) = rest.filter(|_| self.options.prune && !stays_whole) {
+                let body = json::write_in_order(&rest).into_bytes();
+                let edit = set_content(api_layer(key), body, "json".into(), Some(stamp.revision));
+                outcome.difference.edits.push(edit);
+                // Otherwise the rest would count as edited by somebody else, and never be pruned.
+                let digest = Digest::of(&rest).encode().into();
+                outcome.files.extend(object.key().map(|object| api::AppliedFile {
+                    object,
+                    digest,
+                    revision: 0,
+                }));
             }
         }
         spared

@@ -3,9 +3,12 @@
 use meridian_client::Client;
 use meridian_client::config::api;
 use meridian_domain::access::Principal;
+use meridian_domain::change::switches;
 use meridian_domain::config::binding::rows::SchemaRef;
 use meridian_domain::config::format::json;
 use meridian_domain::config::query::{self, BindingSubject, When};
+use meridian_domain::config::reader::{Draft, RowReader};
+use meridian_domain::config::stop::SwitchRow;
 use meridian_domain::query::{Call, Read as _};
 use meridian_domain::rejection::Rejection;
 use meridian_domain::view::View;
@@ -62,17 +65,39 @@ impl Tree {
         Ok(tree)
     }
 
-    /// Creates the configuration in an empty tenant. Returns the number of edits.
-    pub(crate) async fn restore(&self, client: &Client, reason: &str) -> Result<usize, Failure> {
+    /// The edits that repeat the stops of a tenant. Those without a flag or an environment are left out.
+    pub(crate) fn stops_of_view(view: &dyn View) -> Result<Vec<api::Edit>, Rejection> {
+        let reader = RowReader::of(view);
+        let mut edits = vec![];
+        for (switch, value) in switches::replay(&reader, SwitchRow::all(&reader, None)?)? {
+            if switches::can_stop(&Draft::over(&reader), &switch)? {
+                edits.push(api::Edit::SetPath(api::SetPath {
+                    layer: Some(write_layer(&switch.layer)),
+                    path: switch.pointer().to_string(),
+                    value: json::write(&value),
+                }));
+            }
+        }
+        Ok(edits)
+    }
+
+    /// Creates the configuration in an empty tenant, and then its stops. Returns the number of edits.
+    pub(crate) async fn restore(
+        &self,
+        client: &Client,
+        stops: &[api::Edit],
+        reason: &str,
+    ) -> Result<usize, Failure> {
         let edits = edits_for_empty_tenant(self);
-        let count = edits.len();
+        let all = [&edits[..], stops].concat();
+        let count = all.len();
         let change = |id: &str, edits| api::ChangeSet {
             reason: reason.into(),
             ..ChangeOptions::default().change_set(id, edits)
         };
 
-        if count > 0 && may_fit(&edits) {
-            let whole = api::CommitChangeRequest { change: Some(change("restore", edits.clone())) };
+        if count > 0 && may_fit(&all) {
+            let whole = api::CommitChangeRequest { change: Some(change("restore", all)) };
             match client.change_commit(whole).await.map_err(Failure::from) {
                 Err(failure) if is_too_large(&failure) => {}
                 answer => return answer.map(|_| count),
@@ -82,6 +107,7 @@ impl Tree {
         // A protected environment would refuse the steps that follow it.
         let empty = Self::default();
         let mut steps = Steps::new(edits, self, &empty);
+        steps.append(stops);
         steps.protect_last(&empty);
         let step = |edits| change(&format!("restore-{:08x}", rand::random::<u32>()), edits);
         commit::all(client, steps, step).await?;

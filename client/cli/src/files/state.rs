@@ -234,6 +234,7 @@ impl ClusterState {
         let mut wanted = vec![];
         let name = |name: &String| api::NamedObject::Application(name.clone());
         pages::read(client, &applications, name, Denied::Fails, |_, found| {
+            self.tree.stops.extend(found.stops);
             for api::WrittenLayer { layer, revision, who, change } in found.layers {
                 let key = layer_key(&layer.unwrap_or_default());
                 let stamp = api::ConfigStamp { revision, who, change, ..Default::default() };

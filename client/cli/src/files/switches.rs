@@ -1,6 +1,10 @@
-//! The switches of flags that no file may take back.
+//! What no file may take away from a flag that is off.
 //!
-//! `killed` is always one. `enabled: false` is one unless a change of the directory has written it: that a file contains it proves
+//! A [stop](meridian_domain::config::stop) needs no protection, but its flag needs a definition: without one, programs use the
+//! default in their code, which may be "on".
+//!
+//! Before a cluster has stops, `flag off` writes the switch into a layer, where it stays after the upgrade. Such switches are kept,
+//! too. `killed` is always one. `enabled: false` is one unless a change of the directory has written it: that a file contains it proves
 //! nothing, because an export during an incident has it, too. The cluster knows the last write of each value, also without history.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,9 +22,14 @@ use super::state::ClusterState;
 use super::tree::LayerKey;
 use crate::failure::Failure;
 
-/// The switches of a tenant: for each layer the flags, with the field that switches them off.
+/// The flags of a tenant that are off.
 #[derive(Debug, Default)]
-pub(super) struct Switches(BTreeMap<LayerKey, Vec<(Box<str>, &'static str)>>);
+pub(super) struct Switches {
+    /// For each layer the flags, with the field that switches them off.
+    in_layers: BTreeMap<LayerKey, Vec<(Box<str>, &'static str)>>,
+    /// The stopped flags, after their application.
+    stopped: BTreeSet<(String, String)>,
+}
 
 pub(super) fn flag(name: &str) -> Pointer {
     Pointer::root().child("flags").child(name)
@@ -57,27 +66,62 @@ impl Switches {
                 .map(|it| it.as_ref().is_some_and(|it| current.is_written_by(prefix, it)));
             switches.retain(|(_, field)| is_own.next() != Some(true) || *field == "killed");
         }
-        Ok(Self(found))
+
+        let stops = current.tree.stops.iter();
+        let stopped = stops.filter_map(|it| Some((it.layer.clone()?.application, it.flag.clone())));
+        Ok(Self { in_layers: found, stopped: stopped.collect() })
     }
 
-    /// The flags of an application that are off in one of its layers.
-    pub(super) fn off(&self, application: &str) -> BTreeSet<&str> {
-        let layers = self.0.iter().filter(|(key, _)| key.0 == application);
-        layers.flat_map(|(_, switches)| switches).map(|(name, _)| &**name).collect()
+    /// The flags that are off somewhere, and that a layer of an application can define.
+    fn off(&self, application: &str) -> BTreeSet<&str> {
+        let layers = self.in_layers.iter().filter(|(key, _)| key.0 == application);
+        let in_layers = layers.flat_map(|(_, switches)| switches).map(|(name, _)| &**name);
+        let is_own =
+            |owner: &str| owner == application || owner.is_empty() || application.is_empty();
+        let stopped = self.stopped.iter().filter(|(owner, _)| is_own(owner));
+        in_layers.chain(stopped.map(|(_, name)| name.as_str())).collect()
     }
 
-    /// Adds the switches of a layer to its file, and returns the flags that the file would have switched on. A flag that is off in any
-    /// layer of its application also keeps its definition: without one, programs would use the default in their code, which may be "on".
+    /// What stays of a layer whose file was removed, and the flags for which it does. `None`: nothing.
+    pub(super) fn remainder(&self, key: &LayerKey, store: &Value) -> Option<(Value, Vec<&str>)> {
+        let mut kept = Value::empty();
+        let names: Vec<&str> = self.keep(key, &mut kept, store).into_iter().collect();
+        if names.is_empty() {
+            return None;
+        }
+
+        // The definitions can refer to segments, to groups and to other flags.
+        let mut remainder = store.clone();
+        remainder.set_at(&Pointer::root().child("flags"), kept.step("flags")?.clone());
+        let mut others: Vec<_> = store.step("flags")?.as_object()?.iter().collect();
+        others.retain(|(name, _)| !names.contains(&&**name));
+        loop {
+            let text = json::write(&remainder);
+            let is_needed = |name: &str| {
+                text.contains(&format!(r#""flag":{}"#, json::write(&Value::text(name))))
+            };
+            let needed: Vec<_> = others.extract_if(.., |(name, _)| is_needed(name)).collect();
+            if needed.is_empty() {
+                return Some((remainder, names));
+            }
+            for (name, definition) in needed {
+                remainder.set_at(&flag(name), definition.clone());
+            }
+        }
+    }
+
+    /// Adds the switches of a layer to its file, and the definitions of the flags that are off anywhere. Returns the flags for which
+    /// the file lacked something.
     pub(super) fn keep(&self, key: &LayerKey, file: &mut Value, store: &Value) -> BTreeSet<&str> {
         if key.1 != FLAGS {
             return BTreeSet::new();
         }
         let is_removed =
             |at: &Pointer| file.at(at).is_none() && store.at(&at.child("variants")).is_some();
-        let mut kept: Vec<Pointer> =
-            self.off(&key.0).into_iter().map(flag).filter(is_removed).collect();
-        let mut names = BTreeSet::new();
-        for (name, field) in self.0.get(key).into_iter().flatten() {
+        let mut names = self.off(&key.0);
+        names.retain(|name| is_removed(&flag(name)));
+        let mut kept: Vec<Pointer> = names.iter().copied().map(flag).collect();
+        for (name, field) in self.in_layers.get(key).into_iter().flatten() {
             let at = flag(name).child(field);
             if file.at(&at) != store.at(&at) {
                 names.insert(&**name);
@@ -150,7 +194,8 @@ mod tests {
         ] {
             let key: LayerKey = ("shop".into(), FLAGS.into(), "defaults".into());
             let (mut file, store) = (flags(file), flags(store));
-            let switches = Switches(BTreeMap::from([(key.clone(), of_layer(&store))]));
+            let in_layers = BTreeMap::from([(key.clone(), of_layer(&store))]);
+            let switches = Switches { in_layers, ..Switches::default() };
             assert_eq!(switches.keep(&key, &mut file, &store), BTreeSet::from(["pay"]));
             let merged = three_way(&Digest::of(&flags(base)), &file, &store).unwrap();
             assert_eq!(merged, flags(expected), "{store:?}");

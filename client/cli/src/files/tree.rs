@@ -56,6 +56,8 @@ pub(crate) struct Tree {
     pub(crate) documents: BTreeMap<LayerKey, String>,
     /// The files of layers as they were written.
     pub(crate) originals: BTreeMap<LayerKey, Source>,
+    /// The stopped flags of a cluster. A directory has none.
+    pub(crate) stops: Vec<api::FlagStop>,
     /// The documents from formats with flat names.
     pub(super) flat_names: BTreeSet<LayerKey>,
     /// The files with documents, for errors of the cluster.
@@ -76,7 +78,7 @@ pub(crate) type LayerKey = (String, String, String);
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct Environment {
     #[serde(skip_serializing_if = "String::is_empty")]
-    pub(super) parent: String,
+    pub(crate) parent: String,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) profiles: Vec<String>,
     #[serde(skip_serializing_if = "is_zero")]

@@ -94,6 +94,8 @@ fn instances(found: &InstanceList) -> (usize, Vec<String>) {
         for document in &instance.documents {
             match &*document.state {
                 "current" | "default" => current += 1,
+                // The content of a rollout has the change, too.
+                "updating" if document.in_rollout => current += 1,
                 "silent" => {}
                 _ if !document.exception.is_empty() => {}
                 state => missing.push(format!("instance {} ({state})", instance.instance)),
@@ -124,5 +126,10 @@ mod tests {
         }];
         let missing = ["the instances of member m2", "instance web-1 (updating)"];
         assert_eq!(instances(&found), (1, missing.map(str::to_owned).into()));
+
+        for document in found.instances.iter_mut().flat_map(|it| &mut it.documents) {
+            document.in_rollout = document.state == "updating";
+        }
+        assert_eq!(instances(&found), (2, vec!["the instances of member m2".to_owned()]));
     }
 }

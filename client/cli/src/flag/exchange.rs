@@ -8,21 +8,22 @@ use clap::Args;
 use meridian_client::Client;
 use meridian_client::config::api;
 use meridian_domain::flag_import::{self, Options, Source};
+use meridian_domain::flags::definition::FlagDefinition;
 use meridian_domain::flags::{DOCUMENT, Definitions, FlagSet, Hashing, flagd};
 use meridian_domain::limits::{CONFIG_CONTENT_BYTES_MAX, FLAG_LAYER_BYTES_MAX, FLAG_NODES_MAX};
 use meridian_domain::text::counted;
 use serde_json::{Value, json};
 
 use super::divide::{Part, divide};
-use super::edit::content;
+use super::edit::{content, target_of};
 use super::query::{invalid, read_or_empty};
 use crate::config::{
-    ChangeMode, ChangeOptions, DocumentPath, LayerOptions, Target, document_json, read_content,
+    ChangeMode, ChangeOptions, DocumentPath, LayerOptions, document_json, read_content,
     set_content, submit_edits, wire,
 };
 use crate::failure::Failure;
-use crate::input;
 use crate::out::{self, Out};
+use crate::{files, input};
 
 /// Members cannot know which programs will read the definitions.
 const NEEDS_RECENT_CLIENTS: &str = "some conditions look into lists, or convert times or numbers. Rust programs before version 0.2 \
@@ -185,8 +186,8 @@ impl Import {
         }
         // Read before the definitions, so that a change by somebody else in between is a conflict.
         let mut parts = self.layers(client).await?;
-        let target = Target::new("", "", &BTreeMap::new());
-        let mut known = read_or_empty(client, &self.application, &target).await?;
+        let mut known = read_or_empty(client, &self.application, &target_of(&self.layer)).await?;
+        Box::pin(self.ignore_stops(client, &imported, &mut known)).await?;
         let taken = [
             retain_new("metadata", &mut imported.metadata, &known.metadata),
             retain_new("groups", &mut imported.groups, &known.groups),
@@ -222,6 +223,34 @@ impl Import {
             }
         }
         self.write(client, out, parts).await
+    }
+
+    /// A stop is no edit of a definition, and no import lifts it. So a flag that differs in nothing else counts as imported.
+    async fn ignore_stops(
+        &self,
+        client: &Client,
+        imported: &Definitions,
+        known: &mut Definitions,
+    ) -> Result<(), Failure> {
+        if known.flags.values().all(FlagDefinition::is_on) {
+            return Ok(());
+        }
+        for api::FlagStop { flag: name, command, .. } in
+            files::stops(client, &self.application).await?
+        {
+            let Some((new, old)) = imported.flags.get(&name).zip(known.flags.get_mut(&name)) else {
+                continue;
+            };
+            let unstopped =
+                FlagDefinition { enabled: new.enabled, killed: new.killed, ..old.clone() };
+            if !old.is_on() && new.is_on() && unstopped == *new {
+                *old = unstopped;
+                let text =
+                    format!("flag {}/{name} stays stopped until `{command}`", self.application);
+                eprintln!("meridian: {}", out::plain(&text));
+            }
+        }
+        Ok(())
     }
 
     /// The layers that can get definitions, with their present content.

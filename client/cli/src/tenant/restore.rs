@@ -14,6 +14,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
+use meridian_client::config::api;
 use meridian_client::{Client, KeyValue, Put, Quota, Retention};
 use meridian_domain::access::document::auth_state;
 use meridian_domain::config::key::{Key, RowKind};
@@ -89,6 +90,8 @@ struct Content {
     /// The id and the time of creation, which distinguish tenants with the same name.
     identity: (u32, SystemTime),
     configuration: Tree,
+    /// The edits that stop its flags.
+    stops: Vec<api::Edit>,
     segments: Vec<(ConfigLayer, HashedKeys)>,
     omissions: Vec<String>,
     keys: Vec<KeyValue>,
@@ -115,6 +118,7 @@ impl Content {
         Ok(Self {
             identity: (view.tenant().id.0, created),
             configuration: Tree::of_view(view)?,
+            stops: Tree::stops_of_view(view)?,
             segments: segments(view)?,
             omissions: omissions(view, new_name)?,
             secrets: secret_rows(view)?,
@@ -321,7 +325,8 @@ impl RestoreTenant {
         }
 
         let reason = format!("restored from tenant {} of a backup", self.name);
-        let count = Box::pin(content.configuration.restore(restored, &reason)).await?;
+        let count =
+            Box::pin(content.configuration.restore(restored, &content.stops, &reason)).await?;
         for keys in batches(&content.keys, |kv| kv.key.len() + kv.value.len()) {
             let txn = keys.iter().fold(restored.txn(), |txn, kv| {
                 txn.then(Put::new(kv.key.to_vec(), kv.value.to_vec()))

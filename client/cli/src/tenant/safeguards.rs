@@ -1,8 +1,8 @@
 //! What tenants lose in an exchange: flags and rules that are off, and approvals.
 //!
-//! In an incident, people switch a flag off first and restore a backup later. That backup still has
-//! the flag on, which a list of differing documents does not show. Flags are compared as members
-//! serve them, because a switch can be inherited, overridden or behind a reference.
+//! A stop survives an exchange. A flag that is only disabled in a layer does not, which a list of
+//! differing documents does not show. Flags are compared as members serve them, because a switch
+//! can be inherited, overridden or behind a reference.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -99,9 +99,10 @@ async fn lost_switches(
         for (name, target) in targets(one, other, &places.collect()) {
             let flags = read_or_empty(first.client, application, &target).await?;
             let other_flags = read_or_empty(second.client, application, &target).await?;
-            let directions = [(&flags, &other_flags), (&other_flags, &flags)];
-            for (losses, (before, after)) in found.iter_mut().zip(directions) {
-                for loss in switched_on(application, before, after) {
+            let directions = [(one, &flags, &other_flags), (other, &other_flags, &flags)];
+            for (losses, (tree, before, after)) in found.iter_mut().zip(directions) {
+                let stopped = stopped_flags(tree, application, &target);
+                for loss in switched_on(application, before, after, &stopped) {
                     // A whole environment includes its regions and selectors.
                     let names = losses.entry(loss).or_default();
                     if !names.iter().any(|known| known == environment_name(&target.env)) {
@@ -153,8 +154,31 @@ fn environment_name(environment: &str) -> &str {
     if environment.is_empty() { "the defaults" } else { environment }
 }
 
+/// The flags with a stop in the defaults or in the lineage of the environment of a target.
+fn stopped_flags<'t>(tree: &'t Tree, application: &str, target: &Target) -> BTreeSet<&'t str> {
+    let all = &tree.environments;
+    let lineage = std::iter::successors(all.get_key_value(&target.env), |(_, it)| {
+        all.get_key_value(&it.parent)
+    });
+    let places = lineage.take(all.len()).map(|(name, _)| format!("environment/{name}"));
+    let places: Vec<String> =
+        places.chain(["defaults".into(), format!("region/{}", target.region)]).collect();
+
+    let stops = tree.stops.iter().filter(|stop| {
+        stop.layer.as_ref().is_some_and(|layer| {
+            [application, ""].contains(&layer.application.as_str()) && places.contains(&layer.place)
+        })
+    });
+    stops.map(|stop| stop.flag.as_str()).collect()
+}
+
 /// The flags and rules that are off before, and can reach users afterwards.
-fn switched_on(application: &str, before: &Definitions, after: &Definitions) -> Vec<String> {
+fn switched_on(
+    application: &str,
+    before: &Definitions,
+    after: &Definitions,
+    stopped: &BTreeSet<&str>,
+) -> Vec<String> {
     let mut found = vec![];
     for (name, flag) in &before.flags {
         let subject = format!("the flag {application}/{name}");
@@ -164,7 +188,7 @@ fn switched_on(application: &str, before: &Definitions, after: &Definitions) -> 
             }
             continue;
         };
-        if !next.is_on() {
+        if !next.is_on() || !flag.is_on() && stopped.contains(name.as_str()) {
             continue;
         }
 

@@ -1851,7 +1851,7 @@ export interface components {
         EffectHint: {
             /** @description A command that does what the author probably wants; it may be empty. */
             command: string;
-            /** @description The kind: similar-name, other-type, removed-parent, anchor, secrets-stay, still-off, idle-rule, partial-exclusion, stays-on, still-differs, rollout-continues, pinned-programs, dotted-name, unknown-application, scheduled, locked-out or unknown-readers; note for those that a plan also has in `unreached` and `warnings`. */
+            /** @description The kind: similar-name, other-type, removed-parent, anchor, secrets-stay, still-off, idle-rule, partial-exclusion, stays-on, stopped, still-differs, rollout-continues, pinned-programs, dotted-name, unknown-application, scheduled, locked-out or unknown-readers; note for those that a plan also has in `unreached` and `warnings`. */
             kind: string;
             /** @description The sentence. */
             text: string;
@@ -2990,6 +2990,8 @@ export interface components {
             environment: string;
             /** @description The exception that covers the drift; empty if there is none. */
             exception: string;
+            /** @description Whether it uses the present content of a rollout. Its state is updating then. */
+            in_rollout: boolean;
             /** @description The labels of the instance, as NAME=VALUE,NAME=VALUE. */
             labels: string;
             /** @description If it is silent, the state according to its last report; otherwise empty. */

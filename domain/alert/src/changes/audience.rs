@@ -14,7 +14,7 @@ use meridian_configuration::change::recent_activity::NewsEffect;
 use meridian_configuration::key::Key;
 use meridian_configuration::layer::Place;
 use meridian_configuration::name::{Application, Environment};
-use meridian_configuration::paths::{application_of, effective_path, path};
+use meridian_configuration::paths::{application_of, effective_path, environment_of, path};
 use meridian_configuration::reader::RowReader;
 use meridian_configuration::resolve::Resolver;
 use meridian_configuration::row::WriteStamp;
@@ -150,6 +150,7 @@ fn concerns(NewsEffect { rows, impact, .. }: &NewsEffect) -> Vec<Concern> {
                 Place::Environment(name) => add(part, application.as_ref(), Some(name)),
                 _ => add(part, application.as_ref(), None),
             },
+            Key::Switch(_) => add(part, application.as_ref(), environment_of(key)),
             Key::Secret(name) => add(part, application.as_ref(), name.environment.as_ref()),
             Key::Freeze(_) => {
                 general.push(Concern { part, application, environment: None, is_general: true });

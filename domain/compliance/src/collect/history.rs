@@ -381,6 +381,7 @@ fn owner(key: &Key) -> Option<&Environment> {
             Place::Environment(name) => Some(name),
             _ => None,
         },
+        Key::Switch(_) => meridian_configuration::paths::environment_of(key),
         Key::Environment(name) => Some(name),
         Key::Secret(secret) => secret.environment.as_ref(),
         _ => None,

@@ -299,7 +299,10 @@ impl Read for query::History {
         };
         let before = if self.before > 0 { self.before } else { Revision::MAX };
         let limit = if self.limit > 0 { self.limit } else { usize::MAX };
-        let prefixes = application.map(|name| [None, Some(name)].map(key::documents).into());
+        let prefixes = application.map(|name| {
+            let owners = [None, Some(name)].into_iter();
+            owners.flat_map(|owner| [key::documents(owner), key::switches(owner)]).collect()
+        });
 
         let mut found = vec![];
         for past in history::before(call.view, before, prefixes.as_ref())? {
@@ -380,7 +383,7 @@ fn reads_all_layers(
 ) -> Result<bool, Rejection> {
     let (reader, mut prefixes) = (RowReader::of(view), BTreeSet::new());
     for row in rows {
-        if let Some(Key::Content(layer)) = Key::decode(&row.key) {
+        if let Some(layer) = Key::decode(&row.key).as_ref().and_then(Key::value_layer) {
             prefixes.extend(
                 [None, layer.application.as_ref()].map(|it| key::layers(it, &layer.document)),
             );
@@ -536,7 +539,8 @@ fn is_content_of(
     application: Option<&Application>,
     document: Option<&Document>,
 ) -> bool {
-    let Some(Key::Content(layer)) = Key::decode(key) else {
+    let key = Key::decode(key);
+    let Some(layer) = key.as_ref().and_then(Key::value_layer) else {
         return false;
     };
     let same = layer.application.is_none() || layer.application.as_ref() == application;

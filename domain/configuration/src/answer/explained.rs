@@ -49,7 +49,7 @@ impl Read for query::ExplainedPage {
                 leaves,
                 count,
                 revision: effective.revision,
-                layers: effective.layers.iter().map(|filled| filled.layer.clone()).collect(),
+                layers: effective.layer_names(),
             })
         })
     }

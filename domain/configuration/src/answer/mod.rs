@@ -15,6 +15,7 @@ mod lists;
 mod schemas;
 mod search;
 mod secret_heirs;
+mod stops;
 mod timeline;
 mod timeline_focus;
 
@@ -83,14 +84,13 @@ impl Read for query::Effective {
             let effective = found.ok_or_else(|| no_document(&self.application, &self.document))?;
             let leaves =
                 if self.explain { explained::all(&effective, call.principal) } else { vec![] };
-            let layers = effective.layers.iter();
             let value = if self.flat_names {
                 with_unique_names(&effective)
             } else {
                 Arc::clone(&effective.value)
             };
             Ok(EffectiveDocument {
-                layers: layers.map(|filled| filled.layer.clone()).collect(),
+                layers: effective.layer_names(),
                 value,
                 secrets: secrets_at(call.view, past, &self.target, effective.secrets)?,
                 revision: effective.revision,

@@ -258,6 +258,7 @@ impl<'q> Filter<'q> {
         let own = environment_of(key);
         let document = match key {
             Key::Content(layer) | Key::Binding(layer) => Some(&layer.document),
+            Key::Switch(switch) => Some(&switch.layer.document),
             _ => None,
         };
         let reaches = match (key, impact) {

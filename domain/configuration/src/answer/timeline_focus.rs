@@ -245,6 +245,7 @@ impl<'f> TimelineFocus<'f> {
         let is_visible = |key: &Key| Detail::of_row(*visibility, key).is_some();
         match key {
             Key::Content(layer) | Key::Binding(layer) => has_layer(layer) || is_visible(key),
+            Key::Switch(switch) => has_layer(&switch.layer) || is_visible(key),
             Key::Secret(name) => {
                 is_visible(key)
                     || environments.iter().any(|it| is_visible(&Key::Secret(name.at(it.clone()))))

@@ -6,7 +6,7 @@
 //!   content of all applications    the document of every application
 //!   an environment                 all documents in it and its descendants, in the old and the new tree
 //!   an application                 its documents, in all environments
-//!   a binding                      as for content of its layer
+//!   a binding, a switch of a flag  as for content of its layer
 //!   a new version of a schema      everything that is bound to the latest version, including raw keys
 //!   a secret                       the documents that refer to it, in the environments to which another version applies
 //! ```
@@ -227,6 +227,7 @@ impl Search<'_, '_> {
     fn add_row(&mut self, key: &Key) -> Result<(), Rejection> {
         match key {
             Key::Content(layer) => self.add_layer(layer, Cause::Content)?,
+            Key::Switch(switch) => self.add_layer(&switch.layer, Cause::Content)?,
             Key::Environment(_)
                 if self.keeps(key, |state: EnvironmentState| (state.parent, state.profiles))? => {}
             Key::Application(_) if self.keeps(key, |state: ApplicationState| state.profiles)? => {}

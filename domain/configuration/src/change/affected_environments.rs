@@ -23,6 +23,7 @@ use meridian_core::rejection::Rejection;
 use meridian_secret_value::{Label, Selector};
 
 use crate::change::environment_rows;
+use crate::change::switches;
 use crate::key::{Key, RowKind};
 use crate::layer::{Layer, Place};
 use crate::name::{Environment, SecretName};
@@ -106,6 +107,7 @@ pub(super) fn by_rows(
                     found.insert(Some(name.clone()));
                 }
             }
+            Key::Switch(switch) => found.extend(switches::reach(draft, sides.after, switch)?),
             Key::Binding(layer) => match &layer.place {
                 Place::Environment(name) => found.extend(with_descendants(sides, name)?),
                 // A new one reaches the environments that have the document. An existing one also binds future content.

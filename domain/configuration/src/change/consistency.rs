@@ -41,6 +41,7 @@ pub(super) fn check(draft: &Draft<'_, '_>) -> Result<(), Rejection> {
                 }
             }
             Key::Binding(layer) | Key::Content(layer) if exists => check_layer(draft, &layer)?,
+            Key::Switch(switch) if exists => check_layer(draft, &switch.layer)?,
             Key::Secret(name) if exists => check_environment(draft, name.environment.as_ref())?,
             Key::Refusals(name) if exists => check_environment(draft, Some(&name))?,
             _ => {}

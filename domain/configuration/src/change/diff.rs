@@ -13,6 +13,7 @@ use crate::row::{
 };
 use crate::secret::detection::DetectionMode;
 use crate::secret::resolve::masked_version;
+use crate::stop::SwitchState;
 use crate::value::{Object, Value};
 
 /// A leaf that differs.
@@ -84,6 +85,7 @@ pub fn state_as_value(key: &Key, state: &[u8]) -> Result<Option<Value>, ConfigRe
     let mut found = Object::default();
     match key {
         Key::Content(_) | Key::Setting { .. } => return Value::decode(state).map(Some),
+        Key::Switch(switch) => return Ok(Some(SwitchState::decode(state)?.as_content(switch))),
         Key::Application(_) => {
             let state = ApplicationState::decode(state)?;
             found.set("description", Value::text(&state.description));

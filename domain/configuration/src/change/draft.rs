@@ -17,7 +17,7 @@ use crate::change::reapply::SamePath;
 use crate::change::set::Edit;
 use crate::change::{
     consistency, flat_names, history, inherited_lists, kill_switch, revert, rollback, schema_edit,
-    secret, waiting,
+    secret, switches, waiting,
 };
 use crate::key::{self, Key};
 use crate::layer::Layer;
@@ -32,7 +32,7 @@ use crate::shared::VALUE_BYTES;
 use crate::source::{Content, STATE_BYTES_MAX, Source};
 use crate::value::Value;
 
-/// What disabling a flag adds to its layer, in bytes.
+/// What disabling a flag adds to its layer below the level of stops, in bytes.
 const SWITCH_BYTES: usize = r#","enabled":false"#.len();
 
 /// The rows as they will be after a waiting change. Fails if the change does not fit the present rows.
@@ -81,6 +81,9 @@ pub(super) fn complete(draft: &mut Draft<'_, '_>, now: &WriteStamp) -> Result<()
 }
 
 fn apply_edit(draft: &mut Draft<'_, '_>, edit: &Edit, now: &WriteStamp) -> Result<(), Rejection> {
+    if switches::apply(draft, edit, now)? {
+        return Ok(());
+    }
     match edit {
         Edit::SetContent { layer, content, source, base } => {
             check_base(draft, &Key::Content(layer.clone()), *base)?;

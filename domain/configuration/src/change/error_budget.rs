@@ -139,7 +139,9 @@ pub(super) fn of_change(
     }
     // Switching a flag on again, or removing the added replicas, is no remedy.
     let is_remedy = |it: &Difference| disables_flag(it) || adds_replicas(it);
-    if !found.is_empty() && undoes_last_edits(draft, is_remedy)? {
+    let has_switch =
+        draft.changed().any(|(key, _)| matches!(Key::decode(key), Some(Key::Switch(_))));
+    if !found.is_empty() && !has_switch && undoes_last_edits(draft, is_remedy)? {
         found.clear();
     }
     found.extend(loosened(draft, impact)?);

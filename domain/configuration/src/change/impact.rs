@@ -24,15 +24,15 @@ use crate::change::readers::Readers;
 use crate::change::record::changed_rows;
 use crate::change::sensitive::{self, Sensitive};
 use crate::change::{error_budget, kept_effects, label_effects, protection};
-use crate::key::Key;
+use crate::key::{Key, RowKind};
 use crate::layer::Target;
 use crate::name::{Application, Document, Environment, RevisionLabel};
-use crate::reader::{Draft, Rows};
+use crate::reader::{DecodedRow, Draft, Rows};
 use crate::rejection::Violation;
 use crate::resolve::{Resolver, too_many_values};
-use crate::segment;
 use crate::validation::raw_keys;
 use crate::value::Value;
+use crate::{segment, stop};
 
 /// The maximum number of values in the effective documents that a change affects. If all documents differ, they take about 400 MB.
 pub(super) const AFFECTED_VALUES_MAX: usize = 10_000_000;
@@ -127,6 +127,8 @@ pub struct Impact {
     pub checked: usize,
     /// The number of those that were resolved. The others have the same layers as one of these.
     pub resolved: usize,
+    /// Whether the write only stops flags. It has no effects if they were off already.
+    pub only_stops: bool,
     /// Whether affected documents were left out, because the reader has not asked for them.
     pub is_partial: bool,
     pub violations: Vec<Violation>,
@@ -384,7 +386,11 @@ impl Impact {
         let mut reached = affected_environments::by_rows(draft, sides)?;
         reached.extend(secrets.iter().map(|secret| secret.environment.clone()));
         let copies = affected_environments::without_own_rows(draft, &secrets)?;
-        Ok(Self { secrets, reached, copies, ..Self::default() })
+        let is_stop = |(key, held): (&Bytes, Option<&Arc<DecodedRow>>)| {
+            RowKind::of(key) == Some(RowKind::Switch) && stop::is_stop(held.map(|it| &it.row.state))
+        };
+        let only_stops = draft.changed().next().is_some() && draft.changed().all(is_stop);
+        Ok(Self { only_stops, secrets, reached, copies, ..Self::default() })
     }
 
     fn with_sensitive(

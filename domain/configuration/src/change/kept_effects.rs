@@ -34,7 +34,7 @@ const BYTES_MAX: usize = 128 << 20;
 const RESULTS_MAX: usize = 8;
 
 /// The kinds of rows from which documents are resolved.
-const INPUTS: [RowKind; 8] = [
+const INPUTS: [RowKind; 9] = [
     RowKind::Application,
     RowKind::Binding,
     RowKind::Content,
@@ -43,6 +43,7 @@ const INPUTS: [RowKind; 8] = [
     RowKind::Schema,
     RowKind::SchemaVersion,
     RowKind::Secret,
+    RowKind::Switch,
 ];
 
 /// All that a result depends on, besides other rows.

@@ -58,7 +58,8 @@ pub fn is_kill_switch(impact: &Impact) -> bool {
 }
 
 pub(super) fn only_disables_flags(impact: &Impact) -> bool {
-    impact.effects.iter().any(|effect| effect.document.as_str() == meridian_flags::DOCUMENT)
+    let is_of_flags = |effect: &Effect| effect.document.as_str() == meridian_flags::DOCUMENT;
+    (impact.only_stops || impact.effects.iter().any(is_of_flags))
         && impact.effects.iter().all(|effect| effect.differences().iter().all(disables_flag))
 }
 

@@ -15,6 +15,7 @@
 //! |---|---|
 //! | [`set`] | the edits of a change |
 //! | [`draft`] | the rows after the edits |
+//! | [`switches`], `layer_order` | the edits that stop a flag, or lift a stop; the layers that can override a stop |
 //! | `flag_excerpt` | the flags that an edit of flags affects, with what they refer to |
 //! | `flat_names` | values and names below them in different layers |
 //! | `affected_documents` | the documents that the edits affect |
@@ -39,7 +40,7 @@
 //! | `reapply` | repeating an edit on content that others have edited since then |
 //! | `named_list`, `rule_intention` | the same for single rules of flags |
 //! | `waiting` | applying a waiting change to the present rows |
-//! | `later_switch` | the conflict of a scheduled change with a kill switch |
+//! | `later_switch` | the conflict of a waiting change with a later stop |
 //! | [`review`] | declining a waiting change, and commenting on it |
 //! | [`protection`] | the approvals and freeze windows of environments |
 //! | [`guard`] | whether a write may take effect; exceptions |
@@ -97,6 +98,7 @@ mod label_effects;
 mod later_edits;
 mod later_switch;
 pub mod layer_files;
+mod layer_order;
 pub mod layer_states;
 mod named_list;
 pub mod outbound_permissions;
@@ -129,6 +131,7 @@ mod rule_words;
 mod schema_edit;
 pub mod secret;
 pub mod sensitive;
+pub mod switches;
 pub mod transfer;
 mod undo;
 pub(crate) mod waiting;

@@ -44,8 +44,11 @@ pub(crate) fn in_focus(
 ) -> Option<Impact> {
     // The flags of one application share most of their values between environments, so they cost much less.
     let has_only_flags = past.record.items.iter().all(|item| {
-matches!(Key::decode(&item.key), Some(Key::Content(layer)) if layer.application.is_some() && layer.document.as_str() == meridian_flags::DOCUMENT)
-});
+        let key = Key::decode(&item.key);
+        key.as_ref().and_then(Key::value_layer).is_some_and(|layer| {
+            layer.application.is_some() && layer.document.as_str() == meridian_flags::DOCUMENT
+        })
+    });
     let values_max = if has_only_flags { SMALL_FLAG_VALUES_MAX } else { SMALL_VALUES_MAX };
     compute(view, past, Request { values_max, focus, ..Request::default() }).ok()
 }

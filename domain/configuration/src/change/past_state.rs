@@ -6,6 +6,8 @@
 //!   a revision     of that time    of that time; after a compaction only if they are unchanged
 //! ```
 //!
+//! The same holds for the [stops](crate::stop) of flags: a label has the present ones.
+//!
 //! Direct writes of secrets have no record, so the history cannot rebuild their rows. A read at a
 //! revision therefore [checks each secret](PastState::is_known), and never reveals a guess.
 
@@ -123,11 +125,11 @@ impl Overlay for PastState<'_> {
     }
 
     fn read(&self, range: &Range) -> Result<RangeReply, Rejection> {
-        let is_secret = range.space == Space::CONFIG
-            && range.revision == self.revision
-            && RowKind::of(&range.range.start) == Some(RowKind::Secret);
+        let is_own = range.space == Space::CONFIG && range.revision == self.revision;
+        let kind = RowKind::of(&range.range.start).filter(|_| is_own);
+        let is_secret = kind == Some(RowKind::Secret);
         let mut found = match &self.restored {
-            _ if is_secret && self.has_present_secrets => {
+            _ if (is_secret || kind == Some(RowKind::Switch)) && self.has_present_secrets => {
                 self.view.range(&Range { revision: 0, ..range.clone() })?
             }
             Some(restored) => restored.range(range)?,

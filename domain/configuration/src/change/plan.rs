@@ -474,7 +474,7 @@ fn moves_environments(items: &[ChangedRow]) -> bool {
 }
 
 /// The operations that write the rows of a draft.
-fn row_ops(reader: &RowReader<'_>, draft: &Draft<'_, '_>) -> Result<Vec<Op>, Rejection> {
+pub(super) fn row_ops(reader: &RowReader<'_>, draft: &Draft<'_, '_>) -> Result<Vec<Op>, Rejection> {
     let mut ops = vec![];
     for (key, held) in draft.changed() {
         let key = Key::decode(key).ok_or(ConfigRejection::Unreadable { what: "a key" })?;

@@ -19,8 +19,9 @@ use crate::layer::{Layer, Target};
 use crate::name::{Application, Document, Environment};
 use crate::pointer::Pointer;
 use crate::purpose::Purpose;
-use crate::reader::{DecodedRow, Draft, Rows as _};
+use crate::reader::{DecodedRow, Draft, Rows as _, state};
 use crate::resolve::Effective;
+use crate::stop::{Position, Switch, SwitchState};
 use crate::value::Value;
 use crate::visibility::{Disclosure, Visibility};
 
@@ -102,6 +103,8 @@ pub(super) struct Collector {
     edits: BTreeMap<Layer, LayerEdit>,
     /// The layers that lose their comments.
     uncommented: BTreeSet<Layer>,
+    /// The new stops, each with the layers that it spares.
+    stops: Vec<(Switch, Vec<Layer>)>,
     pub(super) notes: Notes,
 }
 
@@ -137,7 +140,14 @@ impl LayerEdit {
 impl Collector {
     pub(super) fn new(draft: &Draft<'_, '_>) -> Result<Self, Rejection> {
         let (mut edits, mut uncommented) = (BTreeMap::new(), BTreeSet::new());
+        let mut stops = vec![];
         for (key, after) in draft.changed() {
+            if let Some(Key::Switch(switch)) = Key::decode(key)
+                && let Some(SwitchState { position: Position::Off { spared, .. }, .. }) =
+                    state(after)?
+            {
+                stops.push((switch, spared));
+            }
             let Some(Key::Content(layer)) = Key::decode(key) else { continue };
             let before = draft.stored().get(&Key::Content(layer.clone()))?;
             if has_comments(before.as_ref())?
@@ -150,7 +160,7 @@ impl Collector {
             let after = after.map(|held| held.content()).transpose()?;
             edits.insert(layer, LayerEdit { sides: [before, after], changed: OnceCell::new() });
         }
-        Ok(Self { edits, uncommented, notes: Notes::default() })
+        Ok(Self { edits, uncommented, stops, notes: Notes::default() })
     }
 
     /// Looks at one effective document before and after the change.
@@ -188,12 +198,23 @@ impl Collector {
             }
         }
 
-        for (index, edited) in new.layers.iter().enumerate() {
+        for (switch, spared) in &self.stops {
+            let (pointer, on) = (switch.pointer(), switch.field.value(true));
+            if let Some(by) = new.layers.iter().rev().find(|it| spared.contains(&it.layer))
+                && new.template.at(&pointer) == Some(&on)
+            {
+                note(&pointer, NoteKind::Overridden { by: by.layer.clone(), value: Some(on) });
+            }
+        }
+
+        // The description names the stops that hide an edit.
+        let layers = new.layers.split(|it| it.has_stops).next().unwrap_or_default();
+        for (index, edited) in layers.iter().enumerate() {
             let Some(edit) = self.edits.get(&edited.layer) else { continue };
             if self.uncommented.contains(&edited.layer) {
                 note(&Pointer::root(), NoteKind::LosesComments { by: edited.layer.clone() });
             }
-            let (lower, higher) = new.layers.split_at(index);
+            let (lower, higher) = layers.split_at(index);
             for higher in higher.iter().skip(1).rev() {
                 for leaf in
                     edit.changed().iter().filter(|leaf| hides(&higher.content, &leaf.pointer))

@@ -4,6 +4,7 @@
 //!                                        Scope::Values    Scope::Settings
 //!   content of documents                 restored         restored
 //!   secrets                              the earlier version becomes CURRENT
+//!   stops of flags                       restored         restored
 //!   applications, environments with      only if deleted  restored
 //!     their approvals                      and needed
 //!   schemas and bindings                 unchanged        restored
@@ -69,7 +70,7 @@ pub(super) fn revert(
         let state = "no change of configuration: undo it with the command that made it";
         return Err(ConfigRejection::ChangeState { id: change.to_string(), state }.into());
     }
-    let is_value = |key: &Key| matches!(key, Key::Content(_) | Key::Secret(_));
+    let is_value = |key: &Key| matches!(key, Key::Content(_) | Key::Switch(_) | Key::Secret(_));
     let has_values = before.keys().any(is_value);
     let keeps_secrets = keeps_secrets(draft, &before, &after)?;
 

@@ -68,6 +68,7 @@ impl Sensitive {
             affected.map(|(owner, document)| (Some(owner.clone()), document.clone())).collect();
         names.extend(edited.iter().filter_map(|row| match Key::decode(&row.key)? {
             Key::Content(layer) => Some((layer.application, layer.document)),
+            Key::Switch(switch) => Some((switch.layer.application, switch.layer.document)),
             _ => None,
         }));
 

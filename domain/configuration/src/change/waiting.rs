@@ -22,8 +22,8 @@ use crate::change::reapply::SamePath;
 use crate::change::rule_intention::RuleIntention;
 use crate::change::set::schema::SchemaEdit;
 use crate::change::set::{ChangeSet, Edit};
-use crate::change::{WaitingChange, later_switch, secret};
-use crate::key::Key;
+use crate::change::{WaitingChange, later_switch, secret, switches};
+use crate::key::{Key, RowKind};
 use crate::layer::Layer;
 use crate::pointer::Pointer;
 use crate::reader::{Draft, RowReader, Rows as _};
@@ -39,6 +39,7 @@ pub(super) fn apply(
     same_path: SamePath,
     now: &WriteStamp,
 ) -> Result<(), Rejection> {
+    draft.not_before_ms = waiting.set.not_before_ms;
     let moved = MovedRows::of(draft.stored(), waiting)?;
     repeat_edits(draft, waiting, &moved, same_path, now)?;
     repeat_rules(draft, waiting, &moved, same_path, now)?;
@@ -189,12 +190,11 @@ pub(crate) fn conflicts(
     }
 
     // Conflicts of rules and of switches appear only in the result.
-    let can_lift_switch = waiting.set.not_before_ms != 0
-        && waiting
-            .set
-            .edits
-            .iter()
-            .any(|it| it.flag_layer().is_some() || matches!(it, Edit::Revert { .. }));
+    let can_lift_switch = waiting.set.edits.iter().any(|edit| {
+        switches::named_by(edit).is_some()
+            || waiting.set.not_before_ms != 0
+                && (edit.flag_layer().is_some() || matches!(edit, Edit::Revert { .. }))
+    });
     if found.is_empty()
         && (can_lift_switch || has_moved && !waiting.intentions.is_empty())
         && let Err(rejection) = apply(&mut Draft::over(reader), waiting, SamePath::Conflicts, &now)
@@ -235,6 +235,10 @@ impl<'v> MovedRows<'v> {
             }
         }
         bases.extend(waiting.bases.iter().cloned());
+        // Two stops do not conflict, and `later_switch` protects a stop from being lifted.
+        if !super::revert::is_revert(&waiting.set.edits) {
+            bases.retain(|key, _| RowKind::of(key) != Some(RowKind::Switch));
+        }
         let mut moved = BTreeMap::new();
         for (bytes, base) in bases {
             let key = decode(&bytes)?;
@@ -270,6 +274,7 @@ impl<'m, 's, 'v> Repetition<'m, 's, 'v> {
     ) -> Result<Self, Rejection> {
         let edits: Vec<Edit> = waiting.set.edits.iter().cloned().map(without_base).collect();
         let mut proposed = Draft::over(reader);
+        proposed.not_before_ms = waiting.set.not_before_ms;
         for (bytes, row) in &moved.rows {
             if let Some(was) = &row.was {
                 let row = was.clone().map(|state| Row::new(state, vec![now.clone()]));

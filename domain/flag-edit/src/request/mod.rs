@@ -12,19 +12,22 @@ use meridian_access::principal::Caller;
 use meridian_access::request::{Call, Read, Required};
 use meridian_configuration::change::description::still_off;
 use meridian_configuration::change::set::Edit;
+use meridian_configuration::change::switches::can_stop;
 use meridian_configuration::explain::explain_selected;
 use meridian_configuration::format::json;
 use meridian_configuration::key::Key;
 use meridian_configuration::layer::{Layer, Place, Target};
-use meridian_configuration::name::{Application, Document};
+use meridian_configuration::name::{Application, Document, Environment};
 use meridian_configuration::paths::{effective_path, layer_path, path};
 use meridian_configuration::pointer::Pointer;
 use meridian_configuration::query::{Effective, When};
-use meridian_configuration::reader::{RowReader, Rows as _};
+use meridian_configuration::reader::{Draft, RowReader, Rows as _};
 use meridian_configuration::rejection::ConfigRejection;
 use meridian_configuration::resolve::Resolver;
+use meridian_configuration::stop::{self, Field};
 use meridian_configuration::value::Value;
 use meridian_configuration::visibility::Visibility;
+use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
 use meridian_core::revision::Revision;
@@ -179,13 +182,29 @@ impl FlagEdits {
         let (layer, at, reader) = (self.layer()?, self.pointer(), RowReader::of(view));
         let resolver = Resolver::new(&reader);
         let (layers, _) = resolver.layers(&self.application, &layer.document, &self.target())?;
-        // Other layers may switch a flag that only their descendants define.
-        if self.place == Place::Defaults && !layers.iter().any(|it| it.content.at(&at).is_some()) {
-            return Err(self.no_flag().into());
+        let mut stops = resolver.stops(&self.application, &layer.document, &self.target())?;
+        stops.retain(|stop| *stop.switch.flag == *self.name);
+
+        // Other layers may switch a flag that only their descendants define. So may a stop in the
+        // defaults, which can also have outlived its flag.
+        if self.place == Place::Defaults
+            && stops.is_empty()
+            && !layers.iter().any(|it| it.content.at(&at).is_some())
+        {
+            let named = stop::Switch {
+                layer: layer.clone(),
+                flag: self.name.as_str().into(),
+                field: Field::Killed,
+            };
+            if reader.level() < level::FLAG_STOPS || !can_stop(&Draft::over(&reader), &named)? {
+                return Err(self.no_flag().into());
+            }
         }
-        let edits = switch.edits(&layer, &layers, &at);
-        let is_killed = layers.iter().rev().find_map(|it| it.content.at(&at.child("killed")))
-            == Some(&Value::Bool(true));
+
+        let edits = switch.edits(&layer, &layers, &stops, &at);
+        let is_killed = stops.iter().any(|stop| stop.switch.field == Field::Killed)
+            || layers.iter().rev().find_map(|it| it.content.at(&at.child("killed")))
+                == Some(&Value::Bool(true));
         let notices = match switch {
             Switch { on: true, .. } => self.still_off(view, &edits).into_iter().collect(),
             Switch { everywhere, .. } if everywhere || is_killed => vec![],
@@ -205,6 +224,16 @@ impl FlagEdits {
             _ => vec![],
         };
 
+        // A file can have enabled the flag below a stop.
+        let is_enabled = |name: &Environment| {
+            let target = Target { environment: Some(name.clone()), ..Target::default() };
+            let found =
+                resolver.effective(&self.application, &layer.document, &target).ok().flatten();
+            found.is_none_or(|it| {
+                it.value.at(&self.pointer().child("enabled")) != Some(&Value::Bool(false))
+            })
+        };
+
         let (flag, mut found) = (format!("{}/{}", self.application, self.name), vec![]);
         for name in below {
             let own = Layer { place: Place::Environment(name.clone()), ..layer.clone() };
@@ -212,6 +241,7 @@ impl FlagEdits {
                 && Visibility::of(call.principal).can_read(&own)
                 && let Some(held) = reader.get(&Key::Content(own))?
                 && held.content()?.at(&self.pointer().child("enabled")) == Some(&Value::Bool(true))
+                && is_enabled(&name)
             {
                 found.push(format!(
                     "this does not reach {name}, which has its own switch; also run `meridian flag off {} --env {name}`, with the same options",
@@ -363,8 +393,28 @@ impl FlagEdits {
             Some(held) => ((*held.content()?).clone(), held.revision),
             None => (Value::empty(), 0),
         };
-        difference::write(&mut content, &self.pointer(), changes, is_lowest);
-        Ok(vec![Edit::SetContent { layer, content, source: None, base: Some(revision) }])
+
+        // The user has named a switch, so it gets an edit of its own, which makes or lifts a stop.
+        let has_stops = view.cluster().level() >= level::FLAG_STOPS;
+        let (switches, others): (Vec<_>, Vec<_>) = (changes.iter().cloned())
+            .partition(|(pointer, _)| has_stops && stop::Switch::at(&layer, pointer).is_some());
+        let mut edits = vec![];
+        if !others.is_empty() {
+            difference::write(&mut content, &self.pointer(), &others, is_lowest);
+            let (layer, base) = (layer.clone(), Some(revision));
+            edits.push(Edit::SetContent { layer, content, source: None, base });
+        }
+        for (pointer, value) in switches {
+            let unset = Edit::UnsetPath { layer: layer.clone(), pointer: pointer.clone() };
+            let unset = (value.is_none() && is_lowest).then_some(unset);
+            edits.push(Edit::SetPath {
+                layer: layer.clone(),
+                pointer,
+                value: value.unwrap_or_default(),
+            });
+            edits.extend(unset);
+        }
+        Ok(edits)
     }
 }
 

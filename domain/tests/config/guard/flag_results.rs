@@ -139,8 +139,9 @@ fn a_step_does_not_wait_behind_a_kill_switch_and_then_follow_the_restart() {
 fn a_schedule_never_undoes_a_later_kill_switch() {
     let killed = |is_on: bool| edit("/flags/pay/killed", &(!is_on).to_string());
     for set in [switch, killed] {
-        for was_on in [false, true] {
-            let mut fixture = ConfigFixture::with_disabled_flag(level::NEWEST);
+        let levels = [level::FLAG_STOPS - 1, level::NEWEST];
+        for (level, was_on) in levels.into_iter().flat_map(|it| [(it, false), (it, true)]) {
+            let mut fixture = ConfigFixture::with_disabled_flag(level);
             fixture.break_glass("ann", [switch(true), rollout(10), set(was_on)].concat()).unwrap();
             fixture.approved("launch", set(true), 1);
             fixture

@@ -8,6 +8,7 @@ mod flag_results;
 mod labels;
 mod models;
 mod rollout_starts;
+mod stops;
 
 use meridian_domain::access::reach::{Barrier, Exception, Reach};
 use meridian_domain::access::required::Requirements;

@@ -217,7 +217,11 @@ async fn a_kill_switch_is_recorded_as_one_and_names_where_the_flag_stays_on() {
         (&approver, last, "ok \"exception\":\"emergency-change\""),
         (on_call, &set("enabled false --env prod"), "ok flag pay stays enabled in prod-eu"),
         (&approver, last, "ok \"exception\":\"kill-switch\""),
-        (on_call, "flag off shop/pay --env prod", "ok `meridian flag off shop/pay --env prod-eu`"),
+        (
+            on_call,
+            "flag off shop/pay --env prod --break-glass -m x",
+            "ok `meridian flag off shop/pay --env prod-eu`",
+        ),
         (&approver, "change review --all kill-switch", "ok is reviewed"),
     ];
     expect(&secured, &steps).await;

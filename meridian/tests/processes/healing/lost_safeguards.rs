@@ -1,4 +1,4 @@
-//! An exchange of tenants names the switches and approvals that it removes.
+//! An exchange of tenants keeps stops, and names the other switches and the approvals that it removes.
 
 use std::process::Command;
 
@@ -37,7 +37,7 @@ fn a_comparison_and_an_exchange_name_what_is_no_longer_off_or_protected() {
             run(&format!("--tenant {tenant} {line}"));
         }
     }
-    run("--tenant live flag off shop/pay");
+    run(&format!(r#"--tenant live config set shop/flags /flags/pay {{{on},"enabled":false}}"#));
 
     for line in ["tenant diff live backup", "tenant diff backup live", "tenant swap live backup"] {
         let found = run(line);
@@ -54,6 +54,35 @@ fn a_comparison_and_an_exchange_name_what_is_no_longer_off_or_protected() {
 }
 
 #[test]
+fn the_stops_of_both_tenants_hold_after_an_exchange() {
+    let cluster = Processes::start(1);
+    let run = |line: &str| warnings(&cluster, line);
+    for tenant in ["live", "next"] {
+        run(&format!("tenant create {tenant}"));
+        for line in ["env create prod", "app create shop", "flag create shop/pay --default on"] {
+            run(&format!("--tenant {tenant} {line}"));
+        }
+    }
+    run("--tenant live flag off shop/pay --env prod");
+    run("--tenant next flag create shop/dark --default on");
+    run("--tenant next flag off shop/dark");
+
+    for line in ["tenant diff live next", "tenant swap live next"] {
+        let found = run(line);
+        assert!(!found.contains("no longer off"), "{line}: {found}");
+    }
+    let is_on = |flag: &str| {
+        let line = format!("--tenant live flag evaluate shop/{flag} --env prod");
+        let mut command = Command::new(test_support::program());
+        command.args(line.split(' ')).env("MERIDIAN_ENDPOINTS", &cluster.members[0].client);
+        String::from_utf8(command.output().unwrap().stdout).unwrap()
+    };
+    assert_eq!(["pay", "dark"].map(is_on), ["false\n"; 2]);
+    run("--tenant live flag on shop/dark");
+    assert_eq!(["pay", "dark"].map(is_on), ["false\n", "true\n"]);
+}
+
+#[test]
 fn switches_are_compared_as_programs_get_them() {
     let cluster = Processes::start(1);
     let run = |line: &str| warnings(&cluster, line);
@@ -64,9 +93,9 @@ fn switches_are_compared_as_programs_get_them() {
             inside(line);
         }
         for flag in ["overridden", "regional", "moved", "referring"] {
-            inside(&format!("flag create shop {flag}"));
-            let off = if flag == "referring" { "${ref:switches#/on}" } else { "false" };
-            inside(&format!("config set shop/flags /flags/{flag}/enabled {off}"));
+            let off = if flag == "referring" { r#""${ref:switches#/on}""# } else { "false" };
+            let definition = format!(r#"{{"variants":{{"on":true}},"enabled":{off}}}"#);
+            inside(&format!("config set shop/flags /flags/{flag} {definition}"));
         }
     }
     for line in [
@@ -74,7 +103,7 @@ fn switches_are_compared_as_programs_get_them() {
         "backup config set shop/flags /flags/regional/enabled true --region eu",
         "backup config set shop/switches /on true",
         // The defaults keep this flag off without the layer.
-        "live config set shop/flags /flags/moved/killed true --env prod",
+        r#"live config set shop/flags /flags/moved {"killed":true} --env prod"#,
     ] {
         run(&format!("--tenant {line}"));
     }

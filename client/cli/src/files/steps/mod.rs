@@ -20,7 +20,7 @@ use meridian_domain::limits::{CHANGE_EDITS_MAX, REQUEST_BYTES_MAX};
 
 use self::order::{Needs, Part, dropped_references};
 use super::state::ConfigObject;
-use super::tree::Tree;
+use super::tree::{Tree, layer_key};
 use crate::failure::Failure;
 
 /// With the digests of its files, such a step fits the default limit of a request.
@@ -139,6 +139,16 @@ impl Steps {
             group.items.extend(next.items);
             group.may_join = next.may_join;
         }
+    }
+
+    /// Adds edits of single values that follow all others, in their order.
+    pub(super) fn append(&mut self, edits: &[api::Edit]) {
+        let each = edits.iter().map(|edit| {
+            let layer = if let api::Edit::SetPath(set) = edit { set.layer.as_ref() } else { None };
+            let part = Part::of(layer.map(|layer| ConfigObject::Document(layer_key(layer))));
+            Item { edit: edit.clone(), part, rank: 0, holds_next: false }
+        });
+        self.groups.push_back(Group { items: each.collect(), may_join: false, removes: false });
     }
 
     /// Moves changes of approvals to a last step, and returns their environments. As for a single

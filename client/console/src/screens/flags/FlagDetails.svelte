@@ -71,6 +71,8 @@
     <div class="row" class:main-actions={action !== 'rules'}>
       {#if isDisabled(flag)}
         {#if mayChange && !flag.killed}<button class="button primary" type="button" onclick={() => router.change({ do: 'on' })}>Enable in {where}…</button>{/if}
+        <!-- A rollout or a region can still have the feature. -->
+        {#if mayDisable && !flag.killed}<button class="button" type="button" onclick={() => router.change({ do: 'off' })}>Stop again…</button>{/if}
       {:else if mayDisable && !isDormant}
         <button class="button kill" type="button" onclick={() => router.change({ do: 'off' })}><Icon name="power" />Disable in {where}…</button>
       {/if}

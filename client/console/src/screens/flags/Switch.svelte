@@ -44,7 +44,7 @@
     const [app, env, wanted, definition] = [application, environment, name, flag];
     return isAlready && !enables ? (signal) => readSwitcher(app, env, wanted, definition, signal) : undefined;
   });
-  // A switch that changes nothing has no plan that could name them.
+  // The plan of a repeated switch need not name them.
   const chosen = chosenEnvironment();
   const stillEnabled = new Resource(() => {
     if (!isAlready || enables || flag.killed) return undefined;
@@ -62,6 +62,7 @@
         <State tone="good"><strong>Already {enables ? 'enabled' : 'disabled'} in {everywhere && enables ? 'all environments without a switch of their own' : where}</strong></State>{#if stamp}, by
           <bdi>{authorOf(stamp)}</bdi>, <When unixMs={stamp.unix_ms} />. <a href={router.to('changes', { applied: stamp.change })}>Show why</a>{/if}
       </p>
+      {#if !enables}<p class="muted">Disabling it again also stops it where a rollout or a region has enabled it since.</p>{/if}
       {#each stillEnabled.data ?? [] as one (one)}
         <p class="row data"><State tone="warning"><strong>It is still enabled in {one}.</strong></State><a class="button small" href={address('off', one)}>Disable in {one}…</a></p>
       {/each}

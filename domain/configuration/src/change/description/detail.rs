@@ -62,7 +62,7 @@ impl Detail {
     /// What reports and messages say about a row: how protection has changed, but nothing that users have stored.
     pub fn of_published_row(key: &Key) -> Self {
         match key {
-            Key::Content(_) | Key::Setting { .. } => Self::Name,
+            Key::Content(_) | Key::Switch(_) | Key::Setting { .. } => Self::Name,
             _ => Self::Values,
         }
     }

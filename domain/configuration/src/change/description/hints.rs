@@ -111,6 +111,12 @@ impl Selection<'_> {
         for edit in edits.iter().take(EXAMINED_MAX) {
             hints.of_edit(edit);
         }
+        // A description must not fail a write.
+        for hint in self.stop_hints(view, visibility, edits).unwrap_or_default() {
+            if hint.command.is_empty() || hints.found.iter().all(|it| it.command != hint.command) {
+                hints.push(hint);
+            }
+        }
         let notes = self.impact.map(|impact| impact.notes.visible(visibility));
         for (note, environments, shows_values) in notes.unwrap_or_default() {
             let mut effects = self.documents.iter().map(|(effect, _)| effect);
@@ -297,11 +303,9 @@ impl Hints<'_> {
 
     fn of_flags(&mut self, application: &Application, documents: Sides<'_>) {
         // The advice continues in the layer that the author has edited.
-        let place = self.selection.rows.iter().find_map(|(key, ..)| match key {
-            Key::Content(layer) if layer.document.as_str() == meridian_flags::DOCUMENT => {
-                Some(&layer.place)
-            }
-            _ => None,
+        let place = self.selection.rows.iter().find_map(|(key, ..)| {
+            let layer = key.value_layer()?;
+            (layer.document.as_str() == meridian_flags::DOCUMENT).then_some(&layer.place)
         });
         for hint in served::hints(application, place, documents, &self.effort) {
             self.push(hint);

@@ -18,6 +18,7 @@
 //! | `rollbacks` | what still differs for readers after a rollback or a revert |
 //! | `labels` | the secrets that pinned programs lack |
 //! | `schedules` | the scheduled changes of a flag that is switched |
+//! | `stops` | the flags that stay stopped |
 //!
 //! A description is derived when it is read, and is never stored. It is short: the complete differences are beside it.
 //!
@@ -33,6 +34,7 @@ mod rows;
 mod schedules;
 mod selection;
 mod served;
+mod stops;
 mod values;
 
 use meridian_core::text::counted;
@@ -218,6 +220,7 @@ named! {
         RolloutContinues = "rollout-continues",
         PinnedPrograms = "pinned-programs",
         StillOff = "still-off",
+        Stopped = "stopped",
         IdleRule = "idle-rule",
         PartialExclusion = "partial-exclusion",
         StaysOn = "stays-on",

@@ -15,12 +15,14 @@ use crate::name::SecretName;
 use crate::pointer::Pointer;
 use crate::row::{ChangedRow, FreezeState, RowState};
 use crate::secret::resolve::AppliedSecret;
+use crate::stop::{Position, Switch, SwitchState};
 use crate::value::Value;
 
 /// The facts about a row by itself, without regard to who gets it.
 pub(super) fn facts(key: &Key, row: &ChangedRow, detail: &Detail) -> Vec<Fact> {
     let (subject, application, name) = match key {
         Key::Content(layer) => return of_layer(layer, row, detail),
+        Key::Switch(switch) => return vec![of_switch(switch, row, detail)],
         Key::Secret(name) => return vec![of_secret_row(name, row)],
         Key::Freeze(name) if detail.is_complete() => return vec![of_freeze(name.as_str(), row)],
         Key::Freeze(name) => (Subject::Freeze, None, name.to_string()),
@@ -76,6 +78,25 @@ fn of_layer(layer: &Layer, row: &ChangedRow, detail: &Detail) -> Vec<Fact> {
         Origin::Layer,
         detail,
     )
+}
+
+fn of_switch(switch: &Switch, row: &ChangedRow, detail: &Detail) -> Fact {
+    let Layer { application, document, .. } = &switch.layer;
+    if !detail.allows(&switch.pointer(), "") {
+        let about = Fact::about(Subject::Document, application.as_ref(), document.as_str());
+        return about.whole(&about.full_name(), Action::Changed);
+    }
+
+    let [before, after] = states::<SwitchState>(row).map(|state| state.map(|it| it.position));
+    let (action, words) = match (before, after) {
+        (_, Some(Position::Off { .. })) => (Action::Disabled, "stopped"),
+        (Some(Position::Off { .. }), _) => (Action::Enabled, "stop lifted"),
+        (_, Some(Position::On)) => (Action::Enabled, "exempt from the stops of lower layers"),
+        _ => (Action::Changed, "no longer exempt from the stops of lower layers"),
+    };
+    let about = Fact::about(Subject::Flag, application.as_ref(), &switch.flag);
+    let head = format!("flag {}: {words}", about.full_name());
+    Fact { action, head, ..about.of_part(switch.field.name()) }
 }
 
 /// A row whose state is a few properties.

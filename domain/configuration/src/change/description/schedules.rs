@@ -16,6 +16,7 @@ use crate::change::WaitingChange;
 use crate::change::flag_excerpt::{Kind, visit_with_references};
 use crate::change::kill_switch::is_off;
 use crate::change::later_switch::{is_of_flags, is_off_in, lifted_switches};
+use crate::change::layer_order::share_readers;
 use crate::change::set::{ChangeSet, Edit};
 use crate::key::{Key, RowKind};
 use crate::layer::{Layer, Place};
@@ -23,6 +24,7 @@ use crate::name::ChangeId;
 use crate::pointer::Pointer;
 use crate::reader::{RowReader, Rows as _};
 use crate::resolve::Resolver;
+use crate::stop::is_stop;
 use crate::value::Value;
 use crate::visibility::{Disclosure, Visibility};
 
@@ -56,7 +58,7 @@ impl Selection<'_> {
         edits: &[Edit],
     ) -> Vec<Hint> {
         let has_flags = edits.iter().any(|edit| edit.flag_layer().is_some())
-            || self.rows.iter().any(|(key, ..)| is_of_flags(key));
+            || self.rows.iter().any(|(key, ..)| is_of_flags(key) || matches!(key, Key::Switch(_)));
         if !has_flags {
             return vec![];
         }
@@ -74,6 +76,9 @@ impl Selection<'_> {
             }
         }
         for (key, row, _) in &self.rows {
+            if let Key::Switch(switch) = key {
+                found.insert((&switch.layer, switch.pointer()), is_stop(row.after.as_ref()));
+            }
             let Key::Content(layer) = key else { continue };
             if layer.document.as_str() != meridian_flags::DOCUMENT {
                 continue;
@@ -236,20 +241,6 @@ fn earlier_content(reader: &RowReader<'_>, layer: &Layer, base: Option<i64>) -> 
     let key = Key::Content(layer.clone());
     let earlier = base.and_then(|base| RowReader::at(reader.view(), base).get(&key).ok());
     earlier.or_else(|| reader.get(&key).ok())??.content().ok()
-}
-
-/// Whether a program can get both layers.
-fn share_readers(resolver: &Resolver<'_>, one: &Layer, other: &Layer) -> bool {
-    let inherits =
-        |child, parent| resolver.lineage(Some(child)).is_ok_and(|it| it.contains(parent));
-    let applications = one.application.as_ref().zip(other.application.as_ref());
-    applications.is_none_or(|(one, other)| one == other)
-        && match (&one.place, &other.place) {
-            (Place::Environment(one), Place::Environment(other)) => {
-                inherits(one, other) || inherits(other, one)
-            }
-            _ => true,
-        }
 }
 
 fn incomplete() -> Hint {

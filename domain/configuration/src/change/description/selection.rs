@@ -24,6 +24,7 @@ use crate::paths::environment_of;
 use crate::pointer::Pointer;
 use crate::reader::RowReader;
 use crate::row::{ChangedRow, FreezeState};
+use crate::stop::Switch;
 use crate::value::Value;
 use crate::visibility::{Disclosure, Visibility};
 
@@ -64,7 +65,9 @@ impl<'c> Selection<'c> {
             None => Arc::new(Sensitive::without_effect(&RowReader::of(view), rows)),
         };
         let mut found = Self::of_rows(rows, |key| match (key, Detail::of_row(visibility, key)?) {
-            (Key::Content(layer), detail) => Some(detail.in_document(&layer.document, &sensitive)),
+            (Key::Content(layer) | Key::Switch(Switch { layer, .. }), detail) => {
+                Some(detail.in_document(&layer.document, &sensitive))
+            }
             (_, detail) => Some(detail),
         });
         let Some(impact) = impact else { return found };
@@ -95,10 +98,9 @@ impl<'c> Selection<'c> {
     /// The statements, without hints.
     pub fn describe(&self) -> EffectDescription {
         let mut all = Statements::default();
-        let (mut settings, edits): (Vec<_>, Vec<_>) = self
-            .rows
-            .iter()
-            .partition(|(key, ..)| !matches!(key, Key::Content(_) | Key::Secret(_)));
+        let (mut settings, edits): (Vec<_>, Vec<_>) = self.rows.iter().partition(|(key, ..)| {
+            !matches!(key, Key::Content(_) | Key::Switch(_) | Key::Secret(_))
+        });
         settings.sort_by_key(|(key, ..)| {
             !matches!(key, Key::Environment(_) | Key::Refusals(_) | Key::Freeze(_))
         });
@@ -125,7 +127,7 @@ impl<'c> Selection<'c> {
         for (key, row, detail) in edits {
             match key {
                 Key::Secret(name) if secrets.contains(&name.at(None)) => {}
-                Key::Content(layer)
+                Key::Content(layer) | Key::Switch(Switch { layer, .. })
                     if documents.contains(&(layer.application.as_ref(), &layer.document)) => {}
                 _ => self.add_row(&mut all, key, row, detail),
             }
@@ -133,7 +135,9 @@ impl<'c> Selection<'c> {
         let has_no_effect = self
             .impact
             .is_some_and(|it| it.effects.is_empty() && it.secrets.is_empty() && !it.is_partial);
-        if has_no_effect && settings.is_empty() && !self.has_hidden {
+        // A stop also reaches the programs in a rollout or on a label.
+        let has_switch = self.rows.iter().any(|(key, ..)| matches!(key, Key::Switch(_)));
+        if has_no_effect && !has_switch && settings.is_empty() && !self.has_hidden {
             let (action, head) = (Action::Unchanged, "nothing changes for anybody".into());
             let fact = Fact { action, head, ..Fact::about(Subject::Nothing, None, "") };
             all.add(String::new(), None, &Scope::Row, || vec![fact]);
@@ -148,10 +152,7 @@ impl<'c> Selection<'c> {
     }
 
     fn add_row(&self, all: &mut Statements, key: &Key, row: &ChangedRow, detail: &Detail) {
-        let scope = match key {
-            Key::Content(layer) => Scope::Layer(layer.place.to_string()),
-            _ => Scope::Row,
-        };
+        let scope = key.value_layer().map_or(Scope::Row, |it| Scope::Layer(it.place.to_string()));
         let environment = match key {
             Key::Freeze(_) if detail.is_complete() => {
                 let [old, new] = rows::states::<FreezeState>(row);
@@ -214,8 +215,8 @@ impl<'c> Selection<'c> {
 
     fn add_documents(&self, all: &mut Statements) {
         let mut documents = self.notable_documents();
-        let edited = self.rows.iter().filter_map(|(key, ..)| match key {
-            Key::Content(Layer { place: Place::Environment(name), .. }) => Some(name),
+        let edited = self.rows.iter().filter_map(|(key, ..)| match key.value_layer()? {
+            Layer { place: Place::Environment(name), .. } => Some(name),
             _ => None,
         });
         let edited: BTreeSet<&Environment> = edited.collect();

@@ -83,6 +83,7 @@ fn of_configuration(kind: RowKind) -> Effective {
         | RowKind::Schema
         | RowKind::SchemaVersion
         | RowKind::Secret
+        | RowKind::Switch
         | RowKind::Setting => Effective::Always,
         RowKind::History | RowKind::LayerState => Effective::OnRemoval,
         // These describe changes. A rollout only distributes one that the guard lets pass.

@@ -108,6 +108,7 @@ impl ExceptionalWrite<'_, '_, '_> {
             Key::Setting { path, .. } => {
                 secret_of_path(&path).map(Key::Secret).or(layer_of_path(&path).map(Key::Content))
             }
+            Key::Switch(switch) => Some(Key::Content(switch.layer)),
             key => Some(key),
         });
         let exposed = self.impact.readers.exposed().filter(|name| is_inherited(name));

@@ -26,11 +26,12 @@ use meridian_core::txn::Txn;
 use meridian_core::view::View;
 
 use super::declared_reach::{readable_by_all_members, setting_row};
+use super::exchange_stops::{self, CopiedStop};
 use super::{Claim, Passage, decide, exception_uses, scope};
 use crate::change::history::{ChangedRow, Record, decode_entry};
 use crate::change::history_index::HistoryIndex;
 use crate::change::impact::Impact;
-use crate::change::{layer_states, record};
+use crate::change::{layer_states, plan, record};
 use crate::exchange;
 use crate::key::{Key, RowKind};
 use crate::name::ChangeId;
@@ -163,6 +164,8 @@ pub struct RecordExchange {
 pub enum ExchangeStep {
     /// Checks the guard, and stores the use of the exception if one is needed.
     Before,
+    /// Adds the stops of the other tenant, with a record of their own.
+    Stops(Vec<CopiedStop>),
     /// Adds a record to the history, unless an earlier attempt of the request has done so.
     After { rows: Vec<ChangedRow>, passage: Passage, part: Option<String> },
 }
@@ -190,6 +193,12 @@ impl RecordExchange {
             steps.push(Self { change, step, ..self.clone() });
         }
         Ok(steps)
+    }
+
+    /// The step that precedes the exchange if the tenant [lacks](exchange_stops::lacking) stops.
+    pub fn with_stops(&self, stops: Vec<CopiedStop>) -> Result<Self, Rejection> {
+        let change = ChangeId::new(&format!("{}-stops", self.change))?;
+        Ok(Self { change, step: ExchangeStep::Stops(stops), ..self.clone() })
     }
 
     /// A small substitute for a record that could not be stored, so that the history shows its gap.
@@ -228,7 +237,7 @@ impl RecordExchange {
 impl LeaderWrite for RecordExchange {
     fn describe(&self) -> Description {
         let verb = match self.step {
-            ExchangeStep::Before => "prepare",
+            ExchangeStep::Before | ExchangeStep::Stops(_) => "prepare",
             ExchangeStep::After { .. } => "record",
         };
         Description::new(format!("{verb} the exchange with the tenant {}", self.other))
@@ -265,6 +274,19 @@ impl LeaderWrite for RecordExchange {
                 let record = Record::of(&self.author, &passage, vec![item(&self.other, None)]);
                 let record = Record { reason, ..record };
                 exception_uses::put(view, &record, &passage, &stamp).into_iter().collect()
+            }
+            ExchangeStep::Stops(stops) => {
+                let (passage, mut draft) = (check(view, &self.other, at_ms)?, Draft::over(&reader));
+                exchange_stops::add(&mut draft, stops, &stamp)?;
+                let items = record::changed_rows(&draft)?;
+                if items.is_empty() {
+                    return Ok(Txn::default());
+                }
+
+                let record = Record::of(&self.author, &passage, items);
+                let record = Record { reason, reached: scope::all(view)?, ..record };
+                [plan::row_ops(&reader, &draft)?, record::ops(&draft, &record, &passage, &stamp)?]
+                    .concat()
             }
             ExchangeStep::After { rows, passage, part } => {
                 let draft = Draft::over(&reader);

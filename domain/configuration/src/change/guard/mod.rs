@@ -21,7 +21,7 @@
 //! | [`refusals`] | exceptions that an environment refuses |
 //! | [`scope`] | which environments with scope tags a write has reached |
 //! | [`exception_uses`] | the records of used exceptions, and their review |
-//! | [`exchange`] | the exchange of two tenants |
+//! | [`exchange`], [`exchange_stops`] | the exchange of two tenants; the stops of flags in it |
 //!
 //! Deliberately absent: raw keys, which belong to no environment.
 
@@ -32,6 +32,7 @@ mod effective_rows;
 mod exception_rights;
 pub mod exception_uses;
 pub mod exchange;
+pub mod exchange_stops;
 pub mod external_review;
 mod flag_digest;
 pub mod joined_writes;

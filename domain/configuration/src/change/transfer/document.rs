@@ -29,6 +29,9 @@ impl Expander<'_, '_> {
     pub(super) fn copy_document(&mut self, copying: &Copying<Name>) -> Result<String, Rejection> {
         copying.check()?;
         let (application, document) = &copying.from;
+        let has_flags =
+            [document, &copying.to.1].map(Document::as_str) == [meridian_flags::DOCUMENT; 2];
+        let stops = if has_flags { self.stops_of(application.as_ref(), None)? } else { vec![] };
         let mut is_found = false;
         for source in self.layers(application.as_ref(), document)? {
             if let Some(place) = copying.target_of(&source.place) {
@@ -57,6 +60,7 @@ impl Expander<'_, '_> {
                 remedy: "bind one with `meridian schema bind` first, or copy the whole document, which keeps its schema",
             }.into());
         }
+        self.copy_stops(copying, stops, copying.to.0.as_ref(), None)?;
         if copying.replaces_name() {
             self.follow_document(copying)?;
             let warning =

@@ -47,6 +47,7 @@ impl Expander<'_, '_> {
                 ConfigRejection::NotFound { what: "flag", name: shown(&copying.from) }.into()
             );
         }
+        let stops = self.stops_of(copying.from.0.as_ref(), Some(&copying.from.1))?;
         for (layer, _) in self.parts(copying.to.0.as_ref(), &document, &to)? {
             if copying.places.as_ref().is_none_or(|(_, place)| *place == layer.place) {
                 self.target(&layer)?;
@@ -72,6 +73,7 @@ impl Expander<'_, '_> {
                 self.add(Edit::UnsetPath { layer: source, pointer: from.clone() })?;
             }
         }
+        self.copy_stops(copying, stops, copying.to.0.as_ref(), Some(&copying.to.1))?;
         if copying.replaces_name() {
             self.follow_flag(copying, &document)?;
         }

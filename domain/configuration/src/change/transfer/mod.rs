@@ -16,6 +16,7 @@ mod promote;
 mod rewrite;
 mod secret;
 mod stages;
+mod stops;
 
 pub use self::parts::{Part, PromotableParts};
 
@@ -227,6 +228,7 @@ impl<'s, 'v> Expander<'s, 'v> {
             let (what, limit) = ("edits in one change", limits::CHANGE_EDITS_MAX);
             return Err(ConfigRejection::TooMany { what, limit }.into());
         }
+        let edit = self.without_lifting(edit)?;
         draft::apply_each(&mut self.draft, std::slice::from_ref(&edit), &self.stamp)?;
         self.found.edits.push(edit);
         Ok(())

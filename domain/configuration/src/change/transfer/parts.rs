@@ -65,7 +65,7 @@ impl Read for PromotableParts {
         let sensitive = Arc::new(Sensitive::without_effect(&reader, &past.record.items));
         let mut parts = vec![];
         for item in &past.record.items {
-            if let Some(Key::Content(layer)) = Key::decode(&item.key)
+            if let Some(layer) = promotable_layer(item)
                 && let Place::Environment(environment) = &layer.place
                 && Visibility::of(call.principal).can_read(&layer)
             {
@@ -83,6 +83,15 @@ impl Read for PromotableParts {
     }
 }
 
+/// The layer whose content a change has edited, or in which it has stopped a flag.
+pub(super) fn promotable_layer(item: &ChangedRow) -> Option<Layer> {
+    match Key::decode(&item.key)? {
+        Key::Content(layer) => Some(layer),
+        Key::Switch(switch) if crate::stop::is_stop(item.after.as_ref()) => Some(switch.layer),
+        _ => None,
+    }
+}
+
 /// What an applied change did to a layer.
 pub(super) struct LayerEdit<'l> {
     layer: &'l Layer,
@@ -90,6 +99,8 @@ pub(super) struct LayerEdit<'l> {
     pub differences: Vec<Difference>,
     /// For flags: the layer before and after the change, with what it inherited then.
     sides: Option<[Layered; 2]>,
+    /// Whether it is a stop, which leaves the content of the layer alone.
+    pub is_stop: bool,
 }
 
 impl<'l> LayerEdit<'l> {
@@ -99,6 +110,12 @@ impl<'l> LayerEdit<'l> {
         item: &ChangedRow,
         revision: Revision,
     ) -> Result<Self, Rejection> {
+        if let Some(Key::Switch(switch)) = Key::decode(&item.key) {
+            let (pointer, after) = (switch.pointer(), Some(switch.field.value(false)));
+            let differences = vec![Difference { pointer, before: None, after }];
+            return Ok(Self { layer, differences, after: None, sides: None, is_stop: true });
+        }
+
         let before = item.before.as_deref().map(Value::decode).transpose()?;
         let after = item.after.as_deref().map(Value::decode).transpose()?;
         let mut sides = None;
@@ -108,7 +125,8 @@ impl<'l> LayerEdit<'l> {
                 Layered::then(draft, layer, after.as_ref(), revision)?,
             ]);
         }
-        Ok(Self { layer, differences: diff(before.as_ref(), after.as_ref()), after, sides })
+        let differences = diff(before.as_ref(), after.as_ref());
+        Ok(Self { layer, differences, after, sides, is_stop: false })
     }
 
     /// The edit of the rules or requirements at a path. `None` for other values, and if the flag

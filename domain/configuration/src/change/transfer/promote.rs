@@ -8,7 +8,7 @@ use meridian_core::text::excerpt;
 use meridian_core::verb::Verb;
 
 use super::list_edit::ListEdit;
-use super::parts::LayerEdit;
+use super::parts::{LayerEdit, promotable_layer};
 use super::{Expander, Promotion, impossible, stages};
 use crate::change::diff::Difference;
 use crate::change::history;
@@ -33,13 +33,21 @@ impl Expander<'_, '_> {
         let items = past.record.items;
         let mut edited = vec![];
         for item in &items {
-            if let Some(Key::Content(layer)) = Key::decode(&item.key)
+            if let Some(layer) = promotable_layer(item)
                 && let Place::Environment(name) = layer.place.clone()
                 && promotion.from.as_ref().is_none_or(|from| *from == name)
             {
                 self.require(&[Verb::Read], &layer_path(&layer))?;
                 edited.push((name, layer, item));
             }
+        }
+        let lifts = |item: &ChangedRow| {
+            matches!(Key::decode(&item.key), Some(Key::Switch(_)))
+                && promotable_layer(item).is_none()
+        };
+        if edited.is_empty() && items.iter().any(lifts) {
+            let why = format!("the change {change} has lifted a stop, which no promotion does");
+            return Err(impossible(why, "run `meridian flag on` for the target").into());
         }
         let from = only_environment(promotion, edited.iter().map(|(name, ..)| name).collect())?;
         let to = match &promotion.to {
@@ -115,7 +123,8 @@ impl Expander<'_, '_> {
 
         let (present, after) = (self.content(source)?, edit.after.as_ref());
         let is_outdated = |at: &Pointer| {
-            present.as_ref().and_then(|now| now.at(at)) != after.and_then(|then| then.at(at))
+            !edit.is_stop
+                && present.as_ref().and_then(|now| now.at(at)) != after.and_then(|then| then.at(at))
         };
         if leaves.iter().map(|leaf| leaf.0).chain(lists.iter().map(|it| it.at)).any(is_outdated) {
             let warning = format!(
@@ -287,11 +296,9 @@ fn only_environment(
 
 /// Whether a changed row is promoted, or follows from one that is.
 fn is_promoted(item: &ChangedRow, from: &Environment) -> bool {
-    match Key::decode(&item.key) {
-        Some(Key::Content(layer)) => {
-            matches!(layer.place, Place::Environment(name) if name == *from)
-        }
-        key => matches!(key, Some(Key::Reference { .. })),
+    match promotable_layer(item) {
+        Some(layer) => matches!(layer.place, Place::Environment(name) if name == *from),
+        None => matches!(Key::decode(&item.key), Some(Key::Reference { .. })),
     }
 }
 

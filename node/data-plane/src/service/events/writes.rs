@@ -41,6 +41,7 @@ fn topic_of(key: &[u8]) -> Option<Topic> {
         | RowKind::Freeze
         | RowKind::Label
         | RowKind::Refusals
+        | RowKind::Switch
         | RowKind::Schema => Some(Topic::Config),
         RowKind::History | RowKind::Rollout | RowKind::Waiting | RowKind::OpenException => {
             Some(Topic::Changes)

@@ -16,6 +16,7 @@ use meridian_domain::config::key::Key;
 use meridian_domain::config::layer::{Place, Target};
 use meridian_domain::config::name::{Application, Environment};
 use meridian_domain::config::reader::ReadSet;
+use meridian_domain::config::stop::Switch;
 use meridian_domain::revision::Revision;
 use meridian_domain::secret::SecretName;
 use tokio::sync::Notify;
@@ -175,14 +176,15 @@ impl Subscription {
             (Some(Key::Secret(name)), Subject::Secret(_)) => {
                 name.environment.as_ref().is_none_or(inherits)
             }
-            (Some(Key::Content(layer) | Key::Binding(layer)), Subject::Document(topic)) => {
-                match &layer.place {
-                    Place::Defaults | Place::Profile(_) => true,
-                    Place::Environment(name) => inherits(name),
-                    Place::Region(name) => topic.target.region.as_ref() == Some(name),
-                    Place::Labels(labels) => labels.matches(&topic.target.labels),
-                }
-            }
+            (
+                Some(Key::Content(layer) | Key::Binding(layer) | Key::Switch(Switch { layer, .. })),
+                Subject::Document(topic),
+            ) => match &layer.place {
+                Place::Defaults | Place::Profile(_) => true,
+                Place::Environment(name) => inherits(name),
+                Place::Region(name) => topic.target.region.as_ref() == Some(name),
+                Place::Labels(labels) => labels.matches(&topic.target.labels),
+            },
             _ => true,
         };
         applies && reads.contains(key)

@@ -1,0 +1,327 @@
+//! The edits that name the switch of a flag. They make and lift [stops](crate::stop).
+//!
+//! | edit of `/flags/NAME/enabled` or `killed` | stops | the layer |
+//! |---|---|---|
+//! | set to "off" | a new one, also if the flag is off already | unchanged |
+//! | set to anything else | its own is lifted; lower ones spare the layer | gets the value |
+//! | unset | its own is lifted; lower ones cover the layer | loses the value |
+//!
+//! They are recognised here, and not by a kind of edit, because released clients send nothing else.
+//! Below the level [`FLAG_STOPS`](level::FLAG_STOPS), they only edit the layer.
+
+use std::collections::BTreeSet;
+
+use meridian_core::level;
+use meridian_core::rejection::Rejection;
+
+use crate::change::draft;
+use crate::change::layer_order::{may_override, share_readers};
+use crate::change::plan::read_waiting;
+use crate::change::set::{ChangeSet, Edit};
+use crate::key::{self, Key, RowKind};
+use crate::layer::{Layer, Place};
+use crate::name::{Application, Environment};
+use crate::paths::environment_of;
+use crate::reader::{Draft, Rows};
+use crate::resolve::{Resolver, ancestry};
+use crate::row::{ChangedRow, RowState as _, WriteStamp};
+use crate::stop::{Field, Position, Switch, SwitchRow, SwitchState, is_stop};
+use crate::value::Value;
+
+/// The switch that an edit names, with its value; `None` as the value if it is unset.
+pub(crate) fn named_by(edit: &Edit) -> Option<(Switch, Option<&Value>)> {
+    match edit {
+        Edit::SetPath { layer, pointer, value } => Some((Switch::at(layer, pointer)?, Some(value))),
+        Edit::UnsetPath { layer, pointer } => Some((Switch::at(layer, pointer)?, None)),
+        _ => None,
+    }
+}
+
+/// Applies an edit to the rows of switches. Returns whether nothing remains to be done in its layer.
+pub(super) fn apply(
+    draft: &mut Draft<'_, '_>,
+    edit: &Edit,
+    now: &WriteStamp,
+) -> Result<bool, Rejection> {
+    let Some((switch, value)) = named_by(edit).filter(|_| draft.level() >= level::FLAG_STOPS)
+    else {
+        return Ok(false);
+    };
+    let all = SwitchRow::like(&*draft, &switch)?;
+    let own = all.iter().find(|row| row.switch == switch);
+
+    if value == Some(&switch.field.value(false)) {
+        // The switch of a misspelt flag is rejected as an incomplete definition.
+        if own.is_none() && !is_defined(draft, &switch)? {
+            return Ok(false);
+        }
+        let position = stop(draft, &switch, &all)?;
+        return write(draft, &switch, Some(position), &all, now).map(|()| true);
+    }
+
+    let lower = lower_stops(&Resolver::new(&*draft), &switch.layer, &all);
+    if value.is_some() {
+        let is_on = own.is_some_and(|row| row.state.position == Position::On);
+        if lower.iter().any(|stop| !stop.spares(&switch.layer, &all)) {
+            write(draft, &switch, Some(Position::On), &all, now)?;
+        } else if !is_on {
+            write(draft, &switch, None, &all, now)?;
+        }
+        return Ok(false);
+    }
+
+    let was_spared = lower.iter().any(|stop| stop.has_spared(&switch.layer));
+    write(draft, &switch, was_spared.then_some(Position::Inherited), &all, now)?;
+    match value_in(&*draft, &switch)? {
+        None => Ok(own.is_some()),
+        Some(_) => remove_new_layer(draft, &switch, now),
+    }
+}
+
+/// `flag on` sets a switch and then unsets it. A layer that only this has created must not stay.
+fn remove_new_layer(
+    draft: &mut Draft<'_, '_>,
+    switch: &Switch,
+    now: &WriteStamp,
+) -> Result<bool, Rejection> {
+    let key = Key::Content(switch.layer.clone());
+    let content = draft.get(&key)?.map(|held| held.content()).transpose()?;
+    if draft.stored().get(&key)?.is_some() || content.is_none_or(|it| it.leaf_count() > 1) {
+        return Ok(false);
+    }
+    draft::set_content(draft, &switch.layer, None, now).map(|()| true)
+}
+
+/// The stops among `all` that a layer can override.
+pub(super) fn lower_stops<'a>(
+    resolver: &Resolver<'_>,
+    layer: &Layer,
+    all: &'a [SwitchRow],
+) -> Vec<&'a SwitchRow> {
+    let stops = all.iter().filter(|row| row.state.is_stop());
+    stops.filter(|stop| may_override(resolver, layer, &stop.switch.layer)).collect()
+}
+
+fn value_in(rows: &dyn Rows, switch: &Switch) -> Result<Option<Value>, Rejection> {
+    let held = rows.get(&Key::Content(switch.layer.clone()))?;
+    let content = held.map(|held| held.content()).transpose()?;
+    Ok(content.and_then(|content| content.at(&switch.pointer()).cloned()))
+}
+
+/// The position of a new stop.
+fn stop(draft: &Draft<'_, '_>, switch: &Switch, all: &[SwitchRow]) -> Result<Position, Rejection> {
+    // A stop switches nothing on: a layer that is covered now is not spared.
+    let (resolver, mut spared) = (Resolver::new(draft), vec![]);
+    for own in own_switches(draft.stored(), switch)? {
+        let is_free =
+            lower_stops(&resolver, &own.layer, all).iter().all(|it| it.spares(&own.layer, all));
+        if is_free && value_in(draft, &own)? == Some(own.field.value(true)) {
+            spared.push(own.layer);
+        }
+    }
+
+    let replaced = all.iter().find(|row| row.switch == *switch);
+    let unscheduled = replaced.map_or(0, |row| match row.state.position {
+        Position::Off { pause, .. } => pause.unwrap_or(row.held.revision),
+        Position::On | Position::Inherited => 0,
+    });
+    let is_scheduled = draft.not_before_ms > ChangeSet::WHEN_APPROVED;
+    Ok(Position::Off { spared, pause: is_scheduled.then_some(unscheduled) })
+}
+
+/// The switches with which environments above the layer of `switch` enable its flag.
+fn own_switches(rows: &dyn Rows, switch: &Switch) -> Result<Vec<Switch>, Rejection> {
+    if switch.field == Field::Killed {
+        return Ok(vec![]);
+    }
+    let (resolver, pointer, mut found) = (Resolver::new(rows), switch.pointer(), vec![]);
+    let Layer { application, document, .. } = &switch.layer;
+    for (key, held) in rows.scan(&key::layers(application.as_ref(), document))? {
+        if let Key::Content(layer @ Layer { place: Place::Environment(_), .. }) = key
+            && may_override(&resolver, &layer, &switch.layer)
+            && held.content()?.at(&pointer) == Some(&switch.field.value(true))
+        {
+            found.push(Switch { layer, ..switch.clone() });
+        }
+    }
+    Ok(found)
+}
+
+/// Sets or removes the row of a switch. `all` are the rows of its flag.
+fn write(
+    draft: &mut Draft<'_, '_>,
+    switch: &Switch,
+    position: Option<Position>,
+    all: &[SwitchRow],
+    now: &WriteStamp,
+) -> Result<(), Rejection> {
+    let key = Key::Switch(switch.clone());
+    let Some(position) = position else { return draft::set(draft, &key, None, now) };
+
+    // Only a stop is recorded again when it is repeated.
+    if let Some(held) = draft.stored().get(&key)? {
+        let stored: SwitchState = held.state()?;
+        let is_latest =
+            all.iter().all(|row| row.switch == *switch || row.state.order < stored.order);
+        if stored.position == position && !stored.is_stop() && is_latest {
+            draft.set(&key, Some(held.row.clone()));
+            return Ok(());
+        }
+    }
+    let state = SwitchState { order: next_order(draft, all), position };
+    draft::set(draft, &key, Some(state.encode()), now)
+}
+
+/// The order of a new row. It also differs from those of lifted stops, so that the revert of such a
+/// stop does not lift a later one.
+pub(super) fn next_order(draft: &Draft<'_, '_>, all: &[SwitchRow]) -> i64 {
+    all.iter().map(|row| row.state.order).fold(draft.stored().revision(), i64::max) + 1
+}
+
+/// Whether the flag, the application and the environment of a switch exist.
+pub fn can_stop(draft: &Draft<'_, '_>, switch: &Switch) -> Result<bool, Rejection> {
+    let environment = environment_of(&Key::Switch(switch.clone())).cloned().map(Key::Environment);
+    for key in environment.into_iter().chain(switch.layer.application.clone().map(Key::Application))
+    {
+        if draft.get(&key)?.is_none() {
+            return Ok(false);
+        }
+    }
+    is_defined(draft, switch)
+}
+
+/// Whether readers of the layer of a switch can have its flag, now or through a rollout.
+fn is_defined(draft: &Draft<'_, '_>, switch: &Switch) -> Result<bool, Rejection> {
+    let (resolver, variants) = (Resolver::new(draft), switch.definition().child("variants"));
+    let Layer { application, document, .. } = &switch.layer;
+    let defines = |layer: &Layer, content: &Value| {
+        content.at(&variants).is_some() && share_readers(&resolver, layer, &switch.layer)
+    };
+    let is_in_layers = |owner: Option<&Application>| -> Result<bool, Rejection> {
+        for (key, held) in draft.scan(&key::layers(owner, document))? {
+            if let Key::Content(layer) = key
+                && defines(&layer, &*held.content()?)
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    };
+
+    if is_in_layers(application.as_ref())? || is_in_layers(None)? {
+        return Ok(true);
+    }
+    if application.is_none() {
+        for (name, _) in resolver.applications()? {
+            if is_in_layers(Some(&name))? {
+                return Ok(true);
+            }
+        }
+    }
+
+    for (key, _) in draft.scan(&RowKind::Rollout.prefix())? {
+        let Key::Rollout(change) = key else { continue };
+        let creates = |edit: &Edit| match (edit.flag_layer(), edit) {
+            (Some(layer), Edit::SetContent { content, .. }) => defines(layer, content),
+            (Some(layer), Edit::SetPath { pointer, value, .. }) => {
+                let mut content = Value::empty();
+                content.set_at(pointer, value.clone()) && defines(layer, &content)
+            }
+            _ => false,
+        };
+        if read_waiting(draft, &change).is_ok_and(|waiting| waiting.set.edits.iter().any(creates)) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// The environments that the changed row of a switch reaches, apart from its effect on the present
+/// documents. Programs in a rollout or on a label can have a flag that is off for all others.
+pub(super) fn reach(
+    draft: &Draft<'_, '_>,
+    resolver: &Resolver<'_>,
+    switch: &Switch,
+) -> Result<BTreeSet<Option<Environment>>, Rejection> {
+    let top = match &switch.layer.place {
+        Place::Environment(name) => Some(name),
+        _ => None,
+    };
+    let mut found: BTreeSet<_> = top.cloned().map(Some).into_iter().collect();
+    let exists = |kind: RowKind| draft.peek(&kind.prefix(), false).map(|all| !all.is_empty());
+    let has_rollouts = exists(RowKind::Rollout)?;
+    if !has_rollouts && !exists(RowKind::Label)? {
+        return Ok(found);
+    }
+
+    // These decide for themselves. A rollout can lift the stop of one, so that a lower one counts.
+    let (before, after) =
+        (SwitchRow::like(draft.stored(), switch)?, SwitchRow::like(draft, switch)?);
+    let decides = |name: &Environment| {
+        let layer = Layer { place: Place::Environment(name.clone()), ..switch.layer.clone() };
+        [&before, &after].into_iter().all(|all| {
+            all.iter().all(|row| row.switch != *switch || row.spares(&layer, all))
+                && Some(name) != top
+                && may_override(resolver, &layer, &switch.layer)
+        }) || !has_rollouts
+            && layer != switch.layer
+            && [&before, &after]
+                .into_iter()
+                .all(|all| all.iter().any(|row| row.state.is_stop() && row.switch.layer == layer))
+    };
+
+    let tree = resolver.environment_tree()?;
+    for name in tree.keys() {
+        let lineage = || ancestry(tree, Some(name)).map(|(name, _)| name);
+        if top.is_none_or(|top| lineage().any(|it| it == top)) && !lineage().any(decides) {
+            found.insert(Some(name.clone()));
+        }
+    }
+    Ok(found)
+}
+
+/// Whether the edits of a waiting change will have a conflict with the stops among `changed`.
+pub fn would_lift(rows: &dyn Rows, edits: &[Edit], changed: &[ChangedRow]) -> bool {
+    let resolver = Resolver::new(rows);
+    let lifts = |stop: &Switch| {
+        edits.iter().filter_map(named_by).any(|(switch, value)| {
+            let overrides = value.is_some() && may_override(&resolver, &switch.layer, &stop.layer);
+            switch.pointer() == stop.pointer()
+                && value != Some(&switch.field.value(false))
+                && (switch.layer == stop.layer || overrides)
+        })
+    };
+    changed.iter().any(|row| {
+        matches!(Key::decode(&row.key), Some(Key::Switch(stop)) if is_stop(row.after.as_ref()) && lifts(&stop))
+    })
+}
+
+/// The edits that would give another flag or tenant the same stops. `selected` are rows of `rows`.
+pub fn replay(
+    rows: &dyn Rows,
+    mut selected: Vec<SwitchRow>,
+) -> Result<Vec<(Switch, Value)>, Rejection> {
+    selected.sort_by_key(|row| row.state.order);
+    let mut found = vec![];
+    for row in &selected {
+        let switch = row.switch.clone();
+        match row.state.position {
+            Position::Off { .. } => {
+                found.push((switch, row.switch.field.value(false)));
+
+                // The new stop would not know which of them the original spares.
+                let is_stopped = |own: &Switch| {
+                    selected.iter().any(|it| it.state.is_stop() && it.switch == *own)
+                };
+                for own in own_switches(rows, &row.switch)?.into_iter().filter(|it| !is_stopped(it))
+                {
+                    let value = own.field.value(row.spares(&own.layer, &selected));
+                    found.push((own, value));
+                }
+            }
+            Position::On => found.extend(value_in(rows, &switch)?.map(|value| (switch, value))),
+            Position::Inherited => {}
+        }
+    }
+    Ok(found)
+}

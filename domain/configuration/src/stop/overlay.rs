@@ -1,0 +1,138 @@
+//! The place where stops take effect: above the layers of a document that is being resolved.
+//!
+//! The stops of each layer become one further layer. So merging, explaining and validating a
+//! document need nothing of their own for them.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use meridian_core::rejection::Rejection;
+use meridian_core::revision::Revision;
+
+use super::{Switch, SwitchRow};
+use crate::layer::{Layer, Place};
+use crate::name::Application;
+use crate::reader::{DecodedRow, Rows};
+use crate::row::{Row, RowState as _};
+use crate::shared::FilledLayer;
+use crate::value::Value;
+
+/// The stops that one resolver has read.
+pub(crate) struct Stops<'r> {
+    rows: &'r dyn Rows,
+    switches: RefCell<BTreeMap<Application, Rc<[SwitchRow]>>>,
+    /// By the addresses of their rows, which `switches` keeps. Targets with the same stops then
+    /// share their merged value.
+    layers: RefCell<BTreeMap<Vec<usize>, FilledLayer>>,
+}
+
+/// What stops add to the document of a target.
+#[derive(Default)]
+pub(crate) struct Overlay {
+    pub layers: Vec<FilledLayer>,
+    /// The stops of flags whose definition may result from a reference.
+    pub referred: Vec<Switch>,
+    /// The newest revision of the rows that apply.
+    pub revision: Revision,
+}
+
+impl<'r> Stops<'r> {
+    pub(crate) fn new(rows: &'r dyn Rows) -> Self {
+        Self { rows, switches: RefCell::default(), layers: RefCell::default() }
+    }
+
+    pub(crate) fn switches(&self, application: &Application) -> Result<Rc<[SwitchRow]>, Rejection> {
+        if let Some(known) = self.switches.borrow().get(application) {
+            return Ok(Rc::clone(known));
+        }
+        let found: Rc<[SwitchRow]> = SwitchRow::all(self.rows, Some(application))?.into();
+        self.switches.borrow_mut().insert(application.clone(), Rc::clone(&found));
+        Ok(found)
+    }
+
+    /// `places` apply to the target, and `layers` are those of them with content; both lowest first.
+    pub(crate) fn overlay(
+        &self,
+        switches: &[SwitchRow],
+        places: &[Place],
+        layers: &[FilledLayer],
+    ) -> Overlay {
+        let height = |layer: &Layer| {
+            let place = places.iter().position(|place| *place == layer.place)?;
+            Some((place, layer.application.is_some()))
+        };
+
+        let (mut overlay, mut in_force) = (Overlay::default(), BTreeMap::<_, Vec<_>>::new());
+        for row in switches {
+            let Some(own) = height(&row.switch.layer) else { continue };
+            overlay.revision = overlay.revision.max(row.held.revision);
+
+            let pointer = row.switch.pointer();
+            let is_exempt = |filled: &FilledLayer| {
+                height(&filled.layer) > Some(own)
+                    && filled.content.at(&pointer).is_some()
+                    && row.spares(&filled.layer, switches)
+            };
+            if !row.state.is_stop() || layers.iter().any(is_exempt) {
+                continue;
+            }
+
+            // A switch without the rest of its definition would make all flags invalid.
+            match definition(layers, &row.switch.flag) {
+                Some(Value::Object(_)) => in_force.entry(own).or_default().push(row),
+                Some(Value::Text(_)) => overlay.referred.push(row.switch.clone()),
+                _ => {}
+            }
+        }
+
+        overlay.layers = in_force.into_values().filter_map(|stops| self.layer_of(stops)).collect();
+        overlay
+    }
+
+    /// The layer for stops of one place, in which each leaf has the stamp of its stop.
+    fn layer_of(&self, mut stops: Vec<&SwitchRow>) -> Option<FilledLayer> {
+        let addresses: Vec<usize> = stops.iter().map(|it| Arc::as_ptr(&it.held).addr()).collect();
+        if let Some(known) = self.layers.borrow().get(&addresses) {
+            return Some(known.clone());
+        }
+
+        // Blame has the order of the leaves.
+        stops.sort_by_cached_key(|stop| stop.switch.pointer());
+        let mut content = Value::empty();
+        for SwitchRow { switch, .. } in &stops {
+            content.set_at(&switch.pointer(), switch.field.value(false));
+        }
+        let stamps = stops.iter().filter_map(|stop| stop.held.kept_stamp()).collect();
+        let blame = (0..stops.len() as u32).collect();
+        let row = Row { blame, ..Row::new(content.encode(), stamps) };
+
+        let filled = FilledLayer {
+            layer: stops.first()?.switch.layer.clone(),
+            held: DecodedRow::new(stops.iter().map(|stop| stop.held.revision).max()?, row),
+            content: Arc::new(content),
+            has_stops: true,
+        };
+        self.layers.borrow_mut().insert(addresses, filled.clone());
+        Some(filled)
+    }
+}
+
+/// The definition of a flag in the highest layer that has one, or the value that replaces its parent.
+fn definition<'l>(layers: &'l [FilledLayer], flag: &str) -> Option<&'l Value> {
+    layers.iter().rev().find_map(|filled| {
+        ["flags", flag].into_iter().try_fold(&*filled.content, |value, step| {
+            value.as_object().map_or(Some(value), |object| object.get(step))
+        })
+    })
+}
+
+/// Applies [`Overlay::referred`] to a document whose references are resolved.
+pub(crate) fn stop_referred(document: &mut Value, stops: &[Switch]) {
+    for stop in stops {
+        if matches!(document.at(&stop.definition()), Some(Value::Object(_))) {
+            document.set_at(&stop.pointer(), stop.field.value(false));
+        }
+    }
+}
