@@ -105,7 +105,7 @@ async fn a_stop_holds_for_regions_labels_and_a_rollback() {
         (root, "config rollback --to good --dry-run", stays),
         (root, "config rollback --to good", stays),
         (root, "flag evaluate shop/pay --env prod --at good", "ok false"),
-        (root, "config explain shop/flags /flags/pay/enabled --env prod --region eu", "ok st"),
+        (root, "config explain shop/flags --env prod --region eu -o json", "ok user:st"),
     ];
     expect(&secured, &steps).await;
     assert_eq!(ofrep(&secured, "pay?region=eu").await, false);
