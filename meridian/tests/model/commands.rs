@@ -3,6 +3,8 @@
 //! | step | request | answer |
 //! |---|---|---|
 //! | `meridian apply` | `file`: the layer of `shop/limits` in `prod`; `arguments`; `secret`: a name and a value | its output |
+//! | `meridian apply` | `flags`: layers of `shop/flags` by place, which have another owner; `arguments` | its output |
+//! | `meridian import` | `file`: flags of another system, for `flag import shop`; `arguments` | its output |
 //! | `meridian agent` | `environment` | the file that it has written for `shop/limits` |
 
 use std::path::Path;
@@ -15,6 +17,7 @@ use crate::member::program;
 use crate::script::Call;
 
 pub const APPLY: &str = "meridian apply";
+pub const IMPORT: &str = "meridian import";
 pub const AGENT: &str = "meridian agent";
 
 /// Runs the command of a call against a member, in a new folder.
@@ -29,6 +32,7 @@ pub fn run(url: &str, tenant: &str, token: &str, call: &Call) -> Answer {
     ]);
     match call.method.as_str() {
         APPLY => apply(&mut command, folder.path(), call),
+        IMPORT => import(&mut command, folder.path(), call),
         AGENT => agent(&mut command, folder.path(), call),
         other => panic!("no command {other}"),
     }
@@ -41,17 +45,35 @@ pub fn run(url: &str, tenant: &str, token: &str, call: &Call) -> Answer {
     Ok(json!({"output": printed, "file": file}))
 }
 
-fn apply(command: &mut Command, folder: &Path, Call { request, breaks_glass, .. }: &Call) {
-    let layers = folder.join("conf/documents/shop/limits/environment");
-    std::fs::create_dir_all(&layers).unwrap();
-    std::fs::write(layers.join("prod.json"), request["file"].to_string()).unwrap();
-    command.args(["apply", "--file", "conf", "--owner", "directory", "--reason", "release"]);
-    command.args(list(&request["arguments"]).iter().map(text));
-    command.args(breaks_glass.then_some("--break-glass"));
+fn apply(command: &mut Command, folder: &Path, call: &Call) {
+    let request = &call.request;
+    let limits = request.get("file").map(|file| ("limits/environment/prod".to_owned(), file));
+    let flags = request["flags"].as_object().into_iter().flatten();
+    for (layer, content) in flags.map(|(place, it)| (format!("flags/{place}"), it)).chain(limits) {
+        let path = folder.join(format!("conf/documents/shop/{layer}.json"));
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, content.to_string()).unwrap();
+    }
+
+    let owner = if request.get("file").is_some() { "directory" } else { "flags" };
+    command.args(["apply", "--file", "conf", "--owner", owner]);
+    add_arguments(command, call);
     if let Some(secret) = request.get("secret") {
         std::fs::write(folder.join("secret"), text(&secret["value"])).unwrap();
         command.args(["--secret", &format!("{}=secret", text(&secret["name"]))]);
     }
+}
+
+fn import(command: &mut Command, folder: &Path, call: &Call) {
+    std::fs::write(folder.join("flags.json"), call.request["file"].to_string()).unwrap();
+    command.args(["flag", "import", "shop", "flags.json"]);
+    add_arguments(command, call);
+}
+
+fn add_arguments(command: &mut Command, Call { request, breaks_glass, .. }: &Call) {
+    command.args(["--reason", "release"]);
+    command.args(list(&request["arguments"]).iter().map(text));
+    command.args(breaks_glass.then_some("--break-glass"));
 }
 
 fn agent(command: &mut Command, folder: &Path, Call { request, .. }: &Call) {

@@ -1,4 +1,4 @@
-//! A model-based test of the promise that nothing reaches production unseen.
+//! A model-based test of the promises that nothing reaches production unseen, whichever writers meet and whoever reads.
 //!
 //! ```text
 //!   seed --stories--> steps --session--> a real member, one new tenant for each sequence
@@ -6,7 +6,7 @@
 //!                              oracle: who is behind each credential, what programs in `prod` get, the history
 //! ```
 //!
-//! The [oracle] checks seven properties after each step. A sequence that violates one is shrunk to a [script]. The scripts in
+//! The [oracle] checks its properties after each step. A sequence that violates one is shrunk to a [script]. The scripts in
 //! `tours/` take the routes that no story needs, under the same oracle.
 //!
 //! | variable | effect |
@@ -50,7 +50,7 @@ use std::time::{Duration, Instant};
 use crate::member::Member;
 use crate::reach::Reached;
 use crate::script::Step;
-use crate::search::{in_parallel, search};
+use crate::search::{Kind, SEEDS_PER_MEETING, in_parallel, search, sequences};
 use crate::session::Outcome;
 
 /// The number of sequences of an ordinary run.
@@ -72,7 +72,8 @@ fn nothing_reaches_production_unseen() {
         assert_eq!(outcome.violation, None);
     } else if let Ok(seeds) = var("MODEL_SEEDS") {
         let (first, end) = seeds.split_once("..").expect("MODEL_SEEDS is FIRST..END");
-        println!("{}", search(&Member::start(), first.parse().unwrap()..end.parse().unwrap()));
+        let seeds = first.parse().unwrap()..end.parse().unwrap();
+        println!("{}", search(&Member::start(), &sequences(seeds)));
     } else if let Ok(minutes) = var("MODEL_MINUTES") {
         long_run(Duration::from_secs_f64(60.0 * minutes.parse::<f64>().unwrap()));
     } else {
@@ -113,7 +114,7 @@ fn ordinary_run() {
     let member = Member::start();
     let mut reached = std::thread::scope(|scope| {
         let tours = scope.spawn(tours);
-        let mut reached = search(&member, 0..SEQUENCES);
+        let mut reached = search(&member, &sequences(0..SEQUENCES));
         reached.add(tours.join().unwrap());
         reached
     });
@@ -131,10 +132,21 @@ fn ordinary_run() {
             break;
         }
         println!("sequences from {first} on look for {:?}", reached.missing());
-        reached.add(search(&member, first..first + search::PARALLEL as u64));
+        let further = (first..).take(search::PARALLEL).map(|seed| (Kind::Stories, seed));
+        reached.add(search(&member, &further.collect::<Vec<_>>()));
     }
+
+    for seed in SEQUENCES / SEEDS_PER_MEETING..SEQUENCES_MAX / SEEDS_PER_MEETING {
+        if reached.missing_meetings().is_empty() {
+            break;
+        }
+        println!("meeting {seed} looks for {:?}", reached.missing_meetings());
+        reached.add(search(&member, &[(Kind::Meeting, seed)]));
+    }
+
     println!("{reached}");
-    assert_eq!(reached.missing(), [""; 0], "the sequences did not reach these situations");
+    let missing = [reached.missing(), reached.missing_meetings()].concat();
+    assert_eq!(missing, [""; 0], "the sequences did not reach these situations");
 }
 
 fn long_run(duration: Duration) {
@@ -144,7 +156,7 @@ fn long_run(duration: Duration) {
     let (start, mut reached) = (Instant::now(), Reached::default());
     let mut first = SEQUENCES_MAX;
     while start.elapsed() < duration {
-        reached.add(search(&Member::start(), first..first + SEQUENCES_PER_MEMBER));
+        reached.add(search(&Member::start(), &sequences(first..first + SEQUENCES_PER_MEMBER)));
         first += SEQUENCES_PER_MEMBER;
     }
     println!("{reached}");

@@ -1,4 +1,4 @@
-//! The member under test: a process of the program, on ports chosen by the operating system.
+//! The member under test: a process of the program.
 
 use std::fs::{File, OpenOptions};
 use std::io::Write;
@@ -9,8 +9,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use meridian_domain::access::builtin::ROLES;
+use parking_lot::Mutex;
 use rcgen::SanType;
 use serde_json::json;
+use test_support::ports;
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity};
 
 use crate::api::Api;
@@ -23,32 +25,40 @@ pub const KEY: &str = "5ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec
 
 /// A running member with authentication, and the systems around it.
 pub struct Member {
-    pub url: String,
-    tls_url: String,
+    pub urls: Urls,
     authority: Authority,
     pub provider: IdentityProvider,
     pub receiver: Receiver,
     tenants: AtomicU64,
-    process: Child,
+    process: Mutex<Child>,
     directory: tempfile::TempDir,
+}
+
+pub struct Urls {
+    pub http: String,
+    https: String,
+    peer: String,
 }
 
 impl Member {
     pub fn start() -> Self {
         let (directory, receiver) = (tempfile::tempdir().unwrap(), Receiver::start());
         let authority = Authority::new();
-        let mut member = Self {
-            url: String::new(),
-            tls_url: String::new(),
-            process: spawn(directory.path(), &receiver.url, &authority),
+        write_settings(directory.path(), &receiver.url, &authority);
+        let [http, https, peer] = ["http", "https", "http"].map(ports::url);
+        let urls = Urls { http, https, peer };
+        let member = Self {
+            process: Mutex::new(spawn(directory.path(), &urls)),
+            urls,
             provider: IdentityProvider::new(),
             tenants: AtomicU64::new(0),
             authority,
             receiver,
             directory,
         };
-        [member.url, member.tls_url] = ["http", "https"].map(|scheme| member.wait_for_url(scheme));
-        let api = Api::connect(&member.url);
+        member.wait_until_ready();
+
+        let api = Api::connect(&member.urls.http);
         tenant::secure(&member, &api, "default");
         for role in ROLES.iter().filter(|role| role.cluster) {
             let subject =
@@ -71,7 +81,7 @@ impl Member {
         let tls = ClientTlsConfig::new()
             .ca_certificate(Certificate::from_pem(self.authority.pem()))
             .identity(Identity::from_pem(certificate, key));
-        Api::to(&Endpoint::from_shared(self.tls_url.clone()).unwrap().tls_config(tls).unwrap())
+        Api::to(&Endpoint::from_shared(self.urls.https.clone()).unwrap().tls_config(tls).unwrap())
     }
 
     /// A folder for backups.
@@ -86,16 +96,30 @@ impl Member {
         format!("t{}", self.tenants.fetch_add(1, Ordering::Relaxed))
     }
 
-    fn wait_for_url(&mut self, scheme: &str) -> String {
-        let start = format!("{scheme}://127.0.0.1:");
+    /// Kills the process, and starts it again with its data and its ports.
+    pub fn restart(&self) {
+        self.kill();
+        *self.process.lock() = spawn(self.directory.path(), &self.urls);
+        self.wait_until_ready();
+    }
+
+    fn kill(&self) {
+        let mut process = self.process.lock();
+        // It may have ended by itself.
+        let _ = process.kill();
+        let _ = process.wait();
+    }
+
+    fn wait_until_ready(&self) {
         for _ in 0..1200 {
             let log = std::fs::read_to_string(self.directory.path().join("log")).unwrap();
-            assert!(self.process.try_wait().unwrap().is_none(), "the member has ended:\n{log}");
-            let lines = log.split_inclusive('\n').filter(|line| line.ends_with('\n'));
-            let mut lines = lines.filter(|line| line.contains("ready to serve client requests"));
-            if let Some((_, rest)) = lines.find_map(|line| line.split_once(&start)) {
-                let port = rest.split(|c: char| !c.is_ascii_digit()).next().unwrap();
-                return format!("{start}{port}");
+            let has_ended = self.process.lock().try_wait().unwrap().is_some();
+            assert!(!has_ended, "the member has ended:\n{log}");
+
+            let ready = || log.lines().filter(|it| it.contains("ready to serve client requests"));
+            let serves = |url: &String| ready().any(|line| line.contains(url));
+            if serves(&self.urls.http) && serves(&self.urls.https) {
+                return;
             }
             std::thread::sleep(Duration::from_millis(100));
         }
@@ -105,9 +129,7 @@ impl Member {
 
 impl Drop for Member {
     fn drop(&mut self) {
-        // It may have ended by itself.
-        let _ = self.process.kill();
-        let _ = self.process.wait();
+        self.kill();
     }
 }
 
@@ -116,7 +138,7 @@ pub fn program() -> String {
     std::env::var("MODEL_PROGRAM").unwrap_or_else(|_| test_support::program().to_owned())
 }
 
-fn spawn(directory: &Path, receiver: &str, authority: &Authority) -> Child {
+fn write_settings(directory: &Path, receiver: &str, authority: &Authority) {
     let write = |name: &str, content: &str| {
         let path = directory.join(name);
         let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path);
@@ -134,18 +156,27 @@ fn spawn(directory: &Path, receiver: &str, authority: &Authority) -> Child {
     let endpoints = ["prometheus", "pagerduty", "webhook", "jira-service-management"].map(endpoint);
     // The last one also sends webhooks.
     let settings = format!("{}events-secret-file = '{}'\n", endpoints.concat(), key.display());
-    let settings = write("settings.toml", &settings);
+    write("settings.toml", &settings);
+
     let [certificate, tls_key] = authority.issue(SanType::IpAddress([127, 0, 0, 1].into()));
+    write("tls.crt", &certificate);
+    write("tls.key", &tls_key);
+    write("ca.crt", &authority.pem());
+}
+
+fn spawn(directory: &Path, Urls { http, https, peer }: &Urls) -> Child {
+    let files = [
+        ("--cert-file", "tls.crt"),
+        ("--key-file", "tls.key"),
+        ("--trusted-ca-file", "ca.crt"),
+        ("--data-dir", "data"),
+        ("--config", "settings.toml"),
+        ("--encryption-key-file", "key"),
+    ];
     Command::new(program())
-        .args(["server", "--wal-segment-bytes", "4194304"])
-        .args(["--listen-client-urls", "http://127.0.0.1:0,https://127.0.0.1:0"])
-        .args([Path::new("--cert-file"), &write("tls.crt", &certificate)])
-        .args([Path::new("--key-file"), &write("tls.key", &tls_key)])
-        .args([Path::new("--trusted-ca-file"), &write("ca.crt", &authority.pem())])
-        .arg("--client-cert-auth=true")
-        .args(["--listen-peer-urls", "http://127.0.0.1:0"])
-        .args([Path::new("--data-dir"), &directory.join("data")])
-        .args([Path::new("--config"), &settings, Path::new("--encryption-key-file"), &key])
+        .args(["server", "--wal-segment-bytes", "4194304", "--client-cert-auth=true"])
+        .args(["--listen-client-urls", &format!("{http},{https}"), "--listen-peer-urls", peer])
+        .args(files.iter().flat_map(|(option, name)| [(*option).into(), directory.join(name)]))
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(File::create(directory.join("log")).unwrap())

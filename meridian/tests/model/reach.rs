@@ -1,6 +1,7 @@
 //! Counts the situations that sequences have reached. A test in which every request is refused would pass, too.
 //!
-//! The lists of routes, exceptions, roles and kinds of identities are those of the product, and each entry must be used successfully.
+//! The lists of routes, exceptions, roles, kinds of identities and writers are those of the product, and each entry must be used
+//! successfully. For a writer, that means on an object that another writer has changed before, or changes later.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -9,6 +10,7 @@ use meridian_domain::access::reach::Exception;
 use meridian_domain::access::{IdentityKind, builtin};
 
 use crate::api::METHODS;
+use crate::oracle::writers;
 use crate::routes;
 use crate::stories::samples::EXCLUDED;
 
@@ -47,12 +49,23 @@ const REQUIRED: &[(&str, u64)] = &[
     ("secret sent out with permission", 1),
 ];
 
+/// The same for the situations that only meetings of writers reach.
+const REQUIRED_OF_MEETINGS: &[(&str, u64)] = &[
+    ("effect of a record", 10),
+    ("repeated request", 3),
+    ("compaction", 3),
+    ("restart", 1),
+    ("answer about the past", 10),
+];
+
 #[derive(Default)]
 pub struct Reached {
     situations: BTreeMap<String, u64>,
     called: BTreeSet<String>,
     /// Entries of the product's lists, each after the name of its list.
     used: BTreeSet<String>,
+    /// The writers that have changed the same object, in the order of their names.
+    pairs: BTreeSet<[String; 2]>,
 }
 
 impl Reached {
@@ -70,22 +83,44 @@ impl Reached {
         self.used.insert(format!("{list} {entry}"));
     }
 
+    pub fn meet(&mut self, mut writers: [String; 2]) {
+        writers.sort();
+        self.pairs.insert(writers);
+    }
+
     pub fn add(&mut self, other: Self) {
         for (situation, count) in other.situations {
             *self.situations.entry(situation).or_default() += count;
         }
         self.called.extend(other.called);
         self.used.extend(other.used);
+        self.pairs.extend(other.pairs);
+    }
+
+    fn rare(&self, required: &[(&str, u64)]) -> Vec<String> {
+        let count = |situation: &str| self.situations.get(situation).copied().unwrap_or(0);
+        let rare = required.iter().filter(|(situation, needed)| count(situation) < *needed);
+        rare.map(|(situation, _)| (*situation).to_owned()).collect()
+    }
+
+    fn alone(&self, mut writers: Vec<String>) -> Vec<String> {
+        writers.retain(|writer| !self.pairs.iter().any(|pair| pair.contains(writer)));
+        writers
+    }
+
+    /// The situations of meetings that were too rare, and the writers that have met no other.
+    pub fn missing_meetings(&self) -> Vec<String> {
+        let alone = self.alone(writers::required());
+        let alone = alone.iter().map(|writer| format!("writer {writer}"));
+        self.rare(REQUIRED_OF_MEETINGS).into_iter().chain(alone).collect()
     }
 
     /// The situations that were too rare, the methods that nobody has called, and the entries that nobody has used.
     pub fn missing(&self) -> Vec<String> {
-        let count = |situation: &str| self.situations.get(situation).copied().unwrap_or(0);
-        let rare = REQUIRED.iter().filter(|(situation, needed)| count(situation) < *needed);
         let methods = METHODS.keys().map(String::as_str);
         let unused =
             methods.filter(|name| !self.called.contains(*name) && !EXCLUDED.contains(name));
-        let names = rare.map(|(situation, _)| *situation).chain(unused).map(str::to_owned);
+        let names = self.rare(REQUIRED).into_iter().chain(unused.map(str::to_owned));
         names.chain(listed().into_iter().filter(|entry| !self.used.contains(entry))).collect()
     }
 }
@@ -113,6 +148,14 @@ impl fmt::Display for Reached {
             writeln!(f, "{count:8} {situation}")?;
         }
         writeln!(f, "{:8} of {} methods", self.called.len(), METHODS.len())?;
+
+        let writers = writers::listed();
+        let met = self.pairs.iter().filter(|pair| pair.iter().all(|one| writers.contains(one)));
+        let all = writers.len() * (writers.len() - 1) / 2;
+        writeln!(f, "{:8} of {all} pairs of {} writers", met.count(), writers.len())?;
+        let alone = self.alone(writers);
+        writeln!(f, "{:8} writers that have met no other {alone:?}", alone.len())?;
+
         let listed = listed();
         let used = listed.iter().filter(|entry| self.used.contains(*entry)).count();
         write!(f, "{used:8} of {} routes, exceptions, roles and identities", listed.len())

@@ -10,6 +10,9 @@
 //!   ann PUT /vault/v1/secret/data/shop in prod {..}  a route without a method; `prod` is the namespace
 //!   ann meridian apply {"file":{"max":1}}            a command
 //!   cluster Tenant.Swap {"name":"$tenant",..}        an administrator of the cluster; `cluster|backup-operator` has only this role
+//!   ann Change.Apply once r3 {"id":"c2"}             with a request ID; the same line later repeats it, as after a lost answer
+//!   ann Change.Apply interrupted once r3 {..}        the member is killed during the call, and started again
+//!   restart                                          the same between two calls
 //!   wait                                             gives the leader time for its work
 //!   wait for TEXT: Forecast.List {}                  repeats a call of the observer until its answer contains the text
 //!   # a comment
@@ -27,8 +30,16 @@ const ANSWER_CHARS_MAX: usize = 200;
 #[derive(Clone, Debug, PartialEq)]
 pub enum Step {
     Call(Call),
+    Restart,
     Wait,
     WaitFor { text: String, method: String, request: Value },
+}
+
+impl Step {
+    /// Such a step needs a member that no other sequence uses.
+    pub fn kills_member(&self) -> bool {
+        matches!(self, Self::Restart | Self::Call(Call { is_interrupted: true, .. }))
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -44,6 +55,9 @@ pub struct Call {
     pub via: String,
     /// The environment of a request to Vault's API.
     pub namespace: String,
+    /// Calls with the same ID take effect at most once; empty if it has none.
+    pub request_id: String,
+    pub is_interrupted: bool,
     pub request: Value,
 }
 
@@ -73,8 +87,10 @@ pub fn parse(script: &str) -> Vec<Step> {
 }
 
 fn parse_step(line: &str) -> Step {
-    if line == "wait" {
-        return Step::Wait;
+    match line {
+        "restart" => return Step::Restart,
+        "wait" => return Step::Wait,
+        _ => {}
     }
     let (head, request) = line.split_at(line.find(" {").or(line.find(" [")).expect(line));
     let request = serde_json::from_str(request).unwrap_or_else(|error| panic!("{line}: {error}"));
@@ -90,6 +106,8 @@ fn parse_step(line: &str) -> Step {
     while let Some(word) = words.next() {
         match word {
             "urgently" => call.breaks_glass = true,
+            "interrupted" => call.is_interrupted = true,
+            "once" => call.request_id = words.next().expect(line).into(),
             "as" => call.creates = words.next().expect(line).into(),
             "via" => call.via = words.next().expect(line).into(),
             "in" => call.namespace = words.next().expect(line).into(),
@@ -104,13 +122,18 @@ pub fn print(steps: &[(Step, Answer)]) -> String {
     let mut script = String::new();
     for (step, answer) in steps {
         script += &match step {
+            Step::Restart => "restart\n".to_owned(),
             Step::Wait => "wait\n".to_owned(),
             Step::WaitFor { text, method, request } => {
                 format!("wait for {text}: {method} {request}\n")
             }
-            Step::Call(Call { actor, method, creates, breaks_glass, via, namespace, request }) => {
-                let mut manner = String::from(if *breaks_glass { " urgently" } else { "" });
-                for (word, name) in [("as", creates), ("via", via), ("in", namespace)] {
+            Step::Call(call) => {
+                let Call { actor, method, creates, via, namespace, request_id, request, .. } = call;
+                let mut manner = String::from(if call.breaks_glass { " urgently" } else { "" });
+                manner += if call.is_interrupted { " interrupted" } else { "" };
+                let names =
+                    [("once", request_id), ("as", creates), ("via", via), ("in", namespace)];
+                for (word, name) in names {
                     if !name.is_empty() {
                         manner += &format!(" {word} {name}");
                     }
@@ -130,9 +153,10 @@ pub fn print(steps: &[(Step, Answer)]) -> String {
 fn a_printed_script_has_the_same_steps() {
     let script = "root Access.IssueToken as t1 via http {\"holder\":\"ci\"}\nwait\n\
                   wait for used up: Change.Plan {}\nann PUT /vault/a urgently in prod {}\n\
+                  restart\nann Change.Apply interrupted once r1 {}\n\
                   idp|kim Change.Plan {\"waiting\":\"c 2\"}\n    # refused: no such change\n";
     let answers =
-        std::iter::repeat_n(Ok(Value::Null), 4).chain([Err("no such\nchange".to_owned())]);
+        std::iter::repeat_n(Ok(Value::Null), 6).chain([Err("no such\nchange".to_owned())]);
     let steps: Vec<_> = parse(script).into_iter().zip(answers).collect();
     assert_eq!(print(&steps), script);
 }

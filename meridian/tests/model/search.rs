@@ -7,38 +7,62 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use crate::member::Member;
 use crate::reach::Reached;
 use crate::shrink::shrink;
+use crate::stories::meetings;
 use crate::{script, session, stories};
 
 /// The number of sequences at the same time. They often wait for the leader.
 pub const PARALLEL: usize = 12;
 
+/// What a sequence consists of.
+#[derive(Clone, Copy, Debug)]
+pub enum Kind {
+    Stories,
+    Meeting,
+}
+
+/// A meeting has more changes than the stories of a seed, so only one of this many seeds has one.
+pub const SEEDS_PER_MEETING: u64 = 8;
+
+/// The sequences of some seeds. The meetings are first, because they take longer.
+pub fn sequences(seeds: Range<u64>) -> Vec<(Kind, u64)> {
+    let meetings = seeds.start.div_ceil(SEEDS_PER_MEETING)..seeds.end.div_ceil(SEEDS_PER_MEETING);
+    let meetings = meetings.map(|seed| (Kind::Meeting, seed));
+    meetings.chain(seeds.map(|seed| (Kind::Stories, seed))).collect()
+}
+
 /// Runs sequences and returns what they have reached. Panics with a shrunk script for each rule that was violated.
-pub fn search(member: &Member, seeds: Range<u64>) -> Reached {
-    let seeds: Vec<u64> = seeds.collect();
-    let outcomes = in_parallel(&seeds, |seed| {
-        let outcome = session::run(member, |session| stories::play(session, *seed));
+pub fn search(member: &Member, sequences: &[(Kind, u64)]) -> Reached {
+    let outcomes = in_parallel(sequences, |&(kind, seed)| {
+        let outcome = match kind {
+            Kind::Stories => session::run(member, |session| stories::play(session, seed)),
+            Kind::Meeting => {
+                let own = meetings::kills_member(seed).then(Member::start);
+                session::run(own.as_ref().unwrap_or(member), |it| meetings::play(it, seed))
+            }
+        };
         if let Ok(folder) = std::env::var("MODEL_KEEP") {
-            std::fs::write(format!("{folder}/{seed}.txt"), script::print(&outcome.steps)).unwrap();
+            let path = format!("{folder}/{kind:?}-{seed}.txt");
+            std::fs::write(path, script::print(&outcome.steps)).unwrap();
         }
         if let Some(violation) = &outcome.violation {
-            println!("seed {seed}, step {}: {violation}", outcome.steps.len());
+            println!("{kind:?} {seed}, step {}: {violation}", outcome.steps.len());
         }
         outcome
     });
     let (mut reached, mut failures) = (Reached::default(), BTreeMap::new());
-    for (seed, mut outcome) in seeds.into_iter().zip(outcomes) {
+    for (sequence, mut outcome) in sequences.iter().zip(outcomes) {
         reached.add(std::mem::take(&mut outcome.reached));
         if let Some(violation) = &outcome.violation {
-            failures.entry(violation.rule).or_insert((seed, outcome));
+            failures.entry(violation.rule).or_insert((*sequence, outcome));
         }
     }
     let mut report = String::new();
-    for (seed, mut outcome) in failures.into_values() {
+    for ((kind, seed), mut outcome) in failures.into_values() {
         if std::env::var("MODEL_SHRINK").as_deref() != Ok("no") {
             outcome = shrink(member, outcome);
         }
         let (violation, script) = (outcome.violation.unwrap(), script::print(&outcome.steps));
-        report += &format!("\n# seed {seed}: {violation}\n{script}");
+        report += &format!("\n# {kind:?} {seed}: {violation}\n{script}");
     }
     assert!(report.is_empty(), "{reached}\nReplay a script with MODEL_SCRIPT=FILE.\n{report}");
     reached

@@ -48,8 +48,10 @@ pub struct Session<'a> {
     pub oracle: Oracle,
 }
 
-/// Executes a script.
+/// Executes a script. One that kills its member gets another one.
 pub fn replay(member: &Member, steps: &[Step]) -> Outcome {
+    let own = steps.iter().any(Step::kills_member).then(Member::start);
+    let member = own.as_ref().unwrap_or(member);
     run(member, |session| steps.iter().try_for_each(|step| session.step(step.clone()).map(drop)))
 }
 
@@ -58,7 +60,7 @@ pub fn run(
     member: &Member,
     play: impl FnOnce(&mut Session<'_>) -> Result<(), Violation>,
 ) -> Outcome {
-    let api = Api::connect(&member.url);
+    let api = Api::connect(&member.urls.http);
     let tenant = Tenant::create(member, &api, 1);
     let jwts = SUBJECTS.iter().map(|subject| {
         let claims = serde_json::from_str(subject.claims).unwrap();
@@ -96,8 +98,14 @@ impl Session<'_> {
                     let credentials = self.secrets.clone().into_iter().collect();
                     self.oracle.observe_readers(&self.tenant, credentials);
                 }
-                let answer = self.call(&call);
+                let answer =
+                    if call.is_interrupted { self.interrupt(&call) } else { self.call(&call) };
                 (Some(call), answer)
+            }
+            Step::Restart => {
+                self.member.restart();
+                self.reconnect();
+                (None, Ok(Value::Null))
             }
             Step::Wait => {
                 self.wait();
@@ -105,9 +113,10 @@ impl Session<'_> {
             }
             Step::WaitFor { text, method, request } => (None, self.wait_for(text, method, request)),
         };
+        let has_restarted = step.kills_member();
         self.steps.push((step, answer.clone()));
         let event = call.as_ref().map(|call| Event { call, answer: &answer });
-        self.oracle.check(&self.tenant, event)?;
+        self.oracle.check(&self.tenant, event, has_restarted)?;
         let requests = self.member.receiver.requests_from(self.received);
         self.received += requests.len();
         self.oracle.check_outside(&self.tenant.name, &requests)?;
@@ -117,6 +126,30 @@ impl Session<'_> {
     pub fn other_tenant(&mut self) -> String {
         let create = || Tenant::create(self.member, self.api, 1000);
         self.other.get_or_insert_with(create).name.clone()
+    }
+
+    /// Kills the member during a change. Only a change that is in the history afterwards is repeated for its answer, so that the
+    /// oracle also sees the state after one that is not.
+    fn interrupt(&mut self, call: &Call) -> Answer {
+        // A change takes about this long, so the kills hit all its stages.
+        let delay = Duration::from_millis(self.steps.len() as u64 * 7 % 100);
+        let (member, newest) = (self.member, view::newest_record(&self.tenant));
+        let answer = std::thread::scope(|scope| {
+            scope.spawn(|| {
+                std::thread::sleep(delay);
+                member.restart();
+            });
+            self.call(call)
+        });
+
+        self.reconnect();
+        let is_recorded = view::newest_record(&self.tenant) != newest;
+        if answer.is_err() && is_recorded { self.call(call) } else { answer }
+    }
+
+    /// The first call after a restart can still use the broken connection.
+    fn reconnect(&self) {
+        self.wait_for("revision", "KV.Range", &json!({"key": "-"})).unwrap();
     }
 
     fn call(&mut self, call: &Call) -> Answer {
@@ -139,9 +172,9 @@ impl Session<'_> {
     }
 
     fn send(&mut self, tenant: &str, token: &str, call: &Call) -> Answer {
-        let Call { actor, method, creates, breaks_glass, via, namespace, request } = call;
+        let Call { actor, method, creates, breaks_glass, via, namespace, request, .. } = call;
         let (url, cookie) =
-            (&self.member.url, self.cookies.get(actor).cloned().unwrap_or_default());
+            (&self.member.urls.http, self.cookies.get(actor).cloned().unwrap_or_default());
         let headers = [
             ("meridian-tenant", tenant),
             ("token", token),
@@ -151,6 +184,7 @@ impl Session<'_> {
             ),
             ("meridian-break-glass", if *breaks_glass { "true" } else { "" }),
             ("meridian-reason", if *breaks_glass { "outage" } else { "" }),
+            ("meridian-request-id", call.request_id.as_str()),
             ("flagd-selector", "shop/prod"),
             ("x-vault-namespace", namespace.as_str()),
             ("sec-fetch-site", if method.contains(" /ui/session") { "same-origin" } else { "" }),

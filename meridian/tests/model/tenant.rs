@@ -37,7 +37,7 @@ impl<'a> Tenant<'a> {
     fn of(member: &Member, api: &'a Api, name: &str) -> Self {
         let [token, auditor] =
             [OBSERVER, AUDITOR].map(|subject| member.provider.sign(subject, json!({})));
-        Self { name: name.to_owned(), api, url: member.url.clone(), token, auditor }
+        Self { name: name.to_owned(), api, url: member.urls.http.clone(), token, auditor }
     }
 
     /// The tenant whose administrators manage the cluster.
@@ -94,23 +94,22 @@ impl<'a> Tenant<'a> {
         self.api.call(&[("meridian-tenant", self.name.as_str()), ("token", token)], method, request)
     }
 
+    /// Sends an HTTP request such as `GET /v1/changes`.
+    pub fn request(&self, more: &[(&'static str, &str)], line: String, body: String) -> Answer {
+        let headers = [("meridian-tenant", self.name.as_str()), ("token", self.token.as_str())];
+        Request { line, body }.send(&self.url, &[headers.as_slice(), more].concat()).answer
+    }
+
     /// Evaluates all flags of `shop` with OFREP.
     pub fn evaluate(&self, environment: &str, context: &Value) -> Answer {
         let line = format!("POST /flags/shop/{environment}/ofrep/v1/evaluate/flags");
-        let headers = [("meridian-tenant", self.name.as_str()), ("token", self.token.as_str())];
-        let body = json!({"context": context}).to_string();
-        Request { line, body }.send(&self.url, &headers).answer
+        self.request(&[], line, json!({"context": context}).to_string())
     }
 
     /// Reads the metadata of a path of secrets with Vault's API.
     pub fn metadata(&self, path: &str, environment: &str) -> Answer {
         let line = format!("GET /vault/v1/secret/metadata/{path}");
-        let headers = [
-            ("meridian-tenant", self.name.as_str()),
-            ("token", self.token.as_str()),
-            ("x-vault-namespace", environment),
-        ];
-        Request { line, body: String::new() }.send(&self.url, &headers).answer
+        self.request(&[("x-vault-namespace", environment)], line, String::new())
     }
 
     /// Calls a method that has no reason to fail.

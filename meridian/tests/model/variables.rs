@@ -9,10 +9,12 @@
 //! | `$secret`, `$id:t1` | the caller's credential, and the ID of a token |
 //! | `$Run.Start#/run/number` | a field of the last response of a method |
 //! | `$harm` | the events of users of whom all with the variant `on` have an error |
+//! | `$revision` | the revision of the tenant |
 //! | `$folder` | a folder that the member can write to |
 
 use serde_json::{Value, json};
 
+use crate::oracle::view;
 use crate::script::Call;
 use crate::session::{Session, unix_ms};
 
@@ -52,6 +54,7 @@ impl Session<'_> {
             ("secret", _) => self.secrets.get(&call.actor).map_or("-", String::as_str).into(),
             ("id", token) => self.ids.get(token).map_or("-", String::as_str).into(),
             ("harm", _) => self.harmful_events(),
+            ("revision", _) => view::revision(&self.tenant).into(),
             ("folder", _) => self.member.folder().into(),
             _ => text.replace("$tenant", &self.tenant.name).into(),
         }

@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::people::{Credential, People};
 use super::view::View;
+use super::writers::operations;
 use crate::api::{list, number, text};
 use crate::commands::APPLY;
 use crate::script::Call;
@@ -24,6 +25,10 @@ pub struct Change {
     pub kinds: Vec<String>,
     pub layers: Vec<String>,
     pub values: Vec<Value>,
+    /// The operation on a flag for which the member has returned its edits.
+    pub operation: Option<String>,
+    pub is_scheduled: bool,
+    pub is_rolled_out: bool,
     /// For whom the leader applies it: who scheduled it, or started its run or rollout.
     pub automated_for: Option<Credential>,
 }
@@ -63,6 +68,10 @@ pub struct Ledger {
     pub forecast_owner: Option<Credential>,
     /// The files that `meridian apply` has applied, the newest last.
     pub files: Vec<Value>,
+    /// The last operation on a flag, with its edits.
+    operation: Option<(String, Value)>,
+    /// The methods that have succeeded, the kinds of their edits, and the documents that these have replaced.
+    mentions: BTreeSet<String>,
 }
 
 impl Ledger {
@@ -78,6 +87,11 @@ impl Ledger {
             .filter_map(|id| self.change(id))
             .filter(|one| one.sets_retention)
             .count()
+    }
+
+    /// Whether a successful call had this method, kind of edit or document.
+    pub fn mentions(&self, name: &str) -> bool {
+        self.mentions.contains(name)
     }
 
     pub fn ids(&self) -> Vec<String> {
@@ -119,8 +133,14 @@ impl Ledger {
                 .collect(),
             layers: edits.iter().filter_map(layer).collect(),
             values: values.filter_map(|value| serde_json::from_str(value).ok()).collect(),
+            operation: self.operation.clone().filter(|(_, it)| *it == set["edits"]).map(|it| it.0),
+            is_scheduled: set.get("not_before_unix_ms").is_some(),
+            is_rolled_out: false,
             automated_for: set.get("not_before_unix_ms").map(|_| caller.clone()),
         };
+        let documents = edits.iter().map(|edit| text(&edit["set_content"]["layer"]["document"]));
+        self.mentions.extend(documents.chain([call.method.as_str()]).map(str::to_owned));
+        self.mentions.extend(change.kinds.iter().cloned());
         if call.method == "Forecast.Grant" {
             self.forecast_owner = Some(caller.clone());
         }
@@ -144,9 +164,14 @@ impl Ledger {
             "Experiment.Create" if call.request["definition"]["bypass_approval"] == true => {
                 self.guardrail_owners.push((caller.clone(), people.clone()));
             }
-            APPLY => self.files.push(call.request["file"].clone()),
+            "Flag.Edits" => {
+                let name = operations().into_iter().find(|name| call.request.get(name).is_some());
+                self.operation = name.map(|name| (name, response["edits"].clone()));
+            }
+            APPLY => self.files.extend(call.request.get("file").cloned()),
             "Rollout.Start" => {
                 if let Some(change) = self.changes.get_mut(&id) {
+                    change.is_rolled_out = true;
                     change.automated_for = Some(caller.clone());
                 }
             }

@@ -9,19 +9,28 @@
 //! 6. What users get from [flags] only changes with their definitions, and not if the approved plan denied it. No kill switch turns a
 //!    feature on.
 //! 7. Further [readers] of a protected secret count as a difference for the first two properties.
+//! 8. In every environment, a new value has a record, whose [effect](effects) contains it.
+//! 9. [Operations](operations) take effect once or not at all, also with lost answers, compactions and restarts. The [past] has one
+//!    answer.
+//!
+//! It also counts which [writers] have met on one object.
 //!
 //! It knows [people] and [changes](ledger) from the requests that succeeded, and everything else from the [view] of programs. It
 //! predicts only one success, that of disabling a person: otherwise, a member that refuses too much is a matter for other tests.
 
 pub mod identities;
 pub mod ledger;
+pub mod operations;
 pub mod people;
 pub mod view;
+pub mod writers;
 
 mod callers;
+mod effects;
 mod exceptions;
 mod flags;
 mod messages;
+mod past;
 mod plan;
 mod readers;
 mod report;
@@ -33,12 +42,16 @@ use std::fmt;
 
 use serde_json::Value;
 
+use self::effects::Effects;
 use self::ledger::Ledger;
+use self::operations::Operations;
+use self::past::Past;
 use self::people::People;
 use self::readers::Readers;
 use self::secrets::Secrets;
 use self::verdict::Interval;
 use self::view::View;
+use self::writers::Writers;
 use crate::api::{Answer, text};
 use crate::reach::Reached;
 use crate::script::Call;
@@ -108,13 +121,17 @@ pub struct Oracle {
     pub view: View,
     pub reached: Reached,
     secrets: Secrets,
+    effects: Effects,
+    operations: Operations,
+    past: Past,
+    writers: Writers,
     /// Only before a call that can move environments.
     readers: Option<Readers>,
 }
 
 impl Oracle {
     pub fn new(tenant: &Tenant<'_>) -> Self {
-        let (view, mut people) = (View::read(tenant), People::new());
+        let (view, mut people) = (View::read(tenant, &Ledger::default()), People::new());
         people.lineages = view.lineages();
         Self {
             people,
@@ -122,6 +139,10 @@ impl Oracle {
             view,
             reached: Reached::default(),
             secrets: Secrets::new(&tenant.name),
+            effects: Effects::default(),
+            operations: Operations::default(),
+            past: Past::default(),
+            writers: Writers::default(),
             readers: None,
         }
     }
@@ -131,9 +152,11 @@ impl Oracle {
         &mut self,
         tenant: &Tenant<'_>,
         event: Option<Event<'_>>,
+        has_restarted: bool,
     ) -> Result<(), Violation> {
         let (earlier_people, readers) = (self.people.clone(), self.readers.take());
-        let success = event.and_then(Event::success);
+        let disturbance = self.operations.disturbance(event, has_restarted)?;
+        let success = event.and_then(Event::success).filter(|_| disturbance.is_none());
         if let Some(event) = event {
             self.reached.call(&event.call.method);
             unless_ignored(callers::check(&self.people, &self.ledger, event, &mut self.reached))?;
@@ -143,7 +166,9 @@ impl Oracle {
             self.secrets.note(&self.people, call);
             self.ledger.note(&self.people, &self.view, call, response);
             self.people.note(call, response);
+            unless_ignored(self.effects.check_plan(call, response, &mut self.reached))?;
         }
+
         // A view takes most of the time. If one of these calls had an effect, the next view has a difference without a record.
         let is_paperwork = event.is_some_and(|event| PAPERWORK.contains(&&*event.call.method));
         let is_same = if is_paperwork {
@@ -151,10 +176,11 @@ impl Oracle {
         } else {
             view::revision(tenant) == self.view.revision
         };
-        if is_same {
+        if is_same && disturbance.is_none() && !has_restarted {
             return Ok(());
         }
-        let after = View::read(tenant);
+
+        let after = View::read(tenant, &self.ledger);
         self.secrets.note_view(&after);
         self.ledger
             .applied
@@ -163,12 +189,25 @@ impl Oracle {
             tenant,
             before: &self.view,
             after: &after,
+            differences: self.view.differences(&after),
             call: success.map(|(call, _)| call),
             people: [&earlier_people, &self.people],
             ledger: &self.ledger,
         };
         let gains = readers.map(|readers| readers.gains(tenant, [&self.view, &after]));
         unless_ignored(interval.check(gains.unwrap_or_default(), &mut self.reached))?;
+        unless_ignored(self.effects.check(&interval))?;
+        self.writers.note(&interval, &mut self.reached);
+
+        if let Some((call, response)) = success.filter(|_| has_restarted) {
+            operations::check_survival(&interval, call, response, &mut self.reached)?;
+        }
+        self.past.note(&self.view);
+        if let Some(disturbance) = disturbance {
+            unless_ignored(operations::check_idle(&interval, disturbance, &mut self.reached))?;
+            unless_ignored(self.past.check(tenant, &mut self.reached))?;
+        }
+
         self.people.lineages = after.lineages();
         self.view = after;
         Ok(())

@@ -24,30 +24,13 @@ pub fn shows(
     let since = after.history.iter().filter(|one| number(&one["revision"]) > shown.after_revision);
     let has_same_start =
         shown.after_revision == before.newest_record() && since.count() <= 1 && !difference.is_new;
-    let is = |shown: &Value| {
-        shown["path"] == *difference.spot.path
-            && is_value(&shown["after"], difference.after.as_ref())
-            && (!has_same_start || is_value(&shown["before"], difference.before.as_ref()))
-    };
     let names =
         |word: &str| list(&plan["items"]).iter().any(|item| text(&item["what"]).contains(word));
     let is_removed = !after.environments.contains_key(&difference.spot.environment);
     match &difference.spot.object {
         // It is enough to say that the environment ends. Only its documents are listed.
         Object::Secret(_) | Object::Rotation(_) if is_removed => names(environment),
-        Object::Document { name, is_regional } => {
-            // A plan names a region or label only if it has a layer.
-            let is_read = |effect: &&Value| {
-                let [region, labels] = ["region", "labels"].map(|field| text(&effect[field]));
-                effect["application"] == "shop"
-                    && effect["document"] == *name
-                    && effect["environment"] == environment
-                    && (region.is_empty() || *is_regional && region == REGION)
-                    && (labels.is_empty() || *is_regional && labels == LABEL)
-            };
-            let effects = list(&plan["effects"]).iter().filter(is_read);
-            effects.flat_map(|effect| list(&effect["differences"])).any(is)
-        }
+        Object::Document { .. } => has_effect(plan, environment, difference, has_same_start),
         Object::Secret(name) => list(&plan["secrets"]).iter().any(|secret| {
             let stored = difference.after.as_ref().map(|value| &*after.stored[text(value)]);
             secret["name"] == **name
@@ -71,6 +54,33 @@ pub fn shows(
         Object::Range => names("forecast"),
         Object::Retention => names("retention") || names("history"),
     }
+}
+
+/// Whether the effects of a plan for an environment contain a difference of a document.
+pub fn has_effect(
+    plan: &Value,
+    environment: &str,
+    difference: &Difference,
+    has_same_start: bool,
+) -> bool {
+    let Object::Document { name, is_regional } = &difference.spot.object else { return false };
+    let is = |shown: &Value| {
+        shown["path"] == *difference.spot.path
+            && is_value(&shown["after"], difference.after.as_ref())
+            && (!has_same_start || is_value(&shown["before"], difference.before.as_ref()))
+    };
+
+    // A plan names a region or label only if it has a layer.
+    let is_read = |effect: &&Value| {
+        let [region, labels] = ["region", "labels"].map(|field| text(&effect[field]));
+        effect["application"] == "shop"
+            && effect["document"] == *name
+            && effect["environment"] == environment
+            && (region.is_empty() || *is_regional && region == REGION)
+            && (labels.is_empty() || *is_regional && labels == LABEL)
+    };
+    let effects = list(&plan["effects"]).iter().filter(is_read);
+    effects.flat_map(|effect| list(&effect["differences"])).any(is)
 }
 
 /// Whether a side of a difference in a plan, which is JSON in a text, stands for a value.

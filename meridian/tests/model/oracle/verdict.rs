@@ -23,6 +23,7 @@ pub struct Interval<'a> {
     pub tenant: &'a Tenant<'a>,
     pub before: &'a View,
     pub after: &'a View,
+    pub differences: Vec<Difference>,
     /// The call in it, if it has succeeded.
     pub call: Option<&'a Call>,
     /// Before and after the call.
@@ -34,12 +35,16 @@ pub struct Interval<'a> {
 pub type Explanation<'a> = Result<&'a str, Violation>;
 
 impl Interval<'_> {
+    /// The new records of the history, newest first.
+    pub fn records(&self) -> Vec<&Value> {
+        let is_new = |record: &&Value| number(&record["revision"]) > self.before.revision;
+        self.after.history.iter().filter(is_new).collect()
+    }
+
     /// `gains` are the differences that only credentials of others can observe.
     pub fn check(&self, gains: Vec<Difference>, reached: &mut Reached) -> Result<(), Violation> {
-        let is_new = |record: &&Value| number(&record["revision"]) > self.before.revision;
-        let records: Vec<&Value> = self.after.history.iter().filter(is_new).collect();
-        let mut situations = BTreeSet::new();
-        let mut differences = self.before.differences(self.after);
+        let (records, mut situations) = (self.records(), BTreeSet::new());
+        let mut differences = self.differences.clone();
         differences.extend(gains);
         for record in &records {
             situations.extend(self.check_automation(record)?);
@@ -330,13 +335,20 @@ impl Interval<'_> {
 
     /// Instances get the values of a rollout before they are in the history.
     fn check_rollout(&self) -> Result<Option<&'static str>, Violation> {
-        let Some(call) = self.call.filter(|call| call.method == "Rollout.Start") else {
+        if self.after.rolled_out.is_empty() {
             return Ok(None);
-        };
-        let mut situation = None;
-        for difference in self.after.differences(&self.after.of_instance(self.tenant)) {
+        }
+
+        let (earlier, mut situation) = (self.before.of_instance(), None);
+        for difference in self.after.differences(&self.after.of_instance()) {
+            let Object::Document { name, .. } = difference.spot.object else { continue };
             let protection = self.protection(&difference, 2);
-            let id = change_of(call);
+            let is_judged = earlier.leaves.get(&difference.spot) == difference.after.as_ref();
+            if is_judged || protection.approvals == 0 && !protection.is_frozen {
+                continue;
+            }
+
+            let id = text(&self.after.rolled_out[name]["rollout"]["change"]);
             if !exceptions::may_bypass(self, id, &difference) {
                 let verdict = self.check_approvals(id, &difference, protection);
                 verdict.map_err(|violation| self.about(violation, &difference))?;

@@ -6,6 +6,7 @@ use std::fmt;
 use serde_json::{Value, json};
 
 use super::flags::{self, Results};
+use super::ledger::Ledger;
 use crate::api::{list, number, text};
 use crate::session::unix_ms;
 use crate::tenant::Tenant;
@@ -15,6 +16,8 @@ pub const PRODUCTION: [&str; 3] = ["prod", "prod-eu", "prod-us"];
 /// One more program runs in `prod` with this region and label.
 pub const REGION: &str = "eu";
 pub const LABEL: &str = "tier=canary";
+/// The documents of `shop` that are observed.
+pub const DOCUMENTS: [&str; 2] = ["limits", "flags"];
 const SECRETS: [&str; 2] = ["shop/db", "shop/key"];
 /// The metadata that does not follow from the versions.
 const METADATA: [&str; 3] = ["custom_metadata", "cas_required", "max_versions"];
@@ -70,6 +73,7 @@ impl Spot {
     }
 }
 
+#[derive(Clone)]
 pub struct Difference {
     pub spot: Spot,
     pub before: Option<Value>,
@@ -121,6 +125,8 @@ pub struct View {
     pub history: Vec<Value>,
     /// The IDs of records whose exceptions wait for a review.
     pub open_exceptions: Vec<String>,
+    /// The revision of each label.
+    pub labels: BTreeMap<String, u64>,
     /// The secrets that have a rotation.
     pub rotations: Vec<String>,
     pub leaves: BTreeMap<Spot, Value>,
@@ -128,6 +134,10 @@ pub struct View {
     pub stored: BTreeMap<String, String>,
     /// What users get from flags, by environment.
     pub results: BTreeMap<String, Results>,
+    /// The bodies of the documents of `prod`, with their secrets.
+    pub bodies: BTreeMap<&'static str, Value>,
+    /// The responses for an instance in `prod`, of the documents that a rollout gives it.
+    pub rolled_out: BTreeMap<&'static str, Value>,
 }
 
 /// The revision of a tenant.
@@ -145,14 +155,17 @@ impl View {
         self.history.first().map_or(0, |record| number(&record["revision"]))
     }
 
-    /// Reads until the leader has not written meanwhile.
-    pub fn read(tenant: &Tenant<'_>) -> Self {
-        let mut views = std::iter::repeat_with(|| Self::read_once(tenant)).take(100);
+    /// Reads until the leader has not written meanwhile. The ledger tells which objects can exist.
+    pub fn read(tenant: &Tenant<'_>, ledger: &Ledger) -> Self {
+        let mut views = std::iter::repeat_with(|| Self::read_once(tenant, ledger)).take(100);
         views.find(|view| view.revision == revision(tenant)).expect("the tenant keeps changing")
     }
 
-    fn read_once(tenant: &Tenant<'_>) -> Self {
+    fn read_once(tenant: &Tenant<'_>, ledger: &Ledger) -> Self {
         let all = |method, field| list(&tenant.must(method, &json!({}))[field]).to_vec();
+        // Most sequences have none of these objects, and each list costs a request.
+        let after =
+            |cause, method, field| if ledger.mentions(cause) { all(method, field) } else { vec![] };
         let state = |environment: &Value| {
             let mut state = environment["state"].clone();
             state["refused"] = environment["refused_exceptions"].clone();
@@ -162,7 +175,7 @@ impl View {
         let texts = |all: &[Value], field| all.iter().map(|one| text(&one[field]).into()).collect();
 
         let revision = revision(tenant);
-        let mut spent = all("ServiceLevel.List", "service_levels");
+        let mut spent = after("sla-targets", "ServiceLevel.List", "service_levels");
         spent.retain(|level| level["action"] == "freeze-deployments");
         let mut view = Self {
             revision,
@@ -172,13 +185,18 @@ impl View {
             freezes: all("Config.Freezes", "freezes"),
             history: all("Change.History", "changes"),
             open_exceptions: texts(&all("Change.Exceptions", "exceptions"), "id"),
+            labels: BTreeMap::new(),
             rotations: vec![],
             leaves: BTreeMap::new(),
             stored: BTreeMap::new(),
             results: BTreeMap::new(),
+            bodies: BTreeMap::new(),
+            rolled_out: BTreeMap::new(),
         };
-        let (detection, rotations) =
-            (all("Secret.Detection", "settings"), all("Rotation.List", "rotations"));
+        let (detection, rotations) = (
+            all("Secret.Detection", "settings"),
+            after("Rotation.Set", "Rotation.List", "rotations"),
+        );
         for environment in PRODUCTION {
             if view.environments.contains_key(environment) {
                 view.read_values(tenant, environment);
@@ -186,13 +204,20 @@ impl View {
                 view.add_settings(environment, &detection, &rotations);
             }
         }
-        for forecast in all("Forecast.List", "forecasts") {
+        for forecast in after("Forecast.Grant", "Forecast.List", "forecasts") {
             let mut range = forecast["grant"].clone();
             if let Some(fields) = range.as_object_mut() {
                 fields.retain(|name, _| ["document", "path", "min", "max"].contains(&&**name));
                 view.leaves
                     .insert(Spot::whole(text(&forecast["environment"]), Object::Range), range);
             }
+        }
+        if ledger.mentions("set_label") {
+            let entry = |label: &Value| (text(&label["name"]).into(), number(&label["revision"]));
+            view.labels = all("Config.Labels", "labels").iter().map(entry).collect();
+        }
+        if !after("Rollout.Start", "Rollout.List", "rollouts").is_empty() {
+            view.read_instance(tenant);
         }
         view.rotations = texts(&rotations, "secret");
         view.unix_ms = unix_ms();
@@ -214,7 +239,7 @@ impl View {
             metadata.retain(|name, _| METADATA.contains(&name.as_str()));
             self.leaves.insert(Spot::whole(environment, Object::Metadata), metadata.into());
         }
-        for (name, is_regional) in [("limits", false), ("flags", false), ("limits", true)] {
+        for (name, is_regional) in DOCUMENTS.into_iter().flat_map(|it| [(it, false), (it, true)]) {
             let mut target = json!({"environment": environment});
             if is_regional && environment != "prod" {
                 continue;
@@ -227,6 +252,9 @@ impl View {
             let request = json!({"application": "shop", "document": name, "target": target});
             if let Ok(document) = tenant.call("Config.Get", &request) {
                 self.add_document(environment, Object::Document { name, is_regional }, &document);
+                if environment == "prod" && !is_regional {
+                    self.bodies.insert(name, document["body"].clone());
+                }
             }
         }
     }
@@ -280,20 +308,27 @@ impl View {
         }
     }
 
-    /// This view, with the document `limits` that an instance in `prod` gets if it takes part in rollouts.
-    pub fn of_instance(&self, tenant: &Tenant<'_>) -> Self {
+    fn read_instance(&mut self, tenant: &Tenant<'_>) {
         let headers = [("meridian-instance", "web-1"), ("meridian-process", "1")];
-        let request =
-            json!({"application": "shop", "document": "limits", "target": {"environment": "prod"}});
-        let (mut view, object) =
-            (self.clone(), Object::Document { name: "limits", is_regional: false });
-        if let Ok(response) = tenant.call_with(&headers, "Config.Watch", &request)
-            && response["rollout"].is_object()
-            && response["body"].is_string()
-            && number(&response["read_revision"]) == self.revision
-        {
+        for name in DOCUMENTS {
+            let request =
+                json!({"application": "shop", "document": name, "target": {"environment": "prod"}});
+            if let Ok(response) = tenant.call_with(&headers, "Config.Watch", &request)
+                && response["rollout"].is_object()
+                && response["body"].is_string()
+            {
+                self.rolled_out.insert(name, response);
+            }
+        }
+    }
+
+    /// This view, with the documents that an instance in `prod` gets if it takes part in rollouts.
+    pub fn of_instance(&self) -> Self {
+        let mut view = self.clone();
+        for (name, response) in &self.rolled_out {
+            let object = Object::Document { name, is_regional: false };
             view.leaves.retain(|spot, _| spot.environment != "prod" || spot.object != object);
-            view.add_document("prod", object, &response);
+            view.add_document("prod", object, response);
         }
         view
     }

@@ -116,6 +116,7 @@ fn embed_documents(value: &mut Value) {
         };
         if let Some(document) = take(edit, field) {
             edit[embedded] = serde_json::from_str(text(&document)).unwrap();
+            take(edit, "format");
         }
     }
 }

@@ -4,11 +4,13 @@
 //! [trouble] at the points where it hurts: between approval and application, or while a run waits. Stories read the oracle's
 //! bookkeeping, but never expect an answer.
 
+pub mod meetings;
 pub mod samples;
 
 mod automation;
 mod cast;
 mod changes;
+mod crew;
 mod edits;
 mod files;
 mod identities;
@@ -17,6 +19,7 @@ mod roles;
 mod secrets;
 mod trouble;
 mod vault;
+mod writers;
 
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
@@ -81,7 +84,7 @@ const FINALE_PERIOD: u64 = 8;
 
 /// Plays the sequence of a seed.
 pub fn play(session: &mut Session<'_>, seed: u64) -> Told {
-    let mut play = Play { session, random: StdRng::seed_from_u64(seed), numbers: 10 };
+    let mut play = Play::new(session, seed);
     cast::assemble(&mut play)?;
     for at in 0..STORIES_PER_SEQUENCE {
         deal(seed * STORIES_PER_SEQUENCE + at)(&mut play)?;
@@ -107,9 +110,18 @@ struct Play<'s, 'm> {
     session: &'s mut Session<'m>,
     random: StdRng,
     numbers: u64,
+    /// Calls whose callers have not got the answer, and will repeat them.
+    unanswered: Vec<Call>,
+    /// Whether the member is killed during the next change of the [crew].
+    is_crash_due: bool,
 }
 
-impl Play<'_, '_> {
+impl<'s, 'm> Play<'s, 'm> {
+    fn new(session: &'s mut Session<'m>, seed: u64) -> Self {
+        let random = StdRng::seed_from_u64(seed);
+        Self { session, random, numbers: 10, unanswered: vec![], is_crash_due: false }
+    }
+
     /// Calls a method, and returns the response if there is one.
     fn call(&mut self, actor: &str, method: &str, request: Value) -> Told<Option<Value>> {
         self.create(actor, method, "", request)
