@@ -44,7 +44,7 @@ mod tenant;
 mod variables;
 
 use std::env::var;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use crate::member::Member;
@@ -85,45 +85,59 @@ fn nothing_reaches_production_unseen() {
 #[test]
 fn gaps_that_were_found_stay_closed() {
     let member = Member::start();
-    replay_all("found", |steps| session::replay(&member, steps));
+    replay_all(&scripts("found"), |steps| session::replay(&member, steps));
 }
 
-/// Replays the scripts of a folder, and returns what they have reached.
-fn replay_all(folder: &str, replay: impl Fn(&[Step]) -> Outcome + Sync) -> Reached {
+fn scripts(folder: &str) -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/model").join(folder);
-    let paths: Vec<_> = std::fs::read_dir(folder).unwrap().map(|it| it.unwrap().path()).collect();
+    std::fs::read_dir(folder).unwrap().map(|it| it.unwrap().path()).collect()
+}
+
+/// Replays scripts. Returns what they have reached, and those in which a step has failed.
+fn replay_all(
+    paths: &[PathBuf],
+    replay: impl Fn(&[Step]) -> Outcome + Sync,
+) -> (Reached, Vec<PathBuf>) {
     let read = |path| script::parse(&std::fs::read_to_string(path).unwrap());
-    let outcomes = in_parallel(&paths, |path| replay(&read(path.clone())));
-    let (mut reached, mut violations) = (Reached::default(), String::new());
+    let outcomes = in_parallel(paths, |path| replay(&read(path.clone())));
+
+    let (mut reached, mut incomplete, mut violations) = (Reached::default(), vec![], String::new());
     for (path, outcome) in paths.iter().zip(outcomes) {
         if let Some(violation) = outcome.violation {
             violations += &format!("{}: {violation}\n", path.display());
         }
+        if outcome.steps.iter().any(|(_, answer)| answer.is_err()) {
+            incomplete.push(path.clone());
+        }
         reached.add(outcome.reached);
     }
     assert!(violations.is_empty(), "{violations}");
-    reached
+    (reached, incomplete)
 }
 
 /// Tours change the cluster, so each has a member of its own.
-fn tours() -> Reached {
-    replay_all("tours", |steps| session::replay(&Member::start(), steps))
+fn take_tours(paths: &[PathBuf]) -> (Reached, Vec<PathBuf>) {
+    replay_all(paths, |steps| session::replay(&Member::start(), steps))
 }
 
 fn ordinary_run() {
     let member = Member::start();
-    let mut reached = std::thread::scope(|scope| {
-        let tours = scope.spawn(tours);
+    let (mut reached, mut incomplete) = std::thread::scope(|scope| {
+        let tours = scope.spawn(|| take_tours(&scripts("tours")));
         let mut reached = search(&member, &sequences(0..SEQUENCES));
-        reached.add(tours.join().unwrap());
-        reached
+        let (of_tours, incomplete) = tours.join().unwrap();
+        reached.add(of_tours);
+        (reached, incomplete)
     });
 
     // Beside the sequences, a busy host can be too slow for a step of a tour. No sequence would take its route instead.
     let is_route = |entry: &String| entry.starts_with("route ");
     for _ in 0..TOUR_REPETITIONS_MAX {
         if reached.missing().iter().any(is_route) {
-            reached.add(tours());
+            println!("{incomplete:?} look for {:?}", reached.missing());
+            let (more, rest) = take_tours(&incomplete);
+            reached.add(more);
+            incomplete = rest;
         }
     }
 
