@@ -27,6 +27,9 @@ pub struct Change {
     pub values: Vec<Value>,
     /// The operation on a flag for which the member has returned its edits.
     pub operation: Option<String>,
+    pub edits: Vec<Value>,
+    /// The [time](Ledger::time) at which it was proposed, rebased or committed.
+    pub written_at: u64,
     pub is_scheduled: bool,
     pub is_rolled_out: bool,
     /// For whom the leader applies it: who scheduled it, or started its run or rollout.
@@ -50,6 +53,8 @@ pub struct Approval {
 
 #[derive(Default)]
 pub struct Ledger {
+    /// The number of calls that have succeeded.
+    pub time: u64,
     changes: BTreeMap<String, Change>,
     /// The changes of each run, by the start of their IDs.
     runs: BTreeMap<String, Change>,
@@ -114,6 +119,7 @@ impl Ledger {
 
     /// Takes note of a call that has succeeded. `view` is the last one before it.
     pub fn note(&mut self, people: &People, view: &View, call: &Call, response: &Value) {
+        self.time += 1;
         let Some(caller) = people.credential(&call.actor) else { return };
         let (id, set) = (change_of(call).to_owned(), &call.request["change"]);
         let edits = list(&set["edits"]);
@@ -136,6 +142,8 @@ impl Ledger {
             operation: self.operation.clone().filter(|(_, it)| *it == set["edits"]).map(|it| it.0),
             is_scheduled: set.get("not_before_unix_ms").is_some(),
             is_rolled_out: false,
+            edits: edits.to_vec(),
+            written_at: self.time,
             automated_for: set.get("not_before_unix_ms").map(|_| caller.clone()),
         };
         let documents = edits.iter().map(|edit| text(&edit["set_content"]["layer"]["document"]));
@@ -160,7 +168,10 @@ impl Ledger {
                 self.approvals.entry(id).or_default().push(approval);
             }
             "Change.Decline" => self.objections.entry(id).or_default().push(caller.clone()),
-            "Change.Rebase" => drop(self.objections.remove(&id)),
+            "Change.Rebase" => {
+                self.objections.remove(&id);
+                self.changes.entry(id).and_modify(|change| change.written_at = self.time);
+            }
             "Experiment.Create" if call.request["definition"]["bypass_approval"] == true => {
                 self.guardrail_owners.push((caller.clone(), people.clone()));
             }

@@ -12,6 +12,7 @@
 //! 8. In every environment, a new value has a record, whose [effect](effects) contains it.
 //! 9. [Operations](operations) take effect once or not at all, also with lost answers, compactions and restarts. The [past] has one
 //!    answer.
+//! 10. A flag that is [stopped](stops) stays off for every reader, and does not keep [directories] from removing other layers.
 //!
 //! It also counts which [writers] have met on one object.
 //!
@@ -26,6 +27,7 @@ pub mod view;
 pub mod writers;
 
 mod callers;
+mod directories;
 mod effects;
 mod exceptions;
 mod flags;
@@ -36,12 +38,15 @@ mod readers;
 mod report;
 mod roles;
 mod secrets;
+mod stops;
+mod switches;
 mod verdict;
 
 use std::fmt;
 
 use serde_json::Value;
 
+use self::directories::Directories;
 use self::effects::Effects;
 use self::ledger::Ledger;
 use self::operations::Operations;
@@ -49,10 +54,12 @@ use self::past::Past;
 use self::people::People;
 use self::readers::Readers;
 use self::secrets::Secrets;
+use self::stops::Stops;
 use self::verdict::Interval;
 use self::view::View;
 use self::writers::Writers;
 use crate::api::{Answer, text};
+use crate::commands::APPLY;
 use crate::reach::Reached;
 use crate::script::Call;
 use crate::tenant::Tenant;
@@ -125,6 +132,8 @@ pub struct Oracle {
     operations: Operations,
     past: Past,
     writers: Writers,
+    stops: Stops,
+    directories: Directories,
     /// Only before a call that can move environments.
     readers: Option<Readers>,
 }
@@ -143,6 +152,8 @@ impl Oracle {
             operations: Operations::default(),
             past: Past::default(),
             writers: Writers::default(),
+            stops: Stops::default(),
+            directories: Directories::default(),
             readers: None,
         }
     }
@@ -166,6 +177,7 @@ impl Oracle {
             self.secrets.note(&self.people, call);
             self.ledger.note(&self.people, &self.view, call, response);
             self.people.note(call, response);
+            unless_ignored(self.stops.check_edits(call, response))?;
             unless_ignored(self.effects.check_plan(call, response, &mut self.reached))?;
         }
 
@@ -176,7 +188,10 @@ impl Oracle {
         } else {
             view::revision(tenant) == self.view.revision
         };
-        if is_same && disturbance.is_none() && !has_restarted {
+        // These can be wrong by writing nothing.
+        let must_act =
+            success.is_some_and(|(call, _)| stops::is_stop(call) || call.method == APPLY);
+        if is_same && disturbance.is_none() && !has_restarted && !must_act {
             return Ok(());
         }
 
@@ -198,6 +213,8 @@ impl Oracle {
         unless_ignored(interval.check(gains.unwrap_or_default(), &mut self.reached))?;
         unless_ignored(self.effects.check(&interval))?;
         self.writers.note(&interval, &mut self.reached);
+        unless_ignored(self.stops.check(&interval, &mut self.reached))?;
+        unless_ignored(self.directories.check(&interval, &self.stops, &mut self.reached))?;
 
         if let Some((call, response)) = success.filter(|_| has_restarted) {
             operations::check_survival(&interval, call, response, &mut self.reached)?;

@@ -14,6 +14,9 @@ use crate::api::{list, text};
 use crate::commands::{APPLY, IMPORT};
 use crate::reach::Reached;
 
+/// Meets each writer that changes anything while a flag is stopped.
+pub const STOP: &str = "a standing stop";
+
 /// The writers that are in no list of the product.
 const UNLISTED: [&str; 7] =
     [APPLY, IMPORT, "Tenant.Swap", "Experiment.Decide", "rollout", "schedule", "run"];

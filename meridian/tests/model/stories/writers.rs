@@ -215,7 +215,10 @@ fn command(play: &Play<'_, '_>, name: &str, request: Value) -> Call {
 /// A file is applied. Then it is edited, and later removed.
 fn directory(play: &mut Play<'_, '_>) -> Told<Rest> {
     let (place, kept) = (play.pick(&[PROD, "environment/prod-eu"]), content(play));
-    let [first, second] = [(); 2].map(|()| json!({STAGING: kept, place: content(play)}));
+    let [first, second] = [(); 2].map(|()| {
+        let flags = json!({"basket": definition(play), "neighbour": definition(play)});
+        json!({STAGING: kept, place: {"flags": flags}})
+    });
     let [first, second, third] = [first, second, json!({STAGING: kept})].map(|files| {
         command(play, APPLY, json!({"flags": files, "arguments": ["--overwrite", "--prune"]}))
     });
