@@ -67,6 +67,7 @@ const REQUIRED_OF_MEETINGS: &[(&str, u64)] = &[
     ("stopped flag for a sync", 1),
     ("restart", 1),
     ("answer about the past", 10),
+    ("current secret of a pinned program", 10),
 ];
 
 #[derive(Default)]

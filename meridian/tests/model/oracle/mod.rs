@@ -8,7 +8,8 @@
 //! 5. The compliance report lists each change of a tagged environment and its children, and each exception.
 //! 6. What users get from [flags] only changes with their definitions, and not if the approved plan denied it. No kill switch turns a
 //!    feature on.
-//! 7. Further [readers] of a protected secret count as a difference for the first two properties.
+//! 7. Further [readers] of a protected secret count as a difference for the first two properties. So does what programs get that
+//!    are pinned to [labels], and their secrets are the current ones.
 //! 8. In every environment, a new value has a record, whose [effect](effects) contains it.
 //! 9. [Operations](operations) take effect once or not at all, also with lost answers, compactions and restarts. The [past] has one
 //!    answer.
@@ -31,6 +32,7 @@ mod directories;
 mod effects;
 mod exceptions;
 mod flags;
+mod labels;
 mod messages;
 mod past;
 mod plan;
@@ -200,11 +202,12 @@ impl Oracle {
         self.ledger
             .applied
             .extend(after.history.iter().map(|record| text(&record["id"]).to_owned()));
+        let of_labels = unless_ignored(labels::check(&self.view, &after, &mut self.reached))?;
         let interval = Interval {
             tenant,
             before: &self.view,
             after: &after,
-            differences: self.view.differences(&after),
+            differences: [self.view.differences(&after), of_labels].concat(),
             call: success.map(|(call, _)| call),
             people: [&earlier_people, &self.people],
             ledger: &self.ledger,

@@ -19,7 +19,7 @@ pub struct Past {
 impl Past {
     /// Keeps the bodies that differ from their predecessors.
     pub fn note(&mut self, view: &View) {
-        for (name, body) in view.bodies.iter().filter(|(name, _)| **name == "flags") {
+        for (name, body) in &view.bodies {
             let last = self.answers.iter().rev().find(|(_, document, _)| document == name);
             if last.is_none_or(|(.., known)| known != body) {
                 self.answers.push((view.revision, name, body.clone()));

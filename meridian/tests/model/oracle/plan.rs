@@ -30,7 +30,10 @@ pub fn shows(
     match &difference.spot.object {
         // It is enough to say that the environment ends. Only its documents are listed.
         Object::Secret(_) | Object::Rotation(_) if is_removed => names(environment),
-        Object::Document { .. } => has_effect(plan, environment, difference, has_same_start),
+        Object::Pinned { label, .. } if difference.is_of_whole_object => names(label),
+        Object::Document { .. } | Object::Pinned { .. } => {
+            has_effect(plan, environment, difference, has_same_start)
+        }
         Object::Secret(name) => list(&plan["secrets"]).iter().any(|secret| {
             let stored = difference.after.as_ref().map(|value| &*after.stored[text(value)]);
             secret["name"] == **name
@@ -63,7 +66,11 @@ pub fn has_effect(
     difference: &Difference,
     has_same_start: bool,
 ) -> bool {
-    let Object::Document { name, is_regional } = &difference.spot.object else { return false };
+    let (name, is_regional, label) = match &difference.spot.object {
+        Object::Document { name, is_regional } => (name, is_regional, ""),
+        Object::Pinned { name, label } => (name, &false, label.as_str()),
+        _ => return false,
+    };
     let is = |shown: &Value| {
         shown["path"] == *difference.spot.path
             && is_value(&shown["after"], difference.after.as_ref())
@@ -76,6 +83,7 @@ pub fn has_effect(
         effect["application"] == "shop"
             && effect["document"] == *name
             && effect["environment"] == environment
+            && text(&effect["revision_label"]) == label
             && (region.is_empty() || *is_regional && region == REGION)
             && (labels.is_empty() || *is_regional && labels == LABEL)
     };

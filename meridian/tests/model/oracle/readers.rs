@@ -14,12 +14,13 @@ use crate::script::Call;
 use crate::tenant::Tenant;
 
 /// The kinds of edits that can change the parents or the approvals of environments.
-const MOVES: [&str; 6] = [
+const MOVES: [&str; 7] = [
     "set_environment",
     "remove_environment",
     "revert",
     "revert_with_settings",
     "restore",
+    "restore_part",
     "restore_with_settings",
 ];
 

@@ -154,6 +154,7 @@ impl Interval<'_> {
             _ if change.follows_approval => "change by its approval",
             _ if has_edit("promote") => "approved promotion",
             _ if has_edit("copy") || has_edit("rename") => "approved copy",
+            Object::Pinned { .. } => "approved move of a label",
             Object::Freeze => "approved end of a planned freeze",
             Object::Metadata => "approved metadata",
             Object::Document { .. } if protection.approvals > 1 => "change with two approvals",

@@ -6,6 +6,7 @@ use std::fmt;
 use serde_json::{Value, json};
 
 use super::flags::{self, Results};
+use super::labels::Pinned;
 use super::ledger::Ledger;
 use crate::api::{list, number, text};
 use crate::session::unix_ms;
@@ -29,6 +30,11 @@ pub enum Object {
     Document {
         name: &'static str,
         is_regional: bool,
+    },
+    /// A document of `shop` at a label of a revision.
+    Pinned {
+        name: &'static str,
+        label: String,
     },
     Secret(String),
     Rotation(String),
@@ -63,7 +69,7 @@ impl Spot {
     /// The path on which permissions for it are needed.
     pub fn permission_path(&self) -> String {
         let below = match &self.object {
-            Object::Document { name, .. } => format!("/shop/{name}"),
+            Object::Document { name, .. } | Object::Pinned { name, .. } => format!("/shop/{name}"),
             Object::Secret(_) | Object::Rotation(_) | Object::Metadata | Object::Range => {
                 "/shop".to_owned()
             }
@@ -127,6 +133,7 @@ pub struct View {
     pub open_exceptions: Vec<String>,
     /// The revision of each label.
     pub labels: BTreeMap<String, u64>,
+    pub pinned: BTreeMap<String, Pinned>,
     /// The secrets that have a rotation.
     pub rotations: Vec<String>,
     pub leaves: BTreeMap<Spot, Value>,
@@ -186,6 +193,7 @@ impl View {
             history: all("Change.History", "changes"),
             open_exceptions: texts(&all("Change.Exceptions", "exceptions"), "id"),
             labels: BTreeMap::new(),
+            pinned: BTreeMap::new(),
             rotations: vec![],
             leaves: BTreeMap::new(),
             stored: BTreeMap::new(),
@@ -215,6 +223,8 @@ impl View {
         if ledger.mentions("set_label") {
             let entry = |label: &Value| (text(&label["name"]).into(), number(&label["revision"]));
             view.labels = all("Config.Labels", "labels").iter().map(entry).collect();
+            let read = |label: &String| (label.clone(), Pinned::read(tenant, &view, label));
+            view.pinned = view.labels.keys().map(read).collect();
         }
         if !after("Rollout.Start", "Rollout.List", "rollouts").is_empty() {
             view.read_instance(tenant);
@@ -259,14 +269,18 @@ impl View {
         }
     }
 
-    /// Adds the leaves of a response. A secret is replaced by its reference, because its value is a leaf of its own.
     fn add_document(&mut self, environment: &str, object: Object, response: &Value) {
+        self.add(Spot::whole(environment, object), self.without_secrets(response));
+    }
+
+    /// The document of a response. A secret is replaced by its reference, because its value is a leaf of its own.
+    pub fn without_secrets(&self, response: &Value) -> Value {
         let mut body = text(&response["body"]).to_owned();
         for (value, name) in &self.stored {
             let name = name.split('@').next().unwrap();
             body = body.replace(&json!(value).to_string(), &format!("\"${{secret:{name}}}\""));
         }
-        self.add(Spot::whole(environment, object), serde_json::from_str(&body).unwrap());
+        serde_json::from_str(&body).unwrap()
     }
 
     fn add_settings(&mut self, environment: &str, detection: &[Value], rotations: &[Value]) {

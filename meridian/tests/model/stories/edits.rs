@@ -26,6 +26,7 @@ const KINDS: &[(u32, (&str, Generator))] = &[
     (2, ("revert_with_settings", |play| text(&record(play)["id"]).into())),
     (2, ("restore", |play| json!({"revision": number(&record(play)["revision"])}))),
     (2, ("restore_with_settings", |play| json!({"revision": number(&record(play)["revision"])}))),
+    (2, ("restore_part", restore_part)),
     (1, ("put_schema", schema)),
     (1, ("remove_schema", |_| "lists".into())),
     (2, ("bind_schema", |play| json!({"layer": layer(play), "schema": "lists"}))),
@@ -160,6 +161,12 @@ fn freeze(play: &mut Play<'_, '_>) -> Value {
 fn schema(play: &mut Play<'_, '_>) -> Value {
     let list = json!({"x-meridian-merge": play.pick(&["append", "replace"]), "type": "array"});
     json!({"name": "lists", "body": json!({"properties": {"list": list}}).to_string()})
+}
+
+fn restore_part(play: &mut Play<'_, '_>) -> Value {
+    let (document, environment) = play.pick(&[("limits", ""), ("", "prod"), ("limits", "prod-eu")]);
+    let to = json!({"revision": number(&record(play)["revision"]), "application": "shop"});
+    json!({"to": to, "document": document, "environment": environment, "with_settings": play.chance(30)})
 }
 
 /// One of the newest records of the history.

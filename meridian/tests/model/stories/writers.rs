@@ -22,6 +22,7 @@ pub const WRITERS: &[Writer] = &[
     |play| revert(play, "revert_with_settings"),
     |play| rollback(play, "restore"),
     |play| rollback(play, "restore_with_settings"),
+    partial_rollback,
     promote,
     |play| after_file(play, STAGING, json!({"copy": transfer("document", "shop/flags")})),
     |play| after_file(play, STAGING, json!({"rename": transfer("flag", "shop/basket")})),
@@ -166,6 +167,13 @@ fn rollback(play: &mut Play<'_, '_>, kind: &str) -> Told<Rest> {
     let revision = play.session.oracle.view.newest_record();
     let application = play.pick(&["", "shop"]);
     after_file(play, PROD, json!({kind: {"revision": revision, "application": application}}))
+}
+
+fn partial_rollback(play: &mut Play<'_, '_>) -> Told<Rest> {
+    let to = json!({"revision": play.session.oracle.view.newest_record(), "application": "shop"});
+    let (document, environment) = play.pick(&[("flags", ""), ("", "prod"), ("flags", "prod")]);
+    let part = json!({"to": to, "document": document, "environment": environment});
+    after_file(play, PROD, json!({"restore_part": part}))
 }
 
 fn promote(play: &mut Play<'_, '_>) -> Told<Rest> {
