@@ -160,33 +160,7 @@ async fn simulate(seed: u64) -> Report {
     let observer = tokio::spawn(observer::run(Arc::clone(&record)));
     nemesis.inject_faults(plan.fault_phase).await;
     nemesis.heal();
-    let mut converged = convergence::converge(&mut nemesis, &record, CONVERGENCE_TIMEOUT).await;
-    if converged.is_ok() && plan.moves_leader {
-        converged = address_change::move_leader(&mut nemesis, &record, CONVERGENCE_TIMEOUT).await;
-    }
-    if converged.is_ok() && !plan.has_placement {
-        converged = vote_change::lose_leader(&mut nemesis, &record, CONVERGENCE_TIMEOUT).await;
-    }
-    if converged.is_ok() {
-        converged = full_disk::fill_leader(&mut nemesis, &record, CONVERGENCE_TIMEOUT).await;
-    }
-    if converged.is_ok() {
-        converged =
-            lasting_faults::write_through_faults(&mut nemesis, &record, CONVERGENCE_TIMEOUT).await;
-    }
-    if converged.is_ok() {
-        converged =
-            deposed_leader::read_after_replacement(&mut nemesis, &record, CONVERGENCE_TIMEOUT)
-                .await;
-    }
-    if converged.is_ok() {
-        converged =
-            wrong_clock::change_leader_clock(&mut nemesis, &record, CONVERGENCE_TIMEOUT).await;
-    }
-    if converged.is_ok() && plan.has_placement {
-        wrong_clock::synchronise(&record);
-        converged = placement::wait_until_met(&mut nemesis, &record, &plan).await;
-    }
+    let converged = inject_chosen_faults(&mut nemesis, &record, &plan).await;
     let fault_free_phase = convergence::FaultFreePhase::now(&record);
     if converged.is_ok() {
         convergence::wait_for_operations(&mut nemesis, &record, plan.operations).await;
@@ -222,6 +196,32 @@ async fn simulate(seed: u64) -> Report {
         nemesis.cluster.kill(number, false);
     }
     report
+}
+
+/// The phases between the random faults and the one without any. Each ends when the cluster has recovered.
+async fn inject_chosen_faults(
+    nemesis: &mut Nemesis,
+    record: &Record,
+    plan: &Plan,
+) -> Result<(), String> {
+    convergence::converge(nemesis, record, CONVERGENCE_TIMEOUT).await?;
+    if plan.moves_leader {
+        address_change::move_leader(nemesis, record, CONVERGENCE_TIMEOUT).await?;
+    }
+    if !plan.has_placement {
+        vote_change::lose_leader(nemesis, record, CONVERGENCE_TIMEOUT).await?;
+    }
+
+    full_disk::fill_leader(nemesis, record, CONVERGENCE_TIMEOUT).await?;
+    lasting_faults::write_through_faults(nemesis, record, CONVERGENCE_TIMEOUT).await?;
+    deposed_leader::read_after_replacement(nemesis, record, CONVERGENCE_TIMEOUT).await?;
+    wrong_clock::change_leader_clock(nemesis, record, CONVERGENCE_TIMEOUT).await?;
+
+    if plan.has_placement {
+        wrong_clock::synchronise(record);
+        placement::wait_until_met(nemesis, record, plan).await?;
+    }
+    Ok(())
 }
 
 /// Starts all clients and watchers. Clients end by themselves; watchers run until the end of the run.
