@@ -374,9 +374,9 @@ pub const TABLE: &[(&str, AllowedCallers, &str)] = &[
     ("meridian.v1.AuditService/Checkpoints", AllowedCallers::PermittedExceptRoot, "{}"),
     ("meridian.v1.AuditService/Export", AllowedCallers::PermittedExceptRoot, "{}"),
     ("meridian.v1.AuditService/Gaps", AllowedCallers::PermittedExceptRoot, "{}"),
+    ("meridian.v1.AuditService/AcknowledgeGaps", AllowedCallers::Permitted, "{}"),
     // Reading and pruning the audit trail need different roles, and `root` has neither.
     ("meridian.v1.AuditService/Prune", AllowedCallers::Nobody, "{}"),
-    ("meridian.v1.AuditService/AcknowledgeGaps", AllowedCallers::Nobody, "{}"),
     ("meridian.v1.AccessService/ListRoles", AllowedCallers::Permitted, "{}"),
     ("meridian.v1.AccessService/GetRole", AllowedCallers::Permitted, r#"{"name":"r"}"#),
     ("meridian.v1.AccessService/PutRole", AllowedCallers::Permitted, r#"{"role":{"name":""}}"#),
