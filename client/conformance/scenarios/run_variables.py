@@ -105,7 +105,10 @@ def notes(run: Run) -> None:
     for command, expected in [
         (f"config set {run.limits} /a 1", "ignores MERIDIAN_ENVIRONMENT"),
         (f"secret rotate {run.application}/key", "ignores MERIDIAN_ENVIRONMENT"),
-        (f"config rollback --application {run.application} --to {revision} --dry-run -o simple", f"{run.application}/key"),
+        (
+            f"config rollback --application {run.application} --to {revision} --dry-run -o simple",
+            f"{run.application}/key",
+        ),
         (f"config get {run.limits}", "ignores MERIDIAN_ENVIRONMENT"),
         (f"run {run.limits} --env staging -- true", "MERIDIAN_ENVIRONMENT=prod is ignored"),
         (f"run {run.application} --env production -- true", "did you mean `prod`"),
