@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::ledger::change_of;
 use super::verdict::Interval;
 use super::{Event, Violation};
-use crate::api::{list, text};
+use crate::api::text;
 use crate::reach::Reached;
 use crate::script::Call;
 
@@ -38,10 +38,8 @@ impl Operations {
             && self.applied.contains(&call.request_id)
         {
             return match answer {
-                Err(error) if !reads_source(call) => {
-                    Err(Violation::new("a repetition got another answer", error))
-                }
-                _ => Ok(Some(Disturbance::Repetition)),
+                Err(error) => Err(Violation::new("a repetition got another answer", error)),
+                Ok(_) => Ok(Some(Disturbance::Repetition)),
             };
         }
 
@@ -53,12 +51,6 @@ impl Operations {
         }
         Ok((call.method == "KV.Compact").then_some(Disturbance::Compaction))
     }
-}
-
-/// Whether the member reads the source of an edit before it recognises a repetition, which then fails if that source is gone.
-pub fn reads_source(call: &Call) -> bool {
-    let edits = list(&call.request["change"]["edits"]);
-    edits.iter().any(|edit| ["promote", "copy", "rename"].iter().any(|it| edit.get(it).is_some()))
 }
 
 /// Only the leader may have changed something during a disturbance.

@@ -4,7 +4,6 @@ use serde_json::{Value, json};
 
 use super::{Play, Told, cast, changes};
 use crate::api::list;
-use crate::oracle::operations::reads_source;
 use crate::script::{Call, Step};
 
 /// Has the role `root`, and may break the glass.
@@ -60,7 +59,7 @@ pub fn propose(play: &mut Play<'_, '_>, mut change: Value) -> Told<Option<String
 
 /// Sends the call that applies a change. Sometimes, somebody then looks at its effect.
 fn apply(play: &mut Play<'_, '_>, mut call: Call, id: String) -> Told<Option<String>> {
-    if !reads_source(&call) && std::mem::take(&mut play.is_crash_due) {
+    if std::mem::take(&mut play.is_crash_due) {
         call.request_id = play.name("r");
         play.session.step(Step::Call(Call { is_interrupted: true, ..call.clone() }))?.ok();
     }

@@ -46,12 +46,18 @@ pub struct ReceivedChange {
     pub set: ChangeSet,
     /// The values of its secrets in the clear: one for each edit that sets a secret, in order.
     pub values: Vec<Bytes>,
+    /// The result of an earlier attempt, whose effect keeps the transfers from being read again.
+    earlier: Option<Applied>,
 }
 
 impl ReceivedChange {
     /// Parses a request. A change without an id gets `new_id`.
     pub fn read(set: Option<&v1::ChangeSet>, new_id: &ChangeId) -> Result<Self, Rejection> {
-        Ok(Self { set: wire::read_change_set(set, new_id)?, values: wire::secret_values(set) })
+        Ok(Self {
+            set: wire::read_change_set(set, new_id)?,
+            values: wire::secret_values(set),
+            earlier: None,
+        })
     }
 }
 
@@ -129,6 +135,9 @@ impl<'a> Changes<'a> {
         change: &mut ReceivedChange,
         operation: fn(ChangeSet) -> ChangeOperation,
     ) -> Result<(Applied, Vec<String>), RequestError> {
+        if let Some(applied) = change.earlier.take() {
+            return Ok((applied, vec![]));
+        }
         let intent =
             |set: &ChangeSet| Intent::feature(ConfigIntent { operation: operation(set.clone()) });
         let tenant = self.pipeline.tenant(ctx).await?;

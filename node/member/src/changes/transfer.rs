@@ -5,8 +5,10 @@
 
 use bytes::Bytes;
 use meridian_domain::change::transfer::{ExpandTransfers, Expansion};
+use meridian_domain::command::{Applied, Verdict};
 use meridian_domain::config::rejection::ConfigRejection;
 use meridian_domain::limits;
+use meridian_domain::rejection::Basis;
 use meridian_domain::secret::read::ReadValue;
 use meridian_domain::secret::{Selector, VALUE_BYTES_MAX};
 
@@ -28,8 +30,16 @@ impl Changes<'_> {
         transfers: ExpandTransfers,
         purpose: Purpose,
     ) -> Result<Vec<String>, RequestError> {
-        let expansion =
-            self.pipeline.read(ctx, &transfers, Consistency::Linearizable).await?.content;
+        let expansion = match self.pipeline.read(ctx, &transfers, Consistency::Linearizable).await {
+            // After a renaming whose answer was lost, its source no longer exists.
+            Err(RequestError::Rejection(rejection))
+                if purpose == Purpose::Write && rejection.basis() == Basis::State =>
+            {
+                change.earlier = Some(self.earlier_result(ctx).await.ok_or(rejection)?);
+                return Ok(vec![]);
+            }
+            read => read?.content,
+        };
         if purpose == Purpose::Write {
             change.values.extend(self.copied_values(ctx, &expansion).await?);
         }
@@ -44,6 +54,14 @@ impl Changes<'_> {
 
         change.set.edits.extend(expansion.edits);
         Ok(expansion.warnings)
+    }
+
+    /// The result of an applied write with the same request id.
+    async fn earlier_result(self, ctx: &RequestContext) -> Option<Applied> {
+        let (owner, id) = (self.pipeline.known_tenant(ctx).ok()?.id(), ctx.request_id.clone()?);
+        let receipt = self.pipeline.replica.earlier_receipt(owner, id, ctx.deadline).await?;
+        let Verdict::Applied(reply) = receipt.verdict else { return None };
+        Some(Applied { log_id: receipt.log_id, revision: receipt.revision, reply })
     }
 
     async fn copied_values(
