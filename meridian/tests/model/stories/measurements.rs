@@ -20,6 +20,17 @@ fn store(play: &mut Play<'_, '_>, document: &str, body: &Value, more: &[Value]) 
     Ok(false)
 }
 
+/// Sometimes, somebody stops `basket` before the leader writes.
+fn stop_meanwhile(play: &mut Play<'_, '_>) -> Told {
+    if !play.chance(40) {
+        return Ok(());
+    }
+    let layer = edits::shop("flags", "environment/prod");
+    let (on_call, edit) =
+        (play.entitled("bypass"), edits::set(&layer, "/flags/basket/enabled", &false.into()));
+    changes::commit(play, &on_call, &[edit], true)
+}
+
 /// Clients report so many errors that the budget of `prod` is used up. People go on changing it and its children.
 pub fn budget(play: &mut Play<'_, '_>) -> Told {
     let targets = json!({"service": "meridian",
@@ -64,6 +75,7 @@ pub fn forecast(play: &mut Play<'_, '_>) -> Told {
     if play.session.oracle.view.range().is_none() {
         return Ok(());
     }
+    stop_meanwhile(play)?;
     match play.weighted(&[(4, ""), (1, "freeze"), (1, "owner")]) {
         "" => return play.wait_for("\"change\"", "Forecast.List", json!({})).map(drop),
         "freeze" => trouble::freeze(play)?,
@@ -92,6 +104,7 @@ pub fn guardrail(play: &mut Play<'_, '_>) -> Told {
     if play.chance(20) {
         trouble::befall(play, &owner)?;
     }
+    stop_meanwhile(play)?;
     let events = json!({"application": "shop", "environment": "prod", "events": "$harm", "sender": 1, "number": 1});
     play.tell("root", "Experiment.Track", events)?;
     play.wait()?;
