@@ -2,7 +2,7 @@
 //!
 //! The content of a layer cannot say so: it must stay equal to the file that its author has. So
 //! the first write of a layer after the upgrade lists the rules that the layer had before in
-//! [`Row::earlier_rules`](crate::row::Row::earlier_rules), and later writes copy that list. Neither
+//! [`Row::earlier`](crate::row::Row::earlier), and later writes copy that list. Neither
 //! an edit of another rule nor its revert changes when people are called.
 
 use std::collections::BTreeMap;
@@ -31,7 +31,7 @@ pub(crate) fn after_write(
         return Ok(None);
     }
     let Some(stored) = stored else { return Ok(Some(vec![])) };
-    Ok(Some(match &stored.row.earlier_rules {
+    Ok(Some(match &stored.row.earlier {
         Some(known) => known.clone(),
         None => names(&*stored.content()?),
     }))
@@ -41,7 +41,7 @@ pub(crate) fn after_write(
 pub fn origins(effective: &Effective) -> Origins {
     let mut found = BTreeMap::new();
     for layer in effective.layers.iter() {
-        let earlier = layer.held.row.earlier_rules.as_ref();
+        let earlier = layer.held.row.earlier.as_ref();
         for name in names(&layer.content) {
             let is_earlier = earlier.is_none_or(|names| names.binary_search(&name).is_ok());
             found.insert(name, if is_earlier { Origin::Earlier } else { Origin::Present });

@@ -1,7 +1,7 @@
 //! Rows: the encoding of configuration in the keyspace.
 //!
 //! ```text
-//!   version 1   state as bytes   stamps [..]   blame [..]   [ 1  earlier rules [..] ]
+//!   version 1   state as bytes   stamps [..]   blame [..]   [ 1  earlier [..] ]
 //! ```
 //!
 //! A row is the value of one key. It has three parts:
@@ -52,9 +52,10 @@ pub struct Row {
     pub stamps: Vec<WriteStamp>,
     /// For each leaf of a layer's content, an index into `stamps`. Empty if all leaves have the first stamp.
     pub blame: Vec<u32>,
-    /// For a layer of alert rules: those that an [earlier release](crate::earlier_rules) has stored.
-    /// `None` in rows of such a release, and in all other kinds of rows.
-    pub earlier_rules: Option<Vec<Id>>,
+    /// What an earlier release has stored in a layer: [alert rules](crate::earlier_rules), or
+    /// [switches of flags](crate::change::earlier_switches). `None` in rows of such a release, and
+    /// in all other kinds of rows.
+    pub earlier: Option<Vec<Id>>,
 }
 
 /// A changed row, with its states before and after; none if the row did not exist.
@@ -132,7 +133,7 @@ mod last_option {
 }
 
 encoding! {
-    struct Row { state, stamps, blame, earlier_rules as last_option }
+    struct Row { state, stamps, blame, earlier as last_option }
     struct WriteStamp { revision, author, at_ms, change }
     struct EnvironmentState { parent, profiles, approvals, description }
     struct ApplicationState { profiles, description }
@@ -149,7 +150,7 @@ impl StoredRow for Row {}
 impl Row {
     /// A row without the parts that only layers have.
     pub fn new(state: Bytes, stamps: Vec<WriteStamp>) -> Self {
-        Self { state, stamps, blame: vec![], earlier_rules: None }
+        Self { state, stamps, blame: vec![], earlier: None }
     }
 
     pub fn encode(&self) -> Bytes {
@@ -396,13 +397,13 @@ mod tests {
             state: read(br#"{"a":[1.10]}"#).unwrap().encode(),
             stamps: vec![stamp("ann", 0), stamp("bob", 7)],
             blame: vec![1],
-            earlier_rules: None,
+            earlier: None,
         };
         let frozen = "010c7b2261223a5b312e31305d7d020003616e6eac0202633107 03626f62ac020263310101"
             .replace(' ', "");
         assert_eq!(hex(row.encode()), frozen);
         assert_eq!(Row::decode(&row.encode()).as_ref(), Ok(&row));
-        let rules = Row { earlier_rules: Some(vec![Id([7; 16])]), ..row.clone() };
+        let rules = Row { earlier: Some(vec![Id([7; 16])]), ..row.clone() };
         assert_eq!(hex(rules.encode()), format!("{frozen}0101{}", "07".repeat(16)));
         assert_eq!(Row::decode(&rules.encode()), Ok(rules));
         let environment = EnvironmentState {
@@ -435,7 +436,7 @@ mod tests {
             state: Bytes::from_static(b"1"),
             stamps: vec![stamp("ann", 0)],
             blame: vec![0, 0],
-            earlier_rules: None,
+            earlier: None,
         };
         let whole = row.encode();
         for length in 0..whole.len() {
@@ -452,12 +453,12 @@ mod tests {
         let first = read(br#"{"a":1,"b":2}"#).unwrap();
         let (stamps, shares) = blame(stamp("ann", 0), &first, None);
         assert!(shares.is_empty());
-        let row = Row { state: first.encode(), stamps, blame: shares, earlier_rules: None };
+        let row = Row { state: first.encode(), stamps, blame: shares, earlier: None };
         let second = read(br#"{"a":1,"b":3,"c":4}"#).unwrap();
         let (stamps, shares) = blame(stamp("bob", 0), &second, Some((&row, &first, 5)));
         assert_eq!(shares, [1, 0, 0]);
         assert_eq!(stamps, [stamp("bob", 0), stamp("ann", 5)]);
-        let row = Row { state: second.encode(), stamps, blame: shares, earlier_rules: None };
+        let row = Row { state: second.encode(), stamps, blame: shares, earlier: None };
         let third = read(br#"{"a":1,"b":3,"c":{}}"#).unwrap();
         let (stamps, shares) = blame(stamp("eve", 0), &third, Some((&row, &second, 9)));
         assert_eq!(shares, [1, 2, 0]);

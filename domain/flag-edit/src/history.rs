@@ -197,6 +197,9 @@ impl FlagHistory {
                 continue;
             }
             if let Key::Switch(switch) = &key {
+                if meridian_configuration::stop::is_same_stop(item) {
+                    continue;
+                }
                 // A repeated stop is a change, too, so the earlier one is left out.
                 let [before, after] = [&item.before, &item.after]
                     .map(|state| diff::state_as_value(&key, state.as_deref()?).ok().flatten());

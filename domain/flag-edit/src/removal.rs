@@ -43,6 +43,9 @@ impl FlagEdits {
                     edits.push(Edit::UnsetPath { layer, pointer: pointer.clone() });
                 }
             }
+            if edits.is_empty() && self.is_remnant(call.view)? {
+                edits.push(Edit::UnsetPath { layer, pointer });
+            }
         } else if present.at(&pointer).is_some() {
             edits.push(Edit::SetPath { layer, pointer, value: Value::Null });
         }

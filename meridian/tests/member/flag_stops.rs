@@ -171,12 +171,26 @@ async fn a_directory_changes_everything_but_the_stopped_flag() {
 
     // Without its definition, programs would use the default in their code.
     std::fs::remove_dir_all(&flags).unwrap();
-    expect(&secured, &[(root, apply, "ok until `meridian flag on`: old")]).await;
+    expect(&secured, &[(root, apply, "ok shop/old loses its definition, but stays stopped")]).await;
     assert_eq!(
         [ofrep(&secured, "pay").await, ofrep(&secured, "old").await],
         [Value::Null, false.into()]
     );
-    run_all(&secured, &["flag on shop/old", apply]).await;
+    run_all(&secured, &["flag list shop", "flag remove shop/old"]).await;
     assert_eq!(ofrep(&secured, "old").await, Value::Null);
+
+    // The stop applies to the next flag with that name, which a rollback removes again.
+    let again = [
+        "label set empty",
+        "flag create shop/old --default on",
+        "flag off shop/old",
+        "config rollback --to empty",
+    ];
+    run_all(&secured, &again).await;
+    assert_eq!(ofrep(&secured, "old").await, false);
+    run_all(&secured, &["flag create shop/old --default on"]).await;
+    assert_eq!(ofrep(&secured, "old").await, false);
+    run_all(&secured, &["flag on shop/old"]).await;
+    assert_eq!(ofrep(&secured, "old").await, true);
     secured.member.stop().await;
 }

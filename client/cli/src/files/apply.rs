@@ -21,7 +21,6 @@ use super::markdown;
 use super::reconcile::{Outcome, Reconciliation};
 use super::state::ConfigObject;
 use super::steps::{Steps, is_removal, is_too_large, may_fit, preview};
-use super::switches::Switches;
 use super::texts;
 use super::tree::Tree;
 use crate::config::{ChangeMode, ChangeOptions, SecretFiles, is_incomplete, plan, submit_files};
@@ -89,19 +88,16 @@ pub(crate) struct Apply {
 
 impl Files {
     async fn outcome(&self, client: &Client, files: &Tree) -> Result<Outcome, Failure> {
-        let mut comparison =
+        let comparison =
             Comparison::fetch(client, &self.file, files, &self.owner, Scope::Directory).await?;
         let owner = comparison.prefix.clone();
         let options =
             CompareOptions { owner: &owner, prune: self.prune, overwrite: self.overwrite };
 
         let mut found = if comparison.current.keeps_files {
-            let switches =
-                &Switches::find(client, &mut comparison.current, &self.owner, &owner).await?;
             let authors =
                 &Authors::find(client, files, &comparison.current.tree, &comparison.bases).await?;
-            let mut found =
-                Reconciliation { states: &comparison, switches, authors, options }.outcome();
+            let mut found = Reconciliation { states: &comparison, authors, options }.outcome();
             found.files.extend(texts::changed(&self.file, files, &comparison.recorded));
             found
         } else {

@@ -112,7 +112,7 @@ async fn in_history(
 }
 
 /// The last writes of the values of a layer, by path. Empty if the caller may read no document to which the layer contributes.
-pub(super) async fn last_writes(
+async fn last_writes(
     client: &Client,
     tree: &Tree,
     key: &LayerKey,

@@ -28,7 +28,6 @@ mod restored;
 mod settings_file;
 mod state;
 mod steps;
-mod switches;
 mod texts;
 mod tree;
 

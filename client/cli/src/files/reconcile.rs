@@ -13,12 +13,10 @@ use meridian_domain::flags::DOCUMENT as FLAGS;
 use super::authors::Authors;
 use super::compare::{CompareOptions, Difference, compare, last_write, removals, values};
 use super::comparison::Comparison;
-use super::digest::Digest;
+use super::digest::{Digest, hash};
 use super::merge;
 use super::state::ConfigObject;
-use super::switches::{self, Switches, without_ended};
-use super::tree::{LayerKey, Tree, api_layer};
-use crate::config::set_content;
+use super::tree::{LayerKey, Tree};
 
 /// The maximum number of paths that a note or a conflict names for one write of a layer.
 const PATHS_MAX: usize = 10;
@@ -26,7 +24,6 @@ const PATHS_MAX: usize = 10;
 /// The three states.
 pub(super) struct Reconciliation<'r> {
     pub(super) states: &'r Comparison<'r>,
-    pub(super) switches: &'r Switches,
     pub(super) authors: &'r Authors,
     pub(super) options: CompareOptions<'r>,
 }
@@ -176,16 +173,6 @@ impl Reconciliation<'_> {
         let (base, file, store) =
             (self.base(&object), of(self.states.files), of(&self.states.current.tree));
         let mut merged = file.clone();
-        for flag in self.switches.keep(key, &mut merged, &store) {
-            let at = switches::flag(flag);
-            let is_removed = file.at(&at).is_none() && store.at(&at.child("variants")).is_some();
-            let more = if is_removed {
-                "; the file has no such flag, and under a new name it is not disabled"
-            } else {
-                ""
-            };
-            outcome.kept.push(format!("{object}: {flag} stays off until `meridian flag on`{more}"));
-        }
         if !self.options.overwrite {
             let store = without_ended(key, &base, &merged, &store);
             merged = match merge::three_way(&base, &merged, &store) {
@@ -243,7 +230,7 @@ impl Reconciliation<'_> {
         }
     }
 
-    /// What the owner has applied and removed from the files, but somebody has edited since, or a flag that is off needs. It is
+    /// What the owner has applied and removed from the files, but somebody has edited since. It is
     /// not pruned.
     fn spared(
         &self,
@@ -254,64 +241,47 @@ impl Reconciliation<'_> {
             Some(found) => !self.base(object).has_values_of(found),
             None => !self.states.current.is_written_by(self.options.owner, stamp),
         };
-        let layers = &self.states.current.tree.documents;
-        let remainder = |key: &LayerKey| {
-            let store = values(layers.get(key).filter(|_| key.1 == FLAGS)?)?;
-            let (remainder, flags) = self.switches.remainder(key, &store)?;
-            Some((Some(remainder).filter(|it| *it != store), flags))
-        };
 
         let (in_files, mut spared) = (self.states.files.digests(), BTreeSet::new());
         for (object, stamp) in &self.states.current.stamps {
-            if in_files.contains_key(object) || !self.states.is_owned(object, stamp) {
-                continue;
-            }
-            let (rest, flags) = match object {
-                ConfigObject::Document(key) => remainder(key).unwrap_or_default(),
-                ConfigObject::Application(name) => {
-                    let own = layers.keys().filter(|key| key.0 == *name).filter_map(remainder);
-                    (None, own.flat_map(|(_, flags)| flags).collect())
-                }
-                _ => (None, vec![]),
-            };
-            let stays_whole = !self.options.overwrite && is_edited(object, stamp);
-            if flags.is_empty() && !stays_whole {
+            if self.options.overwrite
+                || in_files.contains_key(object)
+                || !self.states.is_owned(object, stamp)
+                || !is_edited(object, stamp)
+            {
                 continue;
             }
 
-            let remedy = if stays_whole {
-                "give it a file, or delete it with --prune --overwrite".into()
-            } else {
-                let names = listed(flags.iter().map(ToString::to_string));
-                format!("it keeps the flags that are off until `meridian flag on`{names}")
-            };
             let edit = match object {
                 ConfigObject::Document(key) => self.authors.of(key, &Pointer::root()),
                 _ => Some(stamp),
             };
             outcome.kept.push(format!(
-                "{object} is not deleted (last edited {}), although it has no file: {remedy}",
+                "{object} is not deleted (last edited {}), although it has no file: give it a file, or delete it with --prune --overwrite",
                 written(edit)
             ));
             spared.insert(object.clone());
-
-            let ConfigObject::Document(key) = object else { continue };
-            spared.insert(ConfigObject::Application(key.0.clone()));
-            if let Some(rest) = rest.filter(|_| self.options.prune && !stays_whole) {
-                let body = json::write_in_order(&rest).into_bytes();
-                let edit = set_content(api_layer(key), body, "json".into(), Some(stamp.revision));
-                outcome.difference.edits.push(edit);
-                // Otherwise the rest would count as edited by somebody else, and never be pruned.
-                let digest = Digest::of(&rest).encode().into();
-                outcome.files.extend(object.key().map(|object| api::AppliedFile {
-                    object,
-                    digest,
-                    revision: 0,
-                }));
+            if let ConfigObject::Document(key) = object {
+                spared.insert(ConfigObject::Application(key.0.clone()));
             }
         }
         spared
     }
+}
+
+/// The store as the file's edits are merged with it. `flag on` removes `enabled`, which is no conflict with a file that edits the field.
+fn without_ended(key: &LayerKey, base: &Digest, file: &Value, store: &Value) -> Value {
+    let mut store = store.clone();
+    let flags = file.at(&Pointer::root().child("flags")).and_then(Value::as_object);
+    for (name, _) in flags.filter(|_| key.1 == FLAGS).into_iter().flat_map(|all| all.iter()) {
+        let at = Pointer::root().child("flags").child(name).child("enabled");
+        let edited =
+            file.at(&at).filter(|it| base.at(&at).is_some_and(|was| was != hash(json::write(it))));
+        if let Some(value) = edited.filter(|_| store.at(&at).is_none()) {
+            store.set_at(&at, value.clone());
+        }
+    }
+    store
 }
 
 fn written(stamp: Option<&api::ConfigStamp>) -> String {

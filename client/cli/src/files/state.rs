@@ -114,25 +114,18 @@ impl ClusterState {
     /// Finds the changes of a directory that got a name from a user. Without the permission to read a change, it belongs to
     /// somebody else.
     pub(super) async fn find_owned(&mut self, client: &Client, owner: &str) {
-        let changes = self.stamps.values().map(|stamp| stamp.change.clone()).collect();
-        self.find_owned_among(client, owner, changes).await;
-    }
-
-    /// The same for other changes than the last one of each object.
-    pub(super) async fn find_owned_among(
-        &mut self,
-        client: &Client,
-        owner: &str,
-        changes: BTreeSet<String>,
-    ) {
         /// Maximum number of concurrent requests.
         const AT_ONCE: usize = 8;
         /// For more changes than these, pages of the history cost less: they have no values.
         const SINGLE_MAX: usize = 50;
 
         let is_generated = |name: &str| name.starts_with("c-") || name.starts_with("apply-");
-        let mut named: BTreeSet<String> =
-            changes.into_iter().filter(|name| !is_generated(name)).collect();
+        let mut named: BTreeSet<String> = self
+            .stamps
+            .values()
+            .map(|it| it.change.clone())
+            .filter(|it| !is_generated(it))
+            .collect();
         let mut request = api::ChangeHistoryPageRequest { limit: 500, ..Default::default() };
         while named.len() > SINGLE_MAX
             && let Ok(page) = client.change_history_page(request.clone()).await

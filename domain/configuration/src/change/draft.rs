@@ -16,8 +16,8 @@ use crate::change::plan::read_waiting;
 use crate::change::reapply::SamePath;
 use crate::change::set::Edit;
 use crate::change::{
-    consistency, flat_names, history, inherited_lists, kill_switch, revert, rollback, schema_edit,
-    secret, switches, waiting,
+    consistency, earlier_switches, flat_names, history, inherited_lists, kill_switch, revert,
+    rollback, schema_edit, secret, switches, waiting,
 };
 use crate::key::{self, Key};
 use crate::layer::Layer;
@@ -54,7 +54,7 @@ pub fn apply_edits(
 ) -> Result<(), Rejection> {
     draft.is_revert = revert::is_revert(edits);
     apply_each(draft, edits, now)?;
-    complete(draft, now)
+    complete(draft, edits, now)
 }
 
 /// Applies edits without the checks of [`complete`].
@@ -74,8 +74,14 @@ pub(super) fn apply_each(
 }
 
 /// Ends a draft: removes what became unnecessary, and checks its consistency.
-pub(super) fn complete(draft: &mut Draft<'_, '_>, now: &WriteStamp) -> Result<(), Rejection> {
+pub(super) fn complete(
+    draft: &mut Draft<'_, '_>,
+    edits: &[Edit],
+    now: &WriteStamp,
+) -> Result<(), Rejection> {
     draft.at_ms = now.at_ms;
+    earlier_switches::keep(draft, edits, now)?;
+    switches::remove_remnants(draft, edits)?;
     flat_names::remove_unused_marks(draft, now)?;
     consistency::check(draft)
 }
@@ -423,8 +429,12 @@ pub(super) fn set_layer(
     let previous = stored.as_ref().zip(stored_content.as_deref());
     let previous = previous.map(|(held, content)| (&held.row, content, held.revision));
     let (stamps, blame) = row::blame(now.clone(), &content, previous);
-    let earlier_rules = crate::earlier_rules::after_write(draft.level(), layer, stored.as_deref())?;
-    let row = Row { state, stamps, blame, earlier_rules };
+    let earlier = if layer.document.as_str() == meridian_flags::DOCUMENT {
+        earlier_switches::after_write(draft.level(), layer, stored.as_deref(), &content)?
+    } else {
+        crate::earlier_rules::after_write(draft.level(), layer, stored.as_deref())?
+    };
+    let row = Row { state, stamps, blame, earlier };
     draft.set_content(&key, row, content);
     Ok(())
 }

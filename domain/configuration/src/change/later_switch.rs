@@ -11,7 +11,7 @@ use meridian_core::{actor, level};
 use crate::change::draft::conflict;
 use crate::change::flag_excerpt::Kind;
 use crate::change::kill_switch::is_off;
-use crate::change::{WaitingChange, history, reauthorization, switches};
+use crate::change::{WaitingChange, earlier_switches, history, reauthorization, switches};
 use crate::key::Key;
 use crate::pointer::Pointer;
 use crate::reader::{Draft, Rows as _, state};
@@ -54,50 +54,27 @@ pub(super) fn check(draft: &Draft<'_, '_>, waiting: &WaitingChange) -> Result<()
     check_layers(draft, waiting, proposed)
 }
 
-/// The same for the switches that `flag off` writes into layers below the level
-/// [`FLAG_STOPS`](level::FLAG_STOPS). Only a change that applies itself is checked.
+/// The same for [earlier switches](earlier_switches). Only a change that applies itself is checked.
 fn check_layers(
     draft: &Draft<'_, '_>,
     waiting: &WaitingChange,
     proposed: Revision,
 ) -> Result<(), Rejection> {
     // Earlier records do not say whether a switch was a planned pause.
-    let reader = draft.stored();
-    if waiting.set.not_before_ms == 0
-        || reader.view().cluster().level() < level::SCHEDULES_IN_HISTORY
-    {
+    if waiting.set.not_before_ms == 0 || draft.level() < level::SCHEDULES_IN_HISTORY {
         return Ok(());
     }
 
-    for (bytes, after) in draft.changed() {
-        let Some(key) = Key::decode(bytes).filter(is_of_flags) else { continue };
-        let Some(before) = reader.get(&key)?.filter(|it| it.revision > proposed) else { continue };
-        let after = after.map(|held| held.content()).transpose()?;
-        let content = before.content()?;
-        let lifted = lifted_switches(Some(&content), after.as_deref());
-        if lifted.is_empty() {
-            continue;
-        }
-
-        // The layer knows who wrote each value, also when the history has been shortened.
-        let leaves = content.leaves();
-        for path in lifted {
-            let index = leaves.binary_search_by(|(leaf, _)| leaf.cmp(&path)).ok();
-            let blamed = index.and_then(|index| before.row.blame.get(index).copied()).unwrap_or(0);
-            let Some(stamp) = before.row.stamps.get(blamed as usize) else { continue };
-            let found = if stamp.revision == 0 { before.revision } else { stamp.revision };
-
-            let is_pause = || {
-                history::find_unloaded(reader, &stamp.change)
-                    .is_ok_and(|it| it.record.not_before_ms != 0)
-            };
-            if found > proposed && !is_pause() {
-                let (what, who) =
-                    (format!("{:?} of {key}", path.to_string()), actor::name(&stamp.author));
-                return Err(
-                    ConfigRejection::Conflict { what, expected: proposed, found, who }.into()
-                );
-            }
+    for (switch, written) in earlier_switches::lifted(draft)? {
+        let is_pause = || {
+            history::find_unloaded(draft.stored(), &written.change)
+                .is_ok_and(|it| it.record.not_before_ms != 0)
+        };
+        if written.revision > proposed && !is_pause() {
+            let what =
+                format!("{:?} of {}", switch.pointer().to_string(), Key::Content(switch.layer));
+            let (found, who) = (written.revision, actor::name(&written.author));
+            return Err(ConfigRejection::Conflict { what, expected: proposed, found, who }.into());
         }
     }
     Ok(())

@@ -40,6 +40,7 @@
 //! | `reapply` | repeating an edit on content that others have edited since then |
 //! | `named_list`, `rule_intention` | the same for single rules of flags |
 //! | `waiting` | applying a waiting change to the present rows |
+//! | [`earlier_switches`] | the flags that were switched off before the cluster had stops |
 //! | `later_switch` | the conflict of a waiting change with a later stop |
 //! | [`review`] | declining a waiting change, and commenting on it |
 //! | [`protection`] | the approvals and freeze windows of environments |
@@ -80,6 +81,7 @@ pub mod diff;
 pub mod diff_lines;
 mod document_effects;
 pub mod draft;
+pub mod earlier_switches;
 mod environment_rows;
 mod equal_environments;
 pub mod error_budget;

@@ -32,7 +32,7 @@ use crate::change::set::ChangeSet;
 use crate::change::{
     Approval, ChangeOperation, ConfigIntent, WaitingChange, applied_files, credentials, draft,
     inherited_lists, layer_states, ownership, revert, review, rollback, rule_intention, secret,
-    waiting,
+    switches, waiting,
 };
 use crate::key::{Key, KeySelector};
 use crate::name::{ChangeId, Environment};
@@ -384,7 +384,18 @@ fn commit(
         let all = impact.violations;
         return Err(ConfigRejection::Violations { all }.into());
     }
-    let passage = pass_guard(&draft, &impact, set, by, waiting)?;
+    let passage = match pass_guard(&draft, &impact, set, by, waiting) {
+        // The flag is stopped, so a script that makes sure of this needs no approvals.
+        Err(_)
+            if waiting.is_none()
+                && draft.is_stop
+                && impact.effects.is_empty()
+                && switches::are_repeated(&draft)? =>
+        {
+            return Ok(PlannedCommit { txn: Txn::default(), effects: vec![], exception: vec![] });
+        }
+        passage => passage?,
+    };
     let mut items = changed_rows(&draft)?;
     let mut ops =
         [row_ops(reader, &draft)?, layer_states::store(&draft, &mut items, &now)?].concat();

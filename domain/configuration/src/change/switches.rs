@@ -14,18 +14,19 @@ use std::collections::BTreeSet;
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
 
-use crate::change::draft;
 use crate::change::layer_order::{may_override, share_readers};
 use crate::change::plan::read_waiting;
 use crate::change::set::{ChangeSet, Edit};
+use crate::change::{WaitingChange, draft, inherited_lists, record};
 use crate::key::{self, Key, RowKind};
 use crate::layer::{Layer, Place};
 use crate::name::{Application, Environment};
 use crate::paths::environment_of;
-use crate::reader::{Draft, Rows};
+use crate::pointer::Pointer;
+use crate::reader::{Draft, RowReader, Rows};
 use crate::resolve::{Resolver, ancestry};
-use crate::row::{ChangedRow, RowState as _, WriteStamp};
-use crate::stop::{Field, Position, Switch, SwitchRow, SwitchState, is_stop};
+use crate::row::{ChangedRow, Row, RowState as _, WriteStamp};
+use crate::stop::{Field, Position, Switch, SwitchRow, SwitchState, is_stop, remnant};
 use crate::value::Value;
 
 /// The switch that an edit names, with its value; `None` as the value if it is unset.
@@ -37,16 +38,29 @@ pub(crate) fn named_by(edit: &Edit) -> Option<(Switch, Option<&Value>)> {
     }
 }
 
+/// The layer and the flag whose whole definition an edit removes by name.
+pub(crate) fn removed_by(edit: &Edit) -> Option<(&Layer, &str)> {
+    let Edit::UnsetPath { pointer, .. } = edit else { return None };
+    let [section, flag] = pointer.steps() else { return None };
+    edit.flag_layer().filter(|_| &**section == "flags").map(|layer| (layer, &**flag))
+}
+
 /// Applies an edit to the rows of switches. Returns whether nothing remains to be done in its layer.
 pub(super) fn apply(
     draft: &mut Draft<'_, '_>,
     edit: &Edit,
     now: &WriteStamp,
 ) -> Result<bool, Rejection> {
-    let Some((switch, value)) = named_by(edit).filter(|_| draft.level() >= level::FLAG_STOPS)
-    else {
+    if draft.level() < level::FLAG_STOPS {
         return Ok(false);
-    };
+    }
+    if let Some((layer, flag)) = removed_by(edit) {
+        // If only remnants are left of the flag, there is nothing to remove in the layer.
+        let switch = Switch { layer: layer.clone(), flag: flag.into(), field: Field::Enabled };
+        return Ok(!with_remnants(draft, layer, flag)?.is_empty()
+            && value_at(&*draft, layer, &switch.definition())?.is_none());
+    }
+    let Some((switch, value)) = named_by(edit) else { return Ok(false) };
     let all = SwitchRow::like(&*draft, &switch)?;
     let own = all.iter().find(|row| row.switch == switch);
 
@@ -55,8 +69,10 @@ pub(super) fn apply(
         if own.is_none() && !is_defined(draft, &switch)? {
             return Ok(false);
         }
-        let position = stop(draft, &switch, &all)?;
-        return write(draft, &switch, Some(position), &all, now).map(|()| true);
+        let (order, position) = (next_order(draft, &all), stop(draft, &switch, &all)?);
+        let remnant = remnant_in(draft, &switch).or_else(|| Some(own?.state.remnant.clone()));
+        let state = SwitchState { order, position, remnant: remnant.unwrap_or_default() };
+        return draft::set(draft, &Key::Switch(switch), Some(state.encode()), now).map(|()| true);
     }
 
     let lower = lower_stops(&Resolver::new(&*draft), &switch.layer, &all);
@@ -76,6 +92,77 @@ pub(super) fn apply(
         None => Ok(own.is_some()),
         Some(_) => remove_new_layer(draft, &switch, now),
     }
+}
+
+/// Makes a stop of a switch that is off in the stored layer, for the same readers.
+pub(super) fn adopt(
+    draft: &mut Draft<'_, '_>,
+    switch: &Switch,
+    now: &WriteStamp,
+) -> Result<(), Rejection> {
+    let key = Key::Switch(switch.clone());
+    if has_place(draft, switch)? && !draft.state(&key)?.is_some_and(|it: SwitchState| it.is_stop())
+    {
+        let order = next_order(draft, &SwitchRow::like(&*draft, switch)?);
+        let state = as_stop(draft.stored(), switch, order)?;
+        draft::set(draft, &key, Some(state.encode()), now)?;
+    }
+    Ok(())
+}
+
+/// The stop that has the effect of a switch in a layer.
+pub(super) fn as_stop(
+    reader: &RowReader<'_>,
+    switch: &Switch,
+    order: i64,
+) -> Result<SwitchState, Rejection> {
+    let spared = enabling_layers(reader, switch)?;
+    let remnant = remnant_in(&Draft::over(reader), switch).unwrap_or_default();
+    Ok(SwitchState { order, position: Position::Off { spared, pause: None }, remnant })
+}
+
+/// The remnant for a new stop; `None` if neither its layer nor a lower one has the flag. Other
+/// layers do not count, because their flag must not reach further readers.
+fn remnant_in(draft: &Draft<'_, '_>, switch: &Switch) -> Option<Box<str>> {
+    // A flag can be stopped whatever state its definitions are in.
+    let lower = inherited_lists::lower_layers(draft, &switch.layer).unwrap_or_default();
+    let at = switch.definition();
+    let own = value_at(draft, &switch.layer, &at).unwrap_or_default();
+
+    let parts: Vec<&Value> = lower.iter().filter_map(|(_, it)| it.at(&at)).chain(&own).collect();
+    (!parts.is_empty()).then(|| remnant::of(&parts))
+}
+
+/// The stops of a flag that have a remnant, for the application of a layer.
+fn with_remnants(
+    draft: &Draft<'_, '_>,
+    layer: &Layer,
+    flag: &str,
+) -> Result<Vec<SwitchRow>, Rejection> {
+    let mut found = SwitchRow::all(draft, layer.application.as_ref())?;
+    found.retain(|SwitchRow { switch, state, .. }| {
+        *switch.flag == *flag
+            && !state.remnant.is_empty()
+            && layer
+                .application
+                .as_ref()
+                .is_none_or(|it| switch.layer.application.as_ref() == Some(it))
+    });
+    Ok(found)
+}
+
+/// Lets the flags disappear that some edits have removed by name. Their stops stay.
+pub(super) fn remove_remnants(draft: &mut Draft<'_, '_>, edits: &[Edit]) -> Result<(), Rejection> {
+    for (layer, flag) in edits.iter().filter_map(removed_by) {
+        for SwitchRow { switch, state, held } in with_remnants(draft, layer, flag)? {
+            if has_place(draft, &switch)? && remnant_in(draft, &switch).is_none() {
+                let state = SwitchState { remnant: "".into(), ..state }.encode();
+                let row = held.kept_stamp().map(|stamp| Row::new(state, vec![stamp]));
+                draft.set(&Key::Switch(switch), row);
+            }
+        }
+    }
+    Ok(())
 }
 
 /// `flag on` sets a switch and then unsets it. A layer that only this has created must not stay.
@@ -103,9 +190,13 @@ pub(super) fn lower_stops<'a>(
 }
 
 fn value_in(rows: &dyn Rows, switch: &Switch) -> Result<Option<Value>, Rejection> {
-    let held = rows.get(&Key::Content(switch.layer.clone()))?;
+    value_at(rows, &switch.layer, &switch.pointer())
+}
+
+fn value_at(rows: &dyn Rows, layer: &Layer, at: &Pointer) -> Result<Option<Value>, Rejection> {
+    let held = rows.get(&Key::Content(layer.clone()))?;
     let content = held.map(|held| held.content()).transpose()?;
-    Ok(content.and_then(|content| content.at(&switch.pointer()).cloned()))
+    Ok(content.and_then(|content| content.at(at).cloned()))
 }
 
 /// The position of a new stop.
@@ -134,20 +225,27 @@ fn own_switches(rows: &dyn Rows, switch: &Switch) -> Result<Vec<Switch>, Rejecti
     if switch.field == Field::Killed {
         return Ok(vec![]);
     }
+    let layers = enabling_layers(rows, switch)?.into_iter();
+    let environments = layers.filter(|layer| matches!(layer.place, Place::Environment(_)));
+    Ok(environments.map(|layer| Switch { layer, ..switch.clone() }).collect())
+}
+
+/// The layers above that of `switch` that set it to "on".
+fn enabling_layers(rows: &dyn Rows, switch: &Switch) -> Result<Vec<Layer>, Rejection> {
     let (resolver, pointer, mut found) = (Resolver::new(rows), switch.pointer(), vec![]);
     let Layer { application, document, .. } = &switch.layer;
     for (key, held) in rows.scan(&key::layers(application.as_ref(), document))? {
-        if let Key::Content(layer @ Layer { place: Place::Environment(_), .. }) = key
+        if let Key::Content(layer) = key
             && may_override(&resolver, &layer, &switch.layer)
             && held.content()?.at(&pointer) == Some(&switch.field.value(true))
         {
-            found.push(Switch { layer, ..switch.clone() });
+            found.push(layer);
         }
     }
     Ok(found)
 }
 
-/// Sets or removes the row of a switch. `all` are the rows of its flag.
+/// Sets or removes the row of a switch that is no stop. `all` are the rows of its flag.
 fn write(
     draft: &mut Draft<'_, '_>,
     switch: &Switch,
@@ -158,17 +256,17 @@ fn write(
     let key = Key::Switch(switch.clone());
     let Some(position) = position else { return draft::set(draft, &key, None, now) };
 
-    // Only a stop is recorded again when it is repeated.
+    // Unlike a stop, it is not recorded again when it is repeated.
     if let Some(held) = draft.stored().get(&key)? {
         let stored: SwitchState = held.state()?;
         let is_latest =
             all.iter().all(|row| row.switch == *switch || row.state.order < stored.order);
-        if stored.position == position && !stored.is_stop() && is_latest {
+        if stored.position == position && is_latest {
             draft.set(&key, Some(held.row.clone()));
             return Ok(());
         }
     }
-    let state = SwitchState { order: next_order(draft, all), position };
+    let state = SwitchState { order: next_order(draft, all), position, remnant: "".into() };
     draft::set(draft, &key, Some(state.encode()), now)
 }
 
@@ -180,6 +278,11 @@ pub(super) fn next_order(draft: &Draft<'_, '_>, all: &[SwitchRow]) -> i64 {
 
 /// Whether the flag, the application and the environment of a switch exist.
 pub fn can_stop(draft: &Draft<'_, '_>, switch: &Switch) -> Result<bool, Rejection> {
+    Ok(has_place(draft, switch)? && is_defined(draft, switch)?)
+}
+
+/// Whether the application and the environment of a switch exist.
+fn has_place(draft: &Draft<'_, '_>, switch: &Switch) -> Result<bool, Rejection> {
     let environment = environment_of(&Key::Switch(switch.clone())).cloned().map(Key::Environment);
     for key in environment.into_iter().chain(switch.layer.application.clone().map(Key::Application))
     {
@@ -187,7 +290,7 @@ pub fn can_stop(draft: &Draft<'_, '_>, switch: &Switch) -> Result<bool, Rejectio
             return Ok(false);
         }
     }
-    is_defined(draft, switch)
+    Ok(true)
 }
 
 /// Whether readers of the layer of a switch can have its flag, now or through a rollout.
@@ -294,6 +397,29 @@ pub fn would_lift(rows: &dyn Rows, edits: &[Edit], changed: &[ChangedRow]) -> bo
     changed.iter().any(|row| {
         matches!(Key::decode(&row.key), Some(Key::Switch(stop)) if is_stop(row.after.as_ref()) && lifts(&stop))
     })
+}
+
+/// Whether a draft only repeats stops that hold already, and that no waiting change would lift.
+pub(super) fn are_repeated(draft: &Draft<'_, '_>) -> Result<bool, Rejection> {
+    let (reader, changed) = (draft.stored(), record::changed_rows(draft)?);
+    for row in &changed {
+        let Some(Key::Switch(switch)) = Key::decode(&row.key) else { return Ok(false) };
+        let all = SwitchRow::like(reader, &switch)?;
+        let latest = all.iter().max_by_key(|it| it.state.order).filter(|it| it.switch == switch);
+        let repeated = row.after.as_deref().map(SwitchState::decode).transpose()?;
+        if latest.zip(repeated).is_none_or(|(latest, it)| latest.state.position != it.position) {
+            return Ok(false);
+        }
+    }
+
+    for (_, held) in reader.scan(&RowKind::Waiting.prefix())? {
+        let WaitingChange { set, .. } = held.state()?;
+        let reverts = set.edits.iter().any(|edit| matches!(edit, Edit::Revert { .. }));
+        if reverts || would_lift(reader, &set.edits, &changed) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 /// The edits that would give another flag or tenant the same stops. `selected` are rows of `rows`.

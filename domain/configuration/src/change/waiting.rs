@@ -106,7 +106,7 @@ fn repeat_edits(
     for (key, bytes) in secrets.into_iter().chain(others) {
         repetition.row(draft, &key, bytes, same_path, now)?;
     }
-    complete(draft, now)
+    complete(draft, &waiting.set.edits, now)
 }
 
 /// Whether a change consists of reverts that fit the present rows. A revert keeps the edits of

@@ -16,10 +16,10 @@
 //! long as it has a value for the switch.
 //!
 //! A stop outlives its flag, application and environment, because a rollback can bring them back.
-//!
-//! Deliberately absent: the definition of the flag. Without one, programs use their own default.
+//! While no layer defines the flag, programs get the `remnant` of its definition.
 
 pub(crate) mod overlay;
+pub(crate) mod remnant;
 
 use std::sync::Arc;
 
@@ -31,7 +31,7 @@ use crate::key::{self, Key, RowKind};
 use crate::layer::Layer;
 use crate::name::Application;
 use crate::reader::{DecodedRow, Rows};
-use crate::row::RowState;
+use crate::row::{ChangedRow, RowState, last_text};
 use crate::value::Value;
 
 pub use crate::switch::{Field, Switch};
@@ -43,6 +43,8 @@ pub struct SwitchState {
     /// for this, because a draft and the rows that are rebuilt from the history have none.
     pub order: Revision,
     pub position: Position,
+    /// What a stop keeps of the definition of its flag, as JSON; empty if nothing.
+    pub remnant: Box<str>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,7 +64,7 @@ pub enum Position {
 }
 
 encoding! {
-    struct SwitchState { order, position }
+    struct SwitchState { order, position, remnant as last_text }
     enum Position { 0 => Off { spared, pause }, 1 => On, 2 => Inherited }
 }
 
@@ -88,6 +90,14 @@ impl SwitchState {
 /// Whether the state of the row of a switch is a stop.
 pub fn is_stop(state: Option<&bytes::Bytes>) -> bool {
     state.is_some_and(|state| SwitchState::decode(state).is_ok_and(|it| it.is_stop()))
+}
+
+/// Whether a change has left a stop as it is, apart from its remnant.
+pub fn is_same_stop(row: &ChangedRow) -> bool {
+    let order = |state: &Option<bytes::Bytes>| {
+        SwitchState::decode(state.as_deref()?).ok().filter(SwitchState::is_stop).map(|it| it.order)
+    };
+    order(&row.before).is_some_and(|before| Some(before) == order(&row.after))
 }
 
 /// The row of a switch.
@@ -168,9 +178,14 @@ mod tests {
             (Position::On, b"\x07\x01"),
             (Position::Inherited, b"\x07\x02"),
         ] {
-            let state = SwitchState { order: 7, position };
+            let state = SwitchState { order: 7, position, remnant: "".into() };
             assert_eq!(state.encode(), bytes);
             assert_eq!(SwitchState::decode(bytes), Ok(state));
         }
+
+        let position = Position::Off { spared: vec![], pause: None };
+        let state = SwitchState { order: 7, position, remnant: "{}".into() };
+        assert_eq!(state.encode(), &b"\x07\0\0\0\x02{}"[..]);
+        assert_eq!(SwitchState::decode(&state.encode()), Ok(state));
     }
 }

@@ -11,9 +11,10 @@ use std::sync::Arc;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 
-use super::{Switch, SwitchRow};
+use super::{Switch, SwitchRow, remnant};
 use crate::layer::{Layer, Place};
 use crate::name::Application;
+use crate::pointer::Pointer;
 use crate::reader::{DecodedRow, Rows};
 use crate::row::{Row, RowState as _};
 use crate::shared::FilledLayer;
@@ -25,7 +26,14 @@ pub(crate) struct Stops<'r> {
     switches: RefCell<BTreeMap<Application, Rc<[SwitchRow]>>>,
     /// By the addresses of their rows, which `switches` keeps. Targets with the same stops then
     /// share their merged value.
-    layers: RefCell<BTreeMap<Vec<usize>, FilledLayer>>,
+    layers: RefCell<BTreeMap<Vec<(usize, bool)>, FilledLayer>>,
+}
+
+/// A stop that holds for a target.
+struct InForce<'s> {
+    row: &'s SwitchRow,
+    /// Whether no layer defines its flag, so that its remnant does.
+    defines: bool,
 }
 
 /// What stops add to the document of a target.
@@ -81,31 +89,44 @@ impl<'r> Stops<'r> {
 
             // A switch without the rest of its definition would make all flags invalid.
             match definition(layers, &row.switch.flag) {
-                Some(Value::Object(_)) => in_force.entry(own).or_default().push(row),
+                Some(Value::Object(_)) => {
+                    in_force.entry(own).or_default().push(InForce { row, defines: false });
+                }
+                None if !row.state.remnant.is_empty() => {
+                    in_force.entry(own).or_default().push(InForce { row, defines: true });
+                }
                 Some(Value::Text(_)) => overlay.referred.push(row.switch.clone()),
                 _ => {}
             }
         }
 
-        overlay.layers = in_force.into_values().filter_map(|stops| self.layer_of(stops)).collect();
+        overlay.layers = in_force.into_values().filter_map(|it| self.layer_of(&it)).collect();
         overlay
     }
 
     /// The layer for stops of one place, in which each leaf has the stamp of its stop.
-    fn layer_of(&self, mut stops: Vec<&SwitchRow>) -> Option<FilledLayer> {
-        let addresses: Vec<usize> = stops.iter().map(|it| Arc::as_ptr(&it.held).addr()).collect();
+    fn layer_of(&self, in_force: &[InForce<'_>]) -> Option<FilledLayer> {
+        let address = |stop: &InForce<'_>| (Arc::as_ptr(&stop.row.held).addr(), stop.defines);
+        let addresses: Vec<_> = in_force.iter().map(address).collect();
         if let Some(known) = self.layers.borrow().get(&addresses) {
             return Some(known.clone());
         }
 
-        // Blame has the order of the leaves.
-        stops.sort_by_cached_key(|stop| stop.switch.pointer());
-        let mut content = Value::empty();
-        for SwitchRow { switch, .. } in &stops {
-            content.set_at(&switch.pointer(), switch.field.value(false));
+        // The switches come last, because both fields of a flag can have a stop with a remnant.
+        let (mut content, mut authors) = (Value::empty(), BTreeMap::new());
+        for (index, InForce { row, .. }) in (0..).zip(in_force).filter(|(_, it)| it.defines) {
+            content.set_at(&row.switch.definition(), remnant::definition(&row.state.remnant)?);
+            authors.insert(row.switch.definition(), index);
         }
+        for (index, InForce { row, .. }) in (0..).zip(in_force) {
+            content.set_at(&row.switch.pointer(), row.switch.field.value(false));
+            authors.insert(row.switch.pointer(), index);
+        }
+
+        let author = |leaf: &Pointer| authors.get(leaf).or(authors.get(&leaf.first_steps(2)));
+        let blame = content.leaves().iter().map(|(at, _)| *author(at).unwrap_or(&0)).collect();
+        let stops: Vec<&SwitchRow> = in_force.iter().map(|stop| stop.row).collect();
         let stamps = stops.iter().filter_map(|stop| stop.held.kept_stamp()).collect();
-        let blame = (0..stops.len() as u32).collect();
         let row = Row { blame, ..Row::new(content.encode(), stamps) };
 
         let filled = FilledLayer {

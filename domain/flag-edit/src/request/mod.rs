@@ -112,11 +112,16 @@ impl Read for FlagEdits {
             return Ok(PreparedEdits { edits: self.removal(call)?, notices: vec![] });
         }
         let at = self.pointer();
-        let present = self.definitions(call.view, When::Now)?;
-        let seen = match self.base {
+        let mut present = self.definitions(call.view, When::Now)?;
+        let mut seen = match self.base {
             Some(base) => self.definitions(call.view, When::Revision(base))?,
             None => Arc::clone(&present),
         };
+        if self.is_remnant(call.view)? {
+            Arc::make_mut(&mut present).remove_at(&at);
+            Arc::make_mut(&mut seen).remove_at(&at);
+        }
+
         let mut notices = vec![];
         let mut changes = self.changes(seen.at(&at), call.now_ms, &mut notices)?;
         // The user would be told that nothing changes, although the definition is not what the form shows.
@@ -175,6 +180,20 @@ impl FlagEdits {
 
     pub(crate) fn no_flag(&self) -> FlagRejection {
         FlagRejection::NoFlag { name: self.name.clone() }
+    }
+
+    /// Whether only a stop defines the flag. It can then be created and removed, but not edited.
+    pub(crate) fn is_remnant(&self, view: &dyn View) -> Result<bool, Rejection> {
+        let (layer, at, reader) = (self.layer()?, self.pointer(), RowReader::of(view));
+        let rows = stop::SwitchRow::all(&reader, Some(&self.application))?;
+        if !rows.iter().any(|row| row.switch.definition() == at && !row.state.remnant.is_empty()) {
+            return Ok(false);
+        }
+
+        // The same change can create the application or the environment again.
+        let layers =
+            Resolver::new(&reader).layers(&self.application, &layer.document, &self.target());
+        Ok(layers.is_ok_and(|(layers, _)| layers.iter().all(|it| it.content.at(&at).is_none())))
     }
 
     fn switch(&self, call: Call<'_>, switch: Switch) -> Result<PreparedEdits, Rejection> {
@@ -395,9 +414,8 @@ impl FlagEdits {
         };
 
         // The user has named a switch, so it gets an edit of its own, which makes or lifts a stop.
-        let has_stops = view.cluster().level() >= level::FLAG_STOPS;
         let (switches, others): (Vec<_>, Vec<_>) = (changes.iter().cloned())
-            .partition(|(pointer, _)| has_stops && stop::Switch::at(&layer, pointer).is_some());
+            .partition(|(pointer, _)| stop::Switch::at(&layer, pointer).is_some());
         let mut edits = vec![];
         if !others.is_empty() {
             difference::write(&mut content, &self.pointer(), &others, is_lowest);

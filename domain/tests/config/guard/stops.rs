@@ -350,17 +350,52 @@ fn a_stop_outlives_its_flag_its_application_and_its_environment() {
     }
 
     let mut fixture = ConfigFixture::with_enabled_flags();
-    fixture.edit(vec![off(PROD)]);
-    let without = content(DEFAULTS, &format!(r#"{{"flags":{{"other":{FLAG}}}}}"#));
-    assert!(fixture.stop_hints(vec![without.clone()]).contains("loses its definition"));
-    fixture.edit(vec![without]);
-    assert!(!fixture.get("shop/flags", "prod").unwrap().contains("pay"));
-    assert!(fixture.stop_hints(vec![definitions()]).contains("stays stopped"));
-
-    let mut fixture = ConfigFixture::with_enabled_flags();
     fixture.edit(vec![off(CHILD)]);
     fixture.edit(vec![Edit::RemoveEnvironment { name: Environment::new("prod-eu").unwrap() }]);
     assert!(fixture.stop_hints(vec![environment("prod-eu", "prod", 0)]).contains("stays stopped"));
+}
+
+#[test]
+fn a_stopped_flag_stays_defined_until_it_is_removed_by_name_or_switched_on() {
+    let without = content(DEFAULTS, &format!(r#"{{"flags":{{"other":{FLAG}}}}}"#));
+    let removals = [without, Edit::RemoveContent { layer: layer(DEFAULTS), base: None }];
+    let endings = [vec![unset(DEFAULTS, "/flags/pay")], vec![on(PROD), unset(PROD, SWITCH)]];
+    for (removal, ending) in removals.iter().flat_map(|it| endings.iter().map(move |end| (it, end)))
+    {
+        let mut fixture = ConfigFixture::with_enabled_flags();
+        fixture.edit(vec![off(PROD)]);
+        let hints = fixture.stop_hints(vec![removal.clone()]);
+        assert!(hints.ends_with("meridian flag remove shop/pay"), "{hints}");
+
+        // Repeating the stop keeps what is left of the flag.
+        for edit in [removal.clone(), off(PROD)] {
+            fixture.edit(vec![edit]);
+            let text = fixture.get("shop/flags", "prod-eu").unwrap();
+            assert!(
+                text.contains(r#""enabled":false,"off":"off","variants":{"off":false}"#),
+                "{text}"
+            );
+            assert!(!fixture.get("shop/flags", "dev").unwrap_or_default().contains("pay"));
+        }
+        assert!(fixture.stop_hints(vec![definitions()]).contains("stays stopped"));
+
+        fixture.edit(ending.clone());
+        assert!(!fixture.get("shop/flags", "prod").unwrap_or_default().contains("pay"));
+    }
+}
+
+#[test]
+fn a_repeated_stop_needs_approvals_only_if_it_makes_a_difference() {
+    let mut fixture = ConfigFixture::with_enabled_flags();
+    fixture.edit(vec![off(PROD)]);
+    fixture.protect(1);
+    let revision = fixture.tenant.revision;
+    fixture.edit(vec![off(PROD)]);
+    assert_eq!(fixture.tenant.revision, revision);
+
+    // Now it would cancel a launch.
+    fixture.propose_as_ann("launch", vec![on(PROD)]);
+    assert_eq!(code(fixture.commit("ann", vec![off(PROD)])), "APPROVAL_NEEDED");
 }
 
 #[test]
@@ -431,5 +466,59 @@ fn below_its_level_a_switch_is_a_value_and_the_upgrade_keeps_it() {
     fixture.edit(vec![off(PROD)]);
     assert_eq!((fixture.readers(), fixture.read(&stops).unwrap().len()), ("dev".into(), 1));
     fixture.edit(vec![on(PROD), unset(PROD, SWITCH)]);
+    assert_eq!(fixture.readers(), EVERYBODY);
+}
+
+#[test]
+fn an_earlier_switch_survives_files_and_rollbacks_before_and_after_the_upgrade() {
+    let overwrites: [fn(When) -> Edit; 4] = [
+        |_| content(PROD, ENABLED),
+        |_| path(PROD, "/flags/pay", r#"{"owner":"ann"}"#),
+        |_| Edit::RemoveContent { layer: layer(PROD), base: None },
+        |to| Edit::Restore { to, application: None, scope: Scope::Values },
+    ];
+    for (overwrite, level) in
+        overwrites.iter().flat_map(|it| [(it, level::FLAG_STOPS - 1), (it, level::FLAG_STOPS)])
+    {
+        let mut fixture = ConfigFixture::with_enabled_flags();
+        fixture.tenant.level = level::FLAG_STOPS - 1;
+        fixture.edit(vec![on(REGION)]);
+        let overwrite = overwrite(When::Revision(fixture.tenant.revision));
+        fixture.edit(vec![off(PROD)]);
+
+        fixture.tenant.level = level;
+        fixture.edit(vec![path(PROD, "/flags/other/owner", r#""bob""#)]);
+        let hints = fixture.stop_hints(vec![overwrite.clone()]);
+        assert!(hints.contains("shop/pay stays stopped"), "{level} {overwrite:?}: {hints}");
+        fixture.edit(vec![overwrite]);
+        assert_eq!(fixture.readers(), "dev region", "{level}");
+
+        fixture.edit(vec![on(PROD)]);
+        assert_eq!(fixture.readers(), EVERYBODY, "{level}");
+    }
+}
+
+#[test]
+fn a_revert_lifts_an_earlier_switch_and_a_value_of_a_file_is_none() {
+    let disabled = r#"{"flags":{"pay":{"enabled":false}}}"#;
+    for level in [level::FLAG_STOPS - 1, level::FLAG_STOPS] {
+        let mut fixture = ConfigFixture::with_enabled_flags();
+        fixture.tenant.level = level::FLAG_STOPS - 1;
+        let switched = fixture.edit(vec![off(PROD)]);
+        fixture.edit(vec![content(CHILD, r#"{"flags":{"pay":{"enabled":false,"owner":"ann"}}}"#)]);
+        let set = ChangeSet::new(change_id("merged"), vec![content(REGION, disabled)]);
+        let set = ChangeSet { owner: "files".into(), ..set };
+        fixture.operation("ann", ChangeOperation::Commit(set)).unwrap();
+
+        fixture.tenant.level = level;
+        fixture.edit(vec![revert(switched)]);
+        fixture.edit(vec![content(CHILD, ENABLED), content(REGION, ENABLED)]);
+        assert_eq!(fixture.readers(), EVERYBODY, "{level}");
+    }
+
+    let mut fixture = ConfigFixture::with_enabled_flags();
+    for text in [disabled, ENABLED] {
+        fixture.edit(vec![content(PROD, text)]);
+    }
     assert_eq!(fixture.readers(), EVERYBODY);
 }

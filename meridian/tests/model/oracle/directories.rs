@@ -1,11 +1,9 @@
 //! `meridian apply --prune` removes the layer of a removed file, unless somebody else has edited it. A stop is no such edit.
-//! Only the definition of a stopped flag may stay, because programs would otherwise use the default in their code.
 
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::stops::Stops;
 use super::verdict::Interval;
 use super::{Violation, switches};
 use crate::api::{list, text};
@@ -22,7 +20,6 @@ impl Directories {
     pub fn check(
         &mut self,
         interval: &Interval<'_>,
-        stops: &Stops,
         reached: &mut Reached,
     ) -> Result<(), Violation> {
         let is_foreign = |record: &&Value| record["owner"] != "flags";
@@ -45,11 +42,7 @@ impl Directories {
         };
         if list(&call.request["arguments"]).contains(&"--prune".into()) {
             for place in self.unedited.iter().filter(|place| !files.contains_key(*place)) {
-                let rest = content(place);
-                let is_needed = |(name, flag): (&String, &Value)| {
-                    stops.were_stopped.contains(name) && flag["variants"].is_object()
-                };
-                if !rest["flags"].as_object().into_iter().flatten().all(is_needed) {
+                if !content(place).is_null() {
                     return Err(Violation::new("the layer of a removed file has stayed", place));
                 }
                 reached.count("removed file");

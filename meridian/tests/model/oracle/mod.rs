@@ -217,7 +217,7 @@ impl Oracle {
         unless_ignored(self.effects.check(&interval))?;
         self.writers.note(&interval, &mut self.reached);
         unless_ignored(self.stops.check(&interval, &mut self.reached))?;
-        unless_ignored(self.directories.check(&interval, &self.stops, &mut self.reached))?;
+        unless_ignored(self.directories.check(&interval, &mut self.reached))?;
 
         if let Some((call, response)) = success.filter(|_| has_restarted) {
             operations::check_survival(&interval, call, response, &mut self.reached)?;

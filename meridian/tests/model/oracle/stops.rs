@@ -10,8 +10,6 @@
 //! A stop in an environment holds for its regions and labels. Other layers that had their own `enabled` are spared, but nobody is
 //! spared from `killed`.
 
-use std::collections::BTreeSet;
-
 use serde_json::{Value, json};
 
 use super::ledger::{Change, Ledger, change_of};
@@ -53,8 +51,6 @@ impl Stop {
 #[derive(Default)]
 pub struct Stops {
     standing: Vec<Stop>,
-    /// Also the flags that are enabled again. Copies and exchanges can have repeated their stops in other places.
-    pub were_stopped: BTreeSet<String>,
 }
 
 /// Whether a call commits a stop.
@@ -81,7 +77,6 @@ impl Stops {
             self.lift(change, ledger, after);
             for switch in stopped_by(&change.edits) {
                 let spared = own_switches(tenant, &switch, after);
-                self.were_stopped.insert(switch.flag.clone());
                 self.standing.push(Stop { switch, change: id.into(), time: ledger.time, spared });
             }
         }

@@ -116,8 +116,9 @@ fn a_kill_switch_survives_every_merge_and_blocks_none() {
             );
         }
         std::fs::rename(&saved, &flags).unwrap();
-        member.run_ok("bob", &format!("flag on checkout pay {place}"));
         member.run_ok("ci", &format!("apply -f {folder}"));
+        assert!(!is_on(), "{place}");
+        member.run_ok("bob", &format!("flag on checkout pay {place}"));
         assert!(is_on(), "{place}");
     }
 }

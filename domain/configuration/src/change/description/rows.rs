@@ -89,6 +89,7 @@ fn of_switch(switch: &Switch, row: &ChangedRow, detail: &Detail) -> Fact {
 
     let [before, after] = states::<SwitchState>(row).map(|state| state.map(|it| it.position));
     let (action, words) = match (before, after) {
+        _ if crate::stop::is_same_stop(row) => (Action::Changed, "removed, but its stop stays"),
         (_, Some(Position::Off { .. })) => (Action::Disabled, "stopped"),
         (Some(Position::Off { .. }), _) => (Action::Enabled, "stop lifted"),
         (_, Some(Position::On)) => (Action::Enabled, "exempt from the stops of lower layers"),

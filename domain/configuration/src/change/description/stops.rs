@@ -2,20 +2,24 @@
 
 use std::collections::BTreeSet;
 
-use meridian_core::actor;
 use meridian_core::rejection::Rejection;
+use meridian_core::shell::quote;
 use meridian_core::view::View;
+use meridian_core::{actor, level};
 
 use super::{Hint, HintKind, Selection, rows};
+use crate::change::later_switch::is_off_in;
 use crate::change::layer_order::{may_override, share_readers};
 use crate::change::rollback::Rollback;
 use crate::change::set::Edit;
-use crate::change::switches;
+use crate::change::{earlier_switches, switches};
 use crate::key::Key;
 use crate::layer::{Layer, Place};
-use crate::reader::RowReader;
+use crate::name::Application;
+use crate::reader::{RowReader, Rows as _};
 use crate::resolve::Resolver;
-use crate::stop::{Switch, SwitchRow};
+use crate::row::WriteStamp;
+use crate::stop::{Switch, SwitchRow, is_stop};
 use crate::value::Value;
 use crate::visibility::{Disclosure, Visibility};
 
@@ -51,8 +55,9 @@ impl Selection<'_> {
         let created: Vec<Place> = created.collect();
 
         // The present stops say nothing about a past change, which has no edits.
-        let is_concerned =
-            !layers.is_empty() || !created.is_empty() || edits.iter().any(replaces_all);
+        let is_concerned = !layers.is_empty()
+            || !created.is_empty()
+            || edits.iter().any(|edit| replaces_all(edit) || is_whole_edit(edit));
         if edits.is_empty() || !is_concerned {
             return Ok(vec![]);
         }
@@ -89,7 +94,7 @@ impl Selection<'_> {
         let layers: Vec<EditedLayer<'_>> =
             near.map(|(layer, row)| (layer, rows::states(row))).collect();
 
-        let mut found = vec![];
+        let mut found = self.earlier_switch_hints(&reader, visibility, owner, edits)?;
         for stop in stops {
             let at = stop.switch.definition();
             let edited = layers.iter().filter(|(layer, _)| is_near(layer, stop));
@@ -104,8 +109,9 @@ impl Selection<'_> {
                 None => replaces_all(edit) && edit.flag_layer().is_some_and(|it| is_near(it, stop)),
             };
             // An edit that names the flag is meant to remove it.
-            let is_named =
-                |edit: &Edit| matches!(edit, Edit::UnsetPath { pointer, .. } if *pointer == at);
+            let is_named = |edit: &Edit| {
+                switches::removed_by(edit).is_some_and(|(_, flag)| *flag == *stop.switch.flag)
+            };
             if edited.iter().any(|[before, after]| is_whole(*before) && !is_whole(*after))
                 && !edited.iter().any(|[_, after]| is_whole(*after))
             {
@@ -114,18 +120,79 @@ impl Selection<'_> {
                 || created.contains(&stop.switch.layer.place)
                 || edits.iter().any(is_replaced)
             {
-                found.push(stays_stopped(stop));
+                found.push(stays_stopped(&stop.switch, stop.held.row.stamps.first()));
             }
         }
 
         Ok(shortened(found))
     }
+
+    /// The [earlier switches](earlier_switches) that stay off although the edits overwrite them.
+    fn earlier_switch_hints(
+        &self,
+        reader: &RowReader<'_>,
+        visibility: Visibility<'_>,
+        owner: Option<&Application>,
+        edits: &[Edit],
+    ) -> Result<Vec<Hint>, Rejection> {
+        let (resolver, mut kept) = (Resolver::new(reader), vec![]);
+        if reader.level() < level::FLAG_STOPS {
+            kept = earlier_switches::all(reader, owner)?;
+            kept.retain(|switch| !self.lifts(switch));
+        }
+        for (key, row, _) in &self.rows {
+            if let Key::Switch(switch) = key
+                && is_stop(row.after.as_ref())
+                && !is_stop(row.before.as_ref())
+                && edits.iter().filter_map(switches::named_by).all(|(named, _)| named != *switch)
+            {
+                kept.push(switch.clone());
+            }
+        }
+
+        kept.retain(|switch| {
+            visibility.row_disclosure(&Key::Switch(switch.clone())) == Disclosure::Full
+                && edits.iter().any(|edit| overwrites(&resolver, edit, switch))
+        });
+        Ok(kept.iter().map(|switch| stays_stopped(switch, None)).collect())
+    }
+
+    /// Whether the write changes a layer so that its switch is no longer off.
+    fn lifts(&self, switch: &Switch) -> bool {
+        let mut own =
+            self.rows.iter().filter(|(key, ..)| *key == Key::Content(switch.layer.clone()));
+        own.any(|(_, row, _)| {
+            let [_, after] = rows::states::<Value>(row);
+            !is_off_in(after.as_ref(), &switch.pointer())
+        })
+    }
+}
+
+/// Whether an edit replaces more than a switch, with something in which it may not be off.
+fn overwrites(resolver: &Resolver<'_>, edit: &Edit, switch: &Switch) -> bool {
+    if let Some(rollback) = Rollback::of(edit) {
+        return is_rolled_back(resolver, rollback, &switch.layer);
+    }
+    let at = switch.pointer();
+    edit.flag_layer() == Some(&switch.layer)
+        && match edit {
+            Edit::SetContent { content, .. } => !is_off_in(Some(content), &at),
+            Edit::SetPath { pointer, .. } | Edit::UnsetPath { pointer, .. } => {
+                *pointer != at && pointer.is_prefix_of(&at)
+            }
+            _ => true,
+        }
 }
 
 /// Whether an edit is a rollback, or writes a file of flags.
 fn replaces_all(edit: &Edit) -> bool {
     Rollback::of(edit).is_some()
         || edit.flag_layer().is_some() && matches!(edit, Edit::SetContent { source: Some(_), .. })
+}
+
+/// Whether an edit of flags names no single switch.
+fn is_whole_edit(edit: &Edit) -> bool {
+    edit.flag_layer().is_some() && switches::named_by(edit).is_none()
 }
 
 /// Whether a rollback covers readers of a layer.
@@ -147,8 +214,8 @@ fn shortened(mut hints: Vec<Hint>) -> Vec<Hint> {
     hints
 }
 
-fn stays_stopped(SwitchRow { switch, held, .. }: &SwitchRow) -> Hint {
-    let by = held.row.stamps.first().map(|stamp| format!(" (by {})", actor::name(&stamp.author)));
+fn stays_stopped(switch: &Switch, written: Option<&WriteStamp>) -> Hint {
+    let by = written.map(|stamp| format!(" (by {})", actor::name(&stamp.author)));
     let text = format!(
         "flag {} stays stopped at {}{} until it is switched on",
         switch.full_name(),
@@ -158,12 +225,20 @@ fn stays_stopped(SwitchRow { switch, held, .. }: &SwitchRow) -> Hint {
     Hint { kind: HintKind::Stopped, text, command: switch.lifting_command() }
 }
 
-fn without_definition(SwitchRow { switch, .. }: &SwitchRow) -> Hint {
+fn without_definition(SwitchRow { switch, state, .. }: &SwitchRow) -> Hint {
+    let (flag, place) = (switch.full_name(), &switch.layer.place);
+    if state.remnant.is_empty() {
+        let text = format!(
+            "flag {flag} is stopped at {place}, but loses its definition: without one, programs \
+             use the default in their code; the stop applies again if the flag returns"
+        );
+        return Hint { kind: HintKind::Stopped, text, command: String::new() };
+    }
+
     let text = format!(
-        "flag {} is stopped at {}, but loses its definition: without one, programs use the default \
-         in their code; the stop applies again if the flag returns",
-        switch.full_name(),
-        switch.layer.place
+        "flag {flag} loses its definition, but stays stopped at {place}: programs there keep its \
+         variant for \"off\" until the flag is removed by name"
     );
-    Hint { kind: HintKind::Stopped, text, command: String::new() }
+    let command = format!("meridian flag remove {}", quote(&flag));
+    Hint { kind: HintKind::Stopped, text, command }
 }

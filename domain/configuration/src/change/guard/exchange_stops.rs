@@ -46,7 +46,12 @@ pub(super) fn add(
         let key = Key::Switch(switch.clone());
         if draft.state::<SwitchState>(&key)?.is_none_or(|it| !it.is_stop()) {
             let position = Position::Off { spared: spared.clone(), pause: None };
-            draft::set(draft, &key, Some(SwitchState { order, position }.encode()), now)?;
+            draft::set(
+                draft,
+                &key,
+                Some(SwitchState { order, position, remnant: "".into() }.encode()),
+                now,
+            )?;
         }
     }
     Ok(())

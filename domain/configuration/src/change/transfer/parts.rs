@@ -87,6 +87,7 @@ impl Read for PromotableParts {
 pub(super) fn promotable_layer(item: &ChangedRow) -> Option<Layer> {
     match Key::decode(&item.key)? {
         Key::Content(layer) => Some(layer),
+        Key::Switch(_) if crate::stop::is_same_stop(item) => None,
         Key::Switch(switch) if crate::stop::is_stop(item.after.as_ref()) => Some(switch.layer),
         _ => None,
     }
