@@ -29,7 +29,7 @@ use meridian_core::view::View;
 
 use crate::key::{self, Key, RowKind};
 use crate::name::Document;
-use crate::rejection::ConfigRejection;
+use crate::rejection::{ChangeLimit, ConfigRejection};
 use crate::row::{ChangedRow, Row, RowState, WriteStamp, has_placeholder};
 use crate::source::{Content, Source};
 use crate::value::Value;
@@ -357,8 +357,8 @@ impl<'v> RowReader<'v> {
             !RECORDED.into_iter().any(is) && (exists || !is(RowKind::Secret))
         });
         if guards.len() > limits::CHANGE_GUARDS_MAX {
-            return Err(ConfigRejection::TooMany {
-                what: "secrets and settings that one change depends on",
+            return Err(ConfigRejection::ChangeTooLarge {
+                what: ChangeLimit::Dependencies,
                 limit: limits::CHANGE_GUARDS_MAX,
             });
         }

@@ -34,6 +34,9 @@ rejections! {
             "see `meridian config layer` for the content of this layer";
         #[error("meridian: too many {what}, the limit is {limit}")]
         TooMany { what: &'static str, limit: usize } => LimitReached "CONFIG_TOO_LARGE";
+        /// The edits exceed a limit together, so fewer of them can succeed.
+        #[error("meridian: too many {what}, the limit is {limit}")]
+        ChangeTooLarge { what: ChangeLimit, limit: usize } => LimitReached "CONFIG_TOO_LARGE";
         /// A text or the content of a layer is too long, has too many values or is nested too deeply.
         #[error("meridian: {what} has {size} {unit}, the limit is {limit}")]
         TooLarge { what: String, size: usize, unit: &'static str, limit: usize }
@@ -262,6 +265,7 @@ rejections! {
                 let path = fault.path().map(|path| (Detail::Path, path.to_owned()));
                 [(Detail::Schema, name.clone())].into_iter().chain(path).collect()
             }
+            Self::ChangeTooLarge { what, .. } => vec![(Detail::Limit, what.name().into())],
             Self::InheritedValue { path, from, .. } => origin(from, path).into(),
             Self::Violations { all } => {
                 let named = mistakes(all).into_iter().take(MISTAKES_NAMED).map(|mistake| mistake.0);
@@ -270,6 +274,51 @@ rejections! {
             }
             _ => vec![],
         }
+    }
+}
+
+/// What is limited for a change as a whole.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ChangeLimit {
+    Edits,
+    Files,
+    Transfers,
+    Documents,
+    Values,
+    Dependencies,
+    BoundKeys,
+}
+
+impl ChangeLimit {
+    /// The beginning of all names.
+    pub const PREFIX: &str = "change.";
+
+    /// The stable name in the details of an error.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Edits => "change.edits",
+            Self::Files => "change.files",
+            Self::Transfers => "change.transfers",
+            Self::Documents => "change.documents",
+            Self::Values => "change.values",
+            Self::Dependencies => "change.dependencies",
+            Self::BoundKeys => "change.bound-keys",
+        }
+    }
+}
+
+/// Released commands recognise these words, so they must not change.
+impl std::fmt::Display for ChangeLimit {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::Edits => "edits in one change",
+            Self::Files => "files in one change",
+            Self::Transfers => "promotions, copies and renamings in one change",
+            Self::Documents => "effective documents affected by one change",
+            Self::Values => "values in the effective documents of one request",
+            Self::Dependencies => "secrets and settings that one change depends on",
+            Self::BoundKeys => "keys bound by one change",
+        })
     }
 }
 

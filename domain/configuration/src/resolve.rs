@@ -20,7 +20,7 @@ use crate::name::{Application, Document, Environment, Profile, Region};
 use crate::purpose::Purpose;
 use crate::reader::{DecodedRow, Rows, state};
 use crate::reference::{self, ReferenceError, ReferenceResolver};
-use crate::rejection::ConfigRejection;
+use crate::rejection::{ChangeLimit, ConfigRejection};
 use crate::row::{ApplicationState, EnvironmentState};
 use crate::secret::{self, resolve::DocumentSecrets};
 use crate::shared::{MergedLayers, SharedValues};
@@ -655,8 +655,7 @@ impl<'r> Resolver<'r> {
 
 /// The rejection of a request whose documents have more than `limit` values.
 pub(crate) fn too_many_values(limit: usize) -> Rejection {
-    let what = "values in the effective documents of one request";
-    ConfigRejection::TooMany { what, limit }.into()
+    ConfigRejection::ChangeTooLarge { what: ChangeLimit::Values, limit }.into()
 }
 
 /// The rejection for a reference that cannot be resolved.

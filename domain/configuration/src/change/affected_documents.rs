@@ -31,7 +31,7 @@ use crate::links::{self, Link, Linked, PresentLinks, Referrers};
 use crate::name::{Application, Document, Environment, SecretName};
 use crate::pointer::Pointer;
 use crate::reader::{Draft, Rows};
-use crate::rejection::ConfigRejection;
+use crate::rejection::{ChangeLimit, ConfigRejection};
 use crate::row::{ApplicationState, EnvironmentState, RowState};
 use crate::value::Value;
 
@@ -99,7 +99,7 @@ impl AffectedDocuments {
 }
 
 pub(super) fn too_many_documents(limit: usize) -> Rejection {
-    ConfigRejection::TooMany { what: "effective documents affected by one change", limit }.into()
+    ConfigRejection::ChangeTooLarge { what: ChangeLimit::Documents, limit }.into()
 }
 
 /// Returns whether any of the environments is new for the document.

@@ -21,7 +21,7 @@ use crate::change::set::ChangeSet;
 use crate::key::{self, Key};
 use crate::paths::any_key;
 use crate::reader::{RowReader, Rows as _};
-use crate::rejection::ConfigRejection;
+use crate::rejection::{ChangeLimit, ConfigRejection};
 use crate::row::{Row, WriteStamp};
 use crate::source::Source;
 use crate::visibility::Visibility;
@@ -98,7 +98,7 @@ pub(super) fn check(set: &ChangeSet) -> Result<(), ConfigRejection> {
     }
     if set.files.len() > limits::CHANGE_EDITS_MAX {
         let limit = limits::CHANGE_EDITS_MAX;
-        return Err(ConfigRejection::TooMany { what: "files in one change", limit });
+        return Err(ConfigRejection::ChangeTooLarge { what: ChangeLimit::Files, limit });
     }
     let is_valid = set.files.iter().all(|file| file.key().is_some())
         && set.files.is_sorted_by(|one, next| one.object < next.object);

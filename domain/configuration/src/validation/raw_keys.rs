@@ -18,7 +18,7 @@ use crate::binding::{CompiledSchema, plain_json};
 use crate::format::{Format, properties};
 use crate::key::{Key, KeySelector, RowKind};
 use crate::reader::{Draft, RowReader, Rows};
-use crate::rejection::{ConfigRejection, Violation};
+use crate::rejection::{ChangeLimit, ConfigRejection, Violation};
 use crate::resolve::Resolver;
 use crate::row::{Row, RowState as _};
 
@@ -196,8 +196,8 @@ pub fn check_stored(
         let compiled = after.schemas().schema(&state.to)?;
         let range = Range { limit: remaining as i64 + 1, ..Range::of(Space::RAW, keys.range()) };
         let found = view.range(&range)?.kvs;
-        remaining = remaining.checked_sub(found.len()).ok_or(ConfigRejection::TooMany {
-            what: "keys bound by one change",
+        remaining = remaining.checked_sub(found.len()).ok_or(ConfigRejection::ChangeTooLarge {
+            what: ChangeLimit::BoundKeys,
             limit: limits::KEYS_CHECKED_MAX,
         })?;
         for kv in found {

@@ -20,11 +20,20 @@ pub enum Detail {
     Permission,
     /// `cluster` if the permission is needed on the cluster.
     Scope,
+    /// The name of the limit that a change exceeds as a whole, such as `change.edits`.
+    Limit,
 }
 
 impl Detail {
-    pub const ALL: [Self; 6] =
-        [Self::Name, Self::Schema, Self::Layer, Self::Path, Self::Permission, Self::Scope];
+    pub const ALL: [Self; 7] = [
+        Self::Name,
+        Self::Schema,
+        Self::Layer,
+        Self::Path,
+        Self::Permission,
+        Self::Scope,
+        Self::Limit,
+    ];
 
     /// The key in the metadata of a response. It is binary, because names and paths can have any character.
     pub fn key(self) -> &'static str {
@@ -35,6 +44,7 @@ impl Detail {
             Self::Path => "meridian-path-bin",
             Self::Permission => "meridian-permission-bin",
             Self::Scope => "meridian-scope-bin",
+            Self::Limit => "meridian-limit-bin",
         }
     }
 }

@@ -20,7 +20,7 @@ use crate::name::{
 };
 use crate::pointer::Pointer;
 use crate::reader::Rows;
-use crate::rejection::ConfigRejection;
+use crate::rejection::{ChangeLimit, ConfigRejection};
 use crate::row::{
     ApplicationState, EnvironmentState, FreezeState, RefusalState, RetentionState, RowState,
 };
@@ -321,8 +321,8 @@ impl ChangeSet {
         }
         applied_files::check(self)?;
         if self.edits.len() > limits::CHANGE_EDITS_MAX {
-            return Err(ConfigRejection::TooMany {
-                what: "edits in one change",
+            return Err(ConfigRejection::ChangeTooLarge {
+                what: ChangeLimit::Edits,
                 limit: limits::CHANGE_EDITS_MAX,
             });
         }

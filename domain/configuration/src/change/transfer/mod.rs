@@ -40,7 +40,7 @@ use crate::layer::{Layer, Place};
 use crate::name::{Application, ChangeId, Document, Environment, SecretName};
 use crate::paths::{layer_path, path};
 use crate::reader::{Draft, RowReader, Rows as _};
-use crate::rejection::ConfigRejection;
+use crate::rejection::{ChangeLimit, ConfigRejection};
 use crate::row::WriteStamp;
 use crate::value::Value;
 
@@ -208,8 +208,8 @@ impl<'s, 'v> Expander<'s, 'v> {
 
     fn expand(&mut self, transfers: &[Transfer]) -> Result<(), Rejection> {
         if transfers.len() > TRANSFERS_MAX {
-            let what = "promotions, copies and renamings in one change";
-            return Err(ConfigRejection::TooMany { what, limit: TRANSFERS_MAX }.into());
+            let what = ChangeLimit::Transfers;
+            return Err(ConfigRejection::ChangeTooLarge { what, limit: TRANSFERS_MAX }.into());
         }
         for transfer in transfers {
             let summary = match transfer {
@@ -225,8 +225,8 @@ impl<'s, 'v> Expander<'s, 'v> {
 
     fn add(&mut self, edit: Edit) -> Result<(), Rejection> {
         if self.found.edits.len() >= limits::CHANGE_EDITS_MAX {
-            let (what, limit) = ("edits in one change", limits::CHANGE_EDITS_MAX);
-            return Err(ConfigRejection::TooMany { what, limit }.into());
+            let (what, limit) = (ChangeLimit::Edits, limits::CHANGE_EDITS_MAX);
+            return Err(ConfigRejection::ChangeTooLarge { what, limit }.into());
         }
         let edit = self.without_lifting(edit)?;
         draft::apply_each(&mut self.draft, std::slice::from_ref(&edit), &self.stamp)?;
