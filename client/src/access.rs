@@ -4,8 +4,8 @@
 //! or return a new secret do not, so they are not repeated if their outcome is unknown.
 
 pub use meridian_access::change::{
-    AccessChange, Explanation, GrantSpec, HeldGrant, Holder, HolderList, Preview, RightsChange,
-    TokenInfo, UserInfo,
+    AccessChange, AccessHint, Explanation, GrantSpec, HeldGrant, Holder, HolderList, Preview,
+    RightsChange, TokenInfo, UserInfo,
 };
 pub use meridian_access::departure::{Departure, Fate, TokenFate};
 pub use meridian_access::grant::{
@@ -296,6 +296,16 @@ impl Client {
         parents: &[Box<str>],
         grants: &[GrantSpec],
     ) -> Result<i64> {
+        Ok(self.access_role_put_with_hints(name, parents, grants).await?.0)
+    }
+
+    /// The same with the hints of the member. Members of earlier versions send none.
+    pub async fn access_role_put_with_hints(
+        &self,
+        name: &str,
+        parents: &[Box<str>],
+        grants: &[GrantSpec],
+    ) -> Result<(i64, Vec<AccessHint>)> {
         let grants = grants.iter().map(|granted| wire::grant(&granted.clone().into_grant(0)));
         let role = Some(api::AccessRole {
             name: name.to_owned(),
@@ -306,7 +316,7 @@ impl Client {
         let request = api::PutRoleRequest { role };
         let answer =
             self.change(Call::write("role put"), request, access_methods::PUT_ROLE).await?;
-        Ok(answer.revision)
+        Ok((answer.revision, wire::hints_of(answer.hints)))
     }
 
     /// Deletes a role and all its assignments.
@@ -320,13 +330,22 @@ impl Client {
 
     /// Adds a grant to a role.
     pub async fn access_grant_add(&self, role: &str, granted: GrantSpec) -> Result<i64> {
+        Ok(self.access_grant_add_with_hints(role, granted).await?.0)
+    }
+
+    /// The same with the hints of the member. Members of earlier versions send none.
+    pub async fn access_grant_add_with_hints(
+        &self,
+        role: &str,
+        granted: GrantSpec,
+    ) -> Result<(i64, Vec<AccessHint>)> {
         let request = api::AddGrantRequest {
             role: role.to_owned(),
             grant: Some(wire::grant(&granted.into_grant(0))),
         };
         let answer =
             self.change(Call::write("grant add"), request, access_methods::ADD_GRANT).await?;
-        Ok(answer.revision)
+        Ok((answer.revision, wire::hints_of(answer.hints)))
     }
 
     /// Removes the grant with this number from a role.
@@ -345,12 +364,21 @@ impl Client {
 
     /// Assigns a role to a subject.
     pub async fn access_bind(&self, subject: &Subject, assignment: &Assignment) -> Result<i64> {
+        Ok(self.access_bind_with_hints(subject, assignment).await?.0)
+    }
+
+    /// The same with the hints of the member. Members of earlier versions send none.
+    pub async fn access_bind_with_hints(
+        &self,
+        subject: &Subject,
+        assignment: &Assignment,
+    ) -> Result<(i64, Vec<AccessHint>)> {
         let request = api::BindRequest {
             subject: Some(wire::subject(subject)),
             assignment: Some(wire::assignment(assignment)),
         };
         let answer = self.change(Call::write("bind"), request, access_methods::BIND).await?;
-        Ok(answer.revision)
+        Ok((answer.revision, wire::hints_of(answer.hints)))
     }
 
     /// Removes a role from a subject, either in one scope or, with `None`, in all scopes.
@@ -426,6 +454,14 @@ impl Client {
 
     /// Issues an API token.
     pub async fn access_token_issue(&self, issue: &Issue) -> Result<Issued> {
+        Ok(self.access_token_issue_with_hints(issue).await?.0)
+    }
+
+    /// The same with the hints of the member. Members of earlier versions send none.
+    pub async fn access_token_issue_with_hints(
+        &self,
+        issue: &Issue,
+    ) -> Result<(Issued, Vec<AccessHint>)> {
         let request = api::IssueTokenRequest {
             holder: issue.holder.clone(),
             roles: wire::assignments(&issue.roles),
@@ -451,18 +487,19 @@ impl Client {
             public: Some(wire::public(public)),
             ..api::IssueTokenRequest::default()
         };
-        self.issue_token(request).await
+        Ok(self.issue_token(request).await?.0)
     }
 
-    async fn issue_token(&self, request: api::IssueTokenRequest) -> Result<Issued> {
+    async fn issue_token(
+        &self,
+        request: api::IssueTokenRequest,
+    ) -> Result<(Issued, Vec<AccessHint>)> {
         let operation = "token issue";
         let answer =
             self.change(Call::change(operation), request, access_methods::ISSUE_TOKEN).await?;
         let token = wire::token_of(answer.token.unwrap_or_default());
-        Ok(Issued {
-            secret: answer.secret,
-            token: token.map_err(|rejection| decode_error(operation, &rejection))?,
-        })
+        let token = token.map_err(|rejection| decode_error(operation, &rejection))?;
+        Ok((Issued { secret: answer.secret, token }, wire::hints_of(answer.hints)))
     }
 
     /// Lists all API tokens, without secrets.

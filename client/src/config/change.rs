@@ -78,8 +78,16 @@ impl Client {
         &self,
         request: api::WithdrawChangeRequest,
     ) -> Result<api::WithdrawChangeResponse> {
-        let call = Call::write("change withdraw");
-        self.change(call, request, change_methods::WITHDRAW).await?;
+        self.change_withdraw_with_hints(request).await?;
         Ok(api::WithdrawChangeResponse {})
+    }
+
+    /// The same, and returns what the author of the change has to do now.
+    pub async fn change_withdraw_with_hints(
+        &self,
+        request: api::WithdrawChangeRequest,
+    ) -> Result<Vec<api::EffectHint>> {
+        let call = Call::write("change withdraw");
+        Ok(self.change(call, request, change_methods::WITHDRAW).await?.hints)
     }
 }

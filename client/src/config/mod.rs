@@ -98,8 +98,8 @@ pub mod api {
         WatchDocumentsResponse, WithdrawChangeRequest, WrittenLayer,
     };
     pub use meridian_api::v1::{
-        ChangeTimelineRequest, ChangeTimelineResponse, EffectDescription, EffectHint,
-        EffectStatement,
+        ChangeConditions, ChangeTimelineRequest, ChangeTimelineResponse, EffectDescription,
+        EffectHint, EffectStatement, NeededApprovals, OpenFreeze,
     };
     pub use meridian_api::v1::{
         FlagChange, FlagEditsRequest, FlagEditsResponse, FlagFields, FlagHistoryRequest,

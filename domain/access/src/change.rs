@@ -235,8 +235,25 @@ pub struct Preview {
     pub subjects_count: usize,
     /// Set if the change disables or deletes a person.
     pub departure: Option<Departure>,
-    /// Gains that the grants do not show, as sentences.
+    /// The texts of the hints. Members of earlier versions send only these.
     pub warnings: Vec<String>,
+    /// What the grants do not show.
+    pub hints: Vec<AccessHint>,
+}
+
+/// Something that the author of a change of the rules may not expect.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AccessHint {
+    /// One of the constants of this type, or a kind of a later version.
+    pub kind: Box<str>,
+    pub text: String,
+}
+
+impl AccessHint {
+    /// A role for the secrets of a child also opens those of its protected parent.
+    pub const INHERITED_SECRETS: &str = "inherited-secrets";
+    /// A role is assigned to a certificate or a JWT that the tenant does not accept.
+    pub const UNTRUSTED_SUBJECT: &str = "untrusted-subject";
 }
 
 /// What a subject gains and loses. Both lists are empty if its other roles give it the same permissions.

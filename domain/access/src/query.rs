@@ -142,3 +142,7 @@ pub struct Holders {
 /// Who gains and who loses permissions through a change.
 #[derive(Clone, Debug)]
 pub struct PreviewChange(pub AccessChange);
+
+/// The hints that the preview of a change has, as far as the caller may read the rules.
+#[derive(Clone, Debug)]
+pub struct Hints(pub AccessChange);

@@ -122,7 +122,7 @@ fn new_references(draft: &Draft<'_, '_>) -> Result<Vec<(Layer, Pointer, StoredKe
 }
 
 /// The references of a draft to keys that are not stored.
-pub(crate) fn violations(draft: &Draft<'_, '_>) -> Result<Vec<Violation>, Rejection> {
+pub fn violations(draft: &Draft<'_, '_>) -> Result<Vec<Violation>, Rejection> {
     let mut found = vec![];
     for (layer, at, keys) in new_references(draft)? {
         let head = row(draft.stored().view(), row_key(SETS, &keys.sum))?;

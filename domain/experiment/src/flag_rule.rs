@@ -28,7 +28,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::definition::Definition;
 use crate::rejection::ExperimentRejection;
-use crate::state::{Arm, Experiment};
+use crate::state::{Arm, Assignment, Experiment};
 use crate::warning::Warning;
 
 /// The maximum number of variants of an experiment.
@@ -85,6 +85,32 @@ fn pointer(definition: &Definition) -> Pointer {
     flag.child("rules")
 }
 
+fn rules(flags: &Value, definition: &Definition) -> Vec<Value> {
+    match flags.at(&pointer(definition)) {
+        Some(Value::List(rules)) => rules.clone(),
+        _ => vec![],
+    }
+}
+
+/// How the rule of a running experiment differs from its start. Each difference prevents a verdict.
+pub fn differences(
+    rule: Option<&FlagRule<'_>>,
+    experiment: &Experiment,
+    start: Option<Assignment>,
+) -> Vec<Warning> {
+    let Some(rule) = rule.filter(|rule| rule.has_split(experiment)) else {
+        return vec![Warning::ChangedSplit];
+    };
+    let mut found = vec![];
+    if start.is_some_and(|start| start.fingerprint != rule.fingerprint()) {
+        found.push(Warning::Reassigned);
+    }
+    if start.is_some_and(|start| start.values != rule.values(experiment)) {
+        found.push(Warning::ChangedValues);
+    }
+    found
+}
+
 impl<'a> FlagRule<'a> {
     pub fn read(
         view: &dyn View,
@@ -95,32 +121,38 @@ impl<'a> FlagRule<'a> {
             Target { environment: Some(definition.environment.clone()), ..Target::default() };
         let outcome = Outcome::of(view, application, &document()?, &target);
         let (flags, _) = outcome.value().map_err(Clone::clone)?;
-        let rules = |flags: &Value| match flags.at(&pointer(definition)) {
-            Some(Value::List(rules)) => rules.clone(),
-            _ => vec![],
-        };
-        let found = rules(flags);
-        let has_name = |rule: &Value| {
+        let mut found = Self::in_document(flags, application, definition)
+            .ok_or_else(|| rejected(definition, "the flag has no such rule in the environment"))?;
+
+        // If the lengths differ, the whole list is a reference.
+        let written = outcome.written().as_ref().map(|flags| rules(flags, definition));
+        if let Some(mut written) = written.filter(|it| it.len() == found.rules.len()) {
+            if let (Some(own @ Value::Text(_)), Some(rule)) =
+                (written.get_mut(found.at), found.rules.get(found.at))
+            {
+                // The rule is one.
+                *own = rule.clone();
+            }
+            found.rules = written;
+        }
+        Ok(found)
+    }
+
+    /// The rule in an effective document of flags, if that has it.
+    pub fn in_document(
+        flags: &Value,
+        application: &'a Application,
+        definition: &'a Definition,
+    ) -> Option<Self> {
+        let rules = rules(flags, definition);
+        let at = rules.iter().position(|rule| {
             let name = rule.as_object().and_then(|rule| rule.get("name"));
             matches!(name, Some(Value::Text(name)) if **name == *definition.rule)
-        };
-        let mut named = found.iter().enumerate().filter(|(_, rule)| has_name(rule));
-        let (at, rule) = named
-            .next()
-            .ok_or_else(|| rejected(definition, "the flag has no such rule in the environment"))?;
-        let mut written = outcome.written().as_ref().map(rules).unwrap_or_default();
-        if written.len() != found.len() {
-            // The whole list is a reference.
-            written.clone_from(&found);
-        }
-        if let Some(own @ Value::Text(_)) = written.get_mut(at) {
-            // The rule is one.
-            *own = rule.clone();
-        }
+        })?;
 
         let flag = flags.at(&Pointer::root().child("flags").child(&definition.flag));
         let flag = flag.and_then(|flag| serde_json::from_str(&json::write(flag)).ok());
-        Ok(Self { application, definition, flag: flag.unwrap_or_default(), rules: written, at })
+        Some(Self { application, definition, flag: flag.unwrap_or_default(), rules, at })
     }
 
     /// Reads the rule, if it still exists.

@@ -12,6 +12,7 @@ use meridian_data_plane::service::audience::ask;
 use meridian_data_plane::service::instances::running::add_running_revisions;
 use meridian_domain::change::applied_files::{AppliedFile, AppliedFiles};
 use meridian_domain::change::credentials::has_candidates;
+use meridian_domain::change::description::of_abandoned;
 use meridian_domain::change::guard::exception_uses::ReviewException;
 use meridian_domain::change::plan::read_waiting;
 use meridian_domain::change::review::AddRemark;
@@ -48,7 +49,7 @@ use meridian_proto::api::v1::{
 use meridian_proto::api::{change as wire, description, effect, v1};
 use tonic::{Request, Response};
 
-use crate::service::description::describe;
+use crate::service::description::{describe, describe_proposal, plan};
 use crate::service::flag_usage::effect::add_reassigned_users;
 use crate::service::object_pages;
 use crate::service::protections::broken_protections;
@@ -89,6 +90,17 @@ impl ChangeApi {
         let remark = AddRemark { change: parse_id(change)?, declined, text: text.into() };
         let ctx = ctx.with_remark(&remark.text);
         Ok(self.pipeline.write(&ctx, Intent::feature(remark)).await?.revision)
+    }
+
+    /// The hints for a caller who declines or withdraws a waiting change, and so may know of it.
+    async fn hints_if_abandoned(
+        &self,
+        ctx: &RequestContext,
+        change: &ChangeId,
+    ) -> Vec<v1::EffectHint> {
+        let Ok(tenant) = self.pipeline.tenant(ctx).await else { return vec![] };
+        let waiting = read_waiting(&RowReader::of(&tenant.view()), change);
+        waiting.iter().filter_map(|it| of_abandoned(&it.set)).map(description::hint).collect()
     }
 
     /// Commits or proposes a change. Returns the result of the write, and warnings about credentials.
@@ -300,7 +312,7 @@ impl ChangeService for ChangeApi {
                 return Err(ConfigRejection::Incomplete { what: "a change" }.into());
             }
         };
-        let mut answer = config_result(wire::write_plan(&planned))?;
+        let mut answer = plan(&self.pipeline, &ctx, &planned)?;
         answer.warnings.extend(notes);
         // Otherwise a plan that has waited or computed for long would be discarded although its caller still waits.
         ctx.restart(self.pipeline.settings.request_timeout());
@@ -335,9 +347,7 @@ impl ChangeService for ChangeApi {
         let hash = self.hashes(&ctx, Some(change.set.id.clone())).await.into_values().next();
         let hash = hash.unwrap_or_else(|| stored_hash(&tenant, &change.set));
         let (id, revision) = (change.set.id.to_string(), applied.revision);
-        let proposed = Written::Proposed(&change.set.id);
-        let described = self.pipeline.read(&ctx, &proposed, Consistency::Serializable).await;
-        let description = described.ok().map(|found| description::write(found.content));
+        let description = describe_proposal(&self.pipeline, &ctx, &change.set.id).await;
         Ok(Response::new(ProposeChangeResponse { id, hash, warnings, revision, description }))
     }
 
@@ -367,8 +377,9 @@ impl ChangeService for ChangeApi {
         let ctx = self.pipeline.context(&request)?;
         let request = request.into_inner();
         let declined = Some(request.hash.into());
-        let revision = self.add_remark(ctx, &request.id, declined, request.text).await?;
-        Ok(Response::new(DeclineChangeResponse { revision }))
+        let revision = self.add_remark(ctx.clone(), &request.id, declined, request.text).await?;
+        let hints = self.hints_if_abandoned(&ctx, &parse_id(&request.id)?).await;
+        Ok(Response::new(DeclineChangeResponse { revision, hints }))
     }
 
     async fn comment(
@@ -419,8 +430,9 @@ impl ChangeService for ChangeApi {
     ) -> Answer<WithdrawChangeResponse> {
         let ctx = self.pipeline.context(&request)?;
         let change = parse_id(&request.into_inner().id)?;
+        let hints = self.hints_if_abandoned(&ctx, &change).await;
         let revision = self.write(ctx, ChangeOperation::Withdraw { change }).await?;
-        Ok(Response::new(WithdrawChangeResponse { revision }))
+        Ok(Response::new(WithdrawChangeResponse { revision, hints }))
     }
 
     async fn waiting(&self, request: Request<ListWaitingRequest>) -> Answer<ListWaitingResponse> {
@@ -438,7 +450,7 @@ impl ChangeService for ChangeApi {
         let count = request.into_inner().plans as usize;
         let plans = query::WaitingPlans { count };
         for planned in self.read(&ctx, plans).await? {
-            let plan = config_result(wire::write_plan(&planned))?;
+            let plan = plan(&self.pipeline, &ctx, &planned)?;
             if let Some(change) = changes.iter_mut().find(|change| change.id == plan.id) {
                 change.plan = Some(plan);
             }

@@ -21,7 +21,7 @@ use meridian_proto::api::v1::{
     ListProceduresResponse, ListRunsRequest, ListRunsResponse, PlanChangeResponse, PlanStepRequest,
     StartRunRequest, StartRunResponse, StopRunRequest, StopRunResponse,
 };
-use meridian_proto::api::{change, incident, run as wire};
+use meridian_proto::api::{incident, run as wire};
 use tonic::{Request, Response};
 
 use crate::background::runs::prometheus_of;
@@ -179,8 +179,8 @@ impl RunService for Runs {
         let found = self.pipeline.read_for(&request, ReadRun(message.number)).await?;
         let set = found.planned_change(&message.step)?;
         let planned = self.pipeline.read_for(&request, DryRun { set }).await?;
-        let answer = change::write_plan(&planned);
-        Ok(Response::new(answer?))
+        let ctx = self.pipeline.context(&request)?;
+        Ok(Response::new(super::description::plan(&self.pipeline, &ctx, &planned)?))
     }
 
     async fn confirm(&self, request: Request<ConfirmStepRequest>) -> Answer<ConfirmStepResponse> {

@@ -9,11 +9,10 @@ use meridian_domain::change::diff_lines::Line;
 use meridian_domain::change::guard::external_review::ExternalReview;
 use meridian_domain::change::history::{ChangedRow, HistoryEntry};
 use meridian_domain::change::impact::Effect;
-use meridian_domain::change::layer_files;
 use meridian_domain::change::review::{Remark, Verdict};
 use meridian_domain::change::set::secret::SecretEdit;
 use meridian_domain::change::set::{ChangeSet, Edit, Scope};
-use meridian_domain::change::{Approval, WaitingChange};
+use meridian_domain::change::{Approval, WaitingChange, layer_files, problems};
 use meridian_domain::config::format::ParserLimits;
 use meridian_domain::config::format::{Format, conflict_markers, json};
 use meridian_domain::config::key::Key;
@@ -487,24 +486,43 @@ fn remark(remark: &Remark) -> v1::ChangeRemark {
     }
 }
 
+fn conditions(planned: &ChangePreview) -> v1::ChangeConditions {
+    let approvals = planned.restrictions.approvals.iter().map(|(environment, needed)| {
+        let reached = planned.environments.iter().find(|reached| reached.name == *environment);
+        let given = reached.map_or(0, |reached| reached.given);
+        v1::NeededApprovals { environment: environment.to_string(), needed: *needed, given }
+    });
+    let freezes = planned.restrictions.freezes.iter().map(|freeze| v1::OpenFreeze {
+        window: freeze.window.clone(),
+        remaining_seconds: freeze.seconds,
+    });
+    v1::ChangeConditions {
+        approvals: approvals.collect(),
+        freezes: freezes.collect(),
+        not_before_unix_ms: planned.set.scheduled_ms().unwrap_or(0),
+        objections: planned.waiting.iter().flat_map(problems::of_objections).collect(),
+    }
+}
+
+/// The conditions of a change as text. Released clients parse these words, so they must not change.
+pub fn needs(conditions: &v1::ChangeConditions) -> Vec<String> {
+    let approvals =
+        conditions.approvals.iter().map(|v1::NeededApprovals { environment, needed, given }| {
+            format!("{} by others for environment {environment}, has {given}", in_words(*needed))
+        });
+    let freezes = conditions.freezes.iter().map(|v1::OpenFreeze { window, remaining_seconds }| {
+        format!("the end of freeze window {window}, in {remaining_seconds} s")
+    });
+    let at_ms = conditions.not_before_unix_ms;
+    let time = (at_ms > 0).then(|| format!("a time not before {}", format_utc(at_ms)));
+    approvals.chain(freezes).chain(time).collect()
+}
+
 /// Converts the plan of a change to its message.
 pub fn write_plan(planned: &ChangePreview) -> Result<v1::PlanChangeResponse, ConfigRejection> {
     let waiting = planned.waiting.as_ref();
     let approvals = waiting.map_or(&[][..], |waiting| &waiting.approvals);
-    let mut needs = vec![];
-    for (environment, needed) in &planned.restrictions.approvals {
-        let needed = in_words(*needed);
-        let reached = planned.environments.iter().find(|reached| reached.name == *environment);
-        let given = reached.map_or(0, |reached| reached.given);
-        needs.push(format!("{needed} by others for environment {environment}, has {given}"));
-    }
-    for freeze in &planned.restrictions.freezes {
-        let window = &freeze.window;
-        needs.push(format!("the end of freeze window {window}, in {} s", freeze.seconds));
-    }
-    if let Some(at_ms) = planned.set.scheduled_ms() {
-        needs.push(format!("a time not before {}", format_utc(at_ms)));
-    }
+    let conditions = conditions(planned);
     let items = planned.items.iter().zip(&planned.items_shown);
     let items = items.filter(|(_, shown)| **shown != Disclosure::Hidden);
     let items: Result<Vec<_>, ConfigRejection> =
@@ -521,7 +539,8 @@ pub fn write_plan(planned: &ChangePreview) -> Result<v1::PlanChangeResponse, Con
         sensitive_paths: planned.sensitive_paths.clone(),
         checked: planned.checked as u64,
         violations: planned.violations.iter().map(violation).collect(),
-        needs,
+        needs: needs(&conditions),
+        conditions: Some(conditions),
         moved: planned.conflicts.clone(),
         problems: planned.problems.clone(),
         author: actor::credential(waiting.map_or("", |waiting| &waiting.author)),

@@ -1,6 +1,6 @@
 //! The messages of descriptions, and of the timeline.
 
-use meridian_domain::change::description::{EffectDescription, Statement};
+use meridian_domain::change::description::{EffectDescription, Hint, Statement};
 use meridian_domain::config::name::{Application, Document, Environment};
 use meridian_domain::config::query::{Timeline, TimelineEntry, TimelinePage};
 use meridian_domain::config::rejection::ConfigRejection;
@@ -10,17 +10,17 @@ use super::v1;
 
 /// Converts a description to its message.
 pub fn write(description: EffectDescription) -> v1::EffectDescription {
-    let hints = description.hints.into_iter().map(|hint| v1::EffectHint {
-        text: hint.text,
-        kind: hint.kind.name().into(),
-        command: hint.command,
-    });
     v1::EffectDescription {
         statements: description.statements.into_iter().map(statement).collect(),
-        hints: hints.collect(),
+        hints: description.hints.into_iter().map(hint).collect(),
         omitted: description.omitted as u64,
         hidden: description.has_hidden,
     }
+}
+
+/// Converts a hint to its message.
+pub fn hint(Hint { kind, text, command }: Hint) -> v1::EffectHint {
+    v1::EffectHint { text, kind: kind.name().into(), command }
 }
 
 fn statement(Statement { fact, environments, scope, text }: Statement) -> v1::EffectStatement {
@@ -35,6 +35,8 @@ fn statement(Statement { fact, environments, scope, text }: Statement) -> v1::Ef
         after: fact.after,
         environments: environments.iter().map(ToString::to_string).collect(),
         scope,
+        role: fact.role.name().into(),
+        version_before: fact.version_before.unwrap_or(0),
     }
 }
 

@@ -7,7 +7,8 @@ use meridian_core::requirement::{Requirement, Target};
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
-use crate::change::RightsChange;
+use crate::amend::difference::held_grants;
+use crate::change::{AccessChange, AccessHint, RightsChange};
 use crate::compile::{CompiledRights, compile_possible};
 use crate::decide::is_allowed;
 use crate::document;
@@ -15,15 +16,34 @@ use crate::environments::{has_own_approvals, parents};
 use crate::filter::allowed_part;
 use crate::grant::Effect;
 use crate::identity::Identity;
+use crate::role::Assignment;
 
 const WARNINGS_MAX: usize = 20;
 
-/// The warnings about what subjects gain. `after` has the rules after the change.
-pub(super) fn warnings(
+/// Whether a change can have such hints. Most cannot, and need no comparison of the rules.
+pub(super) fn are_possible(view: &dyn View, change: &AccessChange) -> Result<bool, Rejection> {
+    let has_reveal = |roles: &[Assignment]| {
+        let held = held_grants(roles, |name| document::role(view, name))?;
+        Ok::<_, Rejection>(held.iter().any(|it| it.grant.verbs.has(Verb::Reveal)))
+    };
+    let may_reveal = match change {
+        AccessChange::Assign { assignment, .. } => has_reveal(std::slice::from_ref(assignment))?,
+        AccessChange::TokenIssue(token) => has_reveal(&token.roles)?,
+        AccessChange::Grant { granted, .. } => granted.verbs.has(Verb::Reveal),
+        AccessChange::RolePut { parents, grants, .. } => {
+            !parents.is_empty() || grants.iter().any(|it| it.verbs.has(Verb::Reveal))
+        }
+        _ => false,
+    };
+    Ok(may_reveal && !parents(view)?.is_empty())
+}
+
+/// The hints about what subjects gain. `after` has the rules after the change.
+pub(super) fn hints(
     after: &dyn View,
     subjects: &[RightsChange],
     now_ms: u64,
-) -> Result<Vec<String>, Rejection> {
+) -> Result<Vec<AccessHint>, Rejection> {
     let (parents, mut found) = (parents(after)?, vec![]);
     for RightsChange { subject, gained, .. } in subjects {
         let revealing = gained
@@ -58,10 +78,11 @@ pub(super) fn warnings(
             let ancestors = std::iter::successors(Some(parent), |it| Some(&parents.get(*it)?.0));
             for ancestor in ancestors.take(ENVIRONMENT_DEPTH_MAX).take_while(is_closed) {
                 if found.len() < WARNINGS_MAX && has_own_approvals(after, ancestor)? {
-                    found.push(format!(
+                    let text = format!(
                         "{who} also reads the secrets that {child} inherits from the protected environment {ancestor}, including future ones; \
                          to prevent that, use an environment that is not below {ancestor}"
-                    ));
+                    );
+                    found.push(AccessHint { kind: AccessHint::INHERITED_SECRETS.into(), text });
                 }
             }
         }

@@ -7,6 +7,7 @@ mod inherited_secrets;
 mod managed;
 mod people;
 mod preview;
+mod untrusted;
 
 use bytes::Bytes;
 use meridian_core::key::{KeyRange, RangeEnd};
@@ -18,7 +19,10 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use crate::builtin;
-use crate::change::{CallerInfo, Explanation, HolderList, Preview, TokenInfo, UserInfo};
+use crate::change::{
+    AccessHint, CallerInfo, Explanation, HolderList, Preview, TokenInfo, UserInfo,
+};
+use crate::decide::is_allowed;
 use crate::document::{self, Document, Location};
 use crate::identity::{Binding, Identity, IdentityKind, Subject};
 use crate::issuer_rules::RulesByIssuer;
@@ -415,6 +419,29 @@ impl Read for query::PreviewChange {
     /// It checks the permissions of every caller before and after the change.
     fn takes_turn(&self, _: &dyn View) -> bool {
         true
+    }
+}
+
+impl Read for query::Hints {
+    type Answer = Vec<AccessHint>;
+
+    /// As for the trust. Hints that name the holders of roles need the permissions of a preview.
+    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
+        Ok(on_tenant(Verb::AuthRead))
+    }
+
+    fn answer(&self, call: Call<'_>) -> Result<Vec<AccessHint>, Rejection> {
+        let caller = call.principal.caller();
+        if caller.is_none_or(|it| is_allowed(&it.rights, &on_tenant(Verb::PolicyRead)))
+            && inherited_secrets::are_possible(call.view, &self.0)?
+        {
+            return Ok(preview::preview(call.view, caller, &self.0, call.now_ms)?.hints);
+        }
+        Ok(Vec::from_iter(untrusted::hint(call.view, &self.0)?))
+    }
+
+    fn takes_turn(&self, view: &dyn View) -> bool {
+        inherited_secrets::are_possible(view, &self.0).unwrap_or(false)
     }
 }
 

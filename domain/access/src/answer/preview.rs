@@ -16,7 +16,7 @@ use meridian_core::rejection::Rejection;
 use meridian_core::view::View;
 
 use super::departure::departure;
-use super::inherited_secrets;
+use super::{inherited_secrets, untrusted};
 use crate::amend::difference::{ChangedDocuments, difference, held_grants, lost_grants};
 use crate::amend::{plan_change, roles_including};
 use crate::change::{AccessChange, Preview, RightsChange};
@@ -59,8 +59,10 @@ pub(super) fn preview(
     }
     let departure = departure(view, change, &comparison.changed, now_ms)?;
     let after = After::new(view, &txn.success);
-    let warnings = inherited_secrets::warnings(&after, &comparison.found.subjects, now_ms)?;
-    Ok(Preview { departure, warnings, ..comparison.found })
+    let mut hints = inherited_secrets::hints(&after, &comparison.found.subjects, now_ms)?;
+    hints.extend(untrusted::hint(view, change)?);
+    let warnings = hints.iter().map(|hint| hint.text.clone()).collect();
+    Ok(Preview { departure, warnings, hints, ..comparison.found })
 }
 
 struct Comparison<'a> {

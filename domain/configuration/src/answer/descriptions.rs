@@ -8,7 +8,7 @@ use meridian_core::revision::Revision;
 use meridian_core::view::View;
 
 use crate::change::description::{EffectDescription, Hint, HintKind, Selection};
-use crate::change::impact::Impact;
+use crate::change::impact::{Effect, Impact};
 use crate::change::{history, past_impact, plan, recent_activity};
 use crate::key::Key;
 use crate::query::{AppliedChange, Waiting, Written};
@@ -31,13 +31,14 @@ fn bypassed(reader: &RowReader<'_>, revision: Revision) -> Result<Option<Hint>, 
 }
 
 impl Read for Written<'_> {
-    type Answer = EffectDescription;
+    /// With the readable effective documents of flags, for the hints of other features.
+    type Answer = (EffectDescription, Vec<Effect>);
 
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(Requirements::new())
     }
 
-    fn answer(&self, call: Call<'_>) -> Result<EffectDescription, Rejection> {
+    fn answer(&self, call: Call<'_>) -> Result<Self::Answer, Rejection> {
         let (view, visibility) = (call.view, Visibility::of(call.principal));
         let reader = RowReader::of(view);
         let (past, edits) = match *self {
@@ -50,7 +51,9 @@ impl Read for Written<'_> {
                 let set = plan::read_waiting(&reader, change)?.set;
                 let dry = plan::dry_run(call, &set)?;
                 let selection = Selection::visible(view, &dry.items, Some(&dry.impact), visibility);
-                return Ok(selection.describe_plan(call, visibility, &set, &dry.restrictions));
+                let description =
+                    selection.describe_plan(call, visibility, &set, &dry.restrictions);
+                return Ok((description, selection.readable_flags()));
             }
         };
 
@@ -70,7 +73,7 @@ impl Read for Written<'_> {
             }
             Self::Secret(..) | Self::Proposed(_) => {}
         }
-        Ok(description)
+        Ok((description, selection.readable_flags()))
     }
 
     /// Sentences have the previous values, so they count as a read of the change.

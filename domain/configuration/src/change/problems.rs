@@ -13,7 +13,7 @@ use crate::change::impact::impact_within;
 use crate::change::plan::{apply_rolled_out, read_waiting_row};
 use crate::change::reapply::SamePath;
 use crate::change::set::ChangeSet;
-use crate::change::{protection, reauthorization, review, waiting};
+use crate::change::{WaitingChange, protection, reauthorization, review, waiting};
 use crate::name::ChangeId;
 use crate::reader::{Draft, RowReader};
 use crate::rejection::ConfigRejection;
@@ -76,6 +76,12 @@ pub(crate) fn problems(
         }
     }
     Ok(found)
+}
+
+/// The sentences that the problems of a change have for its objections.
+pub fn of_objections(waiting: &WaitingChange) -> Vec<String> {
+    let each = waiting.objections().map(|it| sentence(&review::declined(waiting, it).to_string()));
+    each.collect()
 }
 
 /// Why approvals do not count for the present effect of a change. Fails if the change affects more

@@ -9,6 +9,7 @@
 mod change;
 mod count;
 mod read;
+mod spoiled;
 
 pub use self::change::{ChangeExperiment, HaltExperiment, Operation, orphans};
 pub use self::count::CountEvents;
@@ -16,10 +17,14 @@ pub use self::read::{
     GuardedExperiments, ListExperiments, ReadExperiment, ReportedExperiment, TrackedExperiments,
     Violation, Violations,
 };
+pub use self::spoiled::SpoiledExperiments;
 
-use meridian_configuration::layer::Target;
+use meridian_access::request::Call;
+use meridian_configuration::key::Key;
+use meridian_configuration::layer::{Layer, Place, Target};
 use meridian_configuration::name::{Application, Environment};
 use meridian_configuration::paths::{any_key, effective_path, path};
+use meridian_configuration::visibility::Visibility;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirement;
 use meridian_core::verb::Verb;
@@ -66,4 +71,23 @@ fn existing(view: &dyn View, name: &ExperimentName) -> Result<StoredExperiment, 
     let found = rows::read(view, name)?;
     let missing = || ExperimentRejection::NotFound { name: name.to_string() };
     Ok(found.ok_or_else(missing)?)
+}
+
+/// The experiments that the caller may know of.
+fn listed(
+    call: Call<'_>,
+    application: Option<&Application>,
+) -> Result<Vec<StoredExperiment>, Rejection> {
+    let (visibility, document) = (Visibility::of(call.principal), document()?);
+    let mut found = rows::read_all(call.view, application)?;
+    found.retain(|stored| {
+        let environment = stored.experiment.definition.environment.clone();
+        let layer = Layer {
+            application: Some(stored.name.application.clone()),
+            document: document.clone(),
+            place: Place::Environment(environment),
+        };
+        visibility.allows_row(Verb::List, &Key::Content(layer))
+    });
+    Ok(found)
 }

@@ -4,20 +4,17 @@ use std::sync::Arc;
 
 use meridian_access::principal::{Caller, Principal};
 use meridian_access::request::{Call, Read, Required};
-use meridian_configuration::key::Key;
-use meridian_configuration::layer::{Layer, Place};
 use meridian_configuration::name::{Application, ChangeId, Environment};
 use meridian_configuration::paths::any_key;
 use meridian_configuration::rejection::ConfigRejection;
-use meridian_configuration::visibility::Visibility;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::{Requirements, system_only};
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
-use super::{existing, on_experiment, on_flags};
+use super::{existing, listed, on_experiment, on_flags};
 use crate::definition::ExperimentName;
-use crate::flag_rule::{ChangeContext, FlagRule, RuleChange, document};
+use crate::flag_rule::{ChangeContext, FlagRule, RuleChange, differences};
 use crate::report::Report;
 use crate::rows::{self, Counts, Run, StoredExperiment, Table};
 use crate::state::{Assignment, Cause, Experiment, Phase};
@@ -82,18 +79,12 @@ fn report(
 
     let rule = || FlagRule::find(view, &name.application, definition);
     match experiment.phase {
-        Phase::Running => match rule()?.filter(|rule| rule.has_split(experiment)) {
-            Some(rule) => {
-                if start.is_some_and(|start| start.fingerprint != rule.fingerprint()) {
-                    warnings.push(Warning::Reassigned);
-                }
-                if start.is_some_and(|start| start.values != rule.values(experiment)) {
-                    warnings.push(Warning::ChangedValues);
-                }
-                warnings.extend(rule.obstacles());
-            }
-            None => warnings.push(Warning::ChangedSplit),
-        },
+        Phase::Running => {
+            let rule = rule()?;
+            warnings.extend(differences(rule.as_ref(), experiment, start));
+            let measured = rule.filter(|rule| rule.has_split(experiment));
+            warnings.extend(measured.iter().flat_map(FlagRule::obstacles));
+        }
         // The results stay readable whatever happens to the flags later.
         Phase::Decided => {
             if let Ok(Some(rule)) = rule() {
@@ -199,18 +190,7 @@ impl Read for ListExperiments {
     }
 
     fn answer(&self, call: Call<'_>) -> Result<Vec<StoredExperiment>, Rejection> {
-        let (visibility, document) = (Visibility::of(call.principal), document()?);
-        let mut found = rows::read_all(call.view, self.application.as_ref())?;
-        found.retain(|stored| {
-            let environment = stored.experiment.definition.environment.clone();
-            let layer = Layer {
-                application: Some(stored.name.application.clone()),
-                document: document.clone(),
-                place: Place::Environment(environment),
-            };
-            visibility.allows_row(Verb::List, &Key::Content(layer))
-        });
-        Ok(found)
+        listed(call, self.application.as_ref())
     }
 }
 

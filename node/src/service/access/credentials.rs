@@ -96,13 +96,13 @@ impl Access {
         request: Request<v1::IssueTokenRequest>,
     ) -> Result<v1::IssueTokenResponse, RequestError> {
         let ctx = self.pipeline.context(&request)?;
-        let request_data = request.into_inner();
-        let mut token_record = changes::new_token(request_data)?;
+        let mut token_record = changes::new_token(request.get_ref().clone())?;
         let tenant = self.pipeline.tenant(&ctx).await?;
         // Checked first, because the first token also creates the key that verifies tokens.
         let intent = Intent::Access(AccessChange::TokenIssue(token_record.clone()));
         let action = Action::Write(&intent);
         self.pipeline.permit(&ctx, &tenant, action).await?;
+        let hints = self.hints(&request, AccessChange::TokenIssue(token_record.clone())).await;
         let key = self.pipeline.cluster_key(key::TOKEN).await?;
         let make = if token_record.public.is_some() { token::make_public } else { token::make };
         let generated = make(&key, tenant.id());
@@ -121,6 +121,7 @@ impl Access {
             secret: generated.text,
             token: Some(wire::token(token_record.into())),
             revision,
+            hints,
         })
     }
 }

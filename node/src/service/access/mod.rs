@@ -98,7 +98,8 @@ impl AccessService for Access {
 
     async fn add_grant(&self, request: Request<AddGrantRequest>) -> Answer<AddGrantResponse> {
         let change = changes::add_grant(request.get_ref().clone())?;
-        changed!(self, request, change, AddGrantResponse)
+        let (revision, hints) = self.change_with_hints(&request, change).await?;
+        Ok(Response::new(AddGrantResponse { revision, hints }))
     }
 
     async fn remove_grant(
@@ -123,7 +124,8 @@ impl AccessService for Access {
 
     async fn bind(&self, request: Request<BindRequest>) -> Answer<BindResponse> {
         let change = changes::bind(request.get_ref().clone())?;
-        changed!(self, request, change, BindResponse)
+        let (revision, hints) = self.change_with_hints(&request, change).await?;
+        Ok(Response::new(BindResponse { revision, hints }))
     }
 
     async fn unbind(&self, request: Request<UnbindRequest>) -> Answer<UnbindResponse> {

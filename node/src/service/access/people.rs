@@ -1,12 +1,9 @@
 //! The methods for the table of people. Each first stores the callers that this member has just seen, so that it finds them.
 
-use std::time::Duration;
-
 use meridian_data_plane::service::Answer;
 use meridian_domain::access::change::AccessChange;
 use meridian_domain::access::people::Person;
 use meridian_domain::access::query::{self, Page};
-use meridian_domain::access::{Action, authorize};
 use meridian_domain::revision::Revision;
 use meridian_member::people::store_newcomers;
 use meridian_member::status::RequestError;
@@ -16,9 +13,6 @@ use tonic::{Request, Response};
 
 use super::{Access, page_start};
 
-/// How long locking somebody out waits for the list of its consequences.
-const DEPARTURE_WAIT_MAX: Duration = Duration::from_secs(1);
-
 impl Access {
     /// Disables, enables or deletes a person. Returns the revision, and the consequences if the caller may see them.
     pub(super) async fn change_person<T>(
@@ -27,22 +21,8 @@ impl Access {
         change: AccessChange,
     ) -> Result<(Revision, Option<v1::Departure>), RequestError> {
         self.add_newcomers(request).await?;
-        let preview = query::PreviewChange(change.clone());
-
-        // Checked here, because the pipeline would record a denial of a read that the caller has not asked for.
-        let ctx = self.pipeline.context(request)?;
-        let may_see = self.pipeline.known_tenant(&ctx).is_ok_and(|tenant| {
-            let view = tenant.view();
-            let principal = self.pipeline.authn.principal(&view, &ctx.requester);
-            principal.is_ok_and(|it| authorize(&view, &it, Action::Read(&preview)).is_ok())
-        });
-        let mut departure = None;
-        if may_see {
-            let read = self.pipeline.read_for(request, preview);
-            if let Ok(Ok(preview)) = tokio::time::timeout(DEPARTURE_WAIT_MAX, read).await {
-                departure = preview.departure.as_ref().map(wire::departure);
-            }
-        }
+        let preview = self.read_unasked(request, query::PreviewChange(change.clone())).await;
+        let departure = preview.and_then(|it| it.departure.as_ref().map(wire::departure));
         Ok((self.change(request, change).await?, departure))
     }
 

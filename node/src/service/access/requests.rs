@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use meridian_data_plane::service::Answer;
 use meridian_domain::access::change::AccessChange;
@@ -10,11 +11,12 @@ use meridian_domain::access::principal::Subject;
 use meridian_domain::access::required::Target;
 use meridian_domain::access::scope::Scope;
 use meridian_domain::access::verb::Verb;
-use meridian_domain::access::{Identity, IdentityKind, query};
+use meridian_domain::access::{Action, Identity, IdentityKind, authorize, query};
 use meridian_domain::intent::Intent;
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::limits::ACCESS_QUESTIONS_MAX;
 use meridian_domain::name::TenantId;
+use meridian_domain::query::Read;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::revision::Revision;
 use meridian_member::authn::credentials::{Peer, address};
@@ -26,6 +28,9 @@ use meridian_proto::api::v1;
 use tonic::{Request, Response};
 
 use super::{Access, changes};
+
+/// How long a change waits for the list of its consequences.
+const CONSEQUENCES_WAIT_MAX: Duration = Duration::from_secs(1);
 
 impl Access {
     /// Changes the access rules. Returns the revision of the tenant after the change.
@@ -47,6 +52,47 @@ impl Access {
         Ok(receipt.revision)
     }
 
+    /// Makes a change that can give permissions. Also returns its hints.
+    pub(super) async fn change_with_hints<T>(
+        &self,
+        request: &Request<T>,
+        change: AccessChange,
+    ) -> Result<(Revision, Vec<v1::EffectHint>), RequestError> {
+        let hints = self.hints(request, change.clone()).await;
+        Ok((self.change(request, change).await?, hints))
+    }
+
+    /// The hints about a change that has not been made yet.
+    pub(super) async fn hints<T>(
+        &self,
+        request: &Request<T>,
+        change: AccessChange,
+    ) -> Vec<v1::EffectHint> {
+        wire::hints(&self.read_unasked(request, query::Hints(change)).await.unwrap_or_default())
+    }
+
+    /// Reads the consequences of a change for its answer, if the caller may see them. A failure
+    /// must not fail the change.
+    pub(super) async fn read_unasked<T, R: Read>(
+        &self,
+        request: &Request<T>,
+        read: R,
+    ) -> Option<R::Answer> {
+        // Checked here, because the pipeline would record a denial of a read that the caller has
+        // not asked for.
+        let ctx = self.pipeline.context(request).ok()?;
+        let may_see = self.pipeline.known_tenant(&ctx).is_ok_and(|tenant| {
+            let view = tenant.view();
+            let principal = self.pipeline.authn.principal(&view, &ctx.requester);
+            principal.is_ok_and(|it| authorize(&view, &it, Action::Read(&read)).is_ok())
+        });
+        if !may_see {
+            return None;
+        }
+        let answer = self.pipeline.read_for(request, read);
+        tokio::time::timeout(CONSEQUENCES_WAIT_MAX, answer).await.ok()?.ok()
+    }
+
     /// Replaces a role, and returns the result.
     pub(super) async fn put_role_whole(
         &self,
@@ -55,11 +101,11 @@ impl Access {
         let role = request.get_ref().role.as_ref();
         let name = role.map_or("", |role| &role.name).into();
         let change = changes::put_role(request.get_ref().clone())?;
-        let revision = self.change(&request, change).await?;
+        let (revision, hints) = self.change_with_hints(&request, change).await?;
         // The caller may have the permission to change a role but not to read it.
         let role = self.pipeline.read_for(&request, query::Role(name)).await;
         let role = role.ok().map(|role| wire::role(&role));
-        Ok(Response::new(v1::PutRoleResponse { role, revision }))
+        Ok(Response::new(v1::PutRoleResponse { role, revision, hints }))
     }
 
     /// Converts questions to reads. Those without a subject are about the caller.

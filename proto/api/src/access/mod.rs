@@ -15,7 +15,7 @@ pub use grant::{
 pub use issuer_rules::{trust_with_rules, trust_with_rules_of};
 pub use people::{departure, departure_of, person};
 pub use policy::{policy, policy_of, trust, trust_of};
-pub use preview::{preview, preview_of, previewed};
+pub use preview::{hints, hints_of, preview, preview_of, previewed};
 pub use scope::{network, network_of, networks, networks_of, scope, scope_of};
 
 use meridian_access::change::{Explanation, Holder, HolderList, TokenInfo, UserInfo};

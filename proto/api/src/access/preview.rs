@@ -1,6 +1,6 @@
 //! Conversions of previews: a change, and who gains and who loses permissions through it.
 
-use meridian_access::change::{AccessChange, HeldGrant, Preview, RightsChange};
+use meridian_access::change::{AccessChange, AccessHint, HeldGrant, Preview, RightsChange};
 use meridian_access::role::Assignment;
 use meridian_core::rejection::Rejection;
 
@@ -84,6 +84,7 @@ pub fn preview(preview: &Preview) -> v1::PreviewChangeResponse {
         subjects_count: preview.subjects_count as u64,
         departure: preview.departure.as_ref().map(departure),
         warnings: preview.warnings.clone(),
+        hints: hints(&preview.hints),
     }
 }
 
@@ -106,7 +107,23 @@ pub fn preview_of(answer: v1::PreviewChangeResponse) -> Result<Preview, Rejectio
         subjects_count: answer.subjects_count as usize,
         departure: answer.departure.map(departure_of).transpose()?,
         warnings: answer.warnings,
+        hints: hints_of(answer.hints),
     })
+}
+
+/// Converts hints to their messages.
+pub fn hints(hints: &[AccessHint]) -> Vec<v1::EffectHint> {
+    let each = hints.iter().map(|hint| v1::EffectHint {
+        text: hint.text.clone(),
+        kind: hint.kind.to_string(),
+        command: String::new(),
+    });
+    each.collect()
+}
+
+/// Converts hints from their messages.
+pub fn hints_of(hints: Vec<v1::EffectHint>) -> Vec<AccessHint> {
+    hints.into_iter().map(|hint| AccessHint { kind: hint.kind.into(), text: hint.text }).collect()
 }
 
 fn held_grant(held: &HeldGrant) -> v1::HeldGrant {

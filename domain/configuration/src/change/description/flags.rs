@@ -227,7 +227,7 @@ impl Edited<'_> {
     }
 }
 
-fn named_rules(rules: Option<&Value>) -> Vec<(&str, &Value)> {
+pub(super) fn named_rules(rules: Option<&Value>) -> Vec<(&str, &Value)> {
     let Some(Value::List(rules)) = rules else { return vec![] };
     // A plan also describes definitions that are invalid.
     let each =

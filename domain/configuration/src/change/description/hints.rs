@@ -34,7 +34,7 @@ use crate::value::Value;
 use crate::visibility::Visibility;
 
 /// The maximum number of rows, of effective documents, of their values and of edits that are examined. Larger changes are not typed.
-const EXAMINED_MAX: usize = 20;
+pub(super) const EXAMINED_MAX: usize = 20;
 /// The maximum number of names with which a new one is compared.
 const NAMES_MAX: usize = 1_000;
 /// The maximum number of lines of a file that is compared.
@@ -58,12 +58,9 @@ impl Selection<'_> {
         }
 
         // Its approvers have seen that nobody gets the feature, also if its launch is scheduled.
-        let is_dormant = |hint: &Hint| {
-            hint.kind == HintKind::StillOff && hint.command.starts_with("meridian flag on")
-        };
         if !restrictions.approvals.is_empty()
             && set.scheduled_ms().is_some()
-            && description.hints.iter().any(is_dormant)
+            && description.hints.iter().any(|hint| hint.kind == HintKind::StillDisabled)
         {
             let text = "approvals of this step end if it would release the feature at its time, as after an earlier launch; \
                         to approve all in advance, prepare the shares with `meridian flag rollout --ramp` first, and then schedule `meridian flag on`";
@@ -89,6 +86,9 @@ impl Selection<'_> {
             Hints { selection: self, view, visibility, effort, found: found.unwrap_or_default() };
         hints.found.extend(super::rollbacks::hints(self, view, visibility, edits));
         hints.found.extend(super::labels::hints(self, view, visibility));
+        hints.found.extend(super::replacements::hints(self, view, visibility, edits));
+        hints.found.extend(super::schemas::hints(self, edits));
+        hints.found.extend(super::terraform::of_revert(self, view, edits));
         for (key, row, _) in self.rows.iter().take(EXAMINED_MAX) {
             hints.of_row(key, row);
             // The present secrets say nothing about the past creation of their environment.

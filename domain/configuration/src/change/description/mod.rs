@@ -13,8 +13,12 @@
 //! | `rows` | every kind of row |
 //! | `values` | documents and their values |
 //! | `flags`, `served` | flags, rules and segments; what users get |
+//! | `sentence` | one sentence for an edit of a flag and its result |
 //! | `access` | who can read more or less |
 //! | `hints` | likely mistakes |
+//! | `replacements` | edits that replace or hide more than their author may know |
+//! | `schemas` | keywords that check nothing |
+//! | `terraform` | changes that Terraform's state still includes |
 //! | `rollbacks` | what still differs for readers after a rollback or a revert |
 //! | `labels` | the secrets that pinned programs lack |
 //! | `schedules` | the scheduled changes of a flag that is switched |
@@ -29,12 +33,16 @@ mod detail;
 mod flags;
 mod hints;
 mod labels;
+mod replacements;
 mod rollbacks;
 mod rows;
 mod schedules;
+mod schemas;
 mod selection;
+mod sentence;
 mod served;
 mod stops;
+mod terraform;
 mod values;
 
 use meridian_core::text::counted;
@@ -43,6 +51,7 @@ pub use self::access::AccessFact;
 pub use self::detail::Detail;
 pub use self::selection::Selection;
 pub use self::served::still_off;
+pub use self::terraform::of_abandoned;
 
 use crate::name::{Application, Environment};
 
@@ -64,10 +73,11 @@ pub struct EffectDescription {
 }
 
 impl EffectDescription {
-    /// Up to `limit` sentences, and one about the rest.
+    /// Up to `limit` sentences, one for each edit, and one about the rest.
     pub fn sentences(&self, limit: usize) -> Vec<String> {
-        let first = self.statements.iter().take(limit).map(|statement| statement.text.clone());
-        let more = self.statements.len().saturating_sub(limit) + self.omitted;
+        let all = self.statements.iter().filter(|statement| statement.fact.role == Role::Main);
+        let first = all.clone().take(limit).map(|statement| statement.text.clone());
+        let more = all.count().saturating_sub(limit) + self.omitted;
         let bound = if self.omitted > 0 { "at least " } else { "" };
         first.chain((more > 0).then(|| format!("and {bound}{more} more"))).collect()
     }
@@ -96,6 +106,9 @@ pub struct Fact {
     /// The states for people. Empty if there is none, it is long or sensitive, or the reader may not see it.
     pub before: String,
     pub after: String,
+    /// The number in `before`, if a secret gets another version of its own.
+    pub version_before: Option<u32>,
+    pub role: Role,
     /// The sentence before and after its places.
     head: String,
     tail: String,
@@ -113,6 +126,8 @@ impl Fact {
             part,
             before,
             after,
+            version_before: None,
+            role: Role::Main,
             head,
             tail,
         }
@@ -208,6 +223,11 @@ named! {
         Disabled = "disabled",
         Unchanged = "unchanged",
     }
+    Role {
+        Main = "",
+        Example = "example",
+        Repetition = "repetition",
+    }
     HintKind {
         SimilarName = "similar-name",
         DottedName = "dotted-name",
@@ -215,11 +235,18 @@ named! {
         OtherType = "other-type",
         RemovedParent = "removed-parent",
         Anchor = "anchor",
+        EmptyContent = "empty-content",
+        TextOverValues = "text-over-values",
+        HiddenRules = "hidden-rules",
+        SpoiledExperiment = "spoiled-experiment",
+        UncheckedKeywords = "unchecked-keywords",
+        TerraformState = "terraform-state",
         SecretsStay = "secrets-stay",
         StillDiffers = "still-differs",
         RolloutContinues = "rollout-continues",
         PinnedPrograms = "pinned-programs",
         StillOff = "still-off",
+        StillDisabled = "still-off",
         Stopped = "stopped",
         IdleRule = "idle-rule",
         PartialExclusion = "partial-exclusion",

@@ -189,13 +189,15 @@ fn about_secret(name: &SecretName) -> Fact {
 }
 
 fn of_secret_row(name: &SecretName, row: &ChangedRow) -> Fact {
-    let [before, after] = states::<Versions>(row)
-        .map(|state| Some(format!("version {}", state?.labelled(Label::Current)?)));
+    let numbers @ [version_before, _] =
+        states::<Versions>(row).map(|state| state?.labelled(Label::Current));
+    let [before, after] = numbers.map(|number| Some(format!("version {}", number?)));
     let (about, label) = (about_secret(name), format!("secret {name}"));
     if before == after {
         return about.whole(&label, action(row));
     }
-    about.transition(&format!("{label}:"), [before, after])
+    let version_before = version_before.filter(|_| after.is_some());
+    Fact { version_before, ..about.transition(&format!("{label}:"), [before, after]) }
 }
 
 /// The version that an environment gets. Each secret has its own numbers, so it is named if another one begins to apply.
@@ -207,5 +209,7 @@ pub(super) fn of_secret(SecretEffect { name, before, after, .. }: &SecretEffect)
         format!("version {}{source}", applied.version.number)
     };
     let sides = [before, after].map(|side| side.as_ref().map(words));
-    about_secret(name).transition(&format!("secret {name}:"), sides)
+    let replaced = before.as_ref().filter(|_| after.is_some() && !is_other);
+    let version_before = replaced.map(|applied| applied.version.number);
+    Fact { version_before, ..about_secret(name).transition(&format!("secret {name}:"), sides) }
 }

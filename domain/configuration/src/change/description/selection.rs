@@ -95,6 +95,14 @@ impl<'c> Selection<'c> {
             && self.access.is_empty()
     }
 
+    /// The effective documents of flags whose values the reader may see.
+    pub fn readable_flags(&self) -> Vec<Effect> {
+        let readable = self.documents.iter().filter(|(effect, detail)| {
+            effect.document.as_str() == meridian_flags::DOCUMENT && detail.is_complete()
+        });
+        readable.map(|(effect, _)| (*effect).clone()).collect()
+    }
+
     /// The statements, without hints.
     pub fn describe(&self) -> EffectDescription {
         let mut all = Statements::default();

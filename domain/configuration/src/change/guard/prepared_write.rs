@@ -97,6 +97,13 @@ impl PreparedWrite {
         keys.filter_map(|key| Key::decode(key))
     }
 
+    /// Whether it writes an object of Vault's API.
+    pub(in crate::change) fn has_object(&self) -> bool {
+        let objects = SecretRowKind::Object.prefix();
+        let mut rows = self.writes.iter().map(|(row, _)| row);
+        rows.any(|row| Space(row.space) == Space::SECRET && row.key.starts_with(&objects))
+    }
+
     /// Whether both write a common row.
     pub(super) fn overlaps(&self, other: &Self) -> bool {
         let own: BTreeSet<_> = self.writes.iter().map(|(row, _)| row).collect();
@@ -113,12 +120,7 @@ impl PreparedWrite {
         }
 
         // Clients of Vault read what they propose, and expect a version for each write of an object.
-        let objects = SecretRowKind::Object.prefix();
-        if self
-            .writes
-            .iter()
-            .any(|(row, _)| Space(row.space) == Space::SECRET && row.key.starts_with(&objects))
-        {
+        if self.has_object() {
             return false;
         }
         let [own, other] =

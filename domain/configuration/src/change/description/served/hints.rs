@@ -194,19 +194,20 @@ fn off_for_everybody(
     }
 
     let option = option(place)?;
-    let (text, command) = if !flag.is_on() {
+    let (kind, text, command) = if !flag.is_on() {
         let option = if flag.killed { " --everywhere" } else { &option };
         let text = format!("flag {full} is disabled, so everybody still gets {variant}");
-        (text, format!("meridian flag on {}{option}", quote(full)))
+        (HintKind::StillDisabled, text, format!("meridian flag on {}{option}", quote(full)))
     } else if value == Some(true) {
         return None;
     } else {
         let is_boolean = flag.variants.values().any(|value| *value == true);
         let choice = if is_boolean { "" } else { " --variant NAME" };
         let text = format!("flag {full} is enabled, but everybody still gets {variant}");
-        (text, format!("meridian flag rollout {} 100{choice}{option}", quote(full)))
+        let command = format!("meridian flag rollout {} 100{choice}{option}", quote(full));
+        (HintKind::StillOff, text, command)
     };
-    Some(Hint { kind: HintKind::StillOff, text, command })
+    Some(Hint { kind, text, command })
 }
 
 fn off_variant(flag: &FlagDefinition) -> &str {

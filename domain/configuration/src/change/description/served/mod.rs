@@ -17,11 +17,14 @@ use meridian_core::text::shorten;
 use meridian_flags::comparison::{Comparison, Effort, Verdict};
 use meridian_flags::summary::Summary;
 
-use super::values::Sides;
+use super::flags::named_rules;
+use super::sentence::Results;
+use super::values::{Sides, below, member_names};
 use super::{Action, Detail, Fact, Subject, counted};
 use crate::change::flag_excerpt::{Excerpt, Kind, Part, affected_flags, edited_parts};
 use crate::name::Application;
 use crate::pointer::Pointer;
+use crate::value::Value;
 
 /// The maximum steps of all comparisons for one description, which take some ten milliseconds.
 pub(super) const STEPS_MAX: usize = 1_000_000;
@@ -36,6 +39,8 @@ pub(super) const DECIDING: [&str; 7] =
     ["enabled", "killed", "default", "off", "requires", "users", "rules"];
 
 const NOBODY: &str = "nobody gets another variant";
+const SOMEBODY: &str = "some users get another variant";
+const UNDECIDED: &str = "may change for some users, who could not be determined";
 
 /// Adds the results to the facts about the edits of an effective document of flags.
 pub(super) fn add_results(
@@ -65,9 +70,20 @@ pub(super) fn add_results(
     let shared = edited.iter().filter(|part| part.kind != Kind::Flag).filter(is_kept);
     for part in shared.filter(|_| is_all_same && detail.is_complete()).take(FLAGS_MAX) {
         let about = Fact::about(Subject::Users, Some(application), part.name);
-        let head = format!("{} {}: {NOBODY}", part.kind.name(), about.full_name());
-        facts.push(Fact { head, action: Action::Unchanged, ..about });
+        let label = format!("{} {}", part.kind.name(), about.full_name());
+        let same = Fact { head: format!("{label}: {NOBODY}"), action: Action::Unchanged, ..about };
+        let (first, edits) = take(facts, |fact| {
+            part.kind == Kind::Segment && fact.subject == Subject::Segment && fact.name == part.name
+        });
+        let results = Results { verdict: Some((same, NOBODY)), ..Results::default() };
+        facts.splice(first..first, results.with_edits(&label, edits, false));
     }
+}
+
+/// Removes some facts. Also returns the position of the first one, or else the end.
+fn take(facts: &mut Vec<Fact>, is_wanted: impl Fn(&Fact) -> bool) -> (usize, Vec<Fact>) {
+    let first = facts.iter().position(&is_wanted).unwrap_or(facts.len());
+    (first, facts.extract_if(.., |fact| is_wanted(fact)).collect())
 }
 
 /// A flag whose results can differ.
@@ -87,53 +103,68 @@ impl Affected<'_> {
         if !DECIDING.iter().all(|field| self.detail.allows(&self.path(field), "")) {
             return false;
         }
-        let is_own = |fact: &Fact| {
-            fact.name == name
-                && matches!(fact.subject, Subject::Flag | Subject::Rule | Subject::Rollout)
-        };
-        let is_switch = |fact: &Fact| {
-            is_own(fact)
-                && fact.subject == Subject::Flag
-                && ["enabled", "killed"].contains(&&*fact.part)
-        };
-        let first = facts.iter().position(is_own).unwrap_or(facts.len());
-
         let [old, new] = sides.map(|side| Excerpt::of(side, name, effort));
         let [was_on, is_on] = [&old, &new].map(|it| {
             it.definitions.flags.get(name).map(meridian_flags::definition::FlagDefinition::is_on)
         });
+        let Some(is_on) = is_on else { return false };
+
+        let (first, mut edits) = take(facts, |fact| {
+            fact.name == name
+                && matches!(fact.subject, Subject::Flag | Subject::Rule | Subject::Rollout)
+        });
+        let is_switch = |fact: &Fact| {
+            fact.subject == Subject::Flag && ["enabled", "killed"].contains(&&*fact.part)
+        };
         let summary = |excerpt: &Excerpt| self.summary(excerpt, effort);
-        let action = match (was_on, is_on) {
-            (None, Some(is_on)) => {
-                if let Some(created) =
-                    facts.get_mut(first).filter(|it| it.action == Action::Created)
-                {
-                    complete_creation(created, summary(&new), is_on);
-                }
-                return false;
+        let comparison = was_on.map(|_| old.compare(&new, name, effort));
+        let is_same = comparison.as_ref().is_some_and(|it| it.verdict() == Verdict::Same);
+
+        let mut results = Results::default();
+        match comparison {
+            None if edits.first().is_some_and(|it| it.action == Action::Created) => {
+                results.headline = Some(created(edits.remove(0), summary(&new), is_on));
             }
-            (_, None) => return false,
-            (Some(false), Some(true)) => Action::Enabled,
-            (Some(true), Some(false)) => Action::Disabled,
-            _ => Action::Changed,
-        };
+            Some(_) if was_on != Some(is_on) => {
+                edits.retain(|fact| !is_switch(fact));
+                let action = if is_on { Action::Enabled } else { Action::Disabled };
+                results.headline = Some(self.switched(action, [&old, &new].map(summary), is_same));
+            }
+            Some(comparison) if !is_same => {
+                results = self.changed([&old, &new].map(summary), &comparison);
+            }
+            Some(_) if self.is_edited() && !edits.iter().any(is_switch) => {
+                let same = Fact { action: Action::Unchanged, ..self.about_users(NOBODY) };
+                results.verdict = Some((same, NOBODY));
+            }
+            _ => {}
+        }
 
-        let comparison = old.compare(&new, name, effort);
-        let is_same = comparison.verdict() == Verdict::Same;
-        let results = if action != Action::Changed {
-            facts.retain(|fact| !is_switch(fact));
-            vec![self.switched(action, [&old, &new].map(summary), is_same)]
-        } else if !is_same {
-            self.changed([&old, &new].map(summary), &comparison)
-        } else if self.is_edited() && !facts.iter().any(is_switch) {
-            vec![Fact { action: Action::Unchanged, ..self.about_users(NOBODY) }]
-        } else {
-            vec![]
-        };
-
-        let first = first.min(facts.len());
-        facts.splice(first..first, results);
+        // The summaries of a flag that is disabled on one side do not show both shares.
+        let is_summarized = is_on
+            && was_on != Some(false)
+            && edits.iter().all(|edit| self.is_last_share(edit, sides));
+        let mut all = results.with_edits(&self.label, edits, is_summarized);
+        if let Some(first) = all.first_mut().filter(|_| !self.is_edited()) {
+            first.tail = format!(" (depends on {} {})", self.cause.kind.name(), self.cause.name);
+        }
+        facts.splice(first..first, all);
         is_same
+    }
+
+    /// Whether an edit is about the last rule, and that has nothing but a share and a variant. A
+    /// summary always has these.
+    fn is_last_share(&self, edit: &Fact, sides: Sides<'_>) -> bool {
+        let is_plain = |rule: &Value| {
+            member_names(Some(rule)).iter().all(|it| ["name", "percent", "serve"].contains(it))
+        };
+        let rules = below(below(below(sides, "flags"), &self.about.name), "rules").map(named_rules);
+        edit.subject == Subject::Rollout
+            && rules.iter().all(|rules| {
+                let mut from_edited = rules.iter().skip_while(|(name, _)| *name != edit.part);
+                from_edited.next().is_none_or(|(_, rule)| is_plain(rule))
+                    && from_edited.next().is_none()
+            })
     }
 
     fn is_edited(&self) -> bool {
@@ -177,32 +208,35 @@ impl Affected<'_> {
         fact
     }
 
-    fn changed(&self, summaries: [Summary; 2], comparison: &Comparison) -> Vec<Fact> {
+    fn changed(&self, summaries: [Summary; 2], comparison: &Comparison) -> Results {
         let headline = Some(self.transition(summaries)).filter(|it| it.before != it.after);
         let has_headline = headline.is_some();
-        let mut facts = Vec::from_iter(headline);
+        let mut results = Results { headline, ..Results::default() };
 
         if comparison.verdict() == Verdict::MayChange {
-            facts.push(self.about_users("may change for some users, who could not be determined"));
-        } else if self.detail.is_complete() && (self.is_edited() || !has_headline) {
-            // A dependent flag with another summary has no cases: they would crowd out further flags.
-            facts.extend(cases(comparison, has_headline).iter().map(|it| self.about_users(it)));
-        } else if !has_headline {
-            facts.push(self.about_users("some users get another variant"));
+            results.verdict = Some((self.about_users(UNDECIDED), UNDECIDED));
+            return results;
         }
 
-        if let Some(first) = facts.first_mut().filter(|_| !self.is_edited()) {
-            first.tail = format!(" (depends on {} {})", self.cause.kind.name(), self.cause.name);
+        // A dependent flag with another summary has no cases: they would crowd out further flags.
+        if self.detail.is_complete() && (self.is_edited() || !has_headline) {
+            let each = cases(comparison, has_headline).into_iter();
+            results.cases = each.map(|it| self.about_users(&it)).collect();
         }
-        facts
+
+        // The cases of an edited flag are only examples, which its sentence must not depend on.
+        if !has_headline && (self.is_edited() || results.cases.is_empty()) {
+            results.verdict = Some((self.about_users(SOMEBODY), SOMEBODY));
+        }
+        results
     }
 }
 
-fn complete_creation(fact: &mut Fact, summary: Summary, is_on: bool) {
+/// Adds what the users of a new flag get to the fact about its creation.
+fn created(fact: Fact, summary: Summary, is_on: bool) -> Fact {
     let switch = if is_on { "" } else { "disabled, " };
     let everybody = if summary.is_uniform { "everybody gets " } else { "" };
-    fact.tail = format!(": {switch}{everybody}{}", summary.words);
-    fact.after = summary.words;
+    Fact { tail: format!(": {switch}{everybody}{}", summary.words), after: summary.words, ..fact }
 }
 
 /// The first cases in words, and whether there are more.
