@@ -241,9 +241,9 @@ impl Verb {
                 };
                 let (id, text) = (id.clone(), reason.clone());
                 let request = api::DeclineChangeRequest { id: id.clone(), hash, text };
-                client.change_decline(request).await?;
+                let declined = client.change_decline(request).await?;
                 show_state(out, &id, "declined")?;
-                warn_about_terraform(waiting_reason(client, &id).await.as_deref());
+                description::report_hints(&declined.hints);
             }
             Self::Comment { id, text } => {
                 let request = api::CommentChangeRequest { id: id.clone(), text: text.clone() };
@@ -264,11 +264,10 @@ impl Verb {
                 show_state(out, id, "is waiting again, without approvals")?;
             }
             Self::Withdraw { id } => {
-                let reason = waiting_reason(client, id).await;
                 let request = api::WithdrawChangeRequest { id: id.clone() };
-                client.change_withdraw(request).await?;
+                let hints = client.change_withdraw_with_hints(request).await?;
                 show_state(out, id, "withdrawn")?;
-                warn_about_terraform(reason.as_deref());
+                description::report_hints(&hints);
             }
             Self::Promote(promote) => promote.run(client, out).await?,
             Self::List => list(client, out).await?,
@@ -280,7 +279,6 @@ impl Verb {
             Self::Revert { id, with_settings, options } => {
                 let edit = revert_edit(id, *with_settings);
                 submit_edits(client, out, options, vec![edit]).await?;
-                warn_about_terraform(applied_reason(client, id).await.as_deref());
             }
         }
         Ok(ExitCode::SUCCESS)
@@ -309,27 +307,6 @@ async fn show(client: &Client, out: &mut Out, id: &str) -> Result<(), Failure> {
         changes.iter().try_for_each(|change| items(out, &change.items))?;
         had.map_or(Ok(()), |had| effects(out, &had))
     })
-}
-
-async fn waiting_reason(client: &Client, id: &str) -> Option<String> {
-    let all = client.change_waiting(api::ListWaitingRequest {}).await.ok()?.changes;
-    Some(all.into_iter().find(|change| change.id == id)?.reason)
-}
-
-async fn applied_reason(client: &Client, id: &str) -> Option<String> {
-    let request =
-        api::ChangeHistoryRequest { id: id.into(), ..api::ChangeHistoryRequest::default() };
-    Some(client.change_history(request).await.ok()?.changes.pop()?.reason)
-}
-
-/// Warns if a change that is taken back came through Vault's API. Only its default reason shows that.
-fn warn_about_terraform(reason: Option<&str>) {
-    if reason.is_some_and(|reason| reason.contains(" the secrets at ")) {
-        eprintln!(
-            "meridian: warning: if Terraform has made this change, its state still includes it. The next plan \
-             misses deleted resources and the values of vault_kv_secret_v2: restore the state from before that run"
-        );
-    }
 }
 
 /// Says what happened to a change.

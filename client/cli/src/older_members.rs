@@ -1,7 +1,10 @@
-//! Options that members of earlier versions would ignore.
+//! What commands do differently for members of earlier versions.
 //!
 //! A member skips fields and headers that it does not know, and executes the rest of the request: it would write a secret at once that
 //! was only to be proposed. So a command with such an option first asks the members at its endpoints, and sends nothing if one is too old.
+//!
+//! Such members also have fewer typed fields in plans and errors. Only this module decides by the
+//! wording of their messages instead.
 
 use std::time::Duration;
 
@@ -63,6 +66,37 @@ pub(crate) fn unknown_edit(failure: Failure, what: &str) -> Failure {
     }
     Failure::general(format!("the member has an earlier version, which cannot do {what}; nothing was changed"))
         .hint("name only upgraded members in --endpoints, or upgrade all and run `meridian upgrade finish`")
+}
+
+/// Whether an error without the name of a limit says that a change is too large as a whole.
+pub(crate) fn is_too_large(failure: &Failure) -> bool {
+    let text = failure.message();
+    text.contains("too many")
+        && text.contains("one change")
+        && !text.contains("reviews of one change")
+        || text.contains("values in the effective documents of one request")
+        || text.contains("message larger than max")
+}
+
+/// Whether a plan is from such a member, and lacks the conditions and hints of later versions.
+pub(crate) fn has_made(plan: &api::PlanChangeResponse) -> bool {
+    plan.conditions.is_none()
+}
+
+/// The approvals that such a plan needs, and its other conditions as text. The first versions only
+/// have text.
+pub(crate) fn needs(plan: &api::PlanChangeResponse) -> (Vec<api::NeededApprovals>, Vec<String>) {
+    let protected = plan.environments.iter().filter(|one| one.approvals_needed > 0);
+    let approvals: Vec<_> = protected
+        .map(|one| api::NeededApprovals {
+            environment: one.name.clone(),
+            needed: one.approvals_needed,
+            given: one.approvals_given,
+        })
+        .collect();
+    let is_other = |need: &&String| approvals.is_empty() || !need.contains(" by others for ");
+    let others = plan.needs.iter().filter(is_other).cloned().collect();
+    (approvals, others)
 }
 
 /// Calls a method that came with a level, and returns whether the answer shows that the whole cluster has it. The status of the cluster

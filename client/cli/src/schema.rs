@@ -9,7 +9,7 @@ use meridian_client::config::api;
 use meridian_domain::config::binding::{compile_catalogue, violations};
 use meridian_domain::rejection::Detail;
 use meridian_domain::schema::catalogue::ENTRIES;
-use meridian_domain::schema::{catalogue, drafts, keyword};
+use meridian_domain::schema::drafts;
 use serde_json::{Value, json};
 
 use super::config::{
@@ -134,28 +134,6 @@ fn urn(schema: &str) -> Result<String, Failure> {
     }
 }
 
-/// JSON Schema ignores unknown keywords, so that a misspelt one checks nothing.
-fn note_unknown_keywords(body: &[u8], format: &str) {
-    let text = super::config::document_json(body, format).unwrap_or_default();
-    let stored = drafts::converted(&text).ok().flatten();
-    let stored = serde_json::from_str(stored.as_ref().unwrap_or(&text)).unwrap_or_default();
-    // A reference to the catalogue enables the checks.
-    if meridian_domain::schema::format::is_undecided(&stored) && !text.contains(catalogue::PREFIX) {
-        eprintln!(
-            "meridian: `format` is only an annotation in this draft; to check it, add \"{}\": \"assert\" at the top of the schema",
-            keyword::FORMATS
-        );
-    }
-
-    let unknown = keyword::unknown(&serde_json::from_str(&text).unwrap_or_default());
-    if !unknown.is_empty() {
-        eprintln!(
-            "meridian: unknown keywords have no effect: {}",
-            crate::out::plain(&unknown.join(", "))
-        );
-    }
-}
-
 /// The text and format of a schema: the content of the file, with a `$ref` to the schema that it extends.
 fn schema_text(
     file: Option<&PathBuf>,
@@ -276,7 +254,6 @@ impl Schema {
             }
             Verb::Put { name, file, extends, compatibility, transitive, options } => {
                 let (body, format) = schema_text(file.as_ref(), extends.as_deref())?;
-                note_unknown_keywords(&body, &format);
                 let edit = api::Edit::PutSchema(api::PutSchema {
                     name: name.clone(),
                     body: body.into(),

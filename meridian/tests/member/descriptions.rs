@@ -124,10 +124,8 @@ async fn a_flag_is_described_by_what_its_users_get() {
         nothing changes for anybody
         $ flag rollout shop dark 25 --env prod
         flag shop/dark: off → on for 25 % in prod
-        flag shop/dark: rule rollout added in prod: for 25 % of the users, serve on
         $ flag rollout shop dark 100 --env prod
         flag shop/dark: on for 25 % → on in prod
-        flag shop/dark: rule rollout 25 % → 100 % in prod
         $ flag off shop dark --env prod
         flag shop/dark: on → off in prod (disabled)
         $ flag on shop dark --env prod
@@ -135,8 +133,7 @@ async fn a_flag_is_described_by_what_its_users_get() {
         $ flag off shop dark --env dev
         flag shop/dark: disabled in dev; everybody got off before, too
         $ flag rule shop dark beta --attribute plan=beta --serve on --env dev
-        flag shop/dark: nobody gets another variant in dev
-        flag shop/dark: rule beta added in dev: if plan is "beta", serve on
+        flag shop/dark: rule beta added in dev: if plan is "beta", serve on; nobody gets another variant
         note: flag shop/dark is disabled, so everybody still gets off; run `meridian flag on shop/dark --env dev`
         $ flag remove shop dark
         flag shop/dark deleted in dev, prod"#;
@@ -158,28 +155,28 @@ async fn an_edit_of_a_flag_says_who_gets_another_variant() {
     ];
     run_all(&secured, &lines).await;
 
+    // A plan also says who is affected.
+    let plan = "flag rule shop/pay no-us --attribute country=US --serve off --env prod --dry-run";
+    let example =
+        "ok serve off\n  flag shop/pay: country=US: on for 50 % → off in prod\nflag shop/cash";
+    expect(&secured, &[(&secured.root, plan, example)]).await;
+
     let script = r#"
         $ flag rule shop/pay no-us --attribute country=US --serve off --env prod
-        flag shop/pay: on for 50 % → on for 50 %, except for no-us in prod
-        flag shop/pay: country=US: on for 50 % → off in prod
-        flag shop/pay: rule no-us added in prod: if country is "US", serve off
+        flag shop/pay: on for 50 % → on for 50 %, except for no-us in prod; rule no-us added: if country is "US", serve off
         flag shop/cash: country=US: on for 50 % → on in prod (depends on flag pay)
         flag shop/wallet: country=US: on for 50 % → off in prod (depends on flag pay)
         $ flag rule shop/pay us --attribute country=US --serve on --env prod
-        flag shop/pay: nobody gets another variant in prod
-        flag shop/pay: rule us added in prod: if country is "US", serve on
+        flag shop/pay: rule us added in prod: if country is "US", serve on; nobody gets another variant
         note: rule us of flag shop/pay changes no result: no user reaches it and meets its condition; the first rule that applies decides
         $ flag off shop/pay --env prod
         flag shop/pay: on for 50 %, except for no-us → off in prod (disabled)
         flag shop/cash: on if pay is off → on in prod (depends on flag pay)
         flag shop/wallet: on if pay is on → off in prod (depends on flag pay)
         $ config set shop/flags /segments/vip/include ["ann","bob"] --env dev
-        segment shop/vip: included keys ["ann"] → ["ann","bob"] in dev
-        segment shop/vip: nobody gets another variant in dev
+        segment shop/vip: included keys ["ann"] → ["ann","bob"] in dev; nobody gets another variant
         $ flag rule shop/pay vip --segment vip --serve on --env dev
-        flag shop/pay: off → on for vip in dev
-        flag shop/pay: targetingKey=ann,bob: off → on in dev
-        flag shop/pay: rule vip added in dev: if in the segment vip, serve on
+        flag shop/pay: off → on for vip in dev; rule vip added: if in the segment vip, serve on
         flag shop/cash: on → on if pay is off in dev (depends on flag pay)
         flag shop/wallet: off → on if pay is on in dev (depends on flag pay)
         $ config set shop/flags /segments/vip/include ["ann"] --env dev

@@ -34,6 +34,7 @@ mod flagd;
 mod flags;
 mod followed_documents;
 mod forecasts;
+mod hints;
 mod http;
 mod incidents;
 mod instances;

@@ -6,7 +6,7 @@ use meridian_client::access::{AccessChange, Assignment, Subject};
 use serde_json::{Value, json};
 
 use super::scope::{ScopeArgs, WindowArgs};
-use super::{SUBJECT_HELP, parse_subject, report_change, show};
+use super::{SUBJECT_HELP, parse_subject, report_change, report_with_hints, show};
 use crate::failure::Failure;
 use crate::out::{Out, plain};
 
@@ -71,18 +71,10 @@ impl Bind {
         match &self.verb {
             Verb::List => list(client, out).await,
             Verb::Add { subject, role, scope, window } => {
-                check_issuer(client, subject).await?;
                 let assignment = assignment(role, scope, window);
-                let revision = client.access_bind(subject, &assignment).await?;
-                if is_untrusted_certificate(client, subject).await {
-                    eprintln!(
-                        "meridian: the tenant does not trust {subject} yet, and denies its \
-                         requests: add it to `domains`, or set `dns_names`, with `meridian access \
-                         trust set`"
-                    );
-                }
+                let changed = client.access_bind_with_hints(subject, &assignment).await?;
                 let message = format!("{subject} has {}", show::assignment(&assignment));
-                report_change(out, revision, message)
+                report_with_hints(out, &changed, message)
             }
             Verb::Remove { subject, role, scope } => {
                 let scope = scope.scope();
@@ -91,34 +83,6 @@ impl Bind {
             }
         }
     }
-}
-
-/// A new tenant trusts only its first administrator. False if the caller may not read the trust.
-async fn is_untrusted_certificate(client: &Client, subject: &Subject) -> bool {
-    let Subject::Certificate(name) = subject else { return false };
-    let Ok(trust) = client.access_trust().await else { return false };
-    let is_spiffe = name.starts_with("spiffe://");
-    let is_listed = if is_spiffe { trust.trusts_spiffe_id(name) } else { trust.dns_names };
-    if is_listed {
-        return false;
-    }
-
-    // The tenant `default` accepts all names until it restricts them.
-    let is_restricted = !trust.domains.is_empty() || !is_spiffe && !trust.issuers.is_empty();
-    is_restricted || client.access_whoami().await.is_ok_and(|me| &*me.tenant != "default")
-}
-
-/// Members accept any issuer until the tenant trusts its first one, for programs that set it up in this order.
-async fn check_issuer(client: &Client, subject: &Subject) -> Result<(), Failure> {
-    let is_of_issuer = matches!(subject, Subject::Jwt(_) | Subject::Group(_));
-    // A caller who may not read the trust gets the member's answer.
-    if is_of_issuer && client.access_trust().await.is_ok_and(|trust| trust.issuers.is_empty()) {
-        return Err(Failure::general(format!(
-            "nobody matches {subject}: the tenant trusts no issuer"
-        ))
-        .hint("add the issuer first with `meridian access trust set`"));
-    }
-    Ok(())
 }
 
 /// Lists all subjects. Users and tokens contain their roles; those of other subjects are bindings.

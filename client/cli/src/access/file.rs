@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use meridian_client::Client;
-use meridian_client::access::{Assignment, AuthMethod, Issuer, Policy, Subject};
+use meridian_client::access::{AccessHint, Assignment, AuthMethod, Issuer, Policy, Subject};
 use serde_json::{Value, json};
 
 use super::rules_file::{self, ParsedRules, Rules};
-use super::{policy, role, show, trust_file};
+use super::{policy, report_hints, role, show, trust_file};
 use crate::failure::Failure;
 use crate::out::Out;
 
@@ -88,7 +88,9 @@ impl RulesFile {
         let ParsedRules { roles, bindings, policy, trust } = self.0;
         let mut applied = vec![];
         for (role, grants) in &roles {
-            client.access_role_put(&role.name, &role.parents, grants).await?;
+            let (_, hints) =
+                client.access_role_put_with_hints(&role.name, &role.parents, grants).await?;
+            report_hints(&hints);
             applied.push(format!("role {}", role.name));
         }
         let held = CurrentRoles::of(client, &bindings).await?;
@@ -102,7 +104,10 @@ impl RulesFile {
                 && trusted.as_ref().is_some_and(|old| old.issuer_of(subject.name()).is_none())
         });
         for (subject, roles) in &first {
-            bind(client, subject, held.roles(subject), roles).await?;
+            let mut hints = bind(client, subject, held.roles(subject), roles).await?;
+            // They are about the trust that the file is going to replace.
+            hints.retain(|hint| trust.is_none() || *hint.kind != *AccessHint::UNTRUSTED_SUBJECT);
+            report_hints(&hints);
             applied.push(subject.to_string());
         }
         if let Some((trust, rules)) = &trust {
@@ -110,7 +115,7 @@ impl RulesFile {
             applied.push("trust".into());
         }
         for (subject, roles) in &later {
-            bind(client, subject, held.roles(subject), roles).await?;
+            report_hints(&bind(client, subject, held.roles(subject), roles).await?);
             applied.push(subject.to_string());
         }
         // The policy is last, because it may exclude the caller.
@@ -157,9 +162,10 @@ async fn bind(
     subject: &Subject,
     held: &[Assignment],
     wanted: &[Assignment],
-) -> Result<(), Failure> {
+) -> Result<Vec<AccessHint>, Failure> {
+    let mut hints = vec![];
     for assignment in wanted.iter().filter(|one| !held.contains(one)) {
-        client.access_bind(subject, assignment).await?;
+        hints.extend(client.access_bind_with_hints(subject, assignment).await?.1);
     }
     let is_removed = |old: &&Assignment| {
         let same = |new: &Assignment| new.role == old.role && new.scope == old.scope;
@@ -168,7 +174,7 @@ async fn bind(
     for old in held.iter().filter(is_removed) {
         client.access_unbind(subject, &old.role, Some(&old.scope)).await?;
     }
-    Ok(())
+    Ok(hints)
 }
 
 /// Prints all rules in the format of `apply`. Passwords and tokens are not included.

@@ -5,8 +5,8 @@ use meridian_client::Client;
 use meridian_client::access::{AccessChange, Effect, GrantSpec, Verb as AccessVerb, Verbs};
 use meridian_domain::shell;
 
-use super::report_change;
 use super::scope::{ConditionArgs, ScopeArgs};
+use super::{report_change, report_with_hints};
 use crate::failure::Failure;
 use crate::out::Out;
 
@@ -104,8 +104,8 @@ impl Grant {
                     granted.verbs.to_string().replace(',', ", "),
                     granted.scope
                 );
-                let revision = client.access_grant_add(&role, granted).await?;
-                report_change(out, revision, message)
+                let changed = client.access_grant_add_with_hints(&role, granted).await?;
+                report_with_hints(out, &changed, message)
             }
             AccessChange::Revoke { role, number } => {
                 let revision = client.access_grant_remove(&role, number).await?;

@@ -32,12 +32,13 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use meridian_client::Client;
-use meridian_client::access::{AccessChange, Subject};
+use meridian_client::access::{AccessChange, AccessHint, Subject};
+use serde_json::{Value, json};
 
 pub(crate) use self::file::RulesFile;
 use super::failure::Failure;
 use super::global_options::GlobalOptions;
-use super::out::Out;
+use super::out::{Out, plain};
 
 #[derive(Debug, Args)]
 pub(super) struct Access {
@@ -124,12 +125,6 @@ impl Access {
             return Ok(ExitCode::SUCCESS);
         }
 
-        let warnings = match &self.verb {
-            Verb::Grant(_) | Verb::Bind(_) | Verb::Token(_) => {
-                preview::warnings(client, self.verb.change(client).await?).await
-            }
-            _ => vec![],
-        };
         match &self.verb {
             Verb::Role(role) => role.run(client, out).await?,
             Verb::Grant(grant) => grant.run(client, out).await?,
@@ -145,17 +140,36 @@ impl Access {
             Verb::Export => file::export(client, out).await?,
             Verb::Apply(apply) => apply.run(client, out).await?,
         }
-
-        for warning in warnings {
-            eprintln!("meridian: note: {}", crate::out::plain(&warning));
-        }
         Ok(ExitCode::SUCCESS)
     }
 }
 
 /// Reports a change: a sentence for people, or the revision as JSON.
 fn report_change(out: &mut Out, revision: i64, what: impl AsRef<str>) -> Result<(), Failure> {
-    out.done(&serde_json::json!({"revision": revision}), what)
+    out.done(&json!({"revision": revision}), what)
+}
+
+/// The same for a change that can give permissions.
+fn report_with_hints(
+    out: &mut Out,
+    (revision, hints): &(i64, Vec<AccessHint>),
+    what: impl AsRef<str>,
+) -> Result<(), Failure> {
+    out.done(&json!({"revision": revision, "hints": hints_json(hints)}), what)?;
+    report_hints(hints);
+    Ok(())
+}
+
+/// Also with `-o json`, because scripts rarely look for hints, and their logs have standard error.
+fn report_hints(hints: &[AccessHint]) {
+    for hint in hints {
+        eprintln!("meridian: note: {}", plain(&hint.text));
+    }
+}
+
+/// In the form that the hints of a description have.
+fn hints_json(hints: &[AccessHint]) -> Value {
+    hints.iter().map(|hint| json!({"text": hint.text, "kind": hint.kind, "command": ""})).collect()
 }
 
 /// Parses a subject: `alice` is a user; all others begin with their kind.

@@ -1,10 +1,10 @@
 //! `meridian access ... --dry-run`: prints who would gain and who would lose permissions.
 
 use meridian_client::Client;
-use meridian_client::access::{AccessChange, Can, Effect, HeldGrant, Preview, Scope, Verb};
+use meridian_client::access::{AccessChange, Effect, HeldGrant, Preview};
 use serde_json::{Value, json};
 
-use super::{departure, show};
+use super::{departure, hints_json, show};
 use crate::failure::Failure;
 use crate::out::{Out, plain};
 
@@ -33,34 +33,6 @@ pub(super) async fn run(
     })
 }
 
-/// The warnings of the preview, for a change that gives something in single environments. A caller who
-/// may not read previews gets none.
-pub(super) async fn warnings(client: &Client, change: Option<AccessChange>) -> Vec<String> {
-    let names_environment = |scope: &Scope| scope.to_string().contains("environment/");
-    let can_warn = |change: &AccessChange| {
-        let roles = match change {
-            AccessChange::Grant { granted, .. } => return names_environment(&granted.scope),
-            AccessChange::Assign { assignment, .. } => std::slice::from_ref(assignment),
-            AccessChange::TokenIssue(token) => &token.roles,
-            _ => return false,
-        };
-        // A role of the tenant has scopes of its own.
-        roles.iter().any(|it| names_environment(&it.scope) || !it.role.starts_with("meridian:"))
-    };
-
-    let Some(change) = change.filter(can_warn) else { return vec![] };
-
-    // A denied preview would be an audit record about a request that the caller has not made.
-    for verb in [Verb::PolicyRead, Verb::AuthRead] {
-        let (scope, groups) = (Some(Scope::Tenant), vec![]);
-        let question = Can { subject: None, groups, verb, scope, at_unix_ms: None, from: None };
-        if !client.access_can(&question).await.is_ok_and(|answer| answer.allowed) {
-            return vec![];
-        }
-    }
-    client.access_preview(&change).await.map(|preview| preview.warnings).unwrap_or_default()
-}
-
 fn lines(preview: &Preview) -> Vec<String> {
     let mut lines = vec![];
     for change in &preview.subjects {
@@ -70,10 +42,8 @@ fn lines(preview: &Preview) -> Vec<String> {
         } else {
             change.subject.to_string()
         };
-        let gained = change.gained.iter();
-        lines.extend(gained.map(|held| describe(&subject, held, "gains", "is denied")));
-        let lost = change.lost.iter();
-        lines.extend(lost.map(|held| describe(&subject, held, "loses", "is no longer denied")));
+        lines.extend(describe(&subject, &change.gained, "gains", "is denied"));
+        lines.extend(describe(&subject, &change.lost, "loses", "is no longer denied"));
         let listed = change.gained.len() + change.lost.len();
         let more = (change.gained_count + change.lost_count).saturating_sub(listed);
         if more > 0 {
@@ -90,15 +60,28 @@ fn lines(preview: &Preview) -> Vec<String> {
     lines
 }
 
-/// For example `user:ann gains read, list on raw:a/ (shop until 2027-01-01T00:00:00Z)`.
-fn describe(subject: &str, held: &HeldGrant, allowed: &str, denied: &str) -> String {
-    let verb = match held.grant.effect {
-        Effect::Allow => allowed,
-        Effect::Deny => denied,
-    };
-    let verbs = held.grant.verbs.to_string().replace(',', ", ");
-    let assigned = show::assignment(&held.assignment);
-    format!("{subject} {verb} {verbs} on {} ({assigned})", held.grant.scope)
+/// One line for all grants that differ only in their scope, for example
+/// `user:ann gains read, list on raw:a/, raw:b/ (shop until 2027-01-01T00:00:00Z)`.
+fn describe(subject: &str, grants: &[HeldGrant], allowed: &str, denied: &str) -> Vec<String> {
+    let mut groups: Vec<([String; 2], Vec<String>)> = vec![];
+    for held in grants {
+        let verb = match held.grant.effect {
+            Effect::Allow => allowed,
+            Effect::Deny => denied,
+        };
+        let verbs = held.grant.verbs.to_string().replace(',', ", ");
+        let common = [format!("{verb} {verbs}"), show::assignment(&held.assignment)];
+        let scope = held.grant.scope.to_string();
+        match groups.iter_mut().find(|(known, _)| *known == common) {
+            Some((_, scopes)) => scopes.push(scope),
+            None => groups.push((common, vec![scope])),
+        }
+    }
+
+    let each = groups.into_iter().map(|([what, assigned], scopes)| {
+        format!("{subject} {what} on {} ({assigned})", scopes.join(", "))
+    });
+    each.collect()
 }
 
 fn to_json(out: &Out, preview: &Preview) -> Value {
@@ -125,6 +108,7 @@ fn to_json(out: &Out, preview: &Preview) -> Value {
         "subjects": subjects.collect::<Vec<_>>(),
         "subjects_count": preview.subjects_count,
         "warnings": preview.warnings,
+        "hints": hints_json(&preview.hints),
         "departure": preview.departure.as_ref().map(departure::to_json),
     })
 }

@@ -8,7 +8,7 @@ use meridian_domain::access::user::ROOT;
 use meridian_domain::shell;
 use serde_json::{Value, json};
 
-use super::{report_change, show};
+use super::{report_change, report_with_hints, show};
 use crate::failure::Failure;
 use crate::out::{Out, plain};
 
@@ -68,10 +68,10 @@ impl Role {
             Verb::Put { name, parent } => {
                 let parents: Vec<Box<str>> =
                     parent.iter().map(|name| name.as_str().into()).collect();
-                let revision = put(client, name, &parents).await?;
-                report_change(
+                let grants = existing_grants(client, name).await?;
+                report_with_hints(
                     out,
-                    revision,
+                    &client.access_role_put_with_hints(name, &parents, &grants).await?,
                     format!(
                         "role {name} saved; add permissions with `meridian access grant add {} ...`",
                         shell::quote(name)
@@ -94,12 +94,6 @@ fn with_root(mut roles: Vec<AccessRole>) -> Vec<AccessRole> {
         roles.splice(0..0, builtin::role(ROOT).map(|role| AccessRole { role, shipped }));
     }
     roles
-}
-
-/// Creates or changes a role and keeps its existing grants.
-async fn put(client: &Client, name: &str, parents: &[Box<str>]) -> Result<i64, Failure> {
-    let grants = existing_grants(client, name).await?;
-    Ok(client.access_role_put(name, parents, &grants).await?)
 }
 
 /// The grants of a role; none if it does not exist.

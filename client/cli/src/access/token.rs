@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use meridian_client::Client;
 use meridian_client::access::{
-    AccessChange, Assignment, Issue, Issued, Network, Public, Scope, TokenInfo,
+    AccessChange, AccessHint, Assignment, Issue, Issued, Network, Public, Scope, TokenInfo,
 };
 use meridian_client::config::api;
 use meridian_domain::access::public::REQUESTS_PER_SECOND;
@@ -19,7 +19,7 @@ use meridian_proto::api::access as wire;
 use serde_json::{Value, json};
 
 use super::scope::{ScopeArgs, parse_network};
-use super::{report_change, show};
+use super::{hints_json, report_change, report_hints, show};
 use crate::failure::Failure;
 use crate::out::{Out, plain};
 use crate::time::rfc3339_ms;
@@ -186,9 +186,13 @@ impl IssueArgs {
         }
     }
 
-    async fn issue(&self, client: &Client) -> Result<Issued, meridian_client::Error> {
+    async fn issue(&self, client: &Client) -> Result<(Issued, Vec<AccessHint>), Failure> {
         if let Some(public) = self.public() {
-            return client.access_public_token_issue(&self.holder(), &public, &self.network).await;
+            let holder = self.holder();
+            return Ok((
+                client.access_public_token_issue(&holder, &public, &self.network).await?,
+                vec![],
+            ));
         }
         let issue = Issue {
             holder: self.holder(),
@@ -197,16 +201,18 @@ impl IssueArgs {
             networks: self.network.clone(),
             bound_to: self.bound_to.clone(),
         };
-        client.access_token_issue(&issue).await
+        Ok(client.access_token_issue_with_hints(&issue).await?)
     }
 
     async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
         self.check_names(client).await?;
-        let issued = self.issue(client).await?;
+        let (issued, hints) = self.issue(client).await?;
         let mut object = to_json(out, &issued.token);
         if let Some(object) = object.as_object_mut() {
             object.insert("secret".into(), issued.secret.as_str().into());
+            object.insert("hints".into(), hints_json(&hints));
         }
+        report_hints(&hints);
         // Only the token is printed to standard output, so that it can be saved to a file or variable.
         out.show(&object, |out| {
             let token = &issued.token;

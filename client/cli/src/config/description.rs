@@ -1,6 +1,7 @@
 //! Prints the description that members give of a write. Members of earlier versions send none.
 
 use meridian_client::config::api::{EffectDescription, EffectHint};
+use meridian_domain::change::description::{HintKind, Role};
 use serde_json::{Value, json};
 
 use crate::failure::Failure;
@@ -11,14 +12,22 @@ const REPORTED_MAX: usize = 6;
 /// The kind of the hints that a plan has in other fields, too.
 const NOTE: &str = "note";
 
-/// Up to `limit` sentences, and what is missing.
+/// Up to `limit` sentences, one for each edit, and what is missing.
 pub(crate) fn sentences(description: Option<&EffectDescription>, limit: usize) -> Vec<String> {
+    lines(description, &[Role::Main], limit)
+}
+
+fn lines(description: Option<&EffectDescription>, roles: &[Role], limit: usize) -> Vec<String> {
     let Some(EffectDescription { statements, omitted, hidden, .. }) = description else {
         return vec![];
     };
-    let mut lines: Vec<String> =
-        statements.iter().take(limit).map(|one| plain(&one.text)).collect();
-    let more = (statements.len() - lines.len()) as u64 + omitted;
+    let shown = statements.iter().filter(|one| roles.iter().any(|role| one.role == role.name()));
+    let each = shown.clone().take(limit).map(|one| {
+        let indent = if one.role == Role::Example.name() { "  " } else { "" };
+        plain(&format!("{indent}{}", one.text))
+    });
+    let mut lines: Vec<String> = each.collect();
+    let more = (shown.count() - lines.len()) as u64 + omitted;
     if more > 0 {
         lines.push(format!("and {}{more} more", if *omitted > 0 { "at least " } else { "" }));
     }
@@ -28,6 +37,10 @@ pub(crate) fn sentences(description: Option<&EffectDescription>, limit: usize) -
 
 fn hints(description: Option<&EffectDescription>) -> impl Iterator<Item = &EffectHint> {
     description.into_iter().flat_map(|description| &description.hints)
+}
+
+pub(super) fn has_hint(description: Option<&EffectDescription>, kind: HintKind) -> bool {
+    hints(description).any(|hint| hint.kind == kind.name())
 }
 
 fn hint_line(EffectHint { text, command, .. }: &EffectHint) -> String {
@@ -59,17 +72,23 @@ fn report_as(prefix: &str, description: Option<&EffectDescription>) {
     for line in sentences(description, REPORTED_MAX) {
         eprintln!("meridian: {prefix}{line}");
     }
-    for hint in hints(description).take(REPORTED_MAX) {
+    report_hints(description.map_or(&[], |description| &description.hints));
+}
+
+/// Prints the first hints on standard error.
+pub(crate) fn report_hints(hints: &[EffectHint]) {
+    for hint in hints.iter().take(REPORTED_MAX) {
         eprintln!("meridian: {}", hint_line(hint));
     }
-    if let more @ 1.. = hints(description).skip(REPORTED_MAX).count() {
+    if let more @ 1.. = hints.len().saturating_sub(REPORTED_MAX) {
         eprintln!("meridian: note: and {more} more");
     }
 }
 
-/// The lines with which a plan begins.
+/// The lines with which a plan begins. Approvers also get the examples of affected users.
 pub(crate) fn of_plan(description: Option<&EffectDescription>) -> Vec<String> {
-    sentences(description, usize::MAX).into_iter().chain(plan_hints(description)).collect()
+    let said = lines(description, &[Role::Main, Role::Example], usize::MAX);
+    said.into_iter().chain(plan_hints(description)).collect()
 }
 
 pub(super) fn plan_hints(description: Option<&EffectDescription>) -> impl Iterator<Item = String> {
@@ -88,7 +107,7 @@ pub(crate) fn as_json(description: Option<&EffectDescription>) -> Value {
     let statements = statements.iter().map(|one| {
         json!({"text": one.text, "subject": one.subject, "action": one.action, "application": one.application,
             "name": one.name, "part": one.part, "before": one.before, "after": one.after,
-            "environments": one.environments, "scope": one.scope})
+            "environments": one.environments, "scope": one.scope, "role": one.role})
     });
     let hints =
         hints.iter().map(|one| json!({"text": one.text, "kind": one.kind, "command": one.command}));

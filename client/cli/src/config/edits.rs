@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use clap::Args;
 use meridian_client::config::api;
-use meridian_client::{Client, Kind};
 
 use super::arguments::{ChangeOptions, DocumentPath, LayerOptions};
 use super::commands::{name_invalid_file, read_content, set_content};
@@ -58,7 +57,8 @@ impl SetArgs {
                 let (body, format) = read_content(file, self.format.as_deref())?;
                 notes::report(&file.display().to_string(), &body, &format);
                 let sources = Sources::of(file, &body, &format, &layer);
-                Ok((set_content(layer, body, format, self.base), sources))
+                let base = self.base_for(&body)?;
+                Ok((set_content(layer, body, format, base), sources))
             }
             (Some(pointer), None, None) => Err(missing_value(pointer)),
             (None, _, None) => Err(Failure::usage("the value is missing").hint(
@@ -67,36 +67,32 @@ impl SetArgs {
         }
     }
 
-    /// Fails if a file would replace content by mistake.
-    pub(super) async fn check_input(
-        &self,
-        client: &Client,
-        edit: &api::Edit,
-    ) -> Result<(), Failure> {
-        super::layer_file::reject_text_over_values(client, edit).await?;
-        self.reject_empty_input(client, edit).await
-    }
-
-    /// Fails if an empty file would replace content.
-    async fn reject_empty_input(&self, client: &Client, edit: &api::Edit) -> Result<(), Failure> {
-        let api::Edit::SetContent(set) = edit else { return Ok(()) };
+    /// The revision that the layer must have. With zero, empty input can only create a layer.
+    fn base_for(&self, body: &[u8]) -> Result<Option<i64>, Failure> {
         // A text is sent as a string of JSON.
-        let is_empty_text = self.format.as_deref().is_some_and(is_text) && *set.body == *b"\"\"";
-        if self.allow_empty || !(is_empty_text || set.body.trim_ascii().is_empty()) {
-            return Ok(());
-        }
-        let request = api::GetContentRequest { layer: set.layer.clone(), ..Default::default() };
-        match client.config_content(request).await {
-            Err(error) if *error.kind() == Kind::NotFound => Ok(()),
-            Err(error) if *error.kind() != Kind::Denied => Err(error.into()),
-            _ => Err(crate::input::empty("the layer", "add --allow-empty")),
+        let is_empty_text = self.format.as_deref().is_some_and(is_text) && body == b"\"\"";
+        match self.base {
+            _ if self.allow_empty || !(is_empty_text || body.trim_ascii().is_empty()) => {
+                Ok(self.base)
+            }
+            None | Some(0) => Ok(Some(0)),
+            Some(_) => Err(empty_input()),
         }
     }
 
-    /// Adds the name of the file to an error about its syntax.
-    pub(super) fn name_file(&self, failure: Failure) -> Failure {
+    /// Explains an error of the edit by its input.
+    pub(super) fn explain(&self, edit: &api::Edit, failure: Failure) -> Failure {
+        // Without --base, only empty input has one.
+        let has_base = matches!(edit, api::Edit::SetContent(set) if set.base.is_some());
+        if has_base && self.base.is_none() && failure.error_code() == Some("CONFIG_MOVED") {
+            return empty_input();
+        }
         name_invalid_file(failure, self.file.as_deref(), self.format.as_deref())
     }
+}
+
+fn empty_input() -> Failure {
+    crate::input::empty("the layer", "add --allow-empty")
 }
 
 fn missing_value(pointer: &str) -> Failure {

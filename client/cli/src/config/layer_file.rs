@@ -4,12 +4,15 @@ use std::path::Path;
 
 use meridian_client::config::api;
 use meridian_client::{Client, Error, Kind};
+use meridian_domain::change::description::HintKind;
 use meridian_domain::config::source::{Content, Source};
 use meridian_domain::config::value::Value;
 use meridian_proto::api::config::SOURCE;
 
 use super::commands::parse_document;
+use super::{ChangeOptions, description};
 use crate::failure::Failure;
+use crate::older_members;
 
 /// The extensions of files whose document is their text. Any other could be a misspelt format.
 pub(crate) const TEXT_EXTENSIONS: [&str; 36] = [
@@ -54,6 +57,7 @@ pub(crate) fn content(found: &api::GetContentResponse) -> Result<Content, Failur
 }
 
 /// Fails if a file that is text only by its extension would replace values: `limits.conf` may well be YAML.
+/// Members only give a hint, because other clients choose the format themselves.
 pub(crate) async fn reject_text_over_values(
     client: &Client,
     edit: &api::Edit,
@@ -61,17 +65,16 @@ pub(crate) async fn reject_text_over_values(
     let api::Edit::SetContent(set) = edit else { return Ok(()) };
     let extension = set.format.strip_prefix('.').filter(|it| is_text_extension(it));
     let (Some(extension), Some(layer)) = (extension, &set.layer) else { return Ok(()) };
-    let may_have_values = match request(client, layer).await {
-        Ok(found) => !matches!(content(&found)?.value, Value::Text(_)),
-        Err(error) if *error.kind() == Kind::NotFound => {
-            // In a new layer, a text would hide all inherited values.
-            let defaults = api::ConfigLayer { place: "defaults".into(), ..layer.clone() };
-            let inherited =
-                request(client, &defaults).await.ok().map(|it| content(&it)).transpose()?;
-            inherited.is_some_and(|it| !matches!(it.value, Value::Text(_)))
+
+    let set = ChangeOptions::default().change_set_of(vec![edit.clone()]);
+    let request = api::PlanChangeRequest { change: Some(api::Planned::Set(set)) };
+    let may_have_values = match client.change_plan(request).await {
+        Ok(plan) if !older_members::has_made(&plan) => {
+            description::has_hint(plan.description.as_ref(), HintKind::TextOverValues)
         }
-        Err(error) if *error.kind() == Kind::Denied => true,
-        Err(error) => return Err(error.into()),
+        Err(error) if *error.kind() != Kind::Denied => return Err(error.into()),
+        // A role that may read the layer need not have the permission for plans.
+        _ => has_values(client, layer).await?,
     };
     if !may_have_values {
         return Ok(());
@@ -79,4 +82,20 @@ pub(crate) async fn reject_text_over_values(
     let text =
         format!("a .{extension} file is one text, and would replace the values of the layer");
     Err(Failure::general(text).hint("name its format: --format text, or for example --format yaml"))
+}
+
+/// Whether a text in a layer may replace values, if no plan says so.
+async fn has_values(client: &Client, layer: &api::ConfigLayer) -> Result<bool, Failure> {
+    match request(client, layer).await {
+        Ok(found) => Ok(!matches!(content(&found)?.value, Value::Text(_))),
+        Err(error) if *error.kind() == Kind::NotFound => {
+            // In a new layer, a text would hide all inherited values.
+            let defaults = api::ConfigLayer { place: "defaults".into(), ..layer.clone() };
+            let inherited =
+                request(client, &defaults).await.ok().map(|it| content(&it)).transpose()?;
+            Ok(inherited.is_some_and(|it| !matches!(it.value, Value::Text(_))))
+        }
+        Err(error) if *error.kind() == Kind::Denied => Ok(true),
+        Err(error) => Err(error.into()),
+    }
 }

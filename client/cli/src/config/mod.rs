@@ -229,11 +229,11 @@ impl Config {
             }
             Verb::Set(set) => {
                 let (edit, sources) = set.edit()?;
-                set.check_input(client, &edit).await?;
-                let change = set.options.change_set_of(vec![edit]);
+                layer_file::reject_text_over_values(client, &edit).await?;
+                let change = set.options.change_set_of(vec![edit.clone()]);
                 let submitted =
                     submit_files(client, out, set.options.mode(), change, "", &sources).await;
-                submitted.map_err(|failure| set.name_file(failure))?;
+                submitted.map_err(|failure| set.explain(&edit, failure))?;
             }
             Verb::Unset(unset) => {
                 submit_edits(client, out, &unset.options, vec![unset.edit()]).await?;

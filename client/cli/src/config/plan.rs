@@ -10,7 +10,7 @@ use super::show::{difference_json, differences, items, items_json, time};
 use super::{description, effect, excerpt, on_call};
 use crate::failure::Failure;
 use crate::out::{Out, plain};
-use crate::person;
+use crate::{older_members, person};
 
 /// The beginning of the warning of a plan in which some edits are not checked.
 pub(crate) const INCOMPLETE: &str = "this plan is incomplete";
@@ -130,17 +130,23 @@ fn rest_of_plan(out: &mut Out, plan: &api::PlanChangeResponse) -> Result<(), Fai
 
 /// The conditions of a change. One approval counts for all environments, so those with the same numbers share a line.
 pub(crate) fn needs(plan: &api::PlanChangeResponse) -> Vec<String> {
+    let (approvals, others) = match &plan.conditions {
+        Some(all) => {
+            let others = api::ChangeConditions { approvals: vec![], ..all.clone() };
+            (all.approvals.clone(), meridian_proto::api::change::needs(&others))
+        }
+        None => older_members::needs(plan),
+    };
+
     let mut protected: BTreeMap<(u32, u32), Vec<&str>> = BTreeMap::new();
-    for one in plan.environments.iter().filter(|one| one.approvals_needed > 0) {
-        protected.entry((one.approvals_needed, one.approvals_given)).or_default().push(&one.name);
+    for one in &approvals {
+        protected.entry((one.needed, one.given)).or_default().push(&one.environment);
     }
     let approvals = protected.iter().map(|((needed, given), names)| {
         let (needed, s) = (count_of_approvals(*needed), if names.len() == 1 { "" } else { "s" });
         format!("{needed} by others for environment{s} {}, has {given}", names.join(", "))
     });
-    let is_other = |need: &&String| protected.is_empty() || !need.contains(" by others for ");
-    let all = approvals.chain(plan.needs.iter().filter(is_other).cloned());
-    all.map(|need| plain(&format!("needs {need}"))).collect()
+    approvals.chain(others).map(|need| plain(&format!("needs {need}"))).collect()
 }
 
 /// The hash that includes the effect, if the member knows one.

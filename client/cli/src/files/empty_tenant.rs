@@ -9,7 +9,9 @@ use meridian_domain::change::draft::apply_edits;
 use meridian_domain::change::plan::dry_run;
 use meridian_domain::config::name::ChangeId;
 use meridian_domain::config::reader::{Draft, RowReader};
+use meridian_domain::config::rejection::Violation;
 use meridian_domain::config::row::WriteStamp;
+use meridian_domain::config::segment;
 use meridian_domain::key::Space;
 use meridian_domain::kv::{KeyValue, Range, RangeReply};
 use meridian_domain::query::Call;
@@ -66,23 +68,24 @@ impl EmptyTenant {
         let set = read_change_set(Some(&ChangeOptions::default().change_set("", edits)), &change)?;
         let impact = dry_run(Call::new(self, &Principal::System, 0), &set)?.impact;
 
-        let written: Vec<_> = {
+        let (written, unknown_keys) = {
             let reader = RowReader::of(self);
             let mut draft = Draft::over(&reader);
             let stamp = WriteStamp { revision: 0, author: "".into(), at_ms: 0, change };
             apply_edits(&mut draft, &set.edits, &stamp)?;
-            draft
-                .changed()
-                .filter_map(|(key, held)| Some((key.clone(), held?.row.encode())))
-                .collect()
+            let rows =
+                draft.changed().filter_map(|(key, held)| Some((key.clone(), held?.row.encode())));
+            (rows.collect::<Vec<_>>(), segment::violations(&draft)?)
         };
         self.rows.extend(written);
         self.checked += impact.checked;
 
         // Only the cluster knows the stored keys of segments.
-        let found = impact.violations.iter().map(violation);
-        self.violations
-            .extend(found.filter(|it| !it.rule.starts_with("these keys are not stored")));
+        let is_certain = |one: &&Violation| {
+            let own = (&one.layer, &one.path, &one.rule);
+            unknown_keys.iter().all(|it| (&it.layer, &it.path, &it.rule) != own)
+        };
+        self.violations.extend(impact.violations.iter().filter(is_certain).map(violation));
         Ok(())
     }
 }

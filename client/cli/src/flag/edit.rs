@@ -77,10 +77,6 @@ impl FlagPath {
         launch: Option<api::FlagLaunch>,
     ) -> Result<(), Failure> {
         check_application(&self.name.application)?;
-        if matches!(operation, api::FlagOperation::Rule(_) | api::FlagOperation::Rollout(_)) {
-            self.note_hidden_rules(client).await;
-        }
-
         match self.edits(client, operation, launch).await {
             // The author probably means to undo an earlier step, which has not taken effect yet.
             Ok(edits) if edits.is_empty() && self.options.is_scheduled() => {
@@ -100,26 +96,9 @@ impl FlagPath {
         self.perform(client, out, api::FlagOperation::Remove(api::FlagRemoval {})).await
     }
 
-    /// Warns if the rules of a region or of labels hide those of environments, because lists are not merged.
-    async fn note_hidden_rules(&self, client: &Client) {
-        let place = self.layer.place();
-        if !place.starts_with("region/") && !place.starts_with("labels/") {
-            return;
-        }
-
-        // The edit does not need the permission to read other layers.
-        let layers = self.layers(client, "/rules/0").await.unwrap_or_default();
-        for environment in layers.iter().filter_map(|it| it.place.strip_prefix("environment/")) {
-            eprintln!(
-                "meridian: warning: the rules of {place} replace all rules of {environment} there, including its exclusions; \
-                 repeat them, or use a child environment of {environment} instead"
-            );
-        }
-    }
-
-    /// The layers that have a value at a path below the flag.
-    async fn layers(&self, client: &Client, below: &str) -> Result<Vec<api::ConfigLayer>, Failure> {
-        let path = format!("/flags/{}{below}", escaped(&self.name.flag));
+    /// The layers that have the flag.
+    async fn layers(&self, client: &Client) -> Result<Vec<api::ConfigLayer>, Failure> {
+        let path = format!("/flags/{}", escaped(&self.name.flag));
         let request = api::ListDocumentsRequest { application: self.name.application.clone() };
         let mut found = vec![];
         for listed in client.config_documents(request).await?.layers {
@@ -144,7 +123,7 @@ impl FlagPath {
 
     /// The error for a flag that the selected layer does not have. It names other layers that have it.
     pub async fn missing(&self, client: &Client) -> Failure {
-        let elsewhere = self.layers(client, "").await.unwrap_or_default();
+        let elsewhere = self.layers(client).await.unwrap_or_default();
         let places: Vec<&str> = elsewhere.iter().map(|layer| &*layer.place).collect();
         let message = format!("there is no flag {:?}", self.name.flag);
         if places.is_empty() {

@@ -42,8 +42,14 @@ struct Listed {
     serves: String,
     /// The environments that have the flag, with protected ones first.
     states: Vec<State>,
-    /// Why it can be removed.
-    stale: Vec<String>,
+    stale: Vec<Stale>,
+}
+
+/// Why a flag can be removed.
+struct Stale {
+    text: String,
+    /// Every new flag has one variant for everybody, as the column about users says already.
+    is_usual: bool,
 }
 
 struct State {
@@ -133,8 +139,14 @@ impl List {
             let reasons = staleness(flag, now)
                 .into_iter()
                 .filter(|it| is_same || matches!(it, Staleness::Expired(_)));
-            let mut stale: Vec<String> = reasons.map(|it| stale_text(&it)).collect();
-            stale.extend(usage.as_ref().and_then(|usage| usage.unused(name)));
+            let mut stale: Vec<_> = reasons
+                .map(|it| Stale {
+                    text: stale_text(&it),
+                    is_usual: matches!(it, Staleness::OneVariant(_)),
+                })
+                .collect();
+            let unused = usage.as_ref().and_then(|usage| usage.unused(name));
+            stale.extend(unused.map(|text| Stale { text, is_usual: false }));
 
             Listed {
                 application: application.into(),
@@ -157,7 +169,7 @@ impl List {
         all.retain(|listed| !self.stale || !listed.stale.is_empty());
 
         let (mut rows, mut objects) = (vec![], vec![]);
-        for Listed { application, name, flag, serves, states, mut stale } in all {
+        for Listed { application, name, flag, serves, states, stale } in all {
             let variants: Vec<&str> = flag.variants.keys().map(String::as_str).collect();
             let owner = flag.owner.as_deref().unwrap_or_default();
             let each = states.iter().map(|it| json!({"environment": it.environment, "enabled": it.is_enabled, "serves": it.serves}));
@@ -171,11 +183,11 @@ impl List {
                 "variants": variants,
                 "rules": flag.rules.len(),
                 "owner": owner,
-                "stale": stale,
+                "stale": stale.iter().map(|reason| &reason.text).collect::<Vec<_>>(),
             }));
 
-            // Every new flag has one variant for everybody, as the column about users says already.
-            stale.retain(|reason| self.stale || !reason.starts_with(EVERYBODY_GETS));
+            let shown = stale.into_iter().filter(|reason| self.stale || !reason.is_usual);
+            let stale: Vec<String> = shown.map(|reason| reason.text).collect();
             let name =
                 if self.application.is_some() { name } else { format!("{application}/{name}") };
             rows.push(vec![
@@ -238,11 +250,9 @@ fn results(states: &[State]) -> String {
     each.collect::<Vec<_>>().join("; ")
 }
 
-const EVERYBODY_GETS: &str = "everybody gets";
-
 fn stale_text(stale: &Staleness<'_>) -> String {
     match stale {
         Staleness::Expired(day) => format!("expired on {day}"),
-        Staleness::OneVariant(variant) => format!("{EVERYBODY_GETS} {variant}"),
+        Staleness::OneVariant(variant) => format!("everybody gets {variant}"),
     }
 }

@@ -9,7 +9,7 @@ use meridian_domain::level;
 use super::edit::FlagPath;
 use crate::failure::Failure;
 use crate::older_members;
-use crate::out::{Out, plain};
+use crate::out::Out;
 
 #[derive(Debug, Args)]
 pub(super) struct RuleCommand {
@@ -104,9 +104,6 @@ impl RuleCommand {
             enabled: (self.disable || self.enable).then_some(self.enable),
             remove: self.remove,
         };
-        if self.remove || self.serve.is_some() || self.split.is_some() || self.by.is_some() {
-            note_experiment(client, &self.path, &rule.rule).await;
-        }
         self.path.perform(client, out, api::FlagOperation::Rule(rule)).await
     }
 }
@@ -132,31 +129,7 @@ impl Rollout {
             by: self.by.clone(),
             ..api::FlagRollout::default()
         };
-        note_experiment(client, &self.path, &self.rule).await;
         self.path.perform(client, out, api::FlagOperation::Rollout(rollout)).await
-    }
-}
-
-/// Warns if a running experiment measures a rule. The change is not refused, because it may be
-/// needed to stop a harmful variant.
-async fn note_experiment(client: &Client, path: &FlagPath, rule: &str) {
-    let place = path.layer.place();
-    let environment = place.strip_prefix("environment/");
-
-    // The edit does not need the permission to list experiments.
-    for experiment in client.experiments(&path.name.application).await.unwrap_or_default() {
-        let measured = experiment.definition.unwrap_or_default();
-        if experiment.phase == "running"
-            && measured.flag == path.name.flag
-            && measured.rule == rule
-            && environment.is_none_or(|name| name == measured.environment)
-        {
-            let name = plain(&experiment.name);
-            eprintln!(
-                "meridian: warning: the experiment {name} measures this rule, and gives no verdict \
-                 if its split changes; see `meridian experiment status {name}`"
-            );
-        }
     }
 }
 

@@ -85,7 +85,11 @@ async fn a_job_has_the_roles_that_its_claims_earn() {
     let (secured, authority, dir) =
         (SecuredMember::start().await, Authority::start().await, tempfile::tempdir().unwrap());
     let root = &*secured.root;
-    expect(&secured, &[(root, "access bind add jwt:nobody|job r", "no trusts no issuer")]).await;
+    let steps = [
+        (root, "access bind add jwt:nobody|job r", "ok the tenant does not trust its issuer"),
+        (root, "access bind remove jwt:nobody|job r", "ok"),
+    ];
+    expect(&secured, &steps).await;
     let rules = |owner: u32| {
         format!(
             "{ISSUER}keys_url = '{}'\nrequire = {{ owner_id = {owner} }}\n\

@@ -260,15 +260,17 @@ async fn a_message_names_the_new_rules_of_a_flag_without_their_conditions() {
     let staff =
         json!({"name": "staff", "if": {"attribute": "id", "equals": "u-17"}, "serve": "on"});
     for (rules, expected) in [
-        (json!([share(10)]), "rollout added in eu: for 10 % of the users, serve on"),
-        (json!([staff, share(10)]), "staff added in eu: serve on, under a condition"),
-        (json!([staff, share(50)]), "rollout 10 % → 50 % in eu"),
-        (json!([staff]), "rollout removed in eu (was: for 50 % of the users, serve on)"),
+        (json!([share(10)]), "off → on for 10 % in eu"),
+        (
+            json!([staff, share(10)]),
+            "on for 10 % → on for staff and 10 % in eu; rule staff added: serve on, under a condition",
+        ),
+        (json!([staff, share(50)]), "on for staff and 10 % → on for staff and 50 % in eu"),
+        (json!([staff]), "on for staff and 50 % → on for staff in eu"),
     ] {
         test.run(&format!("config set shop/flags /flags/pay/rules {rules} --env eu")).await;
         let [applied] = test.messages(["applied"]).await;
-        let last = applied["effect"].as_array().unwrap().last().unwrap();
-        assert_eq!(*last, format!("flag shop/pay: rule {expected}"));
+        assert_eq!(applied["effect"], json!([format!("flag shop/pay: {expected}")]));
         assert!(!applied.to_string().contains("u-17"), "{applied}");
     }
 }
@@ -328,6 +330,6 @@ async fn a_withdrawal_names_its_actor_and_the_effect_after_other_edits_of_the_la
     test.run("change withdraw half").await;
     let [.., withdrawn] = test.messages(["applied", "proposed", "kill-switch", "withdrawn"]).await;
     assert_eq!(withdrawn["who"], "user:root");
-    assert_eq!(withdrawn["effect"][0], "flag shop/pay: nobody gets another variant in eu");
-    assert_eq!(withdrawn["effect"][1], "flag shop/pay: rule rollout 25 % → 50 % in eu");
+    let expected = "flag shop/pay: rule rollout 25 % → 50 % in eu; nobody gets another variant";
+    assert_eq!(withdrawn["effect"][0], expected);
 }

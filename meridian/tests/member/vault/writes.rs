@@ -347,6 +347,24 @@ async fn new_values_do_not_replace_proposed_metadata_with_a_conflict() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn taking_back_a_write_warns_about_the_state_of_terraform() {
+    let secured = start().await;
+    let (root, other) = (&*secured.root, &*join(&secured, "bob", &["meridian:approver"]).await);
+    let client = Client::root(&secured);
+    let author = Client { headers: &["meridian-propose: t"], ..client };
+    let (put, changed) = ("PUT /v1/secret/data/shop/a", r#"{"data":{"k":"2"}}"#);
+    let warning = "ok if Terraform has made this change";
+    client.expect(&[(put, r#"{"data":{"k":"1"}}"#, 200, "")]).await;
+
+    author.expect(&[(put, changed, 202, "")]).await;
+    let steps = [(other, "change decline t -m no", warning), (root, "change withdraw t", warning)];
+    expect(&secured, &steps).await;
+
+    author.expect(&[(put, changed, 202, "")]).await;
+    expect(&secured, &[(root, "change apply t", "ok"), (root, "change revert t", warning)]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_value_between_the_writes_of_a_change_cannot_be_brought_back() {
     let secured = start().await;
     let root = Client::root(&secured);

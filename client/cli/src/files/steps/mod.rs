@@ -16,12 +16,15 @@ pub(super) mod preview;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use meridian_client::config::api;
+use meridian_domain::config::rejection::ChangeLimit;
 use meridian_domain::limits::{CHANGE_EDITS_MAX, REQUEST_BYTES_MAX};
+use meridian_domain::rejection::Detail;
 
 use self::order::{Needs, Part, dropped_references};
 use super::state::ConfigObject;
 use super::tree::{Tree, layer_key};
 use crate::failure::Failure;
+use crate::older_members;
 
 /// With the digests of its files, such a step fits the default limit of a request.
 const STEP_EDITS: usize = 1_000;
@@ -42,14 +45,11 @@ fn is_within<'e>(edits: impl Iterator<Item = &'e api::Edit> + Clone, bytes_max: 
 
 /// Whether a change was refused for a reason that fewer edits can remove.
 pub(super) fn is_too_large(failure: &Failure) -> bool {
-    // The limits of a change share their code with those of a single object, and gRPC's has none.
-    let text = failure.message();
-    matches!(failure.error_code(), Some("REQUEST_TOO_LARGE" | "MEMORY_LIMIT"))
-        || text.contains("too many")
-            && text.contains("one change")
-            && !text.contains("reviews of one change")
-        || text.contains("values in the effective documents of one request")
-        || text.contains("message larger than max")
+    if let Some(limit) = failure.details().get(Detail::Limit) {
+        return limit.starts_with(ChangeLimit::PREFIX);
+    }
+    matches!(failure.error_code(), Some("REQUEST_TOO_LARGE" | "MESSAGE_TOO_LARGE" | "MEMORY_LIMIT"))
+        || older_members::is_too_large(failure)
 }
 
 struct Item {

@@ -130,6 +130,12 @@ impl Combined {
         extend(seen, &mut plan.unreached, step.unreached);
         extend(seen, &mut plan.warnings, step.warnings);
         extend(seen, &mut plan.sensitive_paths, step.sensitive_paths);
+        if let Some(more) = step.conditions {
+            let conditions = plan.conditions.get_or_insert_default();
+            extend(seen, &mut conditions.approvals, more.approvals);
+            extend(seen, &mut conditions.freezes, more.freezes);
+            conditions.not_before_unix_ms = more.not_before_unix_ms;
+        }
 
         // These are upper bounds, for the same reason.
         plan.checked += step.checked;
