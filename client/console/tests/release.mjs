@@ -138,7 +138,8 @@ export function release() {
     await form.getByRole('button', { name: 'Add a rule' }).click();
     await form.getByLabel('Attribute', { exact: true }).fill('plan');
     await form.getByLabel('Value', { exact: true }).fill('beta');
-    await form.getByText('rule rule-2 added in prod: if plan is "beta"').waitFor();
+    await form.getByText('rule rule-2 added: if plan is "beta"').waitFor();
+    assert.equal(await form.locator('.sentences p:not(.example)').count(), 1, 'one edit has one sentence');
     const waiting = [await propose(form)];
     for (const percent of ['50', '100']) {
       await open('rollout');

@@ -371,6 +371,17 @@ export function users() {
       await page.getByRole('heading', { name: 'Access' }).waitFor();
     });
 
+    test('the role of a team is one block of its effect, and the page then shows the user who got it', async () => {
+      await member.cli(['access', 'user', 'create', 'tess', '--no-password'], ROOT);
+      const page = await shared.signIn('ann', 'access?view=bindings&do=assign&role=meridian:editor/checkout');
+      const dialog = page.getByRole('dialog');
+      await dialog.getByPlaceholder('ann or group:idp|team-a').fill('tess');
+      await dialog.getByRole('heading', { name: 'tess' }).waitFor();
+      assert.equal(await dialog.locator('.added').count(), 1);
+      await dialog.getByRole('button', { name: 'Assign', exact: true }).click();
+      await page.getByRole('row', { name: /tess.*meridian:editor.checkout/ }).waitFor();
+    });
+
     test('a role names its members', async () => {
       const page = await shared.signIn('ann', 'access?view=roles&role=meridian:reader');
       await page.getByRole('link', { name: 'Who has meridian:reader?' }).click();

@@ -89,6 +89,8 @@ export interface components {
         };
         /** @description The grant was added. */
         AddGrantResponse: {
+            /** @description What the caller may not expect, as far as they may read the rules. */
+            hints: components["schemas"]["EffectHint"][];
             /**
              * Format: int64
              * @description The revision of the tenant after the change.
@@ -479,6 +481,8 @@ export interface components {
         };
         /** @description The role was assigned. */
         BindResponse: {
+            /** @description What the caller may not expect, as far as they may read the rules. */
+            hints: components["schemas"]["EffectHint"][];
             /**
              * Format: int64
              * @description The revision of the tenant after the change.
@@ -594,6 +598,25 @@ export interface components {
             who: string;
             /** @description `who` for people to read: with the holder and the issuers of a token, or the display name of a JWT. */
             who_name: string;
+        };
+        /** @description What a change needs before it can be applied. Conditions that are met are included. */
+        ChangeConditions: {
+            /** @description The approvals that protected environments demand. */
+            approvals: components["schemas"]["NeededApprovals"][];
+            /** @description The open freeze windows. */
+            freezes: components["schemas"]["OpenFreeze"][];
+            /**
+             * Format: date-time
+             * @description The time in `not_before_unix_ms`; absent if there is none.
+             */
+            not_before?: string;
+            /**
+             * Format: int64
+             * @description The time for which it is scheduled, in milliseconds since 1970-01-01T00:00:00Z; zero: none.
+             */
+            not_before_unix_ms: number;
+            /** @description The sentences for the `remarks` that decline it, as `problems` has them. */
+            objections: string[];
         };
         /** @description A leaf that differs. */
         ChangeDifference: {
@@ -1474,6 +1497,8 @@ export interface components {
         };
         /** @description The change was declined. */
         DeclineChangeResponse: {
+            /** @description What its author has to do now. */
+            hints: components["schemas"]["EffectHint"][];
             /**
              * Format: int64
              * @description The revision of the tenant after the change.
@@ -1851,7 +1876,7 @@ export interface components {
         EffectHint: {
             /** @description A command that does what the author probably wants; it may be empty. */
             command: string;
-            /** @description The kind: similar-name, other-type, removed-parent, anchor, secrets-stay, still-off, idle-rule, partial-exclusion, stays-on, stopped, still-differs, rollout-continues, pinned-programs, dotted-name, unknown-application, scheduled, locked-out or unknown-readers; note for those that a plan also has in `unreached` and `warnings`. */
+            /** @description The kind: similar-name, other-type, removed-parent, anchor, secrets-stay, still-off, idle-rule, partial-exclusion, stays-on, stopped, still-differs, rollout-continues, pinned-programs, dotted-name, unknown-application, hidden-rules, spoiled-experiment, empty-content, text-over-values, unchecked-keywords, terraform-state, inherited-secrets, untrusted-subject, scheduled, locked-out or unknown-readers; note for those that a plan also has in `unreached` and `warnings`. */
             kind: string;
             /** @description The sentence. */
             text: string;
@@ -1872,12 +1897,19 @@ export interface components {
             name: string;
             /** @description The JSON pointer of a value, or the name of a rule or a property; empty for the whole object. */
             part: string;
+            /** @description Empty for the one sentence about an edit. Others follow that sentence: an "example" says which users get another variant of a flag, and a "repetition" only has the fields of something that the sentence says already. Do not show repetitions to people. */
+            role: string;
             /** @description The region and labels to which it is limited, or the place of the layer if it is only about an edit; usually empty. */
             scope: string;
             /** @description What it is about: value, document, flag, rule, rollout, segment, users, secret, access, application, environment, protection, freeze, schema, binding, label or setting. The subject of "nothing changes for anybody" is nothing. */
             subject: string;
             /** @description The complete sentence, for example "flag shop/pay: on → off in prod (disabled)". Its wording can change. */
             text: string;
+            /**
+             * Format: int64
+             * @description For a secret that gets another version of its own: the number of the previous one.
+             */
+            version_before: number;
         };
         /** @description The response of Freeze. */
         EmergencyFreezeResponse: {
@@ -3043,6 +3075,8 @@ export interface components {
         };
         /** @description The token was issued. */
         IssueTokenResponse: {
+            /** @description What the caller may not expect, as far as they may read the rules. */
+            hints: components["schemas"]["EffectHint"][];
             /**
              * Format: int64
              * @description The revision of the tenant after the change.
@@ -3856,6 +3890,21 @@ export interface components {
             /** @description The name of the change. */
             id: string;
         };
+        /** @description The approvals by others that one environment demands for a change. */
+        NeededApprovals: {
+            /** @description The environment. */
+            environment: string;
+            /**
+             * Format: int64
+             * @description The number that count for it.
+             */
+            given: number;
+            /**
+             * Format: int64
+             * @description The number that it demands.
+             */
+            needed: number;
+        };
         /** @description An on-call schedule that would change. */
         OnCallChange: {
             /** @description The application. */
@@ -3942,6 +3991,16 @@ export interface components {
              * @description The time, in milliseconds since 1970-01-01T00:00:00Z.
              */
             unix_ms: number;
+        };
+        /** @description A freeze window that a change has to wait for. */
+        OpenFreeze: {
+            /**
+             * Format: int64
+             * @description The time until its end.
+             */
+            remaining_seconds: number;
+            /** @description Its name for people. */
+            window: string;
         };
         /** @description The response of Open. */
         OpenIncidentResponse: {
@@ -4146,6 +4205,8 @@ export interface components {
              * @description The number of effective documents that were checked.
              */
             checked: number;
+            /** @description The same as `needs`, for programs. Only members of earlier versions do not set it. */
+            conditions?: components["schemas"]["ChangeConditions"];
             /** @description The effect in sentences. `items` and `effects` have the details. */
             description?: components["schemas"]["EffectDescription"];
             /** @description For a waiting change: a hash of its edits and of this effect. Approve fails if either has changed since this plan. It equals `hash`, except during the upgrade from an earlier version. */
@@ -4232,6 +4293,8 @@ export interface components {
         PreviewChangeResponse: {
             /** @description Set if the change disables or deletes a person. */
             departure?: components["schemas"]["Departure"];
+            /** @description What the grants do not show, such as the secrets that an environment inherits from a protected one. */
+            hints: components["schemas"]["EffectHint"][];
             /** @description The subjects that get other roles or grants; at most 100. */
             subjects: components["schemas"]["RightsChange"][];
             /**
@@ -4239,7 +4302,7 @@ export interface components {
              * @description The number of all these subjects.
              */
             subjects_count: number;
-            /** @description Gains that the grants do not show, such as the secrets that an environment inherits from a protected one. */
+            /** @description The texts of `hints`. */
             warnings: string[];
         };
         /** @description Why a request failed. */
@@ -4349,6 +4412,8 @@ export interface components {
         };
         /** @description The stored role. */
         PutRoleResponse: {
+            /** @description What the caller may not expect, as far as they may read the rules. */
+            hints: components["schemas"]["EffectHint"][];
             /**
              * Format: int64
              * @description The revision of the tenant after the change.
@@ -6951,6 +7016,8 @@ export interface components {
         };
         /** @description The change was deleted. */
         WithdrawChangeResponse: {
+            /** @description What its author has to do now. */
+            hints: components["schemas"]["EffectHint"][];
             /**
              * Format: int64
              * @description The revision of the tenant after the change.

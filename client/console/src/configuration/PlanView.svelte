@@ -1,6 +1,5 @@
 <!-- The plan of a change: its sentences, violations and missing approvals, and the changed paths as details. -->
 <script lang="ts">
-  import { objectionsOf } from '../api/approval';
   import { type Difference, type Item, nameOf, type Plan, type Unreached as UnreachedValue } from '../api/configuration';
   import { clock } from '../parts/clock.svelte';
   import Copy from '../parts/Copy.svelte';
@@ -55,7 +54,7 @@
   const isUnset = ({ before, after }: Difference) => before === undefined && (after === '""' || after === '[]');
   const isCreated = ({ differences }: Item) => differences.some(isUnset) && differences.every(({ before }) => before === undefined);
   /** Objections are shown with their authors. */
-  const problems = $derived((plan.problems ?? []).filter((problem) => !objectionsOf(plan).some(({ who }) => problem.includes(`declined by ${who}`))));
+  const problems = $derived((plan.problems ?? []).filter((problem) => !plan.conditions?.objections.includes(problem)));
   const hidesValues = $derived([...plan.effects, ...plan.items].some(({ differences }) => differences.some(({ before, after }) => before === '' || after === '')));
 </script>
 
@@ -127,7 +126,7 @@
   <p class="muted">This changes nothing.</p>
 {:else}
   <div class="plan" class:brief={isBrief}>
-    <Sentences of={plan.description} limit={isWhole ? Infinity : SENTENCES_SHOWN} isLarge={!isRow} />
+    <Sentences of={plan.description} limit={isWhole ? Infinity : SENTENCES_SHOWN} isLarge={!isRow} hasExamples={isWhole || !isRow} />
     <Unreached of={plan.unreached ?? []} {onfollow} />
     {#each hints as { text, command }, place (place)}
       <div class="data">

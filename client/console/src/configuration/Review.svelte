@@ -133,7 +133,7 @@
 
   /** What others must approve, if an approval is missing. */
   function askedFor(id: string): Asked | undefined {
-    if (!current || !changed || !missing.some(({ text }) => text.includes('approval'))) return undefined;
+    if (!current || !changed || !needsApproval(current)) return undefined;
     const title = titleOfChange({ id, reason: fields.reason.trim() || suggestion, description: current.description });
     return { title, address: router.to('changes', { waiting: id }), path: changed };
   }

@@ -2,6 +2,7 @@
 <script lang="ts">
   import type { Description, Statement } from '../api/configuration';
   import { plural, visible } from '../parts/format';
+  import { isExample, isMain } from './effects';
 
   interface Props {
     of: Description | undefined;
@@ -9,11 +10,13 @@
     limit?: number;
     /** Whether they are the main content of a page or dialog. */
     isLarge?: boolean;
+    /** Whether the affected users of flags follow their sentences. */
+    hasExamples?: boolean;
   }
-  const { of, limit = Infinity, isLarge = false }: Props = $props();
+  const { of, limit = Infinity, isLarge = false, hasExamples = false }: Props = $props();
 
   let isExpanded = $state(false);
-  const all = $derived(of?.statements ?? []);
+  const all = $derived((of?.statements ?? []).filter((one) => isMain(one) || (hasExamples && isExample(one))));
   const shown = $derived(isExpanded || all.length <= limit + 1 ? all : all.slice(0, limit));
 
   /** The text around "before → after", if the sentence has this form. */
@@ -28,7 +31,7 @@
   <div class="sentences" class:large={isLarge}>
     {#each shown as one, place (place)}
       {@const parts = around(one)}
-      <p class="data" class:users={one.subject === 'users'} class:loss={one.action === 'deleted' || one.action === 'disabled'}>
+      <p class="data" class:example={isExample(one)} class:loss={one.action === 'deleted' || one.action === 'disabled'}>
         {#if parts}{visible(parts[0])}<bdi class="before">{visible(one.before)}</bdi> → <bdi class="after">{visible(one.after)}</bdi>{visible(parts[1])}{:else}{visible(one.text)}{/if}
       </p>
     {/each}
@@ -60,7 +63,7 @@
   }
 
   /* Examples of who is affected explain the sentence before them. */
-  .large .users:not(:first-child) {
+  .large .example {
     margin-top: -8px;
     padding-top: 4px;
     font-size: 13px;

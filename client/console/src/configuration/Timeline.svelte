@@ -32,12 +32,12 @@
   );
 
   /** The page of an entry, and the dialog that undoes it. Users who only inherit from a change may not open it. */
-  function addressesOf({ id, items: [item], description }: Applied): { page?: string; undo?: string } {
+  function addressesOf({ id, items: [item], description }: Applied): { page?: string; undo?: string | undefined } {
     if (!item) return {};
     if (id) return { page: router.to('changes', { applied: id }), undo: router.to('changes', { applied: id, do: 'undo' }) };
     const name = secretOf(item);
-    const [, version] = /^version (\d+)$/.exec(description?.statements.find(({ action }) => action === 'changed')?.before ?? '') ?? [];
-    return { page: router.to('secrets', { name }), undo: version && router.to('secrets', { name, do: 'rollback', version }) };
+    const version = description?.statements.find((one) => one.version_before)?.version_before;
+    return { page: router.to('secrets', { name }), undo: version ? router.to('secrets', { name, do: 'rollback', version: String(version) }) : undefined };
   }
 </script>
 

@@ -1,12 +1,11 @@
 <!-- The waiting changes of a document, or of a part of it. -->
 <script lang="ts">
   import { membersOf, type Statement, WHEN_APPROVED } from '../api/configuration';
-  import { clock } from '../parts/clock.svelte';
   import { personOf, time } from '../parts/format';
   import State from '../parts/State.svelte';
   import { router } from '../router.svelte';
   import { sharedTasks } from '../shell/tasks.svelte';
-  import { isAboutFlag, needsOf } from './effects';
+  import { isAboutFlag, needsApproval } from './effects';
   import { headlineOf, type Pending } from './pending';
 
   interface Props {
@@ -22,8 +21,7 @@
 
   const tasks = sharedTasks();
   function stateOf({ plan, not_before_unix_ms: due }: Pending): string {
-    const missing = plan ? needsOf(plan, clock.now).filter((need) => !need.isMet) : [];
-    const lacksApproval = missing.some(({ text }) => text.includes('approval'));
+    const lacksApproval = !!plan && needsApproval(plan);
     if (due > WHEN_APPROVED) return `scheduled for ${time(due)}${lacksApproval ? ', waits for approval' : ''}`;
     return lacksApproval ? 'waits for approval' : 'waits to be applied';
   }

@@ -2,7 +2,7 @@
 
 import type { Difference, Effect, Item, Plan, ReachedEnvironment, Statement } from '../api/configuration';
 import { nameOf } from '../api/configuration';
-import { time } from '../parts/format';
+import { plural, time } from '../parts/format';
 
 export interface EffectGroup {
   document: string;
@@ -35,6 +35,12 @@ export const isGuarded = ({ approvals_needed: needed, frozen }: ReachedEnvironme
 export const FILE = '(file)';
 export const fileLinesOf = ({ differences }: Item): Difference['lines'] => differences.find(({ path }) => path === FILE)?.lines ?? [];
 
+/** Whether a statement is the one sentence about an edit. Members of earlier versions send no roles. */
+export const isMain = ({ role }: Statement): boolean => !role;
+
+/** Whether a statement says which users the edit before it affects. */
+export const isExample = ({ role }: Statement): boolean => role === 'example';
+
 /** Whether a statement is about a flag, one of its rules, or its users. */
 export const isAboutFlag = ({ subject }: Statement): boolean => ['flag', 'rule', 'rollout', 'users'].includes(subject);
 
@@ -62,7 +68,7 @@ export function isShort(plan: Plan): boolean {
   const differences = parts.flatMap((part) => part.differences);
   // Plans in a list do not say how the stored keys of a segment differ.
   if (plan.effects_hidden > 0 || differences.some(({ path }) => /^\/segments\/[^/]+\/keys$/.test(path))) return false;
-  const sentences = (plan.description?.statements ?? []).map((one) => one.text);
+  const sentences = (plan.description?.statements ?? []).filter((one) => isMain(one) || isExample(one)).map((one) => one.text);
   const details = [
     ...groups.map((group) => group.targets.join(', ')),
     ...differences.flatMap(({ before = '', after = '', lines: all }) => (all?.length ? all.map((line) => line.text) : [before.length > after.length ? before : after])),
@@ -76,35 +82,38 @@ export function isShort(plan: Plan): boolean {
 export interface Need {
   text: string;
   isMet: boolean;
+  /** Set if it is about approvals. */
+  approvals?: { environment: string; missing: number };
 }
 
-/** The API describes conditions as text, also those that are met. */
-export function needsOf({ needs }: Plan, now: number): Need[] {
-  return needs.map((text) => {
-    const [, needed, present] = /^(\d+) approval.*, has (\d+)$/.exec(text) ?? [];
-    const [, earliest] = /^a time not before (\S+)/.exec(text) ?? [];
-    if (earliest) return { text: `not before ${time(Date.parse(earliest))}`, isMet: now >= Date.parse(earliest) };
-    return { text, isMet: needed !== undefined && Number(present) >= Number(needed) };
-  });
+/** The conditions of a change, also those that are met. */
+export function needsOf({ conditions, needs }: Plan, now: number): Need[] {
+  // During an upgrade, a member of an earlier version can answer. It only lists them as text.
+  if (!conditions) return needs.map((text) => ({ text, isMet: false }));
+  const { approvals, freezes, not_before_unix_ms: earliest } = conditions;
+  return [
+    ...approvals.map(({ environment, needed, given }) => ({
+      text: `${plural(needed, 'approval')} by others for environment ${environment}, has ${given}`,
+      isMet: given >= needed,
+      approvals: { environment, missing: needed - given },
+    })),
+    ...freezes.map(({ window, remaining_seconds: seconds }) => ({ text: `the end of freeze window ${window}, in ${seconds} s`, isMet: false })),
+    ...(earliest > 0 ? [{ text: `not before ${time(earliest)}`, isMet: now >= earliest }] : []),
+  ];
 }
 
 /** Whether an approval is missing. */
-export const needsApproval = (plan: Plan): boolean => needsOf(plan, 0).some(({ text, isMet }) => !isMet && text.includes('approval'));
+export const needsApproval = ({ conditions }: Plan): boolean => !!conditions?.approvals.some(({ needed, given }) => given < needed);
 
 /** Missing conditions in one line: `1 approval for prod, prod-eu`. */
 export function missingText(needs: readonly Need[]): string {
-  const approvals = new Map<string, string[]>();
+  const environments = new Map<number, string[]>();
   const others: string[] = [];
-  for (const { text } of needs) {
-    const [, needed, environment, present] = /^(\d+) approvals? by others for environment (\S+), has (\d+)$/.exec(text) ?? [];
-    if (!environment) others.push(text);
-    else {
-      const missing = Number(needed) - Number(present);
-      const count = `${missing} ${missing === 1 ? 'approval' : 'approvals'}`;
-      approvals.set(count, [...(approvals.get(count) ?? []), environment]);
-    }
+  for (const { text, approvals } of needs) {
+    if (approvals) environments.set(approvals.missing, [...(environments.get(approvals.missing) ?? []), approvals.environment]);
+    else others.push(text);
   }
-  const named = [...approvals].map(([count, all]) => `${count} for ${all.slice(0, 3).join(', ')}${all.length > 3 ? ` and ${all.length - 3} more` : ''}`);
+  const named = [...environments].map(([missing, all]) => `${plural(missing, 'approval')} for ${all.slice(0, 3).join(', ')}${all.length > 3 ? ` and ${all.length - 3} more` : ''}`);
   return [...named, ...others].join('; ');
 }
 

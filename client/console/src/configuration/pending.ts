@@ -2,6 +2,7 @@
 
 import { type Applied, type Description, type Item, type Plan, readWaiting, readWaitingPlan, type Statement, type Waiting } from '../api/configuration';
 import { visible } from '../parts/format';
+import { isMain } from './effects';
 
 export interface Pending extends Omit<Waiting, 'plan'> {
   /** Empty if the user may not see them. */
@@ -31,7 +32,8 @@ export async function readPlans(ids: readonly string[], signal: AbortSignal): Pr
 }
 
 /** The first sentence of a description, where only one line fits. */
-export function headlineOf([first, ...others]: readonly Statement[] = []): string {
+export function headlineOf(statements: readonly Statement[] = []): string {
+  const [first, ...others] = statements.filter(isMain);
   return first ? `${visible(first.text)}${others.length > 0 ? ', and more' : ''}` : '';
 }
 

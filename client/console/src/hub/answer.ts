@@ -9,16 +9,14 @@ export const NO_ANSWER: ProblemBody = {
   hint: 'Check that it runs and that you can reach it.',
 };
 
+const DENIED = 'You do not have the permission for this.';
 /** Errors that the API shares with etcd, in words for people. */
-const TEXTS: [RegExp, string][] = [
-  [/^permission denied$/, 'You do not have the permission for this.'],
-  [/^authentication failed, invalid user ID or password$/, 'The name or the password is wrong.'],
-];
-
-function readable(message: string): string {
-  const text = message.replace(/^(meridian|etcdserver): /, '');
-  return TEXTS.find(([pattern]) => pattern.test(text))?.[1] ?? text;
-}
+const TEXTS = new Map<unknown, string>([
+  ['PERMISSION_DENIED', DENIED],
+  // The status of gRPC, which etcd's gateway sends instead of a code.
+  [7, DENIED],
+  ['AUTH_FAILED', 'The name or the password is wrong.'],
+]);
 
 /** The problem that an unsuccessful response describes. */
 export async function problemOf(response: Response): Promise<ProblemBody> {
@@ -32,11 +30,9 @@ export async function problemOf(response: Response): Promise<ProblemBody> {
   }
   // etcd's gateway has numbers as codes, and the text of an error in `message` or `error`.
   const message = [body.message, body.error].find((one) => typeof one === 'string' && one !== '') as string | undefined;
-  const problem: ProblemBody = {
-    status: response.status,
-    code: typeof body.code === 'string' ? body.code : `HTTP_${response.status}`,
-    message: readable(message ?? `The server answered with status ${response.status}.`),
-  };
+  const code = typeof body.code === 'string' ? body.code : `HTTP_${response.status}`;
+  const own = message?.replace(/^(meridian|etcdserver): /, '') ?? `The server answered with status ${response.status}.`;
+  const problem: ProblemBody = { status: response.status, code, message: TEXTS.get(body.code) ?? own };
   if (typeof body.hint === 'string') problem.hint = body.hint;
   return problem;
 }

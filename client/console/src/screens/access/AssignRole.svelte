@@ -1,9 +1,10 @@
 <!-- Assigns a role to a user, certificate, JWT, group or token, or removes it. -->
 <script lang="ts">
-  import type { Scope } from '../../api/may.svelte';
+  import { May, type Scope } from '../../api/may.svelte';
   import { Resource } from '../../api/resource.svelte';
   import { command } from '../../parts/command';
   import { Fields } from '../../parts/fields.svelte';
+  import { router } from '../../router.svelte';
   import { nameOf, readAll, subjectOf, type User } from './access';
   import ChangeRules from './ChangeRules.svelte';
   import RoleFields from './RoleFields.svelte';
@@ -49,6 +50,14 @@
     ),
   );
   const title = $derived(isRemoval ? 'Remove a role' : subject ? `Role for ${subject}` : 'Assign a role');
+
+  const may = new May(() => ({ users: { verb: 'auth.read' } }));
+  /** The roles of a user are not among those of groups and certificates, so the page continues where the result is. */
+  function showResult(): void {
+    const { kind, name } = subjectOf(fields.subject);
+    if (router.get('view') === 'bindings' && kind === 'SUBJECT_KIND_USER' && may.is('users')) router.open(router.to('access', { view: 'users', filter: name }));
+    else onclose();
+  }
 </script>
 
 <ChangeRules
@@ -60,6 +69,7 @@
   preview={isRemoval ? 'unbind' : 'bind'}
   commands={[shownCommand]}
   {form}
+  ondone={showResult}
   {onclose}
 >
   {#if !subject}

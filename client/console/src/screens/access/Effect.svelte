@@ -54,19 +54,32 @@
       .join(', ');
   }
 
+  /** A built-in role has the same verbs on many scopes, which are listed together. */
+  function grouped(held: Held[]): { first: Held; scopes: string[] }[] {
+    const groups = new Map<string, { first: Held; scopes: string[] }>();
+    for (const one of held) {
+      const key = JSON.stringify([one.grant?.effect, one.grant?.verbs, limitsOf(one)]);
+      const group = groups.get(key) ?? { first: one, scopes: [] };
+      group.scopes.push(scopeText(one.grant?.scope));
+      groups.set(key, group);
+    }
+    return [...groups.values()];
+  }
+
   const subjectName = (subject: Subject) => (subject.name === '-' ? 'the new token' : nameOf(subject));
   const isSelf = (subject: Subject) => connection.actor === `user:${subject.name}`;
 </script>
 
 {#snippet grants(held: Held[], count: number, isGained: boolean)}
-  {#each held as one, place (place)}
+  {#each grouped(held) as { first: one, scopes }, place (place)}
     {@const isDenied = one.grant?.effect === 'EFFECT_DENY'}
     {@const word = isGained ? (isDenied ? 'is denied' : 'gains') : isDenied ? 'is no longer denied' : 'loses'}
     {@const isLess = isGained === isDenied}
     <li class="data {isLess ? 'removed' : 'added'}">
       <span aria-hidden="true">{isLess ? '−' : '+'}</span>
       <strong>{word}</strong>
-      {one.grant?.verbs.join(', ')} on {scopeText(one.grant?.scope)}
+      {one.grant?.verbs.join(', ')} on {scopes.length === 1 ? scopes[0] : plural(scopes.length, 'part')}
+      {#if scopes.length > 1}<span class="limits">{scopes.join('; ')}</span>{/if}
       <span class="limits">{limitsOf(one)}</span>
     </li>
   {/each}

@@ -4,7 +4,7 @@
   import { hashOf, permittedBy, WHEN_APPROVED } from '../../api/configuration';
   import { changePath } from '../../api/may.svelte';
   import { Problem } from '../../api/request';
-  import { isShort, missingText, needsOf } from '../../configuration/effects';
+  import { isShort, missingText, needsApproval, needsOf } from '../../configuration/effects';
   import { type Pending, titleOfChange } from '../../configuration/pending';
   import PlanView from '../../configuration/PlanView.svelte';
   import Sentences from '../../configuration/Sentences.svelte';
@@ -43,7 +43,7 @@
   function nextVerb(change: Pending): 'approve' | 'apply' | undefined {
     if (!change.plan || change.author !== me || change.plan.moved.length > 0) return undefined;
     if (objectionsOf(change).length > 0) return undefined;
-    if (missing(change).some(({ text }) => text.includes('approval'))) return 'approve';
+    if (needsApproval(change.plan)) return 'approve';
     return isReady(change.plan, clock.now) && !permittedBy(change.plan).apply ? 'apply' : undefined;
   }
 
