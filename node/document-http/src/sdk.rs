@@ -14,6 +14,9 @@ pub const PROCESSES_HEADER: &str = "meridian-processes";
 pub const SECRETS: &str = "$secret";
 /// In place of an application: the document is the manifest of the application with its name.
 pub const MANIFESTS: &str = "$application";
+/// In place of an application: the document is `APPLICATION/DOCUMENT`, with one value for each flat
+/// name. Unlike a new field, older members refuse this instead of sending the nested document.
+pub const FLAT: &str = "$flat";
 
 /// Whether a request has [`FLAGS_HEADER`].
 pub fn wants_definitions(headers: &HeaderMap) -> bool {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use futures::Stream;
 use meridian_document_http::event_id::EventId;
-use meridian_document_http::sdk::{MANIFESTS, SECRETS, wants_definitions, wants_differences};
+use meridian_document_http::sdk::{FLAT, MANIFESTS, SECRETS, wants_definitions, wants_differences};
 use meridian_domain::config::explain::Leaf;
 use meridian_domain::config::name::Application;
 use meridian_domain::config::pointer::Pointer;
@@ -166,12 +166,15 @@ fn followed_documents(
             return Ok((Requested::Manifest(Box::new(manifest)), known));
         }
 
-        let query = config_result(wire::watch(&WatchConfigRequest {
-            application: followed.application.clone(),
-            document: followed.document.clone(),
+        let flat = followed.document.split_once('/').filter(|_| followed.application == FLAT);
+        let (application, document) = flat.unwrap_or((&followed.application, &followed.document));
+        let mut query = config_result(wire::watch(&WatchConfigRequest {
+            application: application.into(),
+            document: document.into(),
             target: request.target.clone(),
             ..WatchConfigRequest::default()
         }))?;
+        query.flat_names = flat.is_some();
         let is_flagd = wants_definitions && followed.document == FLAGS;
         let engine = if is_flagd { FlagEngine::Flagd } else { FlagEngine::Native };
         let parameters = WatchParameters {

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use meridian_document_http::event_id::EventId;
-use meridian_document_http::sdk::{MANIFESTS, SECRETS};
+use meridian_document_http::sdk::{FLAT, MANIFESTS, SECRETS};
 use meridian_domain::access::{Action, Principal, authorize};
 use meridian_domain::rejection::Rejection;
 use meridian_domain::view::View as _;
@@ -293,7 +293,12 @@ impl GroupedDocument {
     fn event(&self, state: WatchConfigResponse) -> WatchDocumentsResponse {
         let (application, document) = match &self.observed {
             Observed::Document(document) => {
-                (document.query().application.to_string(), document.query().document.to_string())
+                let query = document.query();
+                if query.flat_names {
+                    (FLAT.into(), format!("{}/{}", query.application, query.document))
+                } else {
+                    (query.application.to_string(), query.document.to_string())
+                }
             }
             Observed::Secret(secret) => (SECRETS.into(), secret.name.clone()),
             Observed::Manifest(manifest) => (MANIFESTS.into(), manifest.application().to_string()),

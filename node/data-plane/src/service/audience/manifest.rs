@@ -56,7 +56,7 @@ impl ObservedManifest {
     ) -> Result<Option<WatchConfigResponse>, RequestError> {
         let ObservingCaller { lock_queue, ctx, tenant, listener, .. } = caller;
         self.read.needs_reveal = false;
-        let manifest = lock_queue.pipeline.answer_from_view(tenant, ctx, &self.read)?.content;
+        let manifest = caller.answer(view, principal, &self.read)?;
         let subject = Subject::Manifest(self.read.application.clone(), self.read.target.clone());
         listener.subscribe(subject, &manifest.reads, view.revision());
 

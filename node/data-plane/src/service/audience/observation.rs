@@ -12,10 +12,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use meridian_domain::access::{Action, Principal, authorize};
+use meridian_domain::answer::answer;
 use meridian_domain::config::format::json;
 use meridian_domain::config::name::ChangeId;
 use meridian_domain::config::query::{Effective, FlagDefinitions, When};
 use meridian_domain::drift::{ContentDigest, InstanceName};
+use meridian_domain::query::Read;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::revision::Revision;
 use meridian_domain::rollout::Delivery;
@@ -156,6 +158,22 @@ impl ObservingCaller {
             return Err(fault.clone().into());
         }
         Ok(principal?)
+    }
+
+    /// Answers a read from the view of a round. The tenant's current view may have a later change,
+    /// which the other documents of the round lack.
+    pub fn answer<R: Read>(
+        &self,
+        view: &TenantView,
+        principal: &Principal,
+        read: &R,
+    ) -> Result<R::Answer, RequestError> {
+        let compute = || answer(self.ctx.call(view, principal), read);
+        let answered = if read.is_heavy(view) { block_in_place(compute) } else { compute() };
+        if let Some(fault) = view.fault() {
+            return Err(fault.clone().into());
+        }
+        Ok(answered?.content)
     }
 }
 

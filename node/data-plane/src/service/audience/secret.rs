@@ -115,14 +115,13 @@ impl ObservedSecret {
             return Err(fault.clone().into());
         }
         permitted?;
-        let ObservingCaller { lock_queue, ctx, tenant, .. } = caller;
+        let ObservingCaller { lock_queue, ctx, .. } = caller;
         self.last = self.last.or(known.map(|known| known.sum));
         self.received = self.received.or(known.map(|known| known.revision));
 
-        let stored = match lock_queue.pipeline.answer_from_view(tenant, ctx, &self.read) {
-            Ok(stored) => Some(stored.content),
-            // The rejection can come from a newer view than that of this round.
-            Err(RequestError::Rejection(why)) if self.is_erased(&tenant.view(), &why) => None,
+        let stored = match caller.answer(view, principal, &self.read) {
+            Ok(stored) => Some(stored),
+            Err(RequestError::Rejection(why)) if self.is_erased(view, &why) => None,
             Err(error) => return Err(error),
         };
         let version = stored.as_ref().map(|stored| &stored.secret.version);
