@@ -3,6 +3,7 @@
 //! ```text
 //!   common feeds        one for each target, one for all secrets        committed values; the cache on disk
 //!   feeds of processes  one for each program that takes part in rollouts, with the common feed as its fallback
+//!   feeds of programs   documents together with secrets, at one revision
 //! ```
 //!
 //! Feeds do not belong to requests. A common feed follows a document until [`KEPT_UNUSED`] after its last reader, or until another
@@ -62,6 +63,9 @@ enum Subject {
     Secrets,
     /// Apart for the same reason.
     Manifests(GroupTarget),
+    /// Several of these kinds. It has neither a cache nor a fallback, whose parts would be of
+    /// different revisions.
+    Program(GroupTarget),
 }
 
 /// The feeds of one kind.
@@ -87,8 +91,8 @@ struct Use {
 pub struct Reading {
     pub feed: Arc<Feed>,
     pub names: Vec<Arc<str>>,
-    /// For a process: the same documents in the common feed, where the next process finds them during an outage.
-    _common: Option<Box<Reading>>,
+    /// The same documents in the common feeds, where the next process finds them during an outage.
+    _common: Vec<Reading>,
 }
 
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -96,7 +100,7 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// Whether the name of a document is that of a secret.
-pub fn is_secret(name: &str) -> bool {
+fn is_secret(name: &str) -> bool {
     name.split_once('/').is_some_and(|(application, _)| application == SECRETS)
 }
 
@@ -104,6 +108,26 @@ impl Subject {
     /// The subject of the common feed of a target.
     fn common(target: &GroupTarget) -> Self {
         Self::Documents(GroupTarget { instance: OWN_INSTANCE.into(), process: 0, ..target.clone() })
+    }
+
+    /// The subject of the common feed that has a document, secret or manifest.
+    fn of(target: &GroupTarget, name: &str) -> Self {
+        if is_secret(name) {
+            Self::Secrets
+        } else if name.starts_with(MANIFESTS) {
+            Self::Manifests(GroupTarget { instance: String::new(), process: 0, ..target.clone() })
+        } else {
+            Self::common(target)
+        }
+    }
+
+    /// The subject for a stream with several kinds. Programs outside rollouts share it.
+    fn program(target: &GroupTarget) -> Self {
+        let mut target = target.clone();
+        if target.process == 0 {
+            target.instance = OWN_INSTANCE.into();
+        }
+        Self::Program(target)
     }
 }
 
@@ -147,11 +171,14 @@ impl Feeds {
         let mut feeds = locked(&table.feeds);
         let feed = feeds.entry(subject).or_insert_with_key(|subject| {
             let options = match common {
+                Some(_) if matches!(subject, Subject::Program(_)) => GroupOptions::default(),
                 Some(common) => GroupOptions::default().fallback(&common.group),
                 None => GroupOptions::default().cache(self.cache.clone()),
             };
             let (target, options) = match subject {
-                Subject::Documents(target) => (target.clone(), options.withholding_flags()),
+                Subject::Documents(target) | Subject::Program(target) => {
+                    (target.clone(), options.withholding_flags())
+                }
                 Subject::Secrets => (GroupTarget::default(), options),
                 Subject::Manifests(target) => (target.clone(), options),
             };
@@ -185,31 +212,33 @@ impl Feeds {
         (found.source == DocumentSource::Member).then(|| body.unwrap_or_default())
     }
 
-    /// Follows documents, or secrets.
+    /// Follows documents, secrets and manifests.
     pub fn follow(&self, target: &GroupTarget, names: Vec<Arc<str>>) -> Result<Reading, Problem> {
-        if names.iter().any(|name| is_secret(name)) {
-            return self.read(Subject::Secrets, names, None);
+        let mut kinds: HashMap<Subject, Vec<Arc<str>>> = HashMap::new();
+        for name in &names {
+            kinds.entry(Subject::of(target, name)).or_default().push(Arc::clone(name));
         }
-        if names.iter().any(|name| name.starts_with(MANIFESTS)) {
-            let mut target = target.clone();
-            (target.instance, target.process) = (String::new(), 0);
-            return self.read(Subject::Manifests(target), names, None);
+        let has_documents = kinds.contains_key(&Subject::common(target));
+        let common = kinds.into_iter().map(|(subject, names)| self.read(subject, names, vec![]));
+        let common: Vec<Reading> = common.collect::<Result<_, _>>()?;
+
+        match <[Reading; 1]>::try_from(common) {
+            Ok([common]) if has_documents && target.process != 0 => {
+                self.read(Subject::Documents(target.clone()), names, vec![common])
+            }
+            Ok([common]) => Ok(common),
+            Err(several) => self.read(Subject::program(target), names, several),
         }
-        if target.process == 0 {
-            return self.read(Subject::common(target), names, None);
-        }
-        let common = self.read(Subject::common(target), names.clone(), None)?;
-        self.read(Subject::Documents(target.clone()), names, Some(common))
     }
 
     fn read(
         &self,
         subject: Subject,
         names: Vec<Arc<str>>,
-        common: Option<Reading>,
+        common: Vec<Reading>,
     ) -> Result<Reading, Problem> {
-        let table = if common.is_some() { &self.of_processes } else { &self.common };
-        let feed = self.of(subject, common.as_ref().map(|common| &common.feed));
+        let table = if common.is_empty() { &self.common } else { &self.of_processes };
+        let feed = self.of(subject, common.first().map(|common| &common.feed));
         {
             let mut uses = locked(&feed.uses);
             for name in &names {
@@ -219,7 +248,7 @@ impl Feeds {
                 used.last = last;
             }
         }
-        let reading = Reading { feed, names, _common: common.map(Box::new) };
+        let reading = Reading { feed, names, _common: common };
         let Reading { feed, names, .. } = &reading;
         // An earlier request may have used the name, and found no room for the document.
         let added = names.iter().filter(|name| !feed.group.follows(name)).count();

@@ -28,7 +28,7 @@ use crate::applications::{self, Applications};
 use crate::definitions::{Converter, FlagForm};
 use crate::documents;
 use crate::events::{EventStream, Form, Subscription};
-use crate::feeds::{Feeds, is_secret};
+use crate::feeds::Feeds;
 use crate::flags::{FlagSets, SetName};
 use crate::keys::{ServedKeys, gateway, read_only};
 use crate::probes::{self, Counters};
@@ -374,10 +374,6 @@ impl Router {
         }
         if let Some(problem) = reason.filter(|_| names.is_empty()) {
             return Err(problem);
-        }
-        let secrets = names.iter().filter(|name| is_secret(name)).count();
-        if secrets > 0 && secrets < names.len() {
-            return Err(invalid("follow secrets and documents in separate streams"));
         }
         let (flags, heartbeat) = (FlagForm::requested(headers), requested_heartbeat(headers));
         let subscription = Subscription { form: Form::Several, flags, heartbeat, known, refused };

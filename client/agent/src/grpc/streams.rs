@@ -1,11 +1,15 @@
 //! Streams of documents.
 
+use std::collections::{HashMap, VecDeque};
+
 use futures::stream::BoxStream;
 use futures::{StreamExt as _, TryStreamExt as _};
 use http::HeaderMap;
 use meridian_client::relay::AGENT_CREDENTIAL;
+use meridian_document_http::sdk::FLAT;
 use meridian_proto::api::v1::{
-    WatchConfigRequest, WatchConfigResponse, WatchDocumentsRequest, WatchDocumentsResponse,
+    FollowedDocument, WatchConfigRequest, WatchConfigResponse, WatchDocumentsRequest,
+    WatchDocumentsResponse,
 };
 use tonic::{Request, Response, Status};
 
@@ -117,11 +121,39 @@ struct GroupStream {
     read_revision: i64,
     /// The code that the client knows.
     code: &'static str,
+    /// The forms in which the client wants each application's document.
+    forms: HashMap<(String, String), Forms>,
+    waiting: VecDeque<WatchDocumentsResponse>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Forms {
+    is_nested: bool,
+    is_flat: bool,
+}
+
+/// The event for a client that wants flat names. The feeds have only nested documents, which are
+/// the same unless a name is ambiguous.
+fn with_flat_names(event: &WatchDocumentsResponse) -> WatchDocumentsResponse {
+    let mut flat = WatchDocumentsResponse {
+        application: FLAT.into(),
+        document: format!("{}/{}", event.application, event.document),
+        ..event.clone()
+    };
+    let body = event.state.as_ref().and_then(|state| state.body.as_ref());
+    if let Some(Err(problem)) = body.map(|body| documents::check_flat_names(body)) {
+        (flat.id, flat.message) = (String::new(), problem.text());
+        flat.state = Some(WatchConfigResponse { problem: problem.code, ..Default::default() });
+    }
+    flat
 }
 
 impl GroupStream {
     async fn next(&mut self) -> Option<Result<WatchDocumentsResponse, Problem>> {
         loop {
+            if let Some(event) = self.waiting.pop_front() {
+                return Some(Ok(event));
+            }
             match self.events.take().await? {
                 Part::Text(_) => {}
                 Part::Source => {
@@ -131,7 +163,10 @@ impl GroupStream {
                     }
                 }
                 Part::Document(event) if event.state.is_some() => {
-                    return Some(Ok((*event).clone()));
+                    let name = (event.application.clone(), event.document.clone());
+                    let forms = self.forms.get(&name).copied().unwrap_or_default();
+                    self.waiting.extend(forms.is_nested.then(|| (*event).clone()));
+                    self.waiting.extend(forms.is_flat.then(|| with_flat_names(&event)));
                 }
                 Part::Document(event) => return Some(Ok(self.revision(event.read_revision))),
                 Part::End(problem) => return Some(Err(problem)),
@@ -158,12 +193,24 @@ pub(super) fn watch_documents(
     request: &Request<WatchDocumentsRequest>,
 ) -> Result<Response<BoxStream<'static, Result<WatchDocumentsResponse, Status>>>, Status> {
     let asked = request.get_ref();
+    let (mut documents, mut forms) = (vec![], HashMap::<_, Forms>::new());
+    for followed in &asked.documents {
+        let flat = followed.document.split_once('/').filter(|_| followed.application == FLAT);
+        let (application, document) = flat.unwrap_or((&followed.application, &followed.document));
+        let (application, document) = (application.to_owned(), document.to_owned());
+        let wanted = forms.entry((application.clone(), document.clone())).or_default();
+        wanted.is_flat |= flat.is_some();
+        wanted.is_nested |= flat.is_none();
+        documents.push(FollowedDocument { application, document, known: followed.known.clone() });
+    }
+
     let open = || {
         let target = target(router, asked.target.as_ref())?;
-        router.open_several(target, &asked.documents, request.metadata().as_ref())
+        router.open_several(target, &documents, request.metadata().as_ref())
     };
     let events = open().map_err(|problem| status(&problem))?;
-    let stream = GroupStream { events, read_revision: 0, code: "" };
+    let stream =
+        GroupStream { events, read_revision: 0, code: "", forms, waiting: VecDeque::new() };
     let responses = futures::stream::unfold(stream, |mut stream| async {
         let next = stream.next().await?;
         Some((next, stream))
