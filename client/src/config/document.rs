@@ -57,7 +57,7 @@ pub(crate) struct Instance {
     pub(super) has_flat_names: bool,
     /// Whether a secret that the program may not read concerns only its flag, and not the whole document.
     pub(crate) evaluates_flags: bool,
-    /// Whether it follows secrets, which never share a stream with documents.
+    /// Whether it follows a secret or a manifest, which are not reported.
     pub(super) is_for_secrets: bool,
 }
 
@@ -160,7 +160,7 @@ impl Configuration {
     /// Selects the names of the application's documents and the values of its secrets, which can only be followed. For `meridian run`.
     #[doc(hidden)]
     pub fn manifest(&self) -> Document {
-        let mut manifest = self.clone().instance("").document(&self.application);
+        let mut manifest = self.document(&self.application);
         manifest.address.application = MANIFESTS.into();
         manifest.address.instance.is_for_secrets = true;
         manifest

@@ -22,7 +22,7 @@ mod single;
 mod watch;
 
 pub use document::{Configuration, Document};
-pub use live::{Live, LiveGuard};
+pub use live::{Live, LiveGuard, LiveSet};
 pub use watch::ConfigWatch;
 
 use std::time::Duration;

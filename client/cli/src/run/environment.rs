@@ -16,8 +16,8 @@ use meridian_domain::config::format::variables::{self, Case, Naming, Separator};
 use meridian_domain::config::pointer::Pointer;
 use meridian_domain::config::value::{Object, Value};
 
-use super::Target;
 use super::sources::{Manifest, Sources};
+use super::{DocumentPath, Target};
 use crate::sdk_variables::{ENVIRONMENT, REGION};
 
 /// The longest variable that Linux passes to a program, in bytes (`MAX_ARG_STRLEN`).
@@ -44,7 +44,7 @@ pub(super) struct NamingOptions {
 pub(super) struct Environment {
     pub(super) variables: BTreeMap<String, String>,
     /// The number of each document's value that they come from.
-    pub(super) numbers: Vec<u64>,
+    pub(super) numbers: Vec<(DocumentPath, u64)>,
     /// For each kind of surprise, the names that it concerns.
     notes: BTreeMap<&'static str, BTreeSet<String>>,
 }
@@ -65,7 +65,7 @@ impl Environment {
         };
         for (path, live) in &sources.documents {
             let document = live.get();
-            builder.found.numbers.push(document.number());
+            builder.found.numbers.push((path.clone(), document.number()));
             builder.add_document(&path.application, &path.document, &document.value)?;
         }
         for (application, manifest) in &sources.manifests {

@@ -8,9 +8,9 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use futures::future::select_all;
-use meridian_client::Client;
 use meridian_client::config::live::{Content, LiveBuilder, Notice, State};
 use meridian_client::config::{Configuration, Document, Live};
+use meridian_client::{Client, Kind};
 use meridian_domain::config::format::{Format, json};
 use meridian_domain::config::value::Value;
 
@@ -92,8 +92,7 @@ impl Follower<'_> {
     }
 
     pub(super) fn manifest(&self, application: &str, target: &Target) -> Result<Document, Failure> {
-        // With flat names, each manifest has a stream of its own, like the documents.
-        Ok(self.configuration(application, target)?.flat_names().manifest())
+        Ok(self.configuration(application, target)?.manifest())
     }
 
     fn configuration(&self, application: &str, target: &Target) -> Result<Configuration, Failure> {
@@ -157,6 +156,13 @@ fn print_notice(document: &str, notice: &Notice, problems: &Arc<Problems>) {
         Notice::Connected => problems.remove(document),
         _ => {}
     }
+}
+
+/// Whether a value has stayed behind while the others go on, because its source was deleted or may
+/// not be read any more. Together they would be a state that has never existed.
+pub(crate) fn is_left_behind<T: Send + Sync + 'static>(live: &Live<T>) -> bool {
+    let status = live.status();
+    status.rejected.is_some() || status.trouble.is_some_and(|error| *error.kind() == Kind::Denied)
 }
 
 /// Waits until one of the documents changes.

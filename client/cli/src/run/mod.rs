@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
-use meridian_client::Client;
+use meridian_client::{Client, Kind};
 use tokio::time::Instant;
 
 pub(crate) use environment::secret_as_document;
@@ -101,13 +101,11 @@ impl Run {
             problems: &Arc::default(),
         };
         let (target, overrides) = (self.target.with_variables(), self.overrides.read()?);
-        let sources = Sources::open(&follower, &target, &self.sources, &self.exclude).await?;
-        let environment = self.environment(&sources, &overrides).map_err(Failure::general)?;
+        let mut sources = Sources::open(&follower, &target, &self.sources, &self.exclude).await?;
+        let environment = self.first_environment(&mut sources, &overrides).await?;
         environment.print_notes(&Environment::default());
         note_replaced_path(&environment.variables);
 
-        // This process may end soon, so the cache must be written before.
-        sources.kept().await;
         let mut command = self.build_command(&environment)?;
         if !self.restart_on_change && !needs_init(&command) {
             // `exec` returns only if it fails.
@@ -135,6 +133,28 @@ impl Run {
         stopped.and(ended).map(ExitCode::from)
     }
 
+    /// The variables for the first start, which must also work during an outage.
+    async fn first_environment(
+        &self,
+        sources: &mut Sources<'_>,
+        overrides: &BTreeMap<String, String>,
+    ) -> Result<Environment, Failure> {
+        // This process may end soon, so the cache must be written before. That takes time, and the
+        // command must get the values after it.
+        sources.kept().await;
+        let read = sources.read(|sources| self.environment(sources, overrides)).await;
+        sources.kept().await;
+
+        let environment = match read {
+            Ok(environment) => environment,
+            Err(failure) if sources.is_stale() || is_outage(&failure) => {
+                self.environment(sources, overrides)
+            }
+            Err(failure) => return Err(failure),
+        };
+        environment.map_err(Failure::general)
+    }
+
     fn environment(
         &self,
         sources: &Sources<'_>,
@@ -160,6 +180,10 @@ impl Run {
         command.envs(&environment.variables);
         Ok(command)
     }
+}
+
+fn is_outage(failure: &Failure) -> bool {
+    matches!(failure.kind(), Some(Kind::Unavailable | Kind::TimedOut | Kind::Busy | Kind::Lost))
 }
 
 /// Whether this process must stay process 1. The kernel drops the signals that process 1 does not

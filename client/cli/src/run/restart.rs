@@ -13,11 +13,7 @@ use super::{Run, random_delay, sleep_until};
 use crate::child::Supervisor;
 use crate::failure::Failure;
 
-/// The documents and secrets of one change arrive in separate streams, usually within this time.
-const SETTLE_TIME: Duration = Duration::from_millis(100);
-/// How long a restart waits for streams that connect again. One can have lost its permission.
-const RECONNECT_TIME_MAX: Duration = Duration::from_secs(30);
-/// The pause after a new document of an application could not be opened.
+/// The pause after the sources could not be read.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(super) struct Restarter<'r> {
@@ -64,14 +60,14 @@ impl Restarter<'_> {
         let (mut restart_at, mut retry_at, mut last_problem) = (None, None, None);
         loop {
             tokio::select! {
-                () = self.sources.changed() => self.settle().await,
+                () = self.sources.changed() => {}
                 () = sleep_until(restart_at.or(retry_at)) => {}
             }
-            let updated = self.sources.update().await.map_err(|it| it.message().to_owned());
-            retry_at = updated.is_err().then(|| Instant::now() + RETRY_INTERVAL);
+            let read = self.read().await;
+            retry_at = read.is_err().then(|| Instant::now() + RETRY_INTERVAL);
 
             let (planned, printed) = (restart_at.take(), last_problem.take());
-            match updated.and_then(|()| self.run.environment(&self.sources, self.overrides)) {
+            match read {
                 Ok(same) if same.variables == self.environment.variables => {
                     self.sources.report_applied(&same.numbers);
                 }
@@ -89,18 +85,14 @@ impl Restarter<'_> {
         }
     }
 
-    /// Waits for the other parts of a change. After an outage or a new token, the streams return
-    /// seconds apart, and a new host must not get the old password.
-    async fn settle(&self) {
-        let deadline = Instant::now() + RECONNECT_TIME_MAX;
-        while Instant::now() < deadline {
-            let was_partly_stale = self.sources.is_partly_stale();
-            tokio::time::sleep(SETTLE_TIME).await;
-            if !was_partly_stale && !self.sources.is_partly_stale() {
-                return;
-            }
-        }
-        eprintln!("meridian: some documents or secrets are still stale; using the others");
+    /// The variables of this moment. Cancel-safe.
+    async fn read(&mut self) -> Result<Environment, String> {
+        let (run, overrides) = (self.run, self.overrides);
+        let read = self.sources.read(|sources| match sources.left_behind() {
+            Some(name) => Err(format!("{name} cannot be read")),
+            None => run.environment(sources, overrides),
+        });
+        read.await.map_err(|failure| failure.message().to_owned())?
     }
 
     fn schedule_restart(&self) -> Instant {

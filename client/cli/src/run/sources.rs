@@ -2,6 +2,7 @@
 //!
 //! An application stands for the documents and secrets in its manifest, which is a live value like
 //! them. So it is cached and relayed in the same way, and new documents and secrets are noticed.
+//! All of them share one stream, and are read at one revision.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,14 +10,18 @@ use futures::FutureExt as _;
 use futures::future::{select_all, try_join_all};
 use meridian_client::Kind;
 use meridian_client::config::live::{Content, Usage};
-use meridian_client::config::{Live, api};
+use meridian_client::config::{Live, LiveSet, api};
 use meridian_domain::config::format::Format;
 use meridian_domain::drift::report::EXITED_PLACE;
 use meridian_domain::flags;
 use serde::Deserialize;
 
+use super::follow::is_left_behind;
 use super::{DocumentPath, DocumentValue, Follower, Target};
 use crate::failure::Failure;
+
+/// How often a read begins again because an application has got other documents meanwhile.
+const READS_MAX: usize = 16;
 
 /// An argument of `run`.
 #[derive(Clone, Debug)]
@@ -88,8 +93,37 @@ impl<'s> Sources<'s> {
         Ok(sources)
     }
 
-    /// Follows exactly the documents that the arguments stand for now. Cancel-safe.
-    pub(super) async fn update(&mut self) -> Result<(), Failure> {
+    /// Calls a function while all values are those of one revision. Cancel-safe.
+    pub(super) async fn read<R>(&mut self, read: impl Fn(&Self) -> R) -> Result<R, Failure> {
+        for _ in 0..READS_MAX {
+            self.update().await?;
+            let all = self.manifests.values().fold(LiveSet::default(), LiveSet::with);
+            let all = self.documents.iter().fold(all, |all, (_, live)| all.with(live));
+            let is_complete = || self.documents.iter().map(|(path, _)| path).eq(&self.paths());
+            if let Some(found) = all.read(|| is_complete().then(|| read(self))).await? {
+                return Ok(found);
+            }
+        }
+        Err(Failure::general("documents are being created and deleted all the time"))
+    }
+
+    /// The name of a source that has stayed behind the others.
+    pub(super) fn left_behind(&self) -> Option<String> {
+        if let Some((name, _)) = self.manifests.iter().find(|(_, live)| is_left_behind(live)) {
+            return Some((*name).to_owned());
+        }
+        let (path, _) = self.documents.iter().find(|(_, live)| is_left_behind(live))?;
+        Some(format!("{}/{}", path.application, path.document))
+    }
+
+    /// Whether some values cannot be followed.
+    pub(super) fn is_stale(&self) -> bool {
+        self.manifests.values().any(Live::is_stale)
+            || self.documents.iter().any(|(_, live)| live.is_stale())
+    }
+
+    /// The documents that the arguments stand for now.
+    fn paths(&self) -> Vec<DocumentPath> {
         let mut paths: Vec<DocumentPath> = vec![];
         for path in self.named.iter().flat_map(|source| self.paths_of(source)) {
             paths.retain(|earlier| *earlier != path);
@@ -97,6 +131,12 @@ impl<'s> Sources<'s> {
                 paths.push(path);
             }
         }
+        paths
+    }
+
+    /// Follows exactly the documents that the arguments stand for now. Cancel-safe.
+    async fn update(&mut self) -> Result<(), Failure> {
+        let paths = self.paths();
 
         // Together, so that without a member the start does not take longer for several documents.
         let new = paths.iter().filter(|path| self.documents.iter().all(|(open, _)| open != *path));
@@ -150,14 +190,6 @@ impl<'s> Sources<'s> {
         select_all(manifests.chain(documents).chain([std::future::pending().boxed_local()])).await;
     }
 
-    /// Whether some sources follow changes while others do not, so that half a change may be here.
-    pub(super) fn is_partly_stale(&self) -> bool {
-        let manifests = self.manifests.values().map(Live::is_stale);
-        let states: BTreeSet<bool> =
-            manifests.chain(self.documents.iter().map(|(_, live)| live.is_stale())).collect();
-        states.len() > 1
-    }
-
     /// Waits until the cache has all values.
     pub(super) async fn kept(&self) {
         for live in self.manifests.values() {
@@ -169,9 +201,11 @@ impl<'s> Sources<'s> {
     }
 
     /// Reports that the command runs with the values that have these numbers.
-    pub(super) fn report_applied(&self, numbers: &[u64]) {
-        for ((_, live), number) in self.documents.iter().zip(numbers) {
-            live.report_value(*number, Usage::Applied, "");
+    pub(super) fn report_applied(&self, numbers: &[(DocumentPath, u64)]) {
+        for (path, live) in &self.documents {
+            if let Some((_, number)) = numbers.iter().find(|(used, _)| used == path) {
+                live.report_value(*number, Usage::Applied, "");
+            }
         }
     }
 

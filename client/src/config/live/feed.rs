@@ -452,6 +452,12 @@ impl Feed {
         *self.is_shared.borrow()
     }
 
+    /// Whether one shared stream sends the documents of both feeds.
+    pub(super) fn shares_stream_with(&self, other: &Self) -> bool {
+        let streams = self.shared_stream.get().zip(other.shared_stream.get());
+        self.is_shared() && other.is_shared() && streams.is_some_and(|(a, b)| Arc::ptr_eq(a, b))
+    }
+
     /// Notifies a shared stream when the feed can move to it and when it ends. Returns false if the feed has one already.
     pub(super) fn notify_shared_stream(&self, changed: &Arc<Notify>) -> bool {
         self.shared_stream.set(Arc::clone(changed)).is_ok()
@@ -506,13 +512,23 @@ impl Feed {
     }
 }
 
+/// Calls a function while none of these feeds publishes. They must be distinct and ordered by their
+/// address in memory, which is the order of all locks.
+pub(super) fn while_unchanged<R>(feeds: &[Arc<Feed>], read: impl FnOnce() -> R) -> R {
+    let _locks: Vec<_> = feeds.iter().map(|feed| locked(&feed.followers)).collect();
+    read()
+}
+
 /// Publishes the events of several documents that a shared stream follows. All values are replaced before the first callback
 /// runs.
 pub(super) fn publish_together(events: &[(Arc<Feed>, Vec<FeedEvent>)]) {
+    let mut ordered: Vec<_> = events.iter().collect();
+    ordered.sort_by_key(|(feed, _)| Arc::as_ptr(feed));
+
     // Until all are kept, so that a new follower gets either all events or the state after them.
-    let locks: Vec<_> = events.iter().map(|(feed, _)| locked(&feed.followers)).collect();
+    let locks: Vec<_> = ordered.iter().map(|(feed, _)| locked(&feed.followers)).collect();
     let mut all = vec![];
-    for ((feed, events), followers) in events.iter().zip(&locks) {
+    for ((feed, events), followers) in ordered.into_iter().zip(&locks) {
         if !feed.is_shared() {
             feed.is_shared.send_replace(true);
             *locked(&feed.kept_back) = KeptBack::default();

@@ -12,10 +12,11 @@
 //! callback; the last valid value stays. A value never goes back to an older revision, except after the cluster was
 //! restored from a backup. This is reported, and the value follows the restored document.
 //!
-//! All live values of the same document share one watch, and all watches of a client share its connections. The documents of an
-//! instance share a stream and change together: after [`Live::changed`], the others are at least as new. Limits:
-//! [`FEEDS_MAX`] documents per client, [`FOLLOWERS_MAX`] live values per document, one response in flight, and one
-//! value that waits to be written to disk.
+//! All live values of the same document share one watch, and all watches of a client share its
+//! connections. The documents, flags and secrets of an instance share a stream and change together:
+//! after [`Live::changed`], the others are at least as new, and a [`LiveSet`] reads several at one
+//! revision. Limits: [`FEEDS_MAX`] documents per client, [`FOLLOWERS_MAX`] live values per
+//! document, one response in flight, and one value that waits to be written to disk.
 //!
 //! There is no polling. [`report`] tells the cluster which values are in use.
 //!
@@ -31,6 +32,7 @@ mod notices;
 mod open;
 mod reason;
 mod report;
+mod set;
 mod shared_stream;
 mod status;
 
@@ -49,6 +51,7 @@ pub use feed::{FEEDS_MAX, FOLLOWERS_MAX};
 pub use open::LiveBuilder;
 pub use report::Usage;
 pub(super) use report::default_name;
+pub use set::LiveSet;
 pub use status::{Notice, Rejected, State, Status};
 
 use cache::CacheWriter;

@@ -139,7 +139,7 @@ impl Reports {
         document: &EffectiveDocument,
         confirms: bool,
     ) -> Option<ReportedValue> {
-        if address.instance.name.is_empty() {
+        if address.instance.name.is_empty() || address.instance.is_for_secrets {
             return None;
         }
         // The same document is reported once, whatever the form of its live values.

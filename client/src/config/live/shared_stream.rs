@@ -1,4 +1,5 @@
-//! One stream for all documents of an instance, so that their values change together.
+//! One stream for all documents, flags and secrets of an instance, so that their values change
+//! together.
 //!
 //! ```text
 //!   one document      a stream of its own: a small request, which all members know
@@ -8,9 +9,14 @@
 //! A document is opened with its own stream, so opening it never waits for others. It moves to the shared stream when that has the
 //! document, too. Until then, at most for [`MOVE_TIME`], changes wait: those of other documents may belong to them.
 //!
-//! A member checks all documents of a request together. So only documents that a member has sent, or reported as missing, move to the
-//! shared stream. If it is refused nevertheless, each document follows its own stream again, and the same applies to members before
-//! 0.1.1, which have no shared streams.
+//! A member checks all documents of a request together. So only documents that a member has sent,
+//! or reported as missing, move to the shared stream. If it is refused nevertheless, each document
+//! follows its own stream again, and the same applies to members before 0.1.1, which have no shared
+//! streams. Older members and agents refuse only the newer kinds of entries, whose names begin with
+//! `$`, so these leave first.
+//!
+//! A secret has no target. It joins the stream for its environment, or else the first one. If there
+//! is none yet, the first document joins the stream of the secrets.
 //!
 //! Flags share the stream, so the keys of their segments are loaded before a change is published. They return to their own stream while
 //! that takes long, and while the program only gets their [compiled form](crate::config::compiled_flags).
@@ -19,7 +25,6 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
-use meridian_flags::DOCUMENT;
 use meridian_runtime::task;
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -28,11 +33,14 @@ use crate::config::api;
 use crate::config::document::{Address, Instance};
 use crate::config::group::{DocumentGroup, GroupState, GroupTarget, GroupedDocument};
 use crate::config::live::feed::{Feed, FeedEvent, event, locked, publish_together};
+use crate::config::secret::SECRETS;
 use crate::config::watch::PROCESS;
 use crate::connect::Client;
 use crate::error::{Error, Kind};
 
 const OPERATION: &str = "config live";
+/// In place of an application: the document is `APPLICATION/DOCUMENT`, with flat names.
+const FLAT: &str = "$flat";
 /// Documents that are opened one after another within this time need one new stream.
 const GATHER_TIME: Duration = Duration::from_millis(50);
 /// How long a new stream waits for further documents at most.
@@ -46,7 +54,7 @@ const PAUSE_IF_REFUSED: Duration = Duration::from_mins(10);
 
 /// The shared streams of a client, one for each instance.
 #[derive(Default)]
-pub(super) struct SharedStreams(Mutex<HashMap<Instance, Arc<SharedStream>>>);
+pub(super) struct SharedStreams(Mutex<Vec<Arc<SharedStream>>>);
 
 /// The documents of an instance.
 #[derive(Default)]
@@ -59,6 +67,12 @@ struct SharedStream {
 #[derive(Default)]
 struct Documents {
     feeds: BTreeMap<Arc<str>, Weak<Feed>>,
+    /// `None` while there have only been secrets.
+    target: Option<GroupTarget>,
+    /// Whether the group of the running task was opened without the target.
+    has_new_target: bool,
+    /// Until when the stream has only nested documents, because it was refused with other kinds.
+    nested_only_until: Option<Instant>,
     /// When the stream is opened again for other documents: the planned time, and the latest one if more are added.
     update: Option<(Instant, Instant)>,
     is_running: bool,
@@ -69,15 +83,24 @@ struct Documents {
 impl SharedStreams {
     /// Adds a document that a program follows.
     pub(super) fn add(&self, client: &Client, address: &Address, feed: &Arc<Feed>) {
-        let mut instance = address.instance.clone();
-        let has_flags = std::mem::take(&mut instance.evaluates_flags);
-        // A stream has a document in one form only.
-        if instance.has_flat_names || address.document == DOCUMENT && !has_flags {
-            return;
-        }
         let mut all = locked(&self.0);
-        all.retain(|_, stream| stream.is_used());
-        all.entry(instance).or_default().add(client, address, feed);
+        all.retain(|stream| stream.is_used());
+        let found = if address.application == SECRETS {
+            let environment = address.document.split_once('@').map(|(_, name)| name);
+            let is_for_it = |it: GroupTarget| Some(it.environment.as_str()) == environment;
+            all.iter().find(|stream| stream.target().is_some_and(is_for_it)).or(all.first())
+        } else {
+            // A stream without a target is the only one.
+            let own = target(&address.instance);
+            all.iter().find(|stream| stream.target().is_none_or(|target| target == own))
+        };
+
+        let stream = found.cloned().unwrap_or_else(|| {
+            let new = Arc::<SharedStream>::default();
+            all.push(Arc::clone(&new));
+            new
+        });
+        stream.add(client, address, feed);
     }
 }
 
@@ -87,7 +110,9 @@ impl Documents {
     }
 
     fn feeds(&self) -> impl Iterator<Item = (Arc<str>, Arc<Feed>)> {
-        self.feeds.iter().filter_map(|(name, feed)| Some((Arc::clone(name), feed.upgrade()?)))
+        let is_nested_only = self.nested_only_until.is_some_and(|until| until > Instant::now());
+        let wanted = self.feeds.iter().filter(move |(name, _)| !is_nested_only || is_nested(name));
+        wanted.filter_map(|(name, feed)| Some((Arc::clone(name), feed.upgrade()?)))
     }
 
     /// The documents that can move to the shared stream.
@@ -102,18 +127,28 @@ impl SharedStream {
         documents.is_running || documents.feeds.values().any(|feed| feed.strong_count() > 0)
     }
 
+    fn target(&self) -> Option<GroupTarget> {
+        locked(&self.documents).target.clone()
+    }
+
     fn add(self: &Arc<Self>, client: &Client, address: &Address, feed: &Arc<Feed>) {
-        if !feed.notify_shared_stream(&self.changed) {
-            // An earlier live value of the document has added it.
+        let (name, now) = (name_in_stream(address), Instant::now());
+        let mut documents = locked(&self.documents);
+        // An earlier live value has added it, or the same document `flags` for another purpose.
+        let is_taken = documents.feeds.get(&name).is_some_and(|known| known.strong_count() > 0);
+        if is_taken || !feed.notify_shared_stream(&self.changed) {
             return;
         }
-        let now = Instant::now();
-        let mut documents = locked(&self.documents);
+        if documents.target.is_none() && address.application != SECRETS {
+            documents.target = Some(target(&address.instance));
+            documents.has_new_target = true;
+            self.changed.notify_one();
+        }
         if !documents.is_running {
             documents.forget_ended();
         }
-        let name = format!("{}/{}", address.application, address.document);
-        documents.feeds.insert(name.into(), Arc::downgrade(feed));
+        documents.feeds.insert(name, Arc::downgrade(feed));
+
         let planned = documents.update.map(|(_, latest)| latest).filter(|latest| *latest > now);
         let latest = planned.unwrap_or(now + GATHER_TIME_MAX);
         documents.update = Some((latest.min(now + GATHER_TIME), latest));
@@ -124,7 +159,7 @@ impl SharedStream {
             drop(documents);
             self.keep_changes_back();
             let running = RunningTask { shared: Arc::clone(self), is_finished: false };
-            task::spawn(follow(client.clone(), running, target(&address.instance)));
+            task::spawn(follow(client.clone(), running));
             return;
         }
         feed.keep_changes_back(now + MOVE_TIME);
@@ -145,6 +180,33 @@ impl SharedStream {
                 feed.keep_changes_back(until);
             }
         }
+    }
+
+    /// The target for a new group.
+    fn take_target(&self) -> GroupTarget {
+        let mut documents = locked(&self.documents);
+        documents.has_new_target = false;
+        documents.target.clone().unwrap_or_default()
+    }
+
+    /// Lets the documents move to a new group, as they did to the first one.
+    fn begin_again(&self) {
+        self.feeds().iter().for_each(|(_, feed)| feed.leave_shared_stream());
+        self.keep_changes_back();
+    }
+
+    /// Lets all but the nested documents follow their own streams. Returns whether there were any.
+    fn give_back_newer_kinds(&self) -> bool {
+        let mut newer = self.feeds();
+        newer.retain(|(name, _)| !is_nested(name));
+        if newer.is_empty() {
+            return false;
+        }
+        locked(&self.documents).nested_only_until = Some(Instant::now() + PAUSE_IF_REFUSED);
+        for (_, feed) in &newer {
+            feed.follow_own_stream();
+        }
+        true
     }
 
     /// Lets each document follow a stream of its own.
@@ -180,6 +242,10 @@ impl SharedStream {
         let feeds = {
             let mut documents = locked(&self.documents);
             documents.forget_ended();
+            if documents.has_new_target {
+                // This group would resolve the new document for no environment.
+                return None;
+            }
             // Under the same lock as the plan: a document that is added while an update is planned does not notify this task.
             let feeds = documents.accepted_feeds();
             if group.is_empty() && feeds.len() < 2 {
@@ -214,6 +280,20 @@ impl SharedStream {
     }
 }
 
+fn name_in_stream(address: &Address) -> Arc<str> {
+    let Address { application, document, instance } = address;
+    if instance.has_flat_names && !instance.is_for_secrets && !instance.evaluates_flags {
+        format!("{FLAT}/{application}/{document}").into()
+    } else {
+        format!("{application}/{document}").into()
+    }
+}
+
+/// Whether a name in a stream is that of an ordinary document.
+fn is_nested(name: &str) -> bool {
+    !name.starts_with('$')
+}
+
 fn target(instance: &Instance) -> GroupTarget {
     GroupTarget {
         environment: instance.environment.clone(),
@@ -244,21 +324,35 @@ impl Drop for RunningTask {
     }
 }
 
+/// Why a group is not followed any more.
+enum End {
+    /// There are no documents.
+    Unused,
+    /// The first document has joined secrets.
+    NewTarget,
+    /// The members refuse it.
+    Refused,
+}
+
 /// Follows the documents of an instance as long as there are any.
-async fn follow(client: Client, mut running: RunningTask, target: GroupTarget) {
+async fn follow(client: Client, mut running: RunningTask) {
+    let shared = Arc::clone(&running.shared);
     loop {
-        let shared = &running.shared;
-        let group = client.group_of_live_values(target.clone());
-        let is_accepted = Reader::new(shared).follow(&group).await;
+        let group = client.group_of_live_values(shared.take_target());
+        let end = Reader::new(&shared).follow(&group).await;
         drop(group);
-        if !is_accepted {
-            shared.give_back();
-        }
-        if is_accepted || !shared.wait_after_refusal().await {
-            running.is_finished = true;
-            return;
+        match end {
+            End::Unused => break,
+            End::Refused if !shared.give_back_newer_kinds() => {
+                shared.give_back();
+                if !shared.wait_after_refusal().await {
+                    break;
+                }
+            }
+            End::Refused | End::NewTarget => shared.begin_again(),
         }
     }
+    running.is_finished = true;
 }
 
 /// Whether a member refuses the stream because of its documents, or has no shared streams. Other errors concern each document.
@@ -299,14 +393,21 @@ impl<'s> Reader<'s> {
         }
     }
 
-    /// Follows the documents until there are none any more. Returns false if the members refuse a shared stream.
-    async fn follow(&mut self, group: &DocumentGroup) -> bool {
+    /// Follows the documents as long as this group can.
+    async fn follow(&mut self, group: &DocumentGroup) -> End {
         let mut states = group.subscribe();
         while self.shared.has_documents() {
+            let (has_new_target, nested_only_until) = {
+                let documents = locked(&self.shared.documents);
+                (documents.has_new_target, documents.nested_only_until)
+            };
+            if has_new_target {
+                return End::NewTarget;
+            }
             let update = self.shared.update(group);
             let state = Arc::clone(&states.borrow_and_update());
             if state.trouble.as_ref().is_some_and(is_refusal) {
-                return false;
+                return End::Refused;
             }
             let is_complete = self.is_complete(&state);
             if is_complete {
@@ -323,15 +424,15 @@ impl<'s> Reader<'s> {
             self.switch();
             let switch = self.scheduled.values().map(|(at, _)| *at).min();
             let now = Instant::now();
-            let complete = self.waits_until.filter(|until| *until > now);
-            let wake = [update, switch, complete].into_iter().flatten().min();
+            let waits = [self.waits_until, nested_only_until].into_iter().flatten();
+            let wake = waits.filter(|until| *until > now).chain(update).chain(switch).min();
             tokio::select! {
                 _ = states.changed() => {}
                 () = self.shared.changed.notified() => {}
                 () = tokio::time::sleep_until(wake.unwrap_or(now)), if wake.is_some() => {}
             }
         }
-        true
+        End::Unused
     }
 
     /// Whether the state has all documents, or has waited for them long enough.
@@ -623,7 +724,7 @@ mod tests {
         std::thread::spawn(|| {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
             let runtime = runtime.unwrap();
-            runtime.spawn(follow(client, running, GroupTarget::default()));
+            runtime.spawn(follow(client, running));
             runtime.block_on(tokio::task::yield_now());
         })
         .join()
