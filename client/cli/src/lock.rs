@@ -75,7 +75,7 @@ impl Lock {
             .env("MERIDIAN_LOCK_KEY", key)
             .env("MERIDIAN_LOCK_TOKEN", held.token().to_string());
 
-        let mut supervisor = child::Supervisor::new()?;
+        let mut supervisor = child::Supervisor::new(GRACE)?;
         supervisor.start(command)?;
         tokio::select! {
             code = wait_for_end(&mut supervisor) => code,

@@ -14,19 +14,24 @@ pub(super) fn adopt_orphans() {
 /// The running descendants of this process, and `known` ones with theirs. The processes in `foreign`
 /// are left out, and so are their descendants.
 pub(super) fn find(known: &HashSet<Pid>, foreign: &HashSet<Pid>) -> HashSet<Pid> {
-    let mut children: HashMap<Pid, Vec<Pid>> = HashMap::new();
+    with_parents(known, foreign).into_keys().collect()
+}
+
+/// Like [`find`], with the parent of each process.
+pub(super) fn with_parents(known: &HashSet<Pid>, foreign: &HashSet<Pid>) -> HashMap<Pid, Pid> {
+    let mut children: HashMap<Pid, Vec<(Pid, Pid)>> = HashMap::new();
     for (process, parent) in running() {
-        let parent = if known.contains(&process) { getpid() } else { parent };
+        let ancestor = if known.contains(&process) { getpid() } else { parent };
         if !foreign.contains(&process) {
-            children.entry(parent).or_default().push(process);
+            children.entry(ancestor).or_default().push((process, parent));
         }
     }
 
-    let (mut found, mut open) = (HashSet::new(), vec![getpid()]);
-    while let Some(parent) = open.pop() {
-        let own = children.remove(&parent).unwrap_or_default();
-        found.extend(&own);
-        open.extend(own);
+    let (mut found, mut open) = (HashMap::new(), vec![getpid()]);
+    while let Some(ancestor) = open.pop() {
+        let own = children.remove(&ancestor).unwrap_or_default();
+        open.extend(own.iter().map(|(process, _)| *process));
+        found.extend(own);
     }
     found
 }

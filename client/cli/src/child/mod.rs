@@ -4,6 +4,10 @@
 //! without it, and a supervisor that kills the group kills them all. To be stopped, they are found
 //! by their parents, which also covers those that have left the group. If only `meridian` is
 //! killed, a [`watchdog`] kills them.
+//!
+//! SIGTERM goes to the command alone, because a server stops its workers itself, after their last
+//! requests. When the command has ended, each other process gets it once its parent has ended. At
+//! the end of the grace period, all get it.
 
 mod descendants;
 mod signals;
@@ -14,7 +18,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, WaitOptions, kill_process};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
 
 use self::signals::{Received, Signals};
 use self::watchdog::Watchdog;
@@ -23,6 +27,8 @@ use super::failure::Failure;
 
 /// How often the remaining processes are listed while the command stops.
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
+/// The time to exit for processes that get SIGTERM only at the end of the grace period.
+const LATE_GRACE_MAX: Duration = Duration::from_secs(2);
 /// The time for killed processes to end. Those of another user cannot be killed.
 const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -35,6 +41,12 @@ pub(super) struct Supervisor {
     /// The command itself, until it has ended.
     main: Option<Pid>,
     exit_code: u8,
+    /// The time that the command has to stop its processes after a forwarded SIGTERM.
+    grace: Duration,
+    /// When that time ends.
+    deadline: Option<Instant>,
+    /// The processes at the last look. Not all systems let this process adopt their orphans.
+    known: HashSet<Pid>,
     /// The processes that have received SIGTERM. Many take a second one for an order not to save.
     terminated: HashSet<Pid>,
     /// The time of the last SIGINT or SIGQUIT.
@@ -43,7 +55,7 @@ pub(super) struct Supervisor {
 }
 
 impl Supervisor {
-    pub(super) fn new() -> Result<Self, Failure> {
+    pub(super) fn new(grace: Duration) -> Result<Self, Failure> {
         descendants::adopt_orphans();
         Ok(Self {
             signals: Signals::listen()?,
@@ -51,6 +63,9 @@ impl Supervisor {
             watchdog: None,
             main: None,
             exit_code: 1,
+            grace,
+            deadline: None,
+            known: HashSet::new(),
             terminated: HashSet::new(),
             interrupted_at: None,
             is_ending: false,
@@ -100,8 +115,16 @@ impl Supervisor {
     /// 128 plus the number of the signal if one has ended it. Cancel-safe.
     pub(super) async fn wait(&mut self) -> u8 {
         while self.main.is_some() {
-            let received = self.signals.next().await;
-            self.handle(received);
+            let deadline = self.deadline;
+            tokio::select! {
+                received = self.signals.next() => self.handle(received),
+                () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => {
+                    // A shell runs its trap only after the program in its foreground has ended.
+                    self.deadline = None;
+                    self.find_processes();
+                    self.terminate(self.known.clone());
+                }
+            }
         }
         self.exit_code
     }
@@ -114,15 +137,15 @@ impl Supervisor {
     /// Ends all processes with SIGTERM, and after `grace` with SIGKILL.
     pub(super) async fn stop(&mut self, grace: Duration) -> Result<(), Failure> {
         let began = Instant::now();
-        let (mut remaining, mut is_asked) = (HashSet::new(), !self.terminated.is_empty());
+        let (mut kill_after, mut is_late) = (grace, grace.is_zero());
         loop {
             self.reap();
             // After Ctrl-C, npm ends before its server, which is already saving its state.
             let is_interrupted = self.interrupted_at.is_some_and(|at| at.elapsed() < grace / 2);
             self.is_ending |= is_interrupted;
-            remaining = self.processes(&remaining);
-            self.guard(remaining.clone());
-            if remaining.is_empty() {
+            let orphans = self.find_processes();
+            self.guard(self.known.clone());
+            if self.known.is_empty() {
                 self.dismiss_watchdog();
                 // A process without its first thread is not listed, but can still have sockets.
                 if !self.reap() || !self.foreign.is_empty() || began.elapsed() >= grace {
@@ -130,16 +153,20 @@ impl Supervisor {
                 }
             }
 
-            if began.elapsed() >= grace.saturating_add(KILL_TIMEOUT) {
-                let text = format!("{} processes of the command cannot be ended", remaining.len());
+            let elapsed = began.elapsed();
+            if elapsed >= kill_after.saturating_add(KILL_TIMEOUT) {
+                let text = format!("{} processes of the command cannot be ended", self.known.len());
                 return Err(
                     Failure::general(text).hint("run `meridian` as the same user as the command")
                 );
-            } else if began.elapsed() >= grace {
-                send(&remaining, Signal::KILL);
-            } else if !is_interrupted && !std::mem::replace(&mut is_asked, true) {
-                // Only once: processes that appear later may do the cleanup.
-                self.terminate(&remaining);
+            } else if elapsed < grace {
+                if !is_interrupted {
+                    self.terminate(self.main.map_or(orphans, |main| HashSet::from([main])));
+                }
+            } else if !std::mem::replace(&mut is_late, true) && self.terminate(self.known.clone()) {
+                kill_after = elapsed + grace.min(LATE_GRACE_MAX);
+            } else if elapsed >= kill_after {
+                send(&self.known, Signal::KILL);
             }
             if let Ok(received) = tokio::time::timeout(POLL_INTERVAL, self.signals.next()).await {
                 self.handle(received);
@@ -159,24 +186,35 @@ impl Supervisor {
                 if std::mem::replace(&mut self.is_ending, true) {
                     self.terminated.clear();
                 }
-                self.terminate(&self.processes(&HashSet::new()));
+                self.interrupted_at = None;
+                self.deadline = self.deadline.or_else(|| Instant::now().checked_add(self.grace));
+                self.find_processes();
+                self.terminate(self.main.into_iter().collect());
             }
-            Signal::INT => send(&self.processes(&HashSet::new()), signal),
+            // Like Ctrl-C: a shell waits for its program, which it expects to get the signal, too.
+            Signal::INT => {
+                let mut all = descendants::find(&HashSet::new(), &self.foreign);
+                all.extend(self.main);
+                send(&all, signal);
+            }
             // Servers take the others for orders, such as a reload, and instruct their workers.
             _ => send(&self.main, signal),
         }
     }
 
-    fn terminate(&mut self, processes: &HashSet<Pid>) {
-        // The command comes first, so that it does not take the end of a worker for a crash.
-        let all = self.main.iter().chain(processes);
-        send(all.filter(|process| self.terminated.insert(**process)), Signal::TERM);
+    /// Sends SIGTERM to those that have not had it. Returns whether there were any.
+    fn terminate(&mut self, mut processes: HashSet<Pid>) -> bool {
+        processes.retain(|process| self.terminated.insert(*process));
+        send(&processes, Signal::TERM);
+        !processes.is_empty()
     }
 
-    fn processes(&self, known: &HashSet<Pid>) -> HashSet<Pid> {
-        let mut found = descendants::find(known, &self.foreign);
-        found.extend(self.main);
-        found
+    /// Updates the known processes, and returns those whose parent is none of them.
+    fn find_processes(&mut self) -> HashSet<Pid> {
+        let parents = descendants::with_parents(&self.known, &self.foreign);
+        self.known = parents.keys().copied().chain(self.main).collect();
+        let orphans = parents.iter().filter(|(_, parent)| !self.known.contains(*parent));
+        orphans.map(|(process, _)| *process).collect()
     }
 
     /// Collects the children that have ended, and returns whether others exist.

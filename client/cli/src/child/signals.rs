@@ -22,6 +22,9 @@ const RECEIVED: [Signal; 9] = [
     Signal::CHILD,
 ];
 
+/// Servers such as Gunicorn take these for orders to add or remove a worker.
+const JOB_CONTROL: [Signal; 2] = [Signal::TTIN, Signal::TTOU];
+
 /// Those that a terminal sends to all processes of its foreground group.
 const FROM_TERMINAL: [Signal; 3] = [Signal::INT, Signal::QUIT, Signal::WINCH];
 
@@ -39,6 +42,9 @@ impl Signals {
     /// Leaves out a SIGHUP that this process ignores, as under `nohup`: the command inherits that only if there is no handler.
     pub(super) fn listen() -> Result<Self, Failure> {
         let signals = RECEIVED.into_iter().filter(|it| *it != Signal::HUP || !is_ignored(*it));
+        // With a terminal, these must stop this process together with the command.
+        let is_free = std::fs::File::open("/dev/tty").is_err();
+        let signals = JOB_CONTROL.into_iter().filter(|_| is_free).chain(signals);
         signals.map(receiver).collect::<Result<_, _>>().map(Self)
     }
 

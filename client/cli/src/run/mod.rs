@@ -101,7 +101,8 @@ impl Run {
             problems: &Arc::default(),
         };
         let (target, overrides) = (self.target.with_variables(), self.overrides.read()?);
-        let mut sources = Sources::open(&follower, &target, &self.sources, &self.exclude).await?;
+        let sources = Sources::open(&follower, &target, &self.sources, &self.exclude).await;
+        let mut sources = sources.map_err(|failure| advise_environment(failure, &target))?;
         let environment = self.first_environment(&mut sources, &overrides).await?;
         environment.print_notes(&Environment::default());
         note_replaced_path(&environment.variables);
@@ -113,7 +114,7 @@ impl Run {
             return Err(Failure::start(command.get_program(), &error));
         }
 
-        let mut supervisor = Supervisor::new()?;
+        let mut supervisor = Supervisor::new(self.grace)?;
         supervisor.start(command)?;
         let (ended, sources) = if self.restart_on_change {
             let mut restarter =
@@ -180,6 +181,14 @@ impl Run {
         command.envs(&environment.variables);
         Ok(command)
     }
+}
+
+/// The token of an application is for one environment, so a grant is the wrong advice without one.
+fn advise_environment(failure: Failure, target: &Target) -> Failure {
+    if failure.kind() == Some(&Kind::Denied) && target.env.is_empty() {
+        return failure.first_hint("if the token is for an environment, name it with --env");
+    }
+    failure
 }
 
 fn is_outage(failure: &Failure) -> bool {

@@ -13,6 +13,9 @@ use super::{Run, random_delay, sleep_until};
 use crate::child::Supervisor;
 use crate::failure::Failure;
 
+/// How long a stopped command waits for its variables. Only separate streams or new documents need
+/// a member for them.
+const READ_TIMEOUT: Duration = Duration::from_secs(2);
 /// The pause after the sources could not be read.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -40,6 +43,9 @@ impl Restarter<'_> {
                 return Ok(supervisor.wait().await);
             }
 
+            // Stopping takes seconds, in which a bad change may have been reverted.
+            let read = tokio::time::timeout(READ_TIMEOUT, self.read()).await;
+            let changed = read.ok().and_then(Result::ok).unwrap_or(changed);
             changed.print_notes(&self.environment);
             // The start can fail because all variables together are too long.
             match supervisor.start(self.run.build_command(&changed)?) {

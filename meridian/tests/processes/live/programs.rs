@@ -97,6 +97,57 @@ fn a_command_that_cannot_start_with_new_variables_continues_with_the_old_ones() 
 }
 
 #[test]
+fn a_start_after_a_slow_stop_has_the_values_of_that_moment() {
+    let member = shop();
+    let script = "echo $RATE; trap 'echo stopping; until test -e go; do sleep 0.1; done; exit' TERM; \
+                  echo ready; sleep 600 & wait";
+    let mut command = member.command();
+    command.args(
+        "run shop/limits --env prod --restart-on-change --grace 60s --cache cache".split(' '),
+    );
+    command.args(["--", "sh", "-c", script]).current_dir(member.dir.path());
+    let mut child = Running(command.stdout(Stdio::piped()).spawn().unwrap());
+    let mut lines = BufReader::new(child.0.stdout.take().unwrap()).lines().map(Result::unwrap);
+    assert_eq!(lines.by_ref().take(2).collect::<Vec<_>>(), ["1.10", "ready"]);
+
+    member.set("shop/limits", "prod", r#"{"rate": 13}"#);
+    assert_eq!(lines.next().unwrap(), "stopping");
+    member.set("shop/limits", "prod", r#"{"rate": 2}"#);
+    wait_until("run has the correction", || {
+        let cached = cached_documents(&member.dir.path().join("cache"));
+        cached.iter().any(|content| content.contains("\"rate\": 2"))
+    });
+    fs::write(member.dir.path().join("go"), "").unwrap();
+    assert_eq!(lines.next().unwrap(), "2");
+}
+
+#[test]
+fn a_server_stops_its_workers_itself_unless_it_misses_the_deadline() {
+    let member = shop();
+    let worker = "trap 'echo worker; exit' TERM; echo ready; sleep 600 & wait";
+    let server = r#"trap 'sleep 0.3; echo server; exit' TERM; sh -c "$WORKER" & wait"#;
+    for (script, grace, expected) in [
+        (r#"eval "$SERVER""#, "60s", ["server", "worker"]),
+        // Like npm, this shell ends at once, and leaves the server behind.
+        (r#"sh -c "$SERVER"; true"#, "60s", ["server", "worker"]),
+        (r#"trap 'echo shell' TERM; sh -c "$WORKER"; true"#, "200ms", ["worker", "shell"]),
+    ] {
+        let mut command = member.command();
+        command.args("run shop/limits --env prod --restart-on-change --grace".split(' '));
+        command
+            .args([grace, "--", "sh", "-c", script])
+            .envs([("WORKER", worker), ("SERVER", server)]);
+        let mut child = Running(command.stdout(Stdio::piped()).spawn().unwrap());
+        let mut lines = BufReader::new(child.0.stdout.take().unwrap()).lines().map(Result::unwrap);
+        assert_eq!(lines.next().unwrap(), "ready");
+
+        let id = rustix::process::Pid::from_child(&child.0);
+        rustix::process::kill_process(id, rustix::process::Signal::TERM).unwrap();
+        assert_eq!(lines.collect::<Vec<_>>(), expected, "{script}");
+    }
+}
+
+#[test]
 fn files_follow_documents_and_a_template_that_fails_keeps_the_old_one() {
     let mut member = shop();
     let at = |name: &str| member.dir.path().join(name);
