@@ -12,7 +12,8 @@ use meridian_domain::schema::field_error::FieldError;
 use meridian_domain::schema::fields::closest;
 use serde::{Deserialize, Deserializer};
 
-use super::delivery::{Content, Source};
+use super::destination::{Content, Source};
+use super::edits::OnEdit;
 use super::kubernetes::settings::{self, ClusterSettings, ObjectEntry};
 use super::owner;
 use super::replace::Access;
@@ -109,17 +110,6 @@ pub(super) struct FileEntry {
     /// Time limit of the reload command.
     #[serde(default = "default_timeout", with = "time")]
     pub(super) timeout: Duration,
-}
-
-/// What the agent does if somebody else changes a file that it has written.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(super) enum OnEdit {
-    /// It reports the edit. The file stays until its documents change.
-    #[default]
-    Report,
-    /// It writes the file again and keeps the edited one beside it.
-    Restore,
 }
 
 /// Parses the settings for the names of variables.

@@ -1,14 +1,16 @@
 //! A file on this host as a destination.
 
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 use std::{fmt, fs};
 
 use meridian_runtime::task;
+use rustix::process::Signal;
 
-use super::delivery::{Destination, Source, Written};
-use super::file::{AgentConfig, FileEntry, OnEdit};
-use super::written::{Outcome, Wanted, WrittenFile};
+use super::destination::{Destination, Source, Written};
+use super::file::{AgentConfig, FileEntry};
+use super::written::{Outcome, Prepared, Wanted, WrittenFile};
 use super::{reload, render};
 use crate::run::{DocumentValue, random_delay};
 
@@ -57,59 +59,86 @@ impl fmt::Display for LocalFile {
     }
 }
 
+/// How a program is told about a new file.
+#[derive(PartialEq)]
+pub(super) enum Reload {
+    Command(Vec<String>),
+    /// With the file that has the id of the process.
+    Signal(Signal, PathBuf),
+}
+
+fn old_file_stays<T>(result: Option<Result<T, String>>) -> Result<T, String> {
+    let result = result.unwrap_or_else(|| Err("writing was aborted".into()));
+    result.map_err(|reason| format!("{reason}; the old file stays"))
+}
+
 impl Destination for LocalFile {
+    const RELOAD_PAUSE: Duration = Duration::ZERO;
+
+    type Prepared = Prepared;
+    type Reader = Reload;
+
     fn sources(&self) -> Vec<Source> {
         self.item.sources()
+    }
+
+    fn readers(&self) -> Vec<Reload> {
+        let item = &self.item;
+        match item.signal.as_deref().and_then(reload::signal).zip(item.pid_file.clone()) {
+            Some((signal, file)) => vec![Reload::Signal(signal, file)],
+            None if item.reload.is_empty() => vec![],
+            None => vec![Reload::Command(item.reload.clone())],
+        }
     }
 
     fn splay(&self) -> Duration {
         if self.item.needs_reload() { self.splay } else { Duration::ZERO }
     }
 
-    async fn write(&self, documents: Vec<DocumentValue>) -> Result<Written, String> {
+    async fn prepare(&self, documents: Vec<DocumentValue>) -> Result<Prepared, String> {
         let item = Arc::clone(&self.item);
-        let write = move |written: &mut WrittenFile| {
+        let prepare = move |written: &mut WrittenFile| {
             let bytes = render::file(&item, item.names().zip(documents).collect())?;
-            let outcome = written.write(Wanted {
+            written.prepare(Wanted {
                 bytes: &bytes,
                 access: item.access()?,
                 on_edit: item.on_edit,
                 needs_reload: item.needs_reload(),
-            })?;
+            })
+        };
+        old_file_stays(self.with_written(prepare).await)
+    }
+
+    async fn publish(&self, prepared: Prepared) -> Result<Written, String> {
+        let publish = move |written: &mut WrittenFile| {
+            let outcome = written.publish(prepared)?;
             Ok::<_, String>((outcome, written.take_warnings(), written.is_reload_pending()))
         };
-        let done = self.with_written(write).await;
-        let (outcome, warnings, needs_reload) = done
-            .unwrap_or_else(|| Err("rendering was aborted".into()))
-            .map_err(|reason| format!("{reason}; the old file stays"))?;
+        let (outcome, warnings, needs_reload) = old_file_stays(self.with_written(publish).await)?;
 
         for warning in warnings {
             eprintln!("meridian: {self}: {warning}");
         }
         Ok(match outcome {
-            Outcome::Edited => {
-                let reason = match self.item.on_edit {
-                    OnEdit::Report => "it stays until its documents change",
-                    OnEdit::Restore => {
-                        "it is not restored again, because another program seems to write it"
-                    }
-                };
-                eprintln!("meridian: {self}: the file was edited; {reason}");
-                Written::Edited
-            }
+            Outcome::Edited => Written::Edited(self.item.on_edit.why_kept()),
             Outcome::Written(Some(kept)) => {
                 let kept = kept.display();
                 eprintln!("meridian: {self}: the file was edited; the edited file is now {kept}");
-                Written::NeedsReload
+                Written::Restored
             }
             Outcome::UpToDate if !needs_reload => Written::InUse,
             Outcome::UpToDate | Outcome::Written(None) => Written::NeedsReload,
         })
     }
 
-    async fn reload(&self) -> Result<(), String> {
-        reload::run(&self.item).await?;
-        self.with_written(|written| written.set_reloaded()).await;
+    async fn reload(all: &[&Self]) -> Result<(), String> {
+        // The files of a group differ at most in the time that they allow for their command.
+        if let Some(file) = all.iter().max_by_key(|file| file.item.timeout) {
+            reload::run(&file.item).await?;
+        }
+        for file in all {
+            file.with_written(|written| written.set_reloaded()).await;
+        }
         Ok(())
     }
 

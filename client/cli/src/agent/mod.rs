@@ -1,18 +1,22 @@
 //! `meridian agent`: writes documents to files, for programs that read files, and serves them over HTTP ([`meridian_agent`]).
 //!
 //! ```text
-//! documents -> render -> content changed? -> write a temporary file, flush, rename -> command or signal
-//!                 '-> error: logged, and the old file stays
+//! one revision -> render, write temporary files -> rename all -> each command or signal once
+//!                   '-> error: logged, and the old files of this group stay
 //! ```
 //!
-//! There is one task per file. A file is only written if its content or access differs, so a restart of the agent reloads
-//! nothing. Whatever fails is repeated until it succeeds, also by the next agent. The agent notices when somebody edits a file
-//! ([`written`]), and reports to the cluster which content is in use: that of the last successful reload.
+//! Files with the same reload are a [`group`]. A file is only written if its content or access
+//! differs, so a restart of the agent reloads nothing. Whatever fails is repeated until it
+//! succeeds, also by the next agent. The agent notices when somebody edits a file ([`written`]),
+//! and reports to the cluster which content is in use: that of the last successful reload.
 //!
 //! The same loop ([`delivery`]) writes objects of [`kubernetes`] and restarts their workloads.
 
 mod delivery;
+mod destination;
+mod edits;
 mod file;
+mod group;
 mod kubernetes;
 mod local;
 mod owner;
@@ -21,7 +25,6 @@ mod render;
 mod replace;
 mod written;
 
-use std::fs;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -32,10 +35,11 @@ use meridian_agent::Endpoint;
 use meridian_client::Client;
 use meridian_domain::config::format::encoding;
 
-use self::delivery::Delivery;
 use self::file::AgentConfig;
+use self::group::Group;
 use self::local::LocalFile;
 use super::failure::Failure;
+use super::input;
 use super::lock::interrupted;
 use super::near::NearOptions;
 use super::run::{Follower, send_last_reports};
@@ -61,8 +65,7 @@ pub(super) struct Agent {
 impl Agent {
     pub(super) async fn run(&self, client: &Client) -> Result<ExitCode, Failure> {
         let named = self.config.display();
-        let bytes = fs::read(&self.config)
-            .map_err(|error| Failure::io(&format!("cannot read {named}"), &error))?;
+        let bytes = input::read(&self.config, FILE_BYTES_MAX as u64)?;
         let text = encoding::decode(&bytes, FILE_BYTES_MAX)
             .map_err(|fault| Failure::usage(format!("{named}: {fault}")))?;
         let mut plan = AgentConfig::read(&text)
@@ -93,19 +96,19 @@ impl Agent {
 
         // Together, so that without a member the start does not take longer for several documents.
         let files: Vec<_> = plan.files.iter().map(|item| LocalFile::open(item, &plan)).collect();
-        let open = files.iter().map(|file| Delivery::open(&follower, &plan, file));
+        let (files, objects) = (destination::groups(&files), destination::groups(&objects));
+        let open = files.iter().map(|group| Group::open(&follower, &plan, group));
         let accepted = async {
             let Some(endpoint) = &endpoint else { return Ok(()) };
             endpoint.check_credential().await.map_err(Failure::from)
         };
-        let (all, ()) = tokio::try_join!(try_join_all(open), accepted)?;
+        let (mut all, ()) = tokio::try_join!(try_join_all(open), accepted)?;
 
         if self.once {
-            let open = objects.iter().map(|object| Delivery::open(&for_objects, &plan, object));
-            let mut done = join_all(all.iter().map(Delivery::once)).await;
-            let objects = try_join_all(open).await?;
-            done.extend(join_all(objects.iter().map(Delivery::once)).await);
-            let succeeded = !done.contains(&false);
+            let open = objects.iter().map(|group| Group::open(&for_objects, &plan, group));
+            let has_files = delivery::once(&mut all).await;
+            let mut objects = try_join_all(open).await?;
+            let succeeded = delivery::once(&mut objects).await && has_files;
             if succeeded {
                 // This removes the reports. Nobody would repeat them, so the instance would fall silent.
                 drop((all, objects));
@@ -114,11 +117,11 @@ impl Agent {
             return Ok(ExitCode::from(u8::from(!succeeded)));
         }
 
-        let keep_objects = objects.iter().map(|object| async {
-            Delivery::open_patiently(&for_objects, &plan, object).await.run().await;
-        });
+        // Apart from the files, which must not wait for Kubernetes.
+        let keep_objects =
+            objects.iter().map(|group| delivery::run_patiently(&for_objects, &plan, group));
         tokio::select! {
-            _ = join_all(all.iter().map(Delivery::run)), if !all.is_empty() => {}
+            () = delivery::run(&mut all) => {}
             _ = join_all(keep_objects), if !objects.is_empty() => {}
             () = interrupted() => {}
         }

@@ -14,7 +14,7 @@ use meridian_domain::config::format::Format;
 use meridian_domain::config::format::env_readers::{self, Reader};
 use meridian_domain::config::format::variables::Naming;
 use meridian_domain::config::value::Value;
-use minijinja::value::Value as TemplateValue;
+use minijinja::value::{Value as TemplateValue, ValueKind};
 use minijinja::{AutoEscape, Environment, Error, ErrorKind, UndefinedBehavior};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
@@ -96,6 +96,13 @@ pub(super) fn template(source: &str, documents: &[(String, Value)]) -> Result<Ve
     environment.set_fuel(Some(FUEL));
     environment.add_filter("urlencode", url_encode);
     environment.add_filter("b64decode", base64_decode);
+    // Jinja has Python's methods, and templates usually iterate over a map with this one.
+    environment.set_unknown_method_callback(|state, value, method, arguments| {
+        if method == "items" && value.kind() == ValueKind::Map && arguments.is_empty() {
+            return state.apply_filter("items", std::slice::from_ref(value));
+        }
+        Err(Error::from(ErrorKind::UnknownMethod))
+    });
     let values: BTreeMap<&str, TemplateValue> =
         documents.iter().map(|(name, value)| (name.as_str(), to_template_value(value))).collect();
     let mut sink = LimitedOutput(vec![]);
@@ -202,6 +209,8 @@ mod tests {
     fn a_template_sees_documents_by_name_and_numbers_as_they_were_written() {
         let source = "listen {{ web.port + 1 }} {{ web.rate }} {{ web.tag }}\n{% for h in web.hosts %}{{ h }};{% endfor %}\n";
         assert_eq!(made(source).unwrap(), "listen 81 1.10 <x>\na;b;\n");
+        let names = made("{% for name, _ in web.items() %}{{ name }} {% endfor %}");
+        assert_eq!(names.unwrap(), "port rate hosts tag ");
     }
 
     #[test]

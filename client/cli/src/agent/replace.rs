@@ -65,16 +65,43 @@ impl Access {
     }
 }
 
-/// Replaces a file atomically. Returns whether its owner and group are the old or the configured ones. The error is a message for
+/// The next content of a file, which is on the disk under another name. Errors are messages for
 /// people.
+#[derive(Debug)]
+pub(super) struct Replacement {
+    path: PathBuf,
+    unfinished: Unfinished,
+    has_owner: bool,
+}
+
+impl Replacement {
+    /// Does all that can fail without changing the file.
+    pub(super) fn prepare(path: &Path, bytes: &[u8], access: Access) -> Result<Self, String> {
+        let failed = |error| write_error(path, &error);
+        let target = link::target(path).map_err(failed)?;
+        let old = fs::metadata(&target).ok();
+        if old.as_ref().is_some_and(fs::Metadata::is_dir) {
+            return Err(failed(io::ErrorKind::IsADirectory.into()));
+        }
+
+        let unfinished = Unfinished::begin(&target).map_err(failed)?;
+        unfinished.file().write_all(bytes).map_err(failed)?;
+        let has_owner = access.apply(unfinished.file(), old.as_ref())?;
+        unfinished.file().sync_all().map_err(failed)?;
+        Ok(Self { path: path.to_owned(), unfinished, has_owner })
+    }
+
+    /// Replaces the file atomically. Returns whether its owner and group are the old or the
+    /// configured ones.
+    pub(super) fn publish(self) -> Result<bool, String> {
+        self.unfinished.replace().map_err(|error| write_error(&self.path, &error))?;
+        Ok(self.has_owner)
+    }
+}
+
+/// Both steps of a [`Replacement`].
 pub(super) fn replace(path: &Path, bytes: &[u8], access: Access) -> Result<bool, String> {
-    let failed = |error| write_error(path, &error);
-    let target = link::target(path).map_err(failed)?;
-    let unfinished = Unfinished::begin(&target).map_err(failed)?;
-    unfinished.file().write_all(bytes).map_err(failed)?;
-    let stays = access.apply(unfinished.file(), fs::metadata(&target).ok().as_ref())?;
-    unfinished.replace().map_err(failed)?;
-    Ok(stays)
+    Replacement::prepare(path, bytes, access)?.publish()
 }
 
 /// Why a file cannot be written, for people.

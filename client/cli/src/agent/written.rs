@@ -1,14 +1,6 @@
 //! The files that the agent has written, and what happened to them since.
 //!
-//! ```text
-//!   content on disk      documents       on_edit     action
-//!   as rendered          any             any         none
-//!   as written before    changed         any         replace
-//!   none                 any             any         write
-//!   edited               changed         any         keep the edited file as NAME.edited, replace
-//!   edited               unchanged       report      none; the edit is reported
-//!   edited               unchanged       restore     keep the edited file as NAME.edited, replace
-//! ```
+//! An [edited](super::edits) file is kept as `NAME.edited` before it is replaced.
 //!
 //! With a cache directory, the agent remembers its files when it restarts. `HASH.written` contains the digest of one file
 //! and a line break, where HASH is the digest of the file's path ([`ContentDigest`]). Without a record, the agent cannot
@@ -17,22 +9,16 @@
 //! `.NAME.reload` beside a file exists from before it is replaced until its program was reloaded. An agent that ends in between
 //! leaves it, and the next one reloads.
 
-use std::collections::VecDeque;
 use std::fs::{self, DirBuilder};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
 
 use meridian_domain::drift::ContentDigest;
 
-use super::file::OnEdit;
-use super::replace::{Access, beside, remove_leftovers, replace, write_error};
+use super::edits::{OnEdit, Restores};
+use super::replace::{Access, Replacement, beside, remove_leftovers, replace, write_error};
 use crate::link;
-
-/// After this many restores within [`RESTORE_PERIOD`], the agent only reports edits: another program writes the file, too.
-const RESTORES_MAX: usize = 3;
-const RESTORE_PERIOD: Duration = Duration::from_mins(10);
 
 /// The result of writing a file.
 #[derive(Debug, PartialEq, Eq)]
@@ -55,6 +41,20 @@ pub(super) struct Wanted<'w> {
     pub(super) needs_reload: bool,
 }
 
+/// What must be done to a file.
+#[derive(Debug)]
+pub(super) enum Prepared {
+    /// It has the content with this digest.
+    UpToDate(ContentDigest),
+    Edited,
+    Replace {
+        replacement: Replacement,
+        digest: ContentDigest,
+        is_edited: bool,
+        needs_reload: bool,
+    },
+}
+
 /// A file and its last known content.
 #[derive(Debug)]
 pub(super) struct WrittenFile {
@@ -67,7 +67,7 @@ pub(super) struct WrittenFile {
     digest: Option<ContentDigest>,
     /// The file when the agent last read or wrote it.
     seen: Option<Fingerprint>,
-    restores: VecDeque<Instant>,
+    restores: Restores,
 }
 
 /// Properties that differ after an edit.
@@ -109,7 +109,7 @@ impl WrittenFile {
             record,
             digest,
             seen: None,
-            restores: VecDeque::new(),
+            restores: Restores::default(),
         }
     }
 
@@ -135,66 +135,66 @@ impl WrittenFile {
         Ok(beside(&link::target(&self.path)?, "reload"))
     }
 
-    /// Whether the file may have changed since the last call of [`Self::write`].
+    /// Whether the file may have changed since the agent has read or written it.
     pub(super) fn may_be_edited(&self) -> bool {
         Fingerprint::of(&self.path) != self.seen
     }
 
-    /// Makes sure that the file has this content. The error is a message for people.
-    pub(super) fn write(&mut self, wanted: Wanted<'_>) -> Result<Outcome, String> {
-        let outcome = self.decide(wanted);
-        // Only a success is remembered. After a failure, the file has to be looked at again.
-        self.seen = outcome.as_ref().ok().and_then(|_| Fingerprint::of(&self.path));
-        outcome
-    }
-
-    fn decide(&mut self, wanted: Wanted<'_>) -> Result<Outcome, String> {
+    /// Decides what to do, and checks it without changing the file. The error is a message for
+    /// people.
+    pub(super) fn prepare(&mut self, wanted: Wanted<'_>) -> Result<Prepared, String> {
+        self.seen = Fingerprint::of(&self.path);
         let (current, is_unreadable) = match fs::read(&self.path) {
             Ok(bytes) => (Some(bytes), false),
             Err(error) => (None, error.kind() == io::ErrorKind::PermissionDenied),
         };
         let digest = ContentDigest::of(wanted.bytes);
         if current.as_deref() == Some(wanted.bytes) && wanted.access.is_that_of(&self.path) {
-            self.remember(digest);
-            return Ok(Outcome::UpToDate);
+            return Ok(Prepared::UpToDate(digest));
         }
+
+        // The agent could read what it has written. A file with only the wrong mode was not edited,
+        // but its mode is as important as its content.
         let found = current.as_deref().map(ContentDigest::of);
-        // The agent could read what it has written.
         let is_edited =
             self.digest.is_some() && (is_unreadable || found.is_some() && found != self.digest);
-        // A file with the wrong mode only was not edited, but its mode is as important as its content.
-        let is_unchanged = self.digest == Some(digest);
-        let may_restore = wanted.on_edit == OnEdit::Restore;
-        if is_edited && is_unchanged && !(may_restore && self.may_restore()) {
-            return Ok(Outcome::Edited);
+        if is_edited && self.digest == Some(digest) && !self.restores.allow(wanted.on_edit) {
+            return Ok(Prepared::Edited);
         }
-        let kept = if is_edited { Some(self.keep_edited()?) } else { None };
-        if wanted.needs_reload {
-            let mark = self.reload_mark();
-            let marked = mark.and_then(|mark| fs::write(mark, ""));
-            marked.map_err(|error| write_error(&self.path, &error))?;
-        }
-        if !replace(&self.path, wanted.bytes, wanted.access)? {
-            let warning = "its owner or group has changed to that of the agent, which may not keep them: run the agent as root, or as the \
-                           owner of the file";
-            self.warnings.push(warning.into());
-        }
-        self.remember(digest);
-        Ok(Outcome::Written(kept))
+
+        let replacement = Replacement::prepare(&self.path, wanted.bytes, wanted.access)?;
+        Ok(Prepared::Replace { replacement, digest, is_edited, needs_reload: wanted.needs_reload })
     }
 
-    /// Whether the file may be restored now. Counts the restore.
-    fn may_restore(&mut self) -> bool {
-        let now = Instant::now();
-        let is_old = |at: &Instant| now.saturating_duration_since(*at) > RESTORE_PERIOD;
-        while self.restores.front().is_some_and(is_old) {
-            self.restores.pop_front();
+    /// Does what was prepared. The error is a message for people.
+    pub(super) fn publish(&mut self, prepared: Prepared) -> Result<Outcome, String> {
+        match prepared {
+            Prepared::UpToDate(digest) => {
+                self.remember(digest);
+                Ok(Outcome::UpToDate)
+            }
+            Prepared::Edited => Ok(Outcome::Edited),
+            Prepared::Replace { replacement, digest, is_edited, needs_reload } => {
+                let kept = if is_edited { Some(self.keep_edited()?) } else { None };
+                if needs_reload {
+                    let marked = self.reload_mark().and_then(|mark| fs::write(mark, ""));
+                    marked.map_err(|error| write_error(&self.path, &error))?;
+                }
+                if !replacement.publish()? {
+                    let warning = "its owner or group has changed to that of the agent, which may \
+                                   not keep them: run the agent as root, or as the owner of the \
+                                   file";
+                    self.warnings.push(warning.into());
+                }
+
+                if is_edited && self.digest == Some(digest) {
+                    self.restores.count();
+                }
+                self.seen = Fingerprint::of(&self.path);
+                self.remember(digest);
+                Ok(Outcome::Written(kept))
+            }
         }
-        let may_restore = self.restores.len() < RESTORES_MAX;
-        if may_restore {
-            self.restores.push_back(now);
-        }
-        may_restore
     }
 
     /// Keeps the edited file as `NAME.edited`, in place of an earlier one.
@@ -243,6 +243,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use super::*;
+    use crate::agent::edits::RESTORES_MAX;
 
     /// A file in a temporary directory, with a cache directory beside it.
     struct TestFolder(tempfile::TempDir);
@@ -262,7 +263,8 @@ mod tests {
 
         fn write(file: &mut WrittenFile, text: &str, on_edit: OnEdit) -> Result<Outcome, String> {
             let (bytes, access) = (text.as_bytes(), Access::PRIVATE);
-            file.write(Wanted { bytes, access, on_edit, needs_reload: true })
+            let prepared = file.prepare(Wanted { bytes, access, on_edit, needs_reload: true })?;
+            file.publish(prepared)
         }
 
         fn read(&self, name: &str) -> Option<String> {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use futures::FutureExt as _;
 use futures::future::select_all;
 use meridian_client::config::live::{Content, LiveBuilder, Notice, State};
 use meridian_client::config::{Configuration, Document, Live};
@@ -165,10 +166,16 @@ pub(crate) fn is_left_behind<T: Send + Sync + 'static>(live: &Live<T>) -> bool {
     status.rejected.is_some() || status.trouble.is_some_and(|error| *error.kind() == Kind::Denied)
 }
 
-/// Waits until one of the documents changes.
-pub(crate) async fn any_changed(lives: &[Live<DocumentValue>]) {
-    let each = lives.iter().map(|live| Box::pin(live.changed()));
-    select_all(each).await;
+/// Waits until one of the documents changes. Cancel-safe.
+pub(crate) async fn any_changed(lives: &[&Live<DocumentValue>]) {
+    let each = lives.iter().map(|live| live.changed().map(drop).boxed_local());
+    // `select_all` needs at least one future.
+    select_all(each.chain([std::future::pending().boxed_local()])).await;
+
+    // The other documents of this change must not wake the caller one by one.
+    for live in lives {
+        drop(live.changed().now_or_never());
+    }
 }
 
 #[cfg(test)]

@@ -25,7 +25,7 @@ use meridian_client::{Client, Kind};
 use tokio::time::Instant;
 
 pub(crate) use environment::secret_as_document;
-pub(crate) use follow::{CLUSTER_RESTORED, DocumentValue, Follower, any_changed};
+pub(crate) use follow::{CLUSTER_RESTORED, DocumentValue, Follower, any_changed, is_left_behind};
 
 use self::environment::{Environment, NamingOptions};
 use self::overrides::OverrideOptions;
@@ -191,7 +191,8 @@ fn advise_environment(failure: Failure, target: &Target) -> Failure {
     failure
 }
 
-fn is_outage(failure: &Failure) -> bool {
+/// Whether no member has answered.
+pub(crate) fn is_outage(failure: &Failure) -> bool {
     matches!(failure.kind(), Some(Kind::Unavailable | Kind::TimedOut | Kind::Busy | Kind::Lost))
 }
 

@@ -99,8 +99,8 @@ fn a_command_that_cannot_start_with_new_variables_continues_with_the_old_ones() 
 #[test]
 fn a_start_after_a_slow_stop_has_the_values_of_that_moment() {
     let member = shop();
-    let script = "echo $RATE; trap 'echo stopping; until test -e go; do sleep 0.1; done; exit' TERM; \
-                  echo ready; sleep 600 & wait";
+    let script = "echo $RATE; trap 'echo stopping; until test -e go; do sleep 0.1; done; \
+                  exit' TERM; echo ready; sleep 600 & wait";
     let mut command = member.command();
     command.args(
         "run shop/limits --env prod --restart-on-change --grace 60s --cache cache".split(' '),
@@ -219,6 +219,54 @@ fn files_follow_documents_and_a_template_that_fails_keeps_the_old_one() {
         fs::read_to_string(&yaml).is_ok_and(|text| text.contains("pool: 7"))
     });
     assert!(alone.0.try_wait().unwrap().is_none());
+}
+
+#[test]
+fn files_with_one_reload_change_together_or_not_at_all() {
+    let member = shop();
+    let at = |name: &str| member.dir.path().join(name);
+    let read = |name: &str| fs::read_to_string(at(name)).unwrap_or_default();
+    let change = |rate: u32, user: &str| {
+        let place = "@environment/prod#";
+        let edits =
+            format!("--set shop/limits{place}/rate={rate} --set shop/login{place}/user={user}");
+        member.run_ok(&format!("change create rate-{rate} {edits}"));
+        member.run_ok(&format!("change apply rate-{rate}"));
+    };
+    change(1, "1");
+    fs::write(at("rate.j2"), "{{ document.rate }} ").unwrap();
+    fs::write(at("user.j2"), "{{ document.user + 0 }}\n").unwrap();
+    let reload = "reload = ['sh', '-c', 'cat rate user >> log']";
+    let files =
+        [("rate", "limits", reload), ("user", "login", reload)].map(|(to, name, reload)| {
+            format!(
+                "[[file]]\nto = '{to}'\ntemplate = '{to}.j2'\ndocument = 'shop/{name}'\n{reload}\n"
+            )
+        });
+    let other = "[[file]]\nto = 'other'\ntemplate = 'rate.j2'\ndocument = 'shop/limits'\n";
+    fs::write(at("agent.toml"), format!("environment = 'prod'\n{}{other}", files.concat()))
+        .unwrap();
+    let mut command = member.command();
+    command.args(["agent", "--config", "agent.toml"]).current_dir(member.dir.path());
+    let mut agent = Running(command.stderr(Stdio::piped()).spawn().unwrap());
+    let mut log_lines = BufReader::new(agent.0.stderr.take().unwrap()).lines();
+    wait_until("the first reload", || read("log") == "1 1\n");
+
+    change(2, "text");
+    assert!(log_lines.any(|line| line.unwrap().contains("change together: rate, user")));
+    wait_until("the unrelated file goes on", || read("other") == "2 ");
+    assert_eq!([read("rate"), read("user")], ["1 ", "1\n"]);
+
+    change(3, "3");
+    wait_until("the second reload", || read("log").contains('3'));
+    wait_until("the instance is current", || {
+        !member.run_ok("instances list shop").contains("failed")
+    });
+    assert_eq!(read("log"), "1 1\n3 3\n");
+
+    fs::File::create(at("large.toml")).unwrap().set_len(3 << 30).unwrap();
+    let (_, refusal) = member.run(&format!("agent --config {}", at("large.toml").display()));
+    assert!(refusal.contains("is larger than"), "{refusal}");
 }
 
 #[test]

@@ -61,6 +61,8 @@ def follow(reader: Reader) -> None:
         reader.follow("kubernetes", "Set it up", "Change a value", "Run the agent in the cluster")
         namespace = Namespace(reader, api)
         only_changes_restart(namespace)
+        one_change_is_one_restart(namespace)
+        edits_are_undone_with_a_restart(namespace)
         an_outage_changes_nothing(namespace)
 
         namespace.once("secret = [{name = 'other', variables = ['shop/settings']}]", "403 Forbidden")
@@ -73,28 +75,50 @@ def follow(reader: Reader) -> None:
 def only_changes_restart(namespace: Namespace) -> None:
     reader = namespace.reader
     namespace.wait_for("configmaps/shop", {"LOG_LEVEL": b"debug"})
+    namespace.wait_for("secrets/shop", {"DB_PASSWORD": b"s3cret"})
     before = namespace.generation()
     reader.run("meridian agent --config local.toml --once")
-
-    # An empty list is no variable, so the agent only undoes the edit.
-    namespace.send("PATCH", "configmaps/shop", {"data": {"EDIT": "1"}, "metadata": {"labels": {"team": "a"}}})
-    reader.run("meridian config set shop/settings /hosts [] --env prod")
-    namespace.wait_for("configmaps/shop", {"LOG_LEVEL": b"debug"})
-    assert namespace.send("GET", "configmaps/shop")["metadata"]["labels"] == {"team": "a"}
     assert namespace.generation() == before
 
-    reader.run("echo expired > kubernetes.token; printf rotated | meridian secret put shop/db --env prod")
+    reader.run("echo expired > kubernetes.token; printf renewed | meridian secret put shop/db --env prod")
     reader.expect("cat agent.log", "...secret/shop: Kubernetes answers `get` with 401...")
     reader.run("kubectl create token shop-agent > kubernetes.token")
-    namespace.wait_for("secrets/shop", {"DB_PASSWORD": b"rotated"})
+    namespace.wait_for("secrets/shop", {"DB_PASSWORD": b"renewed"})
     assert namespace.generation() == before + 1
 
-    reader.run("meridian config set shop/settings /leak '${secret:shop/db}' --env prod")
+
+def one_change_is_one_restart(namespace: Namespace) -> None:
+    reader, before = namespace.reader, namespace.generation()
+    edits = "--set 'shop/settings@environment/prod#/leak=${secret:shop/db}' --secret shop/db@prod=-"
+    reader.run(f"printf rotated | meridian change create {edits} --apply-when-approved")
     reader.expect("cat agent.log", "...configmap/shop: shop/settings contains a secret...")
     assert namespace.data("configmaps/shop") == {"LOG_LEVEL": b"debug"}
+    assert namespace.data("secrets/shop") == {"DB_PASSWORD": b"renewed"}
+
     namespace.store("settings", {"log": {"level": "warn"}})
     namespace.wait_for("configmaps/shop", {"LOG_LEVEL": b"warn"})
+    namespace.wait_for("secrets/shop", {"DB_PASSWORD": b"rotated"})
+    assert namespace.generation() == before + 1
     assert "rotated" not in reader.read("agent.log")
+
+
+def edits_are_undone_with_a_restart(namespace: Namespace) -> None:
+    reader, before = namespace.reader, namespace.generation()
+
+    def edit(number: int) -> None:
+        namespace.send("PATCH", "configmaps/shop", {"data": {"EDIT": "1"}, "metadata": {"labels": {"team": "a"}}})
+        # An empty list is no variable. The change only saves the wait for the agent's next look.
+        reader.run(f"meridian config set shop/settings /empty{number} [] --env prod")
+
+    for number in range(3):
+        edit(number)
+        namespace.wait_for("configmaps/shop", {"LOG_LEVEL": b"warn"})
+    assert namespace.send("GET", "configmaps/shop")["metadata"]["labels"] == {"team": "a"}
+
+    edit(3)
+    reader.expect("cat agent.log", "...configmap/shop: it was edited; it is not restored again...")
+    reader.expect("meridian instances list shop", "...edited...")
+    assert namespace.generation() == before + 3
 
 
 def an_outage_changes_nothing(namespace: Namespace) -> None:
@@ -108,7 +132,7 @@ def an_outage_changes_nothing(namespace: Namespace) -> None:
     # The file comes from the cache, while the objects wait for a member.
     reader.run(f"MERIDIAN_ENDPOINTS={reader.url(8001)} {agent} > outage.log 2>&1 &")
     reader.expect("cat bucket.json", '..."eu"...')
-    reader.expect("cat outage.log", "...secret/shop...the old content stays...")
+    reader.expect("cat outage.log", ".../shop...the old content stays...")
     assert namespace.send("GET", "secrets/shop") == before
 
 

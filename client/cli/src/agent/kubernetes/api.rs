@@ -92,6 +92,15 @@ impl Api {
 
     /// Creates a new object, or replaces one that has not changed since it was read.
     pub(super) async fn put(&self, kind: Kind, manifest: &Manifest) -> Result<(), String> {
+        self.write(kind, manifest, "").await
+    }
+
+    /// Fails if [`Self::put`] would, for example because of a role, a quota or an admission policy.
+    pub(super) async fn check(&self, kind: Kind, manifest: &Manifest) -> Result<(), String> {
+        self.write(kind, manifest, "?dryRun=All").await
+    }
+
+    async fn write(&self, kind: Kind, manifest: &Manifest, query: &str) -> Result<(), String> {
         let all = format!("api/v1/namespaces/{}/{kind}s", self.namespace);
         let (verb, method, path) = if manifest.metadata.other.contains_key("resourceVersion") {
             ("update", Method::PUT, format!("{all}/{}", manifest.metadata.name))
@@ -100,7 +109,7 @@ impl Api {
         };
         let body = serde_json::to_vec(manifest).map_err(|error| error.to_string())?;
 
-        match self.send(method, &path, body).await? {
+        match self.send(method, &format!("{path}{query}"), body).await? {
             (status, _) if status.is_success() => Ok(()),
             // The message of an admission webhook can quote the values.
             (status, answer) if kind == Kind::Secret => {
@@ -111,24 +120,22 @@ impl Api {
         }
     }
 
-    /// Sets an annotation of the pods of a workload. Returns whether Kubernetes replaces them.
+    /// Sets annotations of the pods of a workload. Returns whether Kubernetes replaces them, or has
+    /// done so.
     pub(super) async fn annotate_pods(
         &self,
         workload: &Workload,
-        key: &str,
-        value: &str,
+        annotations: &BTreeMap<String, String>,
     ) -> Result<bool, String> {
         let Workload { kind, name } = workload;
         let path = format!("apis/apps/v1/namespaces/{}/{kind}s/{name}", self.namespace);
-        let patch = json!({"spec": {"template": {"metadata": {"annotations": {key: value}}}}});
+        let patch = json!({"spec": {"template": {"metadata": {"annotations": annotations}}}});
         let (status, answer) = self.send(Method::PATCH, &path, patch.to_string().into()).await?;
         if !status.is_success() {
             return Err(refusal("patch", status, &answer));
         }
 
-        let has = |pointer, value: Value| answer.pointer(pointer) == Some(&value);
-        Ok(!has("/spec/paused", true.into())
-            && !has("/spec/updateStrategy/type", "OnDelete".into()))
+        Ok(gets_new_pods(&answer))
     }
 
     async fn send(
@@ -160,6 +167,20 @@ impl Api {
     }
 }
 
+/// Whether the pods of a workload follow its template by themselves, or all have it already.
+fn gets_new_pods(workload: &Value) -> bool {
+    let has = |pointer, value: Value| workload.pointer(pointer) == Some(&value);
+    if !has("/spec/paused", true.into()) && !has("/spec/updateStrategy/type", "OnDelete".into()) {
+        return true;
+    }
+
+    // Kubernetes omits zeros. A DaemonSet has other names for the numbers of its pods.
+    let number = |pointer| workload.pointer(pointer).and_then(Value::as_u64).unwrap_or(0);
+    number("/status/observedGeneration") >= number("/metadata/generation")
+        && number("/status/updatedReplicas") >= number("/status/replicas")
+        && number("/status/updatedNumberScheduled") >= number("/status/currentNumberScheduled")
+}
+
 fn server_of_pod() -> Option<String> {
     let host = env::var("KUBERNETES_SERVICE_HOST").ok()?;
     let port = env::var("KUBERNETES_SERVICE_PORT").ok()?;
@@ -187,4 +208,32 @@ fn refusal(verb: &str, status: StatusCode, answer: &Value) -> String {
         _ => "",
     };
     format!("Kubernetes answers `{verb}` with {status}{message}{advice}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_workload_that_keeps_its_pods_is_current_once_they_are_replaced() {
+        let on_delete = json!({"updateStrategy": {"type": "OnDelete"}});
+        for (spec, status, expected) in [
+            (&json!({}), json!({"observedGeneration": 1, "replicas": 2}), true),
+            (&json!({"paused": true}), json!({"observedGeneration": 2, "replicas": 2}), false),
+            (
+                &on_delete,
+                json!({"observedGeneration": 1, "replicas": 2, "updatedReplicas": 2}),
+                false,
+            ),
+            (
+                &on_delete,
+                json!({"observedGeneration": 2, "replicas": 2, "updatedReplicas": 2}),
+                true,
+            ),
+            (&on_delete, json!({"observedGeneration": 2, "currentNumberScheduled": 2}), false),
+        ] {
+            let workload = json!({"metadata": {"generation": 2}, "spec": spec, "status": status});
+            assert_eq!(gets_new_pods(&workload), expected, "{workload}");
+        }
+    }
 }

@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use meridian_domain::config::format::variables::{self, Naming};
 
 use super::settings::{Kind, ObjectEntry, check_key};
-use crate::agent::delivery::Source;
+use crate::agent::destination::Source;
 use crate::agent::file::naming;
 use crate::agent::render;
 use crate::run::{DocumentValue, secret_as_document};

@@ -6,6 +6,8 @@
 //!   3. object:     without meridian/restart-pending
 //! ```
 //!
+//! Step 2 is one write for all objects that a workload reads.
+//!
 //! The next agent continues after any step, and repeating step 2 restarts nothing. The ID is random:
 //! with a hash, readers of a workload could test guesses of a secret. Each write of an object
 //! depends on the version whose owner was checked. The agent never deletes an object.
@@ -14,6 +16,7 @@ mod api;
 mod content;
 pub(super) mod settings;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,8 +26,9 @@ use tokio::sync::Mutex;
 
 use self::api::{Api, Manifest};
 use self::content::Data;
-use self::settings::{Kind, ObjectEntry};
-use super::delivery::{Destination, Source, Written};
+use self::settings::{Kind, ObjectEntry, Workload};
+use super::destination::{Destination, Source, Written};
+use super::edits::Restores;
 use super::file::AgentConfig;
 use crate::run::DocumentValue;
 
@@ -37,8 +41,22 @@ pub(super) struct Object {
     entry: Arc<ObjectEntry>,
     owner: String,
     splay: Duration,
+    history: Mutex<History>,
+}
+
+#[derive(Default)]
+struct History {
     /// The last content that this process has delivered.
-    delivered: Mutex<Option<Data>>,
+    delivered: Option<Data>,
+    restores: Restores,
+}
+
+/// An object as it will be.
+pub(super) struct Prepared {
+    manifest: Manifest,
+    /// Whether it differs from the stored one.
+    is_new: bool,
+    written: Written,
 }
 
 /// The objects of the configuration file.
@@ -52,7 +70,7 @@ pub(super) fn objects(plan: &AgentConfig) -> Result<Vec<Object>, String> {
         entry: Arc::new(entry.clone()),
         owner: cluster.owner.clone(),
         splay: if entry.restart.is_empty() { Duration::ZERO } else { plan.splay },
-        delivered: Mutex::default(),
+        history: Mutex::default(),
     };
     let config_maps = plan.config_maps.iter().map(|entry| object(Kind::ConfigMap, entry));
     Ok(config_maps.chain(plan.secrets.iter().map(|entry| object(Kind::Secret, entry))).collect())
@@ -65,47 +83,56 @@ impl Object {
         if found.as_ref().is_some_and(|it| it.metadata.annotations.get(OWNER) != Some(&self.owner))
         {
             return Err(format!(
-                "this agent does not own it: choose another name, or hand it over with \
-                 `kubectl annotate --overwrite {self} {OWNER}={}`",
+                "this agent does not own it: choose another name, or remove `data` from its \
+                 manifest and hand it over with `kubectl annotate --overwrite {self} {OWNER}={}`",
                 self.owner
             ));
         }
         Ok(found)
     }
 
-    async fn store(&self, data: Data) -> Result<Written, String> {
-        let mut delivered = self.delivered.lock().await;
+    /// Decides what to do with the stored object, and checks that Kubernetes would accept it.
+    async fn plan(&self, data: Data) -> Result<Prepared, String> {
         let found = self.read_own().await?;
-        let is_current = found
-            .as_ref()
-            .is_some_and(|it| it.data == data && !it.other.contains_key("binaryData"));
+        let exists = found.is_some();
         let mut manifest = found.unwrap_or_default();
+        if exists && manifest.data == data && !manifest.other.contains_key("binaryData") {
+            let is_pending = manifest.metadata.annotations.contains_key(RESTART_PENDING);
+            let written = if is_pending { Written::NeedsReload } else { Written::InUse };
+            return Ok(Prepared { manifest, is_new: false, written });
+        }
 
-        // Undoing an edit restarts nothing: otherwise two writers would restart the pods forever.
-        let is_change = !is_current && delivered.as_ref() != Some(&data);
-        if is_change && !self.entry.restart.is_empty() {
+        let history = self.history.lock().await;
+        let is_edited = exists && history.delivered.as_ref() == Some(&data);
+        if is_edited && !history.restores.allow(self.entry.on_edit) {
+            let written = Written::Edited(self.entry.on_edit.why_kept());
+            return Ok(Prepared {
+                manifest: Manifest { data, ..manifest },
+                is_new: false,
+                written,
+            });
+        }
+        if manifest.other.get("immutable") == Some(&true.into()) {
+            return Err("it is immutable: create it again without `immutable`".into());
+        }
+
+        // Also after an edit, because pods read `envFrom` only when they start.
+        if !self.entry.restart.is_empty() {
             let id = format!("{:016x}", rand::random::<u64>());
             manifest.metadata.annotations.insert(RESTART_PENDING.into(), id);
         }
-
-        if !is_current {
-            if manifest.other.get("immutable") == Some(&true.into()) {
-                return Err("it is immutable: create it again without `immutable`".into());
-            }
-            manifest.metadata.name.clone_from(&self.entry.name);
-            manifest.metadata.annotations.insert(OWNER.into(), self.owner.clone());
-            manifest.other.remove("binaryData");
-            manifest.data = data;
-            self.api.put(self.kind, &manifest).await?;
-            if !is_change {
-                eprintln!("meridian: {self}: it was edited or deleted; its content is restored");
-            }
-        }
-
-        *delivered = Some(manifest.data);
-        let is_pending = manifest.metadata.annotations.contains_key(RESTART_PENDING);
-        Ok(if is_change || is_pending { Written::NeedsReload } else { Written::InUse })
+        manifest.metadata.name.clone_from(&self.entry.name);
+        manifest.metadata.annotations.insert(OWNER.into(), self.owner.clone());
+        manifest.other.remove("binaryData");
+        manifest.data = data;
+        self.api.check(self.kind, &manifest).await?;
+        let written = if is_edited { Written::Restored } else { Written::NeedsReload };
+        Ok(Prepared { manifest, is_new: true, written })
     }
+}
+
+fn old_content_stays(reason: &str) -> String {
+    format!("{reason}; the old content stays")
 }
 
 impl fmt::Display for Object {
@@ -115,49 +142,87 @@ impl fmt::Display for Object {
 }
 
 impl Destination for Object {
+    /// A series of changes, such as an import, must not use up the history of a workload.
+    const RELOAD_PAUSE: Duration = Duration::from_secs(5);
+
+    type Prepared = Prepared;
+    type Reader = Workload;
+
     fn sources(&self) -> Vec<Source> {
         self.entry.sources()
+    }
+
+    fn readers(&self) -> Vec<Workload> {
+        self.entry.restart.clone()
     }
 
     fn splay(&self) -> Duration {
         self.splay
     }
 
-    async fn write(&self, documents: Vec<DocumentValue>) -> Result<Written, String> {
+    async fn prepare(&self, documents: Vec<DocumentValue>) -> Result<Prepared, String> {
         let (kind, entry) = (self.kind, Arc::clone(&self.entry));
-        let stays = |reason: String| format!("{reason}; the old content stays");
         let data = task::spawn_blocking(move || content::render(kind, &entry, documents)).await;
-        let data = data.unwrap_or_else(|_| Err("rendering was aborted".into())).map_err(stays)?;
-        self.store(data).await.map_err(stays)
+        let data = data.unwrap_or_else(|_| Err("rendering was aborted".into()));
+        let data = data.map_err(|reason| old_content_stays(&reason))?;
+        self.plan(data).await.map_err(|reason| old_content_stays(&reason))
     }
 
-    async fn reload(&self) -> Result<(), String> {
-        let Some(mut manifest) = self.read_own().await? else {
-            // The pending restart has gone with it, so the next write must count as a change.
-            *self.delivered.lock().await = None;
-            return Err("it was deleted meanwhile".into());
-        };
-        let Some(id) = manifest.metadata.annotations.remove(RESTART_PENDING) else { return Ok(()) };
+    async fn publish(&self, prepared: Prepared) -> Result<Written, String> {
+        let Prepared { manifest, is_new, written } = prepared;
+        if is_new {
+            self.api
+                .put(self.kind, &manifest)
+                .await
+                .map_err(|reason| old_content_stays(&reason))?;
+        }
+
+        let mut history = self.history.lock().await;
+        history.delivered = Some(manifest.data);
+        if written == Written::Restored {
+            history.restores.count();
+            eprintln!(
+                "meridian: {self}: it was edited, and its content is restored; if a release has \
+                 done that, remove `data` from its manifest"
+            );
+        }
+        Ok(written)
+    }
+
+    async fn reload(all: &[&Self]) -> Result<(), String> {
+        let mut pending = vec![];
+        let mut restarts: BTreeMap<&Workload, BTreeMap<String, String>> = BTreeMap::new();
+        for object in all {
+            let found = object.read_own().await?;
+            let mut manifest = found.ok_or_else(|| format!("{object} was deleted meanwhile"))?;
+            let Some(id) = manifest.metadata.annotations.remove(RESTART_PENDING) else { continue };
+            let key = format!("{}.{}.meridian/restart", object.entry.name, object.kind);
+            for workload in &object.entry.restart {
+                restarts.entry(workload).or_default().insert(key.clone(), id.clone());
+            }
+            pending.push((object, manifest));
+        }
+        let Some(api) = all.first().map(|object| &object.api) else { return Ok(()) };
 
         // One missing workload must not hold back the others.
-        let key = format!("{}.{}.meridian/restart", self.entry.name, self.kind);
-        let (mut failures, mut waiting) = (vec![], vec![]);
-        for workload in &self.entry.restart {
-            let name = format!("{}/{}", workload.kind, workload.name);
-            match self.api.annotate_pods(workload, &key, &id).await {
-                Ok(true) => {}
-                Ok(false) => waiting.push(name),
-                Err(reason) => failures.push(format!("{name} was not restarted: {reason}")),
-            }
+        let mut failures = vec![];
+        for (workload, annotations) in restarts {
+            let reason = match api.annotate_pods(workload, &annotations).await {
+                Ok(true) => continue,
+                Ok(false) => "it keeps its pods, because it is paused or uses OnDelete".into(),
+                Err(reason) => reason,
+            };
+            let Workload { kind, name } = workload;
+            failures.push(format!("{kind}/{name} was not restarted: {reason}"));
         }
         if !failures.is_empty() {
             return Err(failures.join("; "));
         }
 
-        for name in waiting {
-            eprintln!("meridian: {self}: {name} keeps its pods: it is paused, or uses OnDelete");
+        for (object, manifest) in pending {
+            api.put(object.kind, &manifest).await?;
         }
-        self.api.put(self.kind, &manifest).await
+        Ok(())
     }
 
     /// Only a request shows an edit. The longest delay does not advance a planned restart.

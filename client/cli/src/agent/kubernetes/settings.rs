@@ -8,7 +8,8 @@ use meridian_domain::config::format::Format;
 use meridian_domain::config::name::Application;
 use serde::Deserialize;
 
-use crate::agent::delivery::{Content, Source};
+use crate::agent::destination::{Content, Source};
+use crate::agent::edits::OnEdit;
 use crate::agent::file::{AgentConfig, FileEntry, naming};
 use crate::config::DocumentPath;
 
@@ -54,6 +55,14 @@ pub(in crate::agent) struct ObjectEntry {
     pub(super) files: Vec<FileEntry>,
     #[serde(default)]
     pub(super) restart: Vec<Workload>,
+    /// What to do if somebody edits the object.
+    #[serde(default = "restore")]
+    pub(super) on_edit: OnEdit,
+}
+
+/// Unlike for files, because each release of a workload can reset its objects.
+fn restore() -> OnEdit {
+    OnEdit::Restore
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,9 +81,9 @@ impl fmt::Display for Kind {
 }
 
 /// A workload as kubectl names it, such as `deployment/shop`.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(try_from = "String")]
-pub(super) struct Workload {
+pub(in crate::agent) struct Workload {
     pub(super) kind: String,
     pub(super) name: String,
 }
