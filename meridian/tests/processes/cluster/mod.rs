@@ -26,3 +26,4 @@ mod socket;
 mod space;
 mod systemd;
 mod traces;
+mod whole_changes;

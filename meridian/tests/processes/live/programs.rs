@@ -97,6 +97,21 @@ fn a_command_that_cannot_start_with_new_variables_continues_with_the_old_ones() 
 }
 
 #[test]
+fn a_shared_stream_has_one_value_for_each_flat_name() {
+    let member = shop();
+    member.run_ok("config set shop/limits /db.max-pool 1");
+    let mut command = member.command();
+    command.args("run shop --env prod --restart-on-change -- sh -c".split(' '));
+    command.arg("echo $DB_MAX_POOL; exec sleep 600").stdout(Stdio::piped());
+    let mut child = Running(command.spawn().unwrap());
+    let mut lines = BufReader::new(child.0.stdout.take().unwrap()).lines().map(Result::unwrap);
+    assert_eq!(lines.next().unwrap(), "5");
+
+    member.run_ok("config set shop/limits /db/max-pool 6 --env prod");
+    assert_eq!(lines.next().unwrap(), "6");
+}
+
+#[test]
 fn a_start_after_a_slow_stop_has_the_values_of_that_moment() {
     let member = shop();
     let script = "echo $RATE; trap 'echo stopping; until test -e go; do sleep 0.1; done; \
