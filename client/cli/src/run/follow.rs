@@ -7,10 +7,11 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use futures::FutureExt as _;
 use futures::future::select_all;
-use meridian_client::Client;
 use meridian_client::config::live::{Content, LiveBuilder, Notice, State};
 use meridian_client::config::{Configuration, Document, Live};
+use meridian_client::{Client, Kind};
 use meridian_domain::config::format::{Format, json};
 use meridian_domain::config::value::Value;
 
@@ -92,8 +93,7 @@ impl Follower<'_> {
     }
 
     pub(super) fn manifest(&self, application: &str, target: &Target) -> Result<Document, Failure> {
-        // With flat names, each manifest has a stream of its own, like the documents.
-        Ok(self.configuration(application, target)?.flat_names().manifest())
+        Ok(self.configuration(application, target)?.manifest())
     }
 
     fn configuration(&self, application: &str, target: &Target) -> Result<Configuration, Failure> {
@@ -159,10 +159,23 @@ fn print_notice(document: &str, notice: &Notice, problems: &Arc<Problems>) {
     }
 }
 
-/// Waits until one of the documents changes.
-pub(crate) async fn any_changed(lives: &[Live<DocumentValue>]) {
-    let each = lives.iter().map(|live| Box::pin(live.changed()));
-    select_all(each).await;
+/// Whether a value has stayed behind while the others go on, because its source was deleted or may
+/// not be read any more. Together they would be a state that has never existed.
+pub(crate) fn is_left_behind<T: Send + Sync + 'static>(live: &Live<T>) -> bool {
+    let status = live.status();
+    status.rejected.is_some() || status.trouble.is_some_and(|error| *error.kind() == Kind::Denied)
+}
+
+/// Waits until one of the documents changes. Cancel-safe.
+pub(crate) async fn any_changed(lives: &[&Live<DocumentValue>]) {
+    let each = lives.iter().map(|live| live.changed().map(drop).boxed_local());
+    // `select_all` needs at least one future.
+    select_all(each.chain([std::future::pending().boxed_local()])).await;
+
+    // The other documents of this change must not wake the caller one by one.
+    for live in lives {
+        drop(live.changed().now_or_never());
+    }
 }
 
 #[cfg(test)]

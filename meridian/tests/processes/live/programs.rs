@@ -97,6 +97,72 @@ fn a_command_that_cannot_start_with_new_variables_continues_with_the_old_ones() 
 }
 
 #[test]
+fn a_shared_stream_has_one_value_for_each_flat_name() {
+    let member = shop();
+    member.run_ok("config set shop/limits /db.max-pool 1");
+    let mut command = member.command();
+    command.args("run shop --env prod --restart-on-change -- sh -c".split(' '));
+    command.arg("echo $DB_MAX_POOL; exec sleep 600").stdout(Stdio::piped());
+    let mut child = Running(command.spawn().unwrap());
+    let mut lines = BufReader::new(child.0.stdout.take().unwrap()).lines().map(Result::unwrap);
+    assert_eq!(lines.next().unwrap(), "5");
+
+    member.run_ok("config set shop/limits /db/max-pool 6 --env prod");
+    assert_eq!(lines.next().unwrap(), "6");
+}
+
+#[test]
+fn a_start_after_a_slow_stop_has_the_values_of_that_moment() {
+    let member = shop();
+    let script = "echo $RATE; trap 'echo stopping; until test -e go; do sleep 0.1; done; \
+                  exit' TERM; echo ready; sleep 600 & wait";
+    let mut command = member.command();
+    command.args(
+        "run shop/limits --env prod --restart-on-change --grace 60s --cache cache".split(' '),
+    );
+    command.args(["--", "sh", "-c", script]).current_dir(member.dir.path());
+    let mut child = Running(command.stdout(Stdio::piped()).spawn().unwrap());
+    let mut lines = BufReader::new(child.0.stdout.take().unwrap()).lines().map(Result::unwrap);
+    assert_eq!(lines.by_ref().take(2).collect::<Vec<_>>(), ["1.10", "ready"]);
+
+    member.set("shop/limits", "prod", r#"{"rate": 13}"#);
+    assert_eq!(lines.next().unwrap(), "stopping");
+    member.set("shop/limits", "prod", r#"{"rate": 2}"#);
+    wait_until("run has the correction", || {
+        let cached = cached_documents(&member.dir.path().join("cache"));
+        cached.iter().any(|content| content.contains("\"rate\": 2"))
+    });
+    fs::write(member.dir.path().join("go"), "").unwrap();
+    assert_eq!(lines.next().unwrap(), "2");
+}
+
+#[test]
+fn a_server_stops_its_workers_itself_unless_it_misses_the_deadline() {
+    let member = shop();
+    let worker = "trap 'echo worker; exit' TERM; echo ready; sleep 600 & wait";
+    let server = r#"trap 'sleep 0.3; echo server; exit' TERM; sh -c "$WORKER" & wait"#;
+    for (script, grace, expected) in [
+        (r#"eval "$SERVER""#, "60s", ["server", "worker"]),
+        // Like npm, this shell ends at once, and leaves the server behind.
+        (r#"sh -c "$SERVER"; true"#, "60s", ["server", "worker"]),
+        (r#"trap 'echo shell' TERM; sh -c "$WORKER"; true"#, "200ms", ["worker", "shell"]),
+    ] {
+        let mut command = member.command();
+        command.args("run shop/limits --env prod --restart-on-change --grace".split(' '));
+        command
+            .args([grace, "--", "sh", "-c", script])
+            .envs([("WORKER", worker), ("SERVER", server)]);
+        let mut child = Running(command.stdout(Stdio::piped()).spawn().unwrap());
+        let mut lines = BufReader::new(child.0.stdout.take().unwrap()).lines().map(Result::unwrap);
+        assert_eq!(lines.next().unwrap(), "ready");
+
+        let id = rustix::process::Pid::from_child(&child.0);
+        rustix::process::kill_process(id, rustix::process::Signal::TERM).unwrap();
+        assert_eq!(lines.collect::<Vec<_>>(), expected, "{script}");
+    }
+}
+
+#[test]
 fn files_follow_documents_and_a_template_that_fails_keeps_the_old_one() {
     let mut member = shop();
     let at = |name: &str| member.dir.path().join(name);
@@ -168,6 +234,54 @@ fn files_follow_documents_and_a_template_that_fails_keeps_the_old_one() {
         fs::read_to_string(&yaml).is_ok_and(|text| text.contains("pool: 7"))
     });
     assert!(alone.0.try_wait().unwrap().is_none());
+}
+
+#[test]
+fn files_with_one_reload_change_together_or_not_at_all() {
+    let member = shop();
+    let at = |name: &str| member.dir.path().join(name);
+    let read = |name: &str| fs::read_to_string(at(name)).unwrap_or_default();
+    let change = |rate: u32, user: &str| {
+        let place = "@environment/prod#";
+        let edits =
+            format!("--set shop/limits{place}/rate={rate} --set shop/login{place}/user={user}");
+        member.run_ok(&format!("change create rate-{rate} {edits}"));
+        member.run_ok(&format!("change apply rate-{rate}"));
+    };
+    change(1, "1");
+    fs::write(at("rate.j2"), "{{ document.rate }} ").unwrap();
+    fs::write(at("user.j2"), "{{ document.user + 0 }}\n").unwrap();
+    let reload = "reload = ['sh', '-c', 'cat rate user >> log']";
+    let files =
+        [("rate", "limits", reload), ("user", "login", reload)].map(|(to, name, reload)| {
+            format!(
+                "[[file]]\nto = '{to}'\ntemplate = '{to}.j2'\ndocument = 'shop/{name}'\n{reload}\n"
+            )
+        });
+    let other = "[[file]]\nto = 'other'\ntemplate = 'rate.j2'\ndocument = 'shop/limits'\n";
+    fs::write(at("agent.toml"), format!("environment = 'prod'\n{}{other}", files.concat()))
+        .unwrap();
+    let mut command = member.command();
+    command.args(["agent", "--config", "agent.toml"]).current_dir(member.dir.path());
+    let mut agent = Running(command.stderr(Stdio::piped()).spawn().unwrap());
+    let mut log_lines = BufReader::new(agent.0.stderr.take().unwrap()).lines();
+    wait_until("the first reload", || read("log") == "1 1\n");
+
+    change(2, "text");
+    assert!(log_lines.any(|line| line.unwrap().contains("change together: rate, user")));
+    wait_until("the unrelated file goes on", || read("other") == "2 ");
+    assert_eq!([read("rate"), read("user")], ["1 ", "1\n"]);
+
+    change(3, "3");
+    wait_until("the second reload", || read("log").contains('3'));
+    wait_until("the instance is current", || {
+        !member.run_ok("instances list shop").contains("failed")
+    });
+    assert_eq!(read("log"), "1 1\n3 3\n");
+
+    fs::File::create(at("large.toml")).unwrap().set_len(3 << 30).unwrap();
+    let (_, refusal) = member.run(&format!("agent --config {}", at("large.toml").display()));
+    assert!(refusal.contains("is larger than"), "{refusal}");
 }
 
 #[test]
