@@ -21,6 +21,7 @@ pub mod context;
 pub mod epoch;
 pub mod journal;
 pub mod keyring;
+pub mod named_tenant;
 pub mod old_versions;
 pub mod pipeline;
 pub mod request;

@@ -221,6 +221,7 @@ impl SecretService for SecretApi {
             }));
         }
         let (secret, value) = Secrets::new(&self.pipeline).read_secret(&ctx, &read).await?;
+        meridian_member::named_tenant::set(&ctx.tenant);
         Ok(Response::new(GetSecretResponse {
             value: Bytes::copy_from_slice(value.expose()),
             version: secret.version.number,

@@ -25,6 +25,7 @@ use meridian_member::authn::credentials::Peer;
 use meridian_member::authn::unix_ms;
 use meridian_member::context::{FLAT_NAMES_KEY, INSTANCE_KEY, add_staleness, consistency};
 use meridian_member::metering::RequestKind;
+use meridian_member::named_tenant;
 use meridian_member::pipeline::{Consistency, DatedAnswer};
 use meridian_member::request::RequestContext;
 use meridian_member::secrets::Secrets;
@@ -123,6 +124,7 @@ impl Program {
             since_ms: unix_ms(),
             is_reporting: self.is_reporting,
         };
+        named_tenant::set(&ctx.tenant);
         let caller = ObservingCaller {
             listener: pipeline.audience.wakeups.listen(&tenant),
             lock_queue: lock_queue.clone(),
@@ -251,6 +253,7 @@ impl ConfigService for Configuration {
             sha256,
         });
         add_staleness(response.metadata_mut(), consistency, current_at);
+        named_tenant::set(&ctx.tenant);
         Ok(response)
     }
 

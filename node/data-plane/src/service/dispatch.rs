@@ -42,9 +42,9 @@ use meridian_member::metrics;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::settings::Settings;
 use meridian_member::shares::{Place, Shares};
-use meridian_member::stale;
 use meridian_member::status::{EtcdError, RequestError};
 use meridian_member::telemetry::continue_trace;
+use meridian_member::{named_tenant, stale};
 use meridian_proto::etcdserverpb::kv_server::KvServer;
 use meridian_proto::rpc::{METHODS, MethodKind, MethodName};
 use meridian_raft::log_limit::LogLimit;
@@ -411,13 +411,14 @@ impl Dispatcher {
             metered.note_response(&response);
             response
         }));
-        stale::scope(async {
+        stale::scope(named_tenant::scope(async {
             let mut response = accepted.run(answer).await?;
+            named_tenant::add_to(response.headers_mut());
             if let Some(grpc) = self.grpc.as_ref().filter(|_| stale::is_marked()) {
                 cut_off::add_marks(&grpc.pipeline, response.headers_mut());
             }
             Ok(response)
-        })
+        }))
         .await
     }
 

@@ -11,9 +11,9 @@ use meridian_domain::query;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::txn::Txn;
 use meridian_member::context::{add_staleness, consistency, is_filtered};
-use meridian_member::metrics;
 use meridian_member::pipeline::{DatedAnswer, Pipeline};
 use meridian_member::status::RequestError;
+use meridian_member::{metrics, named_tenant};
 use meridian_proto::etcd;
 use meridian_proto::etcdserverpb::kv_server;
 use meridian_proto::etcdserverpb::{
@@ -71,6 +71,7 @@ impl kv_server::Kv for Kv {
         let header = pipeline.header(answer.revision);
         let mut response = Response::new(etcd::kv::range_response(header, answer.content));
         add_staleness(response.metadata_mut(), consistency, current_at);
+        named_tenant::set(&ctx.tenant);
         Ok(response)
     }
 
