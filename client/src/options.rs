@@ -13,7 +13,7 @@ use crate::retry::Policy;
 /// ```
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// The tenant of all requests. `None` selects the tenant `default`. etcd ignores this option.
+    /// The tenant of all requests. `None` leaves it to the credentials. etcd ignores this option.
     pub tenant: Option<String>,
     /// CA certificate and client certificate. Without a CA certificate, the authorities of the system are trusted.
     pub tls: Option<Tls>,

@@ -166,6 +166,9 @@ impl Router {
                 headers.insert("meridian-cluster", id);
             }
         }
+        if let Some(Ok(tenant)) = self.client.named_tenant().map(HeaderValue::from_str) {
+            headers.insert("meridian-tenant", tenant);
+        }
         if response.status().as_u16() >= 400 {
             self.counters.errors.fetch_add(1, Ordering::Relaxed);
         }

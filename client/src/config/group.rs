@@ -323,8 +323,7 @@ impl Shared {
     }
 
     fn cache_file(&self, name: &str) -> Option<CacheFile> {
-        let tenant = self.client.inner().options.tenant.as_deref();
-        Some(CacheFile::of(self.options.cache.as_ref()?, tenant, &self.address(name)))
+        Some(CacheFile::of(self.options.cache.as_ref()?, &self.client, &self.address(name)))
     }
 
     /// The documents to which the first differences of a new stream apply.
@@ -927,13 +926,13 @@ fn restored(name: &str, entry: CacheEntry, round: u64) -> GroupedDocument {
 #[derive(Clone, Debug)]
 pub struct PrivateCache {
     folder: PathBuf,
-    tenant: Option<String>,
+    client: Client,
 }
 
 impl Client {
     /// The cache in a folder, which may also be that of documents.
     pub fn private_cache(&self, folder: impl Into<PathBuf>) -> PrivateCache {
-        PrivateCache { folder: folder.into(), tenant: self.inner().options.tenant.clone() }
+        PrivateCache { folder: folder.into(), client: self.clone() }
     }
 }
 
@@ -942,7 +941,7 @@ impl PrivateCache {
         // No application has an empty name.
         let (application, document) = (String::new(), name.to_owned());
         let address = Address { application, document, instance: Instance::default() };
-        CacheFile::of(&self.folder, self.tenant.as_deref(), &address)
+        CacheFile::of(&self.folder, &self.client, &address)
     }
 
     /// The name for the answer to a single read of a secret.
@@ -954,7 +953,7 @@ impl PrivateCache {
     pub fn remove_secret(&self, secret: &str) -> Result<(), String> {
         self.file(&Self::name_of_secret(secret)).remove()?;
         let names = [SECRETS.into(), secret.into(), String::new()];
-        CacheFile::named(&self.folder, self.tenant.as_deref(), names).remove()
+        CacheFile::named(&self.folder, &self.client, names).remove()
     }
 
     /// Reads content. `None` if there is none. Blocks.

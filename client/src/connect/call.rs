@@ -505,6 +505,8 @@ impl Client {
             ));
         }
         let generation = self.pool().epoch.check(answer.metadata())?;
+        #[cfg(feature = "full")]
+        self.inner().named_tenant.note(answer.metadata());
         member.record_answer(started.elapsed());
         let is_stale = ranking::is_stale(answer.metadata());
         if is_stale {

@@ -21,6 +21,8 @@ mod http1;
 mod last_requests;
 mod member;
 mod methods;
+#[cfg(feature = "full")]
+mod named_tenant;
 mod near;
 mod pauses;
 mod pool;
@@ -101,6 +103,8 @@ pub(crate) struct Inner {
     /// The requests of this client, for the service levels of the store.
     #[cfg(feature = "full")]
     counting: counting::Counting,
+    #[cfg(feature = "full")]
+    pub(crate) named_tenant: named_tenant::NamedTenant,
     pub(crate) shared: SharedState,
     /// The cluster id that the members reported last. Zero if unknown.
     cluster: AtomicU64,
@@ -173,6 +177,8 @@ impl Client {
                 requests: RequestCount::default(),
                 #[cfg(feature = "full")]
                 counting: counting::Counting::default(),
+                #[cfg(feature = "full")]
+                named_tenant: named_tenant::NamedTenant::default(),
                 shared: SharedState::default(),
                 cluster: AtomicU64::new(0),
                 changed: AtomicI64::new(0),

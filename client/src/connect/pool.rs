@@ -98,7 +98,7 @@ impl Pool {
     }
 
     /// The certificates of new connections.
-    pub(super) fn tls(&self) -> Option<Tls> {
+    pub(crate) fn tls(&self) -> Option<Tls> {
         self.tls.load().as_deref().cloned()
     }
 

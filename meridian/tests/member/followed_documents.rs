@@ -261,7 +261,8 @@ async fn an_agent_answers_like_a_member_and_also_while_it_is_away() {
     let others = send_request(&first.addresses()[0], "GET /v1/config/pay/limits", &[], "").await;
     assert_eq!((others.status, &others.json()["code"]), (404, &json!("NOT_SERVED")));
     within_timeout(async {
-        while std::fs::read_dir(&cache).map_or(0, Iterator::count) == 0 {
+        let is_written = |file: std::fs::DirEntry| file.path().extension() == Some("last".as_ref());
+        while !std::fs::read_dir(&cache).is_ok_and(|files| files.flatten().any(is_written)) {
             tokio::task::yield_now().await;
         }
     })

@@ -213,7 +213,7 @@ async fn an_old_cache_of_an_agent_is_no_restored_cluster() {
     }
     until("both documents are in the cache", || async {
         let files = std::fs::read_dir(&cache).ok()?.flatten().map(|file| file.path());
-        let written = files.filter(|path| path.extension().is_none_or(|ending| ending != "new"));
+        let written = files.filter(|path| path.extension().is_some_and(|ending| ending == "last"));
         (written.count() == 2).then_some(())
     })
     .await;

@@ -29,6 +29,8 @@
 //! access to the folder (`cache_folder.rs`). A file that is damaged, or belongs to another document, instance or cluster, is rejected with
 //! a message. It stays until it is replaced, or its document is deleted.
 //!
+//! `cache_owner.rs` finds the tenant of the identity.
+//!
 //! Files of version 1 are read and replaced by encrypted ones.
 //!
 //! `<name of the document's file>-<16 hex digits>.keys` has the same format, with stored keys of segments that the document uses.
@@ -52,9 +54,11 @@ use crate::config::compiled_flags::is_compiled;
 use crate::config::document::{Address, Instance};
 use crate::config::live::cache_folder::{self, is_open_to_others};
 use crate::config::live::cache_key::CacheKey;
+use crate::config::live::cache_owner::{IN_DOUBT, Owner};
 use crate::config::live::feed::EffectiveDocument;
 use crate::config::segments::stored_keys;
 use crate::connect::Client;
+use crate::error::Error;
 use crate::segment::LoadedKeys;
 
 const MAGIC: &[u8; 8] = b"MERIDIAN";
@@ -91,6 +95,9 @@ pub(crate) struct CacheEntry {
     /// The JSON pointers of binary secrets.
     pub(crate) binary: Arc<[String]>,
 }
+
+/// An entry, and the stored keys that its document uses.
+pub(crate) type EntryWithKeys = (CacheEntry, Vec<HashedKeys>);
 
 /// Encodes the identity of a cache file. A file with another identity is rejected.
 fn identity(tenant: &str, address: &Address) -> Vec<u8> {
@@ -182,9 +189,139 @@ fn encrypted_prefix() -> [u8; PREFIX_BYTES] {
     prefix
 }
 
-/// The cache file of a document.
+/// Adds to the error of a start why the cache did not help.
+pub(crate) fn with_cache_trouble(error: Error, trouble: Option<String>) -> Error {
+    let Some(trouble) = trouble else {
+        return error;
+    };
+    let message = format!("{}; the cache is not used: {trouble}", error.message());
+    error.with_message(message)
+}
+
+/// The cache file of a document, for the tenant of a client. All methods block.
 #[derive(Clone, Debug)]
 pub(crate) struct CacheFile {
+    folder: PathBuf,
+    client: Client,
+    address: Address,
+    /// Definitions of flags can arrive in two forms, and each has its own file.
+    has_compiled_form: bool,
+}
+
+impl CacheFile {
+    pub(crate) fn of(folder: &Path, client: &Client, address: &Address) -> Self {
+        let (folder, address) = (cache_folder::resolve(folder), address.clone());
+        Self { folder, client: client.clone(), address, has_compiled_form: false }
+    }
+
+    /// The file for something else than a document, by the names in place of its application, document and environment.
+    pub(crate) fn named(folder: &Path, client: &Client, names: [String; 3]) -> Self {
+        let [application, document, environment] = names;
+        let instance = Instance { environment, ..Instance::default() };
+        Self::of(folder, client, &Address { application, document, instance })
+    }
+
+    /// Like [`Self::of`], for a live value.
+    pub(crate) fn of_live_value(folder: &Path, client: &Client, address: &Address) -> Self {
+        let has_compiled_form = address.instance.evaluates_flags;
+        Self { has_compiled_form, ..Self::of(folder, client, address) }
+    }
+
+    /// Whether the client has a file, which may be damaged.
+    pub(crate) fn exists(&self) -> bool {
+        self.owner().is_ok_and(|owner| self.find(&owner).is_some())
+    }
+
+    /// Reads the file. Returns `None` if it does not exist.
+    pub(crate) fn read(&self) -> Result<Option<CacheEntry>, String> {
+        let found = self.read_own(|file| Ok(file.read()?.map(|entry| (entry, vec![]))))?;
+        Ok(found.map(|(entry, _)| entry))
+    }
+
+    /// Like [`Self::read`], with the stored keys that the document uses.
+    pub(crate) fn read_with_keys(&self) -> Result<Option<EntryWithKeys>, String> {
+        self.read_own(TenantFile::read_with_keys)
+    }
+
+    /// Replaces the file. Returns when the data is flushed to disk.
+    pub(crate) fn write(&self, entry: &CacheEntry) -> Result<(), String> {
+        self.write_own(|file| file.write(entry))
+    }
+
+    /// Removes the file if it exists.
+    pub(crate) fn remove(&self) -> Result<(), String> {
+        self.owner()?.replaced().try_for_each(|tenant| self.under(&tenant).remove())
+    }
+
+    /// Like [`Self::remove`], with the compiled form and the stored keys.
+    pub(super) fn remove_with_keys(&self) -> Result<(), String> {
+        self.owner()?.replaced().try_for_each(|tenant| self.under(&tenant).remove_with_keys())
+    }
+
+    /// A problem of the cache, for people.
+    pub(crate) fn error(&self, reason: impl std::fmt::Display) -> String {
+        format!("{}: {reason}", self.folder.display())
+    }
+
+    fn owner(&self) -> Result<Owner, String> {
+        Owner::of(&self.client, &self.folder).map_err(|reason| self.error(reason))
+    }
+
+    fn under(&self, tenant: &str) -> TenantFile {
+        let compiled = self.has_compiled_form.then(|| {
+            let address = Address { document: COMPILED_FLAGS.into(), ..self.address.clone() };
+            Arc::new(TenantFile::of(&self.folder, tenant, &address))
+        });
+        TenantFile { compiled, ..TenantFile::of(&self.folder, tenant, &self.address) }
+    }
+
+    fn find(&self, owner: &Owner) -> Option<TenantFile> {
+        owner.readable().map(|tenant| self.under(&tenant)).find(TenantFile::exists)
+    }
+
+    fn read_own(
+        &self,
+        read: fn(&TenantFile) -> Result<Option<EntryWithKeys>, String>,
+    ) -> Result<Option<EntryWithKeys>, String> {
+        let owner = self.owner()?;
+        let Some(file) = self.find(&owner) else {
+            let doubtful = owner.doubtful().map(|name| self.under(name)).find(TenantFile::exists);
+            return doubtful.map_or(Ok(None), |file| Err(file.error(IN_DOUBT)));
+        };
+        match read(&file)? {
+            Some((entry, _)) if !owner.accepts(entry.cluster) => {
+                Err(file.error("it belongs to another cluster: give each cluster its own folder"))
+            }
+            found => Ok(found),
+        }
+    }
+
+    fn write_own(
+        &self,
+        write: impl FnOnce(&TenantFile) -> Result<(), String>,
+    ) -> Result<(), String> {
+        let owner = self.owner()?;
+        prepare(&self.folder).map_err(|reason| self.error(reason))?;
+        let tenant = owner.record(&self.folder).map_err(|error| self.error(error))?;
+        write(&self.under(&tenant))?;
+
+        // The writer of a private file does not know whose the others are.
+        let others = owner.replaced().filter(|other| *other != tenant && tenant != owner.private());
+        let mut obsolete = others.map(|other| self.under(&other)).filter(TenantFile::exists);
+        obsolete.try_for_each(|file| file.remove_with_keys())
+    }
+}
+
+/// Creates the folder, and checks that only its owner can write to it.
+fn prepare(folder: &Path) -> Result<(), String> {
+    let created = DirBuilder::new().recursive(true).mode(0o700).create(folder);
+    created.map_err(|error| error.to_string())?;
+    cache_folder::check(folder)
+}
+
+/// The file of a document under the name of one tenant.
+#[derive(Clone, Debug)]
+struct TenantFile {
     folder: PathBuf,
     file: PathBuf,
     identity: Arc<[u8]>,
@@ -192,40 +329,22 @@ pub(crate) struct CacheFile {
     compiled: Option<Arc<Self>>,
 }
 
-impl CacheFile {
-    pub(crate) fn of(folder: &Path, tenant: Option<&str>, address: &Address) -> Self {
-        let identity = identity(tenant.unwrap_or("default"), address);
+impl TenantFile {
+    fn of(folder: &Path, tenant: &str, address: &Address) -> Self {
+        let identity = identity(tenant, address);
         let sum = Sha256::digest(&identity);
         let first = sum.first_chunk::<16>().map_or(0, |bytes| u128::from_be_bytes(*bytes));
-        let name = format!("{first:032x}");
-        let folder = cache_folder::resolve(folder);
-        let file = folder.join(format!("{name}.last"));
-        Self { file, folder, identity: identity.into(), compiled: None }
-    }
-
-    /// The file for something else than a document, by the names in place of its application, document and environment.
-    pub(crate) fn named(folder: &Path, tenant: Option<&str>, names: [String; 3]) -> Self {
-        let [application, document, environment] = names;
-        let instance = Instance { environment, ..Instance::default() };
-        Self::of(folder, tenant, &Address { application, document, instance })
-    }
-
-    /// Like [`Self::of`], for a live value. Definitions of flags can arrive in two forms, and each has its own file.
-    pub(crate) fn of_live_value(folder: &Path, tenant: Option<&str>, address: &Address) -> Self {
-        let compiled = address.instance.evaluates_flags.then(|| {
-            let address = Address { document: COMPILED_FLAGS.into(), ..address.clone() };
-            Arc::new(Self::of(folder, tenant, &address))
-        });
-        Self { compiled, ..Self::of(folder, tenant, address) }
+        let file = folder.join(format!("{first:032x}.last"));
+        Self { file, folder: folder.to_owned(), identity: identity.into(), compiled: None }
     }
 
     /// Whether there is a file, which may be damaged.
-    pub(crate) fn exists(&self) -> bool {
+    fn exists(&self) -> bool {
         self.file.exists() || self.compiled.as_ref().is_some_and(|file| file.exists())
     }
 
     /// Removes the file if it exists. Blocks.
-    pub(crate) fn remove(&self) -> Result<(), String> {
+    fn remove(&self) -> Result<(), String> {
         match fs::remove_file(&self.file) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(self.error(error)),
             _ => Ok(()),
@@ -233,12 +352,12 @@ impl CacheFile {
     }
 
     /// A problem of the file, for people.
-    pub(crate) fn error(&self, reason: impl std::fmt::Display) -> String {
+    fn error(&self, reason: impl std::fmt::Display) -> String {
         format!("{}: {reason}", self.file.display())
     }
 
     /// Reads the file. Returns `None` if it does not exist. Blocks.
-    pub(crate) fn read(&self) -> Result<Option<CacheEntry>, String> {
+    fn read(&self) -> Result<Option<CacheEntry>, String> {
         let metadata = match fs::symlink_metadata(&self.file) {
             Ok(metadata) => metadata,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -286,14 +405,12 @@ impl CacheFile {
     }
 
     /// Replaces the file. Blocks until the data is flushed to disk.
-    pub(crate) fn write(&self, entry: &CacheEntry) -> Result<(), String> {
+    fn write(&self, entry: &CacheEntry) -> Result<(), String> {
         if entry.body.len() > BODY_BYTES_MAX || self.identity.len() > IDENTITY_BYTES_MAX {
             let reason = format!("documents larger than {BODY_BYTES_MAX} bytes are not cached");
             return Err(self.error(reason));
         }
-        let created = DirBuilder::new().recursive(true).mode(0o700).create(&self.folder);
-        created.map_err(|error| self.error(error))?;
-        cache_folder::check(&self.folder).map_err(|reason| self.error(reason))?;
+        prepare(&self.folder).map_err(|reason| self.error(reason))?;
         self.encrypt(&encode(&self.identity, entry))
             .and_then(|bytes| private_file::replace(&self.file, &bytes))
             .map_err(|error| self.error(error))
@@ -320,7 +437,7 @@ impl CacheFile {
     }
 
     /// Like [`Self::read`], with the stored keys that the document uses.
-    pub(crate) fn read_with_keys(&self) -> Result<Option<(CacheEntry, Vec<HashedKeys>)>, String> {
+    fn read_with_keys(&self) -> Result<Option<EntryWithKeys>, String> {
         let compiled = self.compiled.as_ref().map_or(Ok(None), |file| file.read());
         let found = match (self.read(), compiled) {
             // Another program may have stored the same definitions later, in the form that lacks some flags.
@@ -362,7 +479,7 @@ impl CacheFile {
     }
 
     /// Like [`Self::remove`], with the compiled form and the stored keys.
-    pub(super) fn remove_with_keys(&self) -> Result<(), String> {
+    fn remove_with_keys(&self) -> Result<(), String> {
         self.remove()?;
         self.remove_keys_except(&[]);
         self.compiled.as_ref().map_or(Ok(()), |file| file.remove())
@@ -416,7 +533,10 @@ impl Update {
                     binary: document.binary,
                 };
                 let keys = LoadedKeys::of(client);
-                task::spawn_blocking(move || cache_file.write_with_keys(&entry, &keys)).await
+                task::spawn_blocking(move || {
+                    cache_file.write_own(|file| file.write_with_keys(&entry, &keys))
+                })
+                .await
             }
             Self::Remove => task::spawn_blocking(move || cache_file.remove_with_keys()).await,
         };
@@ -520,8 +640,8 @@ mod tests {
         }
     }
 
-    fn cache_file(dir: &tempfile::TempDir) -> CacheFile {
-        CacheFile::of(&dir.path().join("cache"), Some("acme"), &address("limits"))
+    fn cache_file(dir: &tempfile::TempDir) -> TenantFile {
+        TenantFile::of(&dir.path().join("cache"), "acme", &address("limits"))
     }
 
     #[test]
@@ -589,7 +709,7 @@ mod tests {
         let cache_file = cache_file(&dir);
         cache_file.write(&sample_entry()).unwrap();
         for (tenant, document) in [("acme", "prices"), ("other", "limits")] {
-            let other = CacheFile::of(&cache_file.folder, Some(tenant), &address(document));
+            let other = TenantFile::of(&cache_file.folder, tenant, &address(document));
             assert_eq!(other.read().unwrap(), None);
             fs::copy(&cache_file.file, &other.file).unwrap();
             assert!(other.read().is_err());
@@ -637,7 +757,8 @@ mod tests {
         set(&cache_file.folder, 0o777);
         assert!(cache_file.read().is_err() && cache_file.write(&sample_entry()).is_err());
         // The next start uses a subfolder, which also has the key.
-        let inside = CacheFile::of(&cache_file.folder, Some("acme"), &address("limits"));
+        let inside =
+            TenantFile::of(&cache_folder::resolve(&cache_file.folder), "acme", &address("limits"));
         assert_eq!(inside.read().unwrap(), None);
         inside.write(&sample_entry()).unwrap();
         assert_eq!(inside.read().unwrap(), Some(sample_entry()));

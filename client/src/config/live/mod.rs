@@ -23,8 +23,10 @@
 //! never write them to the cache: see [`Status::rollout`].
 
 pub(crate) mod cache;
+mod cache_claim;
 mod cache_folder;
 mod cache_key;
+mod cache_owner;
 mod callback;
 pub(super) mod feed;
 mod notices;

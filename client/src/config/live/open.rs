@@ -14,7 +14,7 @@ use meridian_runtime::task;
 use tokio::sync::Notify;
 
 use crate::config::document::{Address, Document};
-use crate::config::live::cache::{CacheEntry, CacheFile, CacheWriter};
+use crate::config::live::cache::{CacheEntry, CacheFile, CacheWriter, with_cache_trouble};
 use crate::config::live::callback::{Callback, CallbackFn};
 use crate::config::live::feed::{EffectiveDocument, Feed, FeedEvent, Feeds};
 use crate::config::live::notices::Notices;
@@ -175,9 +175,7 @@ impl<T: Send + Sync + 'static> LiveBuilder<T> {
         let Self { document, read, fallback, notify, callback, patience, cluster, confirms } = self;
         let Document { client, address, cache } = document;
         client.default_to_region(&address.instance.region);
-        let tenant = client.inner().options.tenant.clone();
-        let cache_file =
-            cache.map(|folder| CacheFile::of_live_value(&folder, tenant.as_deref(), &address));
+        let cache_file = cache.map(|folder| CacheFile::of_live_value(&folder, &client, &address));
         let feeds = client.shared(|_| Feeds::default());
         let feed = feeds.of(&client, &address, cached_revision(cache_file.clone()).await)?;
         let search = Search {
@@ -194,7 +192,12 @@ impl<T: Send + Sync + 'static> LiveBuilder<T> {
         let (value, document) = match (value, fallback) {
             (Some(found), _) => found,
             (None, Some(fallback)) => (fallback, EffectiveDocument::default()),
-            (None, None) => return Err(start.error.unwrap_or_else(no_answer)),
+            (None, None) => {
+                return Err(with_cache_trouble(
+                    start.error.unwrap_or_else(no_answer),
+                    start.cache_trouble,
+                ));
+            }
         };
         let status_cell =
             Arc::new(StatusCell::new(start.state, document.revision, document.read_revision));

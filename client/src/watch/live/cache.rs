@@ -18,7 +18,7 @@ use meridian_runtime::task;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
-use crate::config::live::cache::{CacheEntry, CacheFile};
+use crate::config::live::cache::{CacheEntry, CacheFile, with_cache_trouble};
 use crate::connect::{Client, START_PATIENCE, Unreachable};
 use crate::error::Error;
 use crate::keys::Keys;
@@ -31,10 +31,15 @@ const KEYS: &str = "$keys";
 /// The pause after a write. Each one contains all keys.
 const WRITE_PAUSE: Duration = Duration::from_secs(1);
 
-/// Opens a map with a cache in `folder`.
-pub(super) async fn open(source: Source, folder: &Path) -> Result<LiveKeys, Error> {
+/// Opens a map with a cache in `folder`. `may_start_empty`: also if there are neither members nor
+/// stored keys.
+pub(super) async fn open(
+    source: Source,
+    folder: &Path,
+    may_start_empty: bool,
+) -> Result<LiveKeys, Error> {
     let cache = KeysCache::new(&source.client, folder, &source.keys);
-    let (state, reset) = first_state(&source, &cache).await?;
+    let (state, reset) = first_state(&source, &cache, may_start_empty).await?;
 
     let (shared, stop) = (Shared::new(state), CancellationToken::new());
     if reset.is_none() {
@@ -48,15 +53,25 @@ pub(super) async fn open(source: Source, folder: &Path) -> Result<LiveKeys, Erro
 async fn first_state(
     source: &Source,
     cache: &KeysCache,
+    may_start_empty: bool,
 ) -> Result<(MapState, Option<ResetReason>), Error> {
+    let (stored, cache_trouble) = match cache.read().await {
+        Ok(stored) => (stored, None),
+        Err(why) => (None, Some(why)),
+    };
+    if stored.is_none() && !may_start_empty {
+        let listed = source.list(Duration::MAX, true).await;
+        let snapshot = listed.map_err(|error| with_cache_trouble(error, cache_trouble))?;
+        return Ok((MapState::listed(snapshot), None));
+    }
+
+    let stored = stored.unwrap_or_default();
     let unreachable = Unreachable::of(&source.client);
     let patience = if unreachable.is_known() { Duration::ZERO } else { START_PATIENCE };
 
     let mut listed = source.list(patience, true).await;
     let has_answered = listed.is_ok();
-    if let Ok(snapshot) = &listed
-        && cache.read().await.is_ok_and(|stored| snapshot.revision < stored.revision)
-    {
+    if listed.as_ref().is_ok_and(|snapshot| snapshot.revision < stored.revision) {
         // Only a current member may replace newer keys, as after a restore.
         listed = source.list(patience, false).await;
     }
@@ -71,14 +86,16 @@ async fn first_state(
         unreachable.set(true);
     }
     tracing::warn!(%error, "live keys start from the cache, and are stale");
-    let mut state = MapState { trouble: Some(error), has_tried: true, ..MapState::default() };
-    match cache.read().await {
-        Ok(snapshot) => state.snapshot = snapshot,
-        Err(why) => {
-            tracing::warn!(%why, "the cached keys are not used");
-            state.cache_trouble = Some(why);
-        }
+    if let Some(why) = &cache_trouble {
+        tracing::warn!(%why, "the cached keys are not used");
     }
+    let state = MapState {
+        snapshot: stored,
+        trouble: Some(error),
+        cache_trouble,
+        has_tried: true,
+        ..MapState::default()
+    };
     Ok((state, Some(ResetReason::Cached)))
 }
 
@@ -88,22 +105,21 @@ struct KeysCache(CacheFile);
 impl KeysCache {
     fn new(client: &Client, folder: &Path, keys: &Keys) -> Self {
         let (key, range_end) = keys.to_wire();
-        let tenant = client.inner().options.tenant.as_deref();
         let names = [KEYS.to_owned(), STANDARD.encode(key), STANDARD.encode(range_end)];
-        Self(CacheFile::named(folder, tenant, names))
+        Self(CacheFile::named(folder, client, names))
     }
 
-    /// Reads the stored keys; none if there is no file.
-    async fn read(&self) -> Result<KeySnapshot, String> {
+    /// Reads the stored keys. `None` if there is no file.
+    async fn read(&self) -> Result<Option<KeySnapshot>, String> {
         let file = self.0.clone();
         let read = task::spawn_blocking(move || {
             let Some(entry) = file.read()? else {
-                return Ok(KeySnapshot::default());
+                return Ok(None);
             };
             let entries =
-                decode(&entry.body).ok_or_else(|| file.error("it has no list of keys"))?;
+                decode(&entry.body).ok_or_else(|| file.error("the file has no list of keys"))?;
             let (entries, revision) = (Arc::new(entries), entry.revision);
-            Ok(KeySnapshot { entries, revision, ..KeySnapshot::default() })
+            Ok(Some(KeySnapshot { entries, revision, ..KeySnapshot::default() }))
         });
         read.await.unwrap_or_else(|_| Err("reading the cache was cancelled".into()))
     }
@@ -214,6 +230,23 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use super::*;
+
+    #[tokio::test]
+    async fn a_map_without_members_and_stored_keys_starts_only_on_request() {
+        let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let timeout = Duration::from_millis(100);
+        let options = crate::Options { timeout, ..crate::Options::default() };
+        let client = Client::lazy([silent.local_addr().unwrap().to_string()], options).unwrap();
+        let folder = tempfile::tempdir().unwrap();
+
+        // As with `MERIDIAN_CACHE`.
+        let mut map = client.live_keys(Keys::prefix("blocked/"));
+        map.cache = Some(folder.path().to_owned());
+        map.await.unwrap_err();
+
+        let map = client.live_keys(Keys::prefix("blocked/")).cache(folder.path()).await.unwrap();
+        assert!(map.status().trouble.is_some() && map.snapshot().entries().next().is_none());
+    }
 
     #[test]
     fn entries_of_the_gateway_are_read_and_written() {

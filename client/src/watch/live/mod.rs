@@ -58,17 +58,22 @@ impl Client {
         LiveKeysBuilder {
             source: Source { client: self.clone(), keys: keys.into(), keys_max: KEYS_MAX },
             cache: self.inner().config_defaults.get().and_then(|defaults| defaults.cache.clone()),
+            #[cfg(feature = "full")]
+            may_start_empty: false,
         }
     }
 }
 
-/// A live map that is not open yet. Opening fails if the keys may not be read or watched, and without a cache if no member
-/// answers.
+/// A live map that is not open yet. Opening fails if the keys may not be read or watched, or if
+/// no member answers and no keys are cached.
 #[derive(Debug)]
 #[must_use = "nothing is opened before it is awaited"]
 pub struct LiveKeysBuilder {
     source: Source,
     cache: Option<PathBuf>,
+    /// Whether the program has set the cache. `MERIDIAN_CACHE` is often meant for documents only.
+    #[cfg(feature = "full")]
+    may_start_empty: bool,
 }
 
 impl LiveKeysBuilder {
@@ -79,17 +84,19 @@ impl LiveKeysBuilder {
     }
 
     /// Sets the folder of the [cache](crate::config::Configuration::cache). If no member answers within two seconds, the map then starts
-    /// with the keys that it has stored last, or without keys, and is stale.
+    /// with the keys that it has stored last, or without keys, and is stale. With only
+    /// `MERIDIAN_CACHE`, it never starts without stored keys.
     #[cfg(feature = "full")]
     pub fn cache(mut self, folder: impl Into<PathBuf>) -> Self {
         self.cache = Some(folder.into());
+        self.may_start_empty = true;
         self
     }
 
     async fn open(self) -> Result<LiveKeys> {
         if let Some(folder) = self.cache {
             #[cfg(feature = "full")]
-            return cache::open(self.source, &folder).await;
+            return cache::open(self.source, &folder, self.may_start_empty).await;
             #[cfg(not(feature = "full"))]
             tracing::warn!(?folder, "the cache needs the feature `full` of meridian-client");
         }

@@ -41,7 +41,7 @@ fn a_command_sees_a_document_and_its_exit_code_is_kept() {
     let done = run("echo $APP_DB_MAX_POOL $APP_RATE; exit 7");
     assert_eq!((done.stdout, done.status.code()), (b"5 1.10\n".to_vec(), Some(7)));
     // The cache was written before the command replaced the process.
-    assert_eq!(fs::read_dir(&cache).unwrap().count(), 1);
+    assert_eq!(cached_documents(&cache).len(), 1);
     let missing = member.run("run shop/nothing --env prod -- true");
     assert!(!missing.0 && missing.1.contains("shop/nothing"), "{}", missing.1);
 
