@@ -50,11 +50,11 @@ class Address:
             f"?{query}" if query else ""
         )
 
-    def identity(self, tenant: str) -> list[str]:
-        """What distinguishes its file in the cache."""
+    def place(self) -> list[str]:
+        """What distinguishes its file in the cache of a tenant."""
         document = "flags.flagd" if self.kind is Kind.FLAGS else self.document
         labels = [part for label in self.target.labels for part in label]
-        return [tenant, self.application, document, self.target.environment, self.target.region, *labels]
+        return [self.application, document, self.target.environment, self.target.region, *labels]
 
     def __str__(self) -> str:
         if self.kind is Kind.SECRET:

@@ -16,7 +16,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from .address import Address, Content, Kind
-from .cache import CacheError, CacheFile
+from .cache import CacheError
+from .cache_owner import OwnFile
 from .callback import Callback
 from .errors import InvalidDocument, MeridianError, Unavailable
 from .pulse import ANSWER_SECONDS, Pulse, checked
@@ -54,7 +55,7 @@ class Source(Generic[T]):
     session: "Session"
     address: Address
     parse: Callable[[str], T]
-    cache_file: CacheFile | None = None
+    cache_file: OwnFile | None = None
 
     def value_of(self, content: Content) -> T:
         """Parses a document. Every problem rejects only this document, and not the others of its stream."""

@@ -24,6 +24,7 @@ _HEAD = struct.Struct(">8sHIIQqqQ")
 _PLAIN, _ENCRYPTED, _BINARY = 1, 2, 3
 _BODY_BYTES_MAX = 64 << 20
 _FILE_BYTES_MAX = _BODY_BYTES_MAX + (128 << 10)
+_RECORDS = "tenants"
 _counter = itertools.count()
 # After this time, an unfinished file is that of a program that was killed.
 _UNFINISHED_SECONDS = 60.0
@@ -55,139 +56,63 @@ def _cipher(key: bytes) -> Any:
     return AESGCM(key)
 
 
-class CacheFile:
-    """The cache file of a document."""
+class CacheFolder:
+    """The folder of the files, with their key and the records of their owners. Its methods raise `OSError` or `ValueError`."""
 
-    def __init__(self, folder: str | os.PathLike[str], identity: list[str]) -> None:
-        self._given = self._folder = Path(folder)
-        parts = [part.encode() for part in identity]
-        self._identity = b"".join(struct.pack(">I", len(part)) + part for part in parts)
-        self._name = f"{hashlib.sha256(self._identity).hexdigest()[:32]}.last"
+    def __init__(self, given: str | os.PathLike[str]) -> None:
+        self.given = self.path = Path(given)
         # Imports the cipher now: a fork during an import by another thread leaves the module locked in the child.
         _cipher(bytes(32))
 
-    @property
-    def _path(self) -> Path:
-        return self._folder / self._name
-
-    def read(self) -> Entry | None:
-        """The entry, or None if there is none. Raises `CacheError` if the file cannot be used."""
-        try:
-            return self._read()
-        except FileNotFoundError:
-            if self._folder != self._given and os.path.lexists(self._given / self._name):
-                raise CacheError(f"{self._given / self._name}: other users can write to its folder") from None
-            return None
-        except (OSError, ValueError, CacheError) as error:
-            raise CacheError(f"{self._path}: {error}") from None
-
-    def _read(self) -> Entry:
-        self._choose_folder(creates=False)
-        found = self._path.lstat()
-        if not stat.S_ISREG(found.st_mode) or _is_open_to_others(found):
-            raise CacheError("it is not a regular file, or other users can write to it")
-        if found.st_size > _FILE_BYTES_MAX:
-            raise CacheError("it is too large for a cache file")
-        content = self._path.read_bytes()
-        if content[:10] == _MAGIC + struct.pack(">H", _ENCRYPTED):
-            content = self._decrypt(content[10:])
-        return _decode(content, self._identity)
-
-    def _decrypt(self, sealed: bytes) -> bytes:
-        key = self._key()
-        if key is None:
-            raise CacheError("the key of the cache is missing")
-        cipher = _cipher(key)
-        if cipher is None:
-            raise CacheError("the file is encrypted: install meridian-config[crypto]")
-        try:
-            opened: bytes = cipher.decrypt(sealed[:12], sealed[12:], self._path.name.encode())
-        except Exception:
-            raise CacheError("the file is damaged, or encrypted with another key") from None
-        return opened
-
-    def write(self, entry: Entry, *, has_secrets: bool) -> None:
-        """Replaces the file, and returns when it is on the disk."""
-        try:
-            self._write(entry, has_secrets)
-        except (OSError, CacheError) as error:
-            raise CacheError(f"{self._path}: {error}") from None
-
-    def remove(self) -> None:
-        """Removes the file, if there is one."""
-        try:
-            self._choose_folder(creates=False)
-            self._path.unlink()
-        except FileNotFoundError:
-            pass
-        except (OSError, CacheError) as error:
-            raise CacheError(f"{self._path}: {error}") from None
-
-    def _write(self, entry: Entry, has_secrets: bool) -> None:
-        content = _encode(entry, self._identity)
-        if len(content) > _FILE_BYTES_MAX:
-            raise CacheError("the document is too large for the cache")
-        self._given.mkdir(mode=0o700, parents=True, exist_ok=True)
-        self._choose_folder(creates=True)
-        if _cipher(bytes(32)) is not None:
-            cipher = _cipher(self._key() or self._create_key())
-            nonce = secrets.token_bytes(12)
-            sealed = nonce + cipher.encrypt(nonce, content, self._path.name.encode())
-            content = _MAGIC + struct.pack(">H", _ENCRYPTED) + sealed
-        elif has_secrets:
-            raise CacheError("documents with secrets are only cached encrypted: install meridian-config[crypto]")
-        temporary = self._write_beside(content)
-        try:
-            temporary.replace(self._path)
-            _flush_folder(self._folder)
-        finally:
-            temporary.unlink(missing_ok=True)
-
-    def _write_beside(self, content: bytes) -> Path:
-        """Writes an unfinished file. If its name exists, another copy of this package in the same process may be using it."""
-        for _ in range(_UNFINISHED_MAX):
-            path = self._path.with_suffix(f".{_HOST}-{os.getpid()}-{next(_counter)}.new")
-            try:
-                _create(path, content)
-                return path
-            except FileExistsError:
-                with contextlib.suppress(FileNotFoundError):
-                    if time.time() - path.stat().st_mtime > _UNFINISHED_SECONDS:
-                        path.unlink()
-        raise CacheError("the folder has too many unfinished files: remove those with the ending .new")
-
-    def _choose_folder(self, *, creates: bool) -> None:
+    def choose(self, *, creates: bool) -> None:
         """Chooses the given folder, or the private one in it if others can write to it."""
-        if not _is_open_to_others(self._given.stat()):
-            self._folder = self._given
+        if creates:
+            self.given.mkdir(mode=0o700, parents=True, exist_ok=True)
+        if not _is_open_to_others(self.given.stat()):
+            self.path = self.given
             return
-        self._folder = self._given / f"meridian-{_user()}"
+        self.path = self.given / f"meridian-{_user()}"
         if creates:
             with contextlib.suppress(FileExistsError):
-                self._folder.mkdir(mode=0o700)
-        found = self._folder.lstat()
+                self.path.mkdir(mode=0o700)
+        found = self.path.lstat()
         if not stat.S_ISDIR(found.st_mode) or found.st_uid != _user() or found.st_mode & 0o022:
-            raise CacheError("its folder is a link, or other users own it or can write to it: remove this folder")
+            raise ValueError("its folder is a link, or other users own it or can write to it: remove this folder")
+
+    def records(self) -> list[str]:
+        try:
+            self.choose(creates=False)
+            return [path.name for path in (self.path / _RECORDS).iterdir()]
+        except FileNotFoundError:
+            return []
+
+    def add_record(self, name: str) -> None:
+        self.choose(creates=True)
+        records = self.path / _RECORDS
+        records.mkdir(mode=0o700, exist_ok=True)
+        with contextlib.suppress(FileExistsError):
+            _create(records / name, b"")
+            _flush_folder(records)
 
     def _key_places(self) -> list[Path]:
         """Beside the folder, so that a copy of the folder does not contain the key; in it, if that is another file system."""
-        if self._folder != self._given:
-            return [self._folder / "cache.key"]
-        folder = self._folder.resolve()
+        if self.path != self.given:
+            return [self.path / "cache.key"]
+        folder = self.path.resolve()
         is_beside = folder.parent != folder and folder.parent.stat().st_dev == folder.stat().st_dev
         beside = [folder.parent / f"{folder.name}.key"] if is_beside else []
         return [*beside, folder / "cache.key"]
 
-    def _key(self) -> bytes | None:
+    def key(self) -> bytes | None:
         for place in self._key_places():
             with contextlib.suppress(FileNotFoundError):
                 key = place.read_bytes()
                 if len(key) != 32:
-                    raise CacheError("the key of the cache is damaged")
+                    raise ValueError("the key of the cache is damaged")
                 return key
         return None
 
-    def _create_key(self) -> bytes:
+    def create_key(self) -> bytes:
         problem: OSError = FileNotFoundError("no place for the key of the cache")
         for place in self._key_places():
             temporary = place.with_suffix(f".{secrets.token_hex(8)}.new")
@@ -204,6 +129,114 @@ class CacheFile:
                 with contextlib.suppress(OSError):
                     temporary.unlink(missing_ok=True)
         raise problem
+
+
+class CacheFile:
+    """The file of a document under the name of one tenant."""
+
+    def __init__(self, folder: str | os.PathLike[str], identity: list[str]) -> None:
+        self._folder = CacheFolder(folder)
+        parts = [part.encode() for part in identity]
+        self._identity = b"".join(struct.pack(">I", len(part)) + part for part in parts)
+        self._name = f"{hashlib.sha256(self._identity).hexdigest()[:32]}.last"
+
+    @property
+    def _path(self) -> Path:
+        return self._folder.path / self._name
+
+    def exists(self) -> bool:
+        """Also true for a file that is ignored because others can write to its folder, so that reading says why."""
+        with contextlib.suppress(FileNotFoundError):
+            self._folder.choose(creates=False)
+        return os.path.lexists(self._path) or os.path.lexists(self._folder.given / self._name)
+
+    def error(self, reason: object) -> CacheError:
+        return CacheError(f"{self._path}: {reason}")
+
+    def read(self) -> Entry | None:
+        """The entry, or None if there is none. Raises `CacheError` if the file cannot be used."""
+        try:
+            return self._read()
+        except FileNotFoundError:
+            if (ignored := self._folder.given / self._name) != self._path and os.path.lexists(ignored):
+                raise CacheError(f"{ignored}: other users can write to its folder") from None
+            return None
+        except (OSError, ValueError, CacheError) as error:
+            raise self.error(error) from None
+
+    def _read(self) -> Entry:
+        self._folder.choose(creates=False)
+        found = self._path.lstat()
+        if not stat.S_ISREG(found.st_mode) or _is_open_to_others(found):
+            raise CacheError("it is not a regular file, or other users can write to it")
+        if found.st_size > _FILE_BYTES_MAX:
+            raise CacheError("it is too large for a cache file")
+        content = self._path.read_bytes()
+        if content[:10] == _MAGIC + struct.pack(">H", _ENCRYPTED):
+            content = self._decrypt(content[10:])
+        return _decode(content, self._identity)
+
+    def _decrypt(self, sealed: bytes) -> bytes:
+        key = self._folder.key()
+        if key is None:
+            raise CacheError("the key of the cache is missing")
+        cipher = _cipher(key)
+        if cipher is None:
+            raise CacheError("the file is encrypted: install meridian-config[crypto]")
+        try:
+            opened: bytes = cipher.decrypt(sealed[:12], sealed[12:], self._path.name.encode())
+        except Exception:
+            raise CacheError("the file is damaged, or encrypted with another key") from None
+        return opened
+
+    def write(self, entry: Entry, *, has_secrets: bool) -> None:
+        """Replaces the file, and returns when it is on the disk."""
+        try:
+            self._write(entry, has_secrets)
+        except (OSError, ValueError, CacheError) as error:
+            raise self.error(error) from None
+
+    def remove(self) -> None:
+        """Removes the file, if there is one."""
+        try:
+            self._folder.choose(creates=False)
+            self._path.unlink()
+        except FileNotFoundError:
+            pass
+        except (OSError, ValueError, CacheError) as error:
+            raise self.error(error) from None
+
+    def _write(self, entry: Entry, has_secrets: bool) -> None:
+        content = _encode(entry, self._identity)
+        if len(content) > _FILE_BYTES_MAX:
+            raise CacheError("the document is too large for the cache")
+        self._folder.choose(creates=True)
+        if _cipher(bytes(32)) is not None:
+            cipher = _cipher(self._folder.key() or self._folder.create_key())
+            nonce = secrets.token_bytes(12)
+            sealed = nonce + cipher.encrypt(nonce, content, self._path.name.encode())
+            content = _MAGIC + struct.pack(">H", _ENCRYPTED) + sealed
+        elif has_secrets:
+            raise CacheError("documents with secrets are only cached encrypted: install meridian-config[crypto]")
+        temporary = self._write_beside(content)
+        try:
+            temporary.replace(self._path)
+            _flush_folder(self._folder.path)
+        finally:
+            temporary.unlink(missing_ok=True)
+
+    def _write_beside(self, content: bytes) -> Path:
+        """Writes an unfinished file. If its name exists, another copy of this package in the same process may be using it."""
+        for _ in range(_UNFINISHED_MAX):
+            path = self._path.with_suffix(f".{_HOST}-{os.getpid()}-{next(_counter)}.new")
+            try:
+                _create(path, content)
+                return path
+            except FileExistsError:
+                with contextlib.suppress(FileNotFoundError):
+                    if time.time() - path.stat().st_mtime > _UNFINISHED_SECONDS:
+                        path.unlink()
+        raise CacheError("the folder has too many unfinished files: remove those with the ending .new")
 
 
 def _user() -> int:

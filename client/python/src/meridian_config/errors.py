@@ -1,5 +1,6 @@
 """Errors of the client."""
 
+import copy
 import re
 from collections.abc import Mapping
 from typing import Any, Self
@@ -86,6 +87,14 @@ class InvalidDocument(MeridianError):
 
 def _pointer(place: tuple[str | int, ...]) -> str:
     return "".join("/" + str(part).replace("~", "~0").replace("/", "~1") for part in place)
+
+
+def with_cache_trouble(error: MeridianError, trouble: str | None) -> MeridianError:
+    """Adds to the error of a start why the cache did not help."""
+    if trouble is not None:
+        error = copy.copy(error)
+        error.args = (f"{error}; the cache is not used: {trouble}",)
+    return error
 
 
 def closed() -> MeridianError:

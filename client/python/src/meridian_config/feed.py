@@ -1,4 +1,4 @@
-"""Feeds: one stream of events for all documents of a target.
+"""Feeds: one stream of events for all documents of a target. That of the first target also has the secrets.
 
 The feed's thread replaces all values of one revision before the callbacks see the first of them. Members of versions without
 ``/v1/config/watch`` have one stream for each document.
@@ -191,6 +191,11 @@ class Feed(Follower):
         if (error.code == "NO_SUCH_PATH" or error.status == 405) and not self._is_single:
             self._session.separate(self, [one.address for one in all_followed], is_single=True)
             return
+        is_mixed = len({one.address.kind is Kind.SECRET for one in all_followed}) > 1
+        # Earlier agents and members have no code for these refusals.
+        if is_mixed and (SECRETS in str(error) or "separate streams" in str(error)):
+            self._session.separate_secrets(self)
+            return
         if error.status == 400 and SECRETS in str(error):
             message = "following secrets needs members and agents of version 0.2: upgrade them, or use `secret_get`"
             error = MeridianError(message, code=error.code, status=error.status)
@@ -206,7 +211,7 @@ class Feed(Follower):
             all_followed = list(self._followed.values())
         if not all_followed:
             return None
-        first = all_followed[0]
+        first = next((one for one in all_followed if one.address.kind is not Kind.SECRET), all_followed[0])
         headers = self._session.stream_headers(first.address) | ALLOW_STALE
         if self._is_single:
             known = {"Last-Event-ID": first.known} if first.known else {}

@@ -12,6 +12,7 @@ import threading
 import time
 import weakref
 
+from .cache_owner import Tenancy
 from .connection import BROKEN, Connection
 from .errors import MeridianError, OutcomeUnknown, Unavailable, closed, error_of_answer
 from .ranking import PROBE_SECONDS, Ranking
@@ -63,6 +64,7 @@ class Members:
         # Until when a member wants no request, and why.
         self._refusals: dict[Endpoint, tuple[float, MeridianError]] = {}
         self.cluster_id = 0
+        self.tenancy = Tenancy(settings)
         # Whether the last request found no member. Then documents are opened from the cache without waiting again.
         self.is_away = False
         self._connections: weakref.WeakSet[Connection] = weakref.WeakSet()
@@ -222,6 +224,7 @@ class Members:
             self._note_refusal(endpoint, answer, error)
         else:
             self.is_away = False
+            self.tenancy.note(answer.headers)
         if error is not None:
             raise error
 

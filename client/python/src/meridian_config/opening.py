@@ -8,8 +8,9 @@ from typing import Generic, TypeVar
 
 from .address import Address, Content
 from .binding import Binding, Source
-from .cache import CacheError, CacheFile
-from .errors import InvalidDocument, MeridianError, NotFound, Unavailable, closed
+from .cache import CacheError
+from .cache_owner import OwnFile
+from .errors import InvalidDocument, MeridianError, NotFound, Unavailable, closed, with_cache_trouble
 from .request import ALLOW_STALE, Request, older_copy
 from .session import Session
 from .status import Origin, State
@@ -23,7 +24,7 @@ _PATIENCE_SECONDS = 2.0
 
 def source_of(session: Session, address: Address, parse: Callable[[str], T], cache: str) -> Source[T]:
     """``cache`` is the folder; empty for none."""
-    file = CacheFile(cache, address.identity(session.settings.tenant or "default")) if cache else None
+    file = OwnFile(session.members.tenancy, cache, address.place()) if cache else None
     return Source(session, address, parse, file)
 
 
@@ -135,10 +136,11 @@ class Opening(Generic[T]):
         if (isinstance(error, NotFound) or not self._use_cache()) and not self._has_default:
             # No live value asks the members now, so the next attempt has to wait for them again.
             self._session.members.is_away = False
-            raise error from None
+            raise with_cache_trouble(error, self._binding.status.cache_trouble) from None
         self._binding.start_without(error)
 
     def _read_cache(self) -> None:
+        self._cached, self._cache_trouble = None, None
         try:
             entry = self._source.cache_file.read() if self._source.cache_file else None
         except CacheError as error:
@@ -149,6 +151,8 @@ class Opening(Generic[T]):
             self._cluster = entry.cluster
 
     def _use_cache(self) -> bool:
+        # An answer may have named the tenant since the first read.
+        self._read_cache()
         trouble, known = self._cache_trouble, self._session.members.cluster_id
         if self._cached is not None and known and self._cluster not in (0, known):
             trouble = "the cached value belongs to another cluster"

@@ -5,12 +5,12 @@ import logging
 import random
 import threading
 import time
-from collections.abc import Hashable, Set
+from collections.abc import Callable, Hashable, Set
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from . import fork
-from .address import Address, Content, Kind
+from .address import Address, Content, Kind, Target
 from .binding import Binding
 from .cache import CacheError, Entry
 from .errors import MeridianError, Unavailable, closed
@@ -54,6 +54,9 @@ class Session:
         self._feeds: dict[Hashable, Feed] = {}
         self._feed_of: dict[Binding[Any], Feed] = {}
         self._has_shared_streams = True
+        # Secrets have no target. They use the stream of the first one, so that they change together with its documents.
+        self._first_target: Target | None = None
+        self._has_mixed_streams = True
         self._begin_process()
         fork.heirs.add(self)
 
@@ -107,26 +110,41 @@ class Session:
         with self.lock:
             self.ensure_open()
             shares = self._has_shared_streams and not is_alone and not is_plain_flags
-            lane = (address.target, address.kind is Kind.SECRET) if shares else address
-            key = (lane, self._has_shared_streams)
+            is_secret = address.kind is Kind.SECRET
+            is_first = shares and not is_secret and self._first_target is None
+            if is_first:
+                self._first_target = address.target
+            target = (self._first_target if self._has_mixed_streams else None) if is_secret else address.target
+            key = (target if shares else address, self._has_shared_streams)
             if key not in self._feeds:
                 self._feeds[key] = Feed(self, is_single=not self._has_shared_streams)
             feed = self._feed_of[binding] = self._feeds[key]
+            of_secrets = self._feeds.get((None, True)) if is_first else None
         try:
             feed.add(binding, address)
         except MeridianError:
             self.forget(binding)
             raise
+        if of_secrets is not None:
+            self._move(of_secrets, lambda _: True, is_alone=False)
 
     def separate(self, feed: Feed, addresses: list[Address], *, is_single: bool) -> None:
         """Gives documents streams of their own. ``is_single``: the members have no stream for several documents."""
         self._has_shared_streams = self._has_shared_streams and not is_single
-        moved = set(addresses)
+        self._move(feed, set(addresses).__contains__, is_alone=True)
+
+    def separate_secrets(self, feed: Feed) -> None:
+        """Gives the secrets a stream without documents."""
+        log.warning("the agent or member sends secrets apart from documents, so they do not change together")
+        self._has_mixed_streams = False
+        self._move(feed, lambda address: address.kind is Kind.SECRET, is_alone=False)
+
+    def _move(self, feed: Feed, is_moved: Callable[[Address], bool], *, is_alone: bool) -> None:
         for binding in feed.bindings():
-            if binding.source is not None and binding.source.address in moved:
+            if binding.source is not None and is_moved(binding.source.address):
                 feed.remove(binding, binding.source.address)
                 if binding in self._feed_of:
-                    self.follow(binding, is_alone=True)
+                    self.follow(binding, is_alone=is_alone)
 
     def forget(self, binding: Binding[Any]) -> None:
         with self.lock:

@@ -5,6 +5,7 @@ import logging
 from typing import TYPE_CHECKING
 
 from .. import cache
+from ..cache_owner import OwnFile
 from .entry import Entry
 from .gateway import Range, encode, entry_of, message_of
 from .map import KeyMap
@@ -24,8 +25,7 @@ class CachedKeys:
     """The cache file of a map."""
 
     def __init__(self, session: "Session", folder: str, keys: Range, content: KeyMap) -> None:
-        tenant = session.settings.tenant or "default"
-        self._file = cache.CacheFile(folder, [tenant, _KEYS, encode(keys.key), encode(keys.end), ""])
+        self._file = OwnFile(session.members.tenancy, folder, [_KEYS, encode(keys.key), encode(keys.end), ""])
         self._session = session
         self._map = content
 

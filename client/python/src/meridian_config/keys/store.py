@@ -136,6 +136,7 @@ class Keys:
         """A live map with one key. ``on_change`` first gets the present content as a batch with ``reset``, and then every change.
 
         With a ``cache``, by default ``MERIDIAN_CACHE``, it begins as stale with its last keys if no member answers.
+        Without such keys it fails, unless you pass ``cache``: then it begins empty.
         """
         return self._watch(Range.of_key(key), on_change and Callback.here(on_change), 1, cache)
 
@@ -163,7 +164,8 @@ class Keys:
     def _watch(self, keys: Range, callback: Callback | None, keys_max: int, cache: Folder) -> LiveKeys:
         self._session.ensure_open()
         watch = Watch(self._gateway, keys, keys_max, self._session.settings.cache_folder(cache))
-        watch.begin()
+        # `MERIDIAN_CACHE` is often meant for documents only.
+        watch.begin(may_start_empty=bool(cache))
         if callback is not None:
             watch.map.subscribe(Subscription(callback), initial=True)
         self._session.watch(watch)

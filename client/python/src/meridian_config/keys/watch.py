@@ -4,7 +4,7 @@ import logging
 import time
 from collections.abc import Iterator
 
-from ..errors import MeridianError, RevisionError, Unavailable
+from ..errors import MeridianError, RevisionError, Unavailable, with_cache_trouble
 from ..pulse import ANSWER_SECONDS
 from ..request import older_copy
 from ..status import State
@@ -52,12 +52,16 @@ class Watch(KeyStream):
         super().close()
         self.map.close()
 
-    def begin(self) -> None:
+    def begin(self, *, may_start_empty: bool = False) -> None:
         """Finds the first keys: those of the cluster, or with a cache the last stored ones."""
-        if self._cache is None:
-            self.load(ResetReason.INITIAL)
+        stored, is_away = self._cache and self._cache.read(), self._members.is_away
+        if not stored and not may_start_empty:
+            try:
+                self.load(ResetReason.INITIAL)
+            except MeridianError as error:
+                raise with_cache_trouble(error, self.map.cache_trouble) from None
             return
-        stored, is_away = self._cache.read(), self._members.is_away
+
         try:
             if stored and is_away:
                 raise Unavailable(f"no member answers at {self._members.addresses()}", code="UNAVAILABLE")
