@@ -147,7 +147,7 @@ async function open(order) {
   const value = await found.live(parser, { ...(type === 'limits' ? { check } : {}), ...fallback });
   orders.set(id, order);
   return follow(id, value, async () => ({
-    ...(beside ? { beside: live(beside)?.get() } : {}),
+    ...(beside ? { beside: shown(live(beside)?.get()) } : {}),
     ...(flag ? { beside_flag: await (await flagsOf(order)).getBooleanValue(flag, false) } : {}),
   }));
 }

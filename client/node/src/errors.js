@@ -110,6 +110,17 @@ function asMeridianError(error) {
   return new MeridianError(`an unexpected answer: ${error?.name}`, 'INVALID_ANSWER');
 }
 
+/**
+ * Adds to the error of a start that no member has answered why the cache did not help.
+ * @param {MeridianError} error
+ * @param {string | undefined} trouble
+ */
+function withCacheTrouble(error, trouble) {
+  if (!trouble || !error.isUnavailable) return error;
+  const explained = new MeridianError(`${error.message}; the cache is not used: ${trouble}`, error.code, error.status);
+  return Object.assign(explained, { retryAfterMs: error.retryAfterMs });
+}
+
 module.exports = {
   InvalidDocument,
   MeridianError,
@@ -119,4 +130,5 @@ module.exports = {
   errorOfFields,
   namesOf,
   unavailable,
+  withCacheTrouble,
 };

@@ -59,3 +59,9 @@ export function namesOf(pointer: string): string[];
  * @param {string} message
  */
 export function unavailable(message: string): MeridianError;
+/**
+ * Adds to the error of a start that no member has answered why the cache did not help.
+ * @param {MeridianError} error
+ * @param {string | undefined} trouble
+ */
+export function withCacheTrouble(error: MeridianError, trouble: string | undefined): MeridianError;

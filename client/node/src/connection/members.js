@@ -8,6 +8,7 @@
 const { setMaxListeners } = require('node:events');
 
 const { MeridianError, closed, unavailable } = require('../errors.js');
+const { Tenancy } = require('../live/cache-owner.js');
 const { Pauses, pause } = require('../time.js');
 const { errorOfAnswer, isFromMeridian, isMarked, retryAfterMsOf } = require('./answer.js');
 const { Cluster } = require('./cluster.js');
@@ -74,6 +75,7 @@ class Members {
     this.#ranking = new Ranking(settings.endpoints, settings.region, this.#transport);
     this.#rotation = new Rotation(this.#ranking);
     this.cluster = new Cluster(settings.logger);
+    this.tenancy = new Tenancy(settings);
     setMaxListeners(0, this.#closing.signal);
   }
 
@@ -221,7 +223,9 @@ class Members {
 
   /** @param {import('./answer.js').Headers} headers */
   #checkCluster(headers) {
-    if (!this.cluster.check(headers)) return;
+    const isReplaced = this.cluster.check(headers);
+    this.tenancy.note(headers);
+    if (!isReplaced) return;
     // Members of the earlier cluster can still run, and send heartbeats.
     for (const { abort } of this.#streams) abort.abort(new Error('the client uses another cluster now'));
   }

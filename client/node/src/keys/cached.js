@@ -1,7 +1,7 @@
 /** The last keys of a live map on disk, in a file of the same kind as that of a document. */
 'use strict';
 
-const { CacheFile } = require('../live/cache.js');
+const { OwnFile } = require('../live/cache-owner.js');
 const { after } = require('../time.js');
 const { Entry } = require('./entry.js');
 
@@ -29,7 +29,7 @@ class CachedKeys {
    */
   constructor(session, folder, { key, range_end: end = '' }, map) {
     this.#session = session;
-    this.#file = new CacheFile(folder, [session.settings.tenant ?? 'default', '$keys', key, end, '']);
+    this.#file = new OwnFile(session.members.tenancy, folder, ['$keys', key, end, '']);
     this.#map = map;
   }
 

@@ -26,7 +26,8 @@ const { Watch } = require('./watch.js');
  * @typedef {object} WatchOptions
  * @property {import('./live-keys.js').KeysCallback} [onChange] also gets the first content, as a batch with `reset`
  * @property {number} [maxKeys] default 100,000
- * @property {string} [cache] a folder from which the map starts if no member answers; default `MERIDIAN_CACHE`
+ * @property {string} [cache] a folder from which the map starts if no member answers, if necessary without keys; default
+ * `MERIDIAN_CACHE`, with which it needs stored keys
  */
 
 const KEYS_MAX = 100_000;
@@ -254,7 +255,8 @@ class Keys {
     const { onChange, maxKeys = KEYS_MAX, cache = this.#session.settings.cache } = options;
     checkWhole('maxKeys', maxKeys);
     const watch = new Watch(this.#session, range, maxKeys, cache);
-    await watch.open();
+    // `MERIDIAN_CACHE` is often meant for documents only.
+    await watch.open({ mayStartEmpty: Boolean(options.cache) });
     return new LiveKeys(watch, onChange);
   }
 

@@ -9,7 +9,7 @@
 const { ALLOW_STALE, olderCopy } = require('../connection/stale.js');
 const { Pulse } = require('../connection/pulse.js');
 const { StreamLoop } = require('../connection/stream-loop.js');
-const { MeridianError, closed, unavailable } = require('../errors.js');
+const { MeridianError, closed, unavailable, withCacheTrouble } = require('../errors.js');
 const { within } = require('../time.js');
 const { CachedKeys } = require('./cached.js');
 const { Entry } = require('./entry.js');
@@ -87,9 +87,12 @@ class Watch {
     });
   }
 
-  /** Fails if the keys cannot be listed, or members refuse the watch. An agent without members only lists them. */
-  async open() {
-    const isListed = await this.#begin();
+  /**
+   * Fails if the keys cannot be listed, or members refuse the watch. An agent without members only lists them.
+   * @param {{ mayStartEmpty: boolean }} start
+   */
+  async open({ mayStartEmpty }) {
+    const isListed = await this.#begin(mayStartEmpty);
     this.#session.own(this);
     if (!isListed) {
       this.#loop.open();
@@ -114,17 +117,21 @@ class Watch {
     await Promise.all([this.#loop.close(), this.cache?.flush()]);
   }
 
-  /** Lists the keys. False if no member answers, and the map has those of the cache instead. */
-  async #begin() {
+  /**
+   * Lists the keys. False if no member answers, and the map has those of the cache instead.
+   * @param {boolean} mayStartEmpty
+   */
+  async #begin(mayStartEmpty) {
     const { members } = this.#session;
     const stored = await this.cache?.read();
     try {
       if (stored && members.isAway) throw members.timedOut(0, 'another call has just waited for them');
       // Slow members are better than an empty map.
-      await this.#list(undefined, stored || (this.cache && members.isAway) ? PATIENCE_MS : undefined);
+      await this.#list(undefined, stored || (mayStartEmpty && members.isAway) ? PATIENCE_MS : undefined);
       return true;
     } catch (error) {
-      if (!this.cache || !(error instanceof MeridianError) || !error.isUnavailable) throw error;
+      if (!(error instanceof MeridianError) || !error.isUnavailable) throw error;
+      if (!stored && !mayStartEmpty) throw withCacheTrouble(error, this.cache?.trouble);
       Object.assign(this, stored);
       [this.trouble, this.#gap] = [error, 'cache'];
       this.logger.warn(`the ${this.name} starts from the cache: ${error.message}`);

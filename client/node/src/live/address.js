@@ -55,13 +55,12 @@ function queryOf(target) {
 }
 
 /**
- * The identity of the cache file.
- * @param {string} tenant
+ * What distinguishes its file in the cache of a tenant.
  * @param {Address} address
  */
-function cacheIdentity(tenant, { kind, application, document, target }) {
+function cachePlace({ kind, application, document, target }) {
   const name = kind === 'flags' ? 'flags.flagd' : document;
-  return [tenant, application, name, target.environment, target.region, ...Object.entries(target.labels).flat()];
+  return [application, name, target.environment, target.region, ...Object.entries(target.labels).flat()];
 }
 
-module.exports = { addressOfSecret, cacheIdentity, nameOf, ofrepPathOf, pathOf, targetMessage };
+module.exports = { addressOfSecret, cachePlace, nameOf, ofrepPathOf, pathOf, targetMessage };

@@ -7,7 +7,7 @@
 'use strict';
 
 const { randomBytes } = require('node:crypto');
-const { link, lstat, mkdir, open, readFile, realpath, rename, rm, stat } = require('node:fs/promises');
+const { link, lstat, mkdir, open, readFile, readdir, realpath, rename, rm, stat } = require('node:fs/promises');
 const { hostname } = require('node:os');
 const { basename, dirname, join } = require('node:path');
 
@@ -19,134 +19,68 @@ const FILE_BYTES_MAX = (64 << 20) + (128 << 10);
 // After this time, an unfinished file is that of a program that was killed.
 const UNFINISHED_MS = 60_000;
 const UNFINISHED_MAX = 1_000;
+const RECORDS = 'tenants';
 let counter = 0;
 // Distinguishes containers that share a folder: their processes have the same ids.
 const HOST = sha256(Buffer.from(hostname())).toString('hex').slice(0, 8);
 
-/** The cache file of a document. */
-class CacheFile {
-  #given;
-  /** The given folder, or the private one in it. */
-  #folder;
-  #identity;
-  #name;
-
-  /**
-   * @param {string} folder
-   * @param {string[]} identity
-   */
-  constructor(folder, identity) {
-    this.#given = folder;
-    this.#folder = folder;
-    this.#identity = identityOf(identity);
-    this.#name = `${sha256(this.#identity).toString('hex').slice(0, 32)}.last`;
-  }
-
-  get #path() {
-    return join(this.#folder, this.#name);
-  }
-
-  /**
-   * The entry, if there is one. Fails if the file cannot be used.
-   * @returns {Promise<Entry | undefined>}
-   */
-  async read() {
-    try {
-      await this.#chooseFolder(false);
-      const found = await lstat(this.#path);
-      if (!found.isFile() || isOpenToOthers(found)) {
-        throw new Error('it is not a regular file, or other users can write to it');
-      }
-      if (found.size > FILE_BYTES_MAX) throw new Error('it is too large for a cache file');
-      const content = await readFile(this.#path);
-      return decode(isEncrypted(content) ? decrypt(await this.#key(), this.#name, content) : content, this.#identity);
-    } catch (error) {
-      if (codeOf(error) === 'ENOENT') return undefined;
-      throw this.#error(error);
-    }
-  }
-
-  /**
-   * Replaces the file. The promise is resolved when it is on the disk.
-   * @param {Entry} entry
-   */
-  async write(entry) {
-    try {
-      const content = encode(entry, this.#identity);
-      if (content.length > FILE_BYTES_MAX) throw new Error('the document is too large for the cache');
-      await mkdir(this.#given, { recursive: true, mode: 0o700 });
-      await this.#chooseFolder(true);
-      const sealed = encrypt((await this.#key()) ?? (await this.#createKey()), this.#name, content);
-      const temporary = await this.#writeBeside(sealed);
-      try {
-        await rename(temporary, this.#path);
-        await flush(this.#folder);
-      } finally {
-        await rm(temporary, { force: true });
-      }
-    } catch (error) {
-      throw this.#error(error);
-    }
-  }
-
-  /** Removes the file, if there is one. */
-  async remove() {
-    try {
-      await this.#chooseFolder(false);
-      await rm(this.#path);
-    } catch (error) {
-      if (codeOf(error) !== 'ENOENT') throw this.#error(error);
-    }
-  }
-
-  /**
-   * Writes an unfinished file. If its name exists, another version of this package in the same process may be using it.
-   * @param {Buffer} content
-   */
-  async #writeBeside(content) {
-    for (let attempts = 0; attempts < UNFINISHED_MAX; attempts += 1) {
-      const path = join(this.#folder, `${this.#name.slice(0, 32)}.${HOST}-${process.pid}-${(counter += 1)}.new`);
-      try {
-        await create(path, content);
-        return path;
-      } catch (error) {
-        if (codeOf(error) !== 'EEXIST') throw error;
-        const found = await stat(path).catch(() => undefined);
-        if (found && Date.now() - found.mtimeMs > UNFINISHED_MS) await rm(path, { force: true });
-      }
-    }
-    throw new Error('the folder has too many unfinished files: remove those with the ending .new');
-  }
-
-  /** @param {unknown} error */
-  #error(error) {
-    return new Error(`${this.#path}: ${/** @type {Error} */ (error).message}`);
+/** The folder of the files, with their key and the records of their owners. */
+class CacheFolder {
+  /** @param {string} given */
+  constructor(given) {
+    this.given = given;
+    /** The given folder, or the private one in it. */
+    this.path = given;
   }
 
   /** @param {boolean} creates */
-  async #chooseFolder(creates) {
-    if (!isOpenToOthers(await stat(this.#given))) {
-      this.#folder = this.#given;
+  async choose(creates) {
+    if (creates) await mkdir(this.given, { recursive: true, mode: 0o700 });
+    if (!isOpenToOthers(await stat(this.given))) {
+      this.path = this.given;
       return;
     }
-    this.#folder = join(this.#given, `meridian-${user()}`);
-    if (creates) await mkdir(this.#folder, { recursive: true, mode: 0o700 });
-    const found = await lstat(this.#folder);
+    this.path = join(this.given, `meridian-${user()}`);
+    if (creates) await mkdir(this.path, { recursive: true, mode: 0o700 });
+    const found = await lstat(this.path);
     if (!found.isDirectory() || found.uid !== user() || isOpenToOthers(found)) {
       throw new Error('its folder is a link, or other users own it or can write to it: remove this folder');
     }
   }
 
+  async records() {
+    try {
+      await this.choose(false);
+      return await readdir(join(this.path, RECORDS));
+    } catch (error) {
+      if (codeOf(error) === 'ENOENT') return [];
+      throw error;
+    }
+  }
+
+  /** @param {string} name */
+  async addRecord(name) {
+    await this.choose(true);
+    const records = join(this.path, RECORDS);
+    await mkdir(records, { recursive: true, mode: 0o700 });
+    try {
+      await create(join(records, name), Buffer.alloc(0));
+      await flush(records);
+    } catch (error) {
+      if (codeOf(error) !== 'EEXIST') throw error;
+    }
+  }
+
   /** Beside the folder, so that a copy of the folder lacks the key; in it, if others or another volume are above. */
   async #keyPlaces() {
-    if (this.#folder !== this.#given) return [join(this.#folder, 'cache.key')];
-    const folder = await realpath(this.#folder);
+    if (this.path !== this.given) return [join(this.path, 'cache.key')];
+    const folder = await realpath(this.path);
     const above = dirname(folder);
     const isBeside = above !== folder && (await stat(above)).dev === (await stat(folder)).dev;
     return [...(isBeside ? [join(above, `${basename(folder)}.key`)] : []), join(folder, 'cache.key')];
   }
 
-  async #key() {
+  async key() {
     for (const place of await this.#keyPlaces()) {
       try {
         const key = await readFile(place);
@@ -159,7 +93,7 @@ class CacheFile {
     return undefined;
   }
 
-  async #createKey() {
+  async createKey() {
     /** @type {unknown} */
     let problem;
     for (const place of await this.#keyPlaces()) {
@@ -179,6 +113,109 @@ class CacheFile {
       }
     }
     throw problem;
+  }
+}
+
+/** The file of a document under the name of one tenant. */
+class CacheFile {
+  #folder;
+  #identity;
+  #name;
+
+  /**
+   * @param {string} folder
+   * @param {string[]} identity
+   */
+  constructor(folder, identity) {
+    this.#folder = new CacheFolder(folder);
+    this.#identity = identityOf(identity);
+    this.#name = `${sha256(this.#identity).toString('hex').slice(0, 32)}.last`;
+  }
+
+  get #path() {
+    return join(this.#folder.path, this.#name);
+  }
+
+  /**
+   * The entry, if there is one. Fails if the file cannot be used.
+   * @returns {Promise<Entry | undefined>}
+   */
+  async read() {
+    try {
+      await this.#folder.choose(false);
+      const found = await lstat(this.#path);
+      if (!found.isFile() || isOpenToOthers(found)) {
+        throw new Error('it is not a regular file, or other users can write to it');
+      }
+      if (found.size > FILE_BYTES_MAX) throw new Error('it is too large for a cache file');
+      const content = await readFile(this.#path);
+      const plain = isEncrypted(content) ? decrypt(await this.#folder.key(), this.#name, content) : content;
+      return decode(plain, this.#identity);
+    } catch (error) {
+      if (codeOf(error) === 'ENOENT') return undefined;
+      throw this.#failure(error);
+    }
+  }
+
+  /**
+   * Replaces the file. The promise is resolved when it is on the disk.
+   * @param {Entry} entry
+   */
+  async write(entry) {
+    try {
+      const content = encode(entry, this.#identity);
+      if (content.length > FILE_BYTES_MAX) throw new Error('the document is too large for the cache');
+      await this.#folder.choose(true);
+      const sealed = encrypt((await this.#folder.key()) ?? (await this.#folder.createKey()), this.#name, content);
+      const temporary = await this.#writeBeside(sealed);
+      try {
+        await rename(temporary, this.#path);
+        await flush(this.#folder.path);
+      } finally {
+        await rm(temporary, { force: true });
+      }
+    } catch (error) {
+      throw this.#failure(error);
+    }
+  }
+
+  /** Removes the file, if there is one. */
+  async remove() {
+    try {
+      await this.#folder.choose(false);
+      await rm(this.#path);
+    } catch (error) {
+      if (codeOf(error) !== 'ENOENT') throw this.#failure(error);
+    }
+  }
+
+  /**
+   * Writes an unfinished file. If its name exists, another version of this package in the same process may be using it.
+   * @param {Buffer} content
+   */
+  async #writeBeside(content) {
+    for (let attempts = 0; attempts < UNFINISHED_MAX; attempts += 1) {
+      const path = join(this.#folder.path, `${this.#name.slice(0, 32)}.${HOST}-${process.pid}-${(counter += 1)}.new`);
+      try {
+        await create(path, content);
+        return path;
+      } catch (error) {
+        if (codeOf(error) !== 'EEXIST') throw error;
+        const found = await stat(path).catch(() => undefined);
+        if (found && Date.now() - found.mtimeMs > UNFINISHED_MS) await rm(path, { force: true });
+      }
+    }
+    throw new Error('the folder has too many unfinished files: remove those with the ending .new');
+  }
+
+  /** @param {string} reason */
+  error(reason) {
+    return new Error(`${this.#path}: ${reason}`);
+  }
+
+  /** @param {unknown} error */
+  #failure(error) {
+    return this.error(/** @type {Error} */ (error).message);
   }
 }
 
@@ -229,4 +266,4 @@ async function flush(folder) {
   }
 }
 
-module.exports = { CacheFile };
+module.exports = { CacheFile, CacheFolder };

@@ -1,5 +1,5 @@
 /**
- * Feeds: one stream of events for all documents of a target, or for all secrets of a client.
+ * Feeds: one stream of events for all documents of a target. That of the first target also has the secrets.
  *
  * Each change of the list of documents needs a new stream, which sends only those that the feed does not know.
  */
@@ -40,6 +40,8 @@ const SILENCE_MS = 45_000;
 // The longest wait for a switch of all instances. The clock of this host may be wrong.
 const SWITCH_MS_MAX = 10_000;
 const DOCUMENTS_MAX = 4_096;
+// Streams and links are numbered across feeds, because secrets move between them.
+let lastNumber = 0;
 
 class Feed {
   #session;
@@ -56,7 +58,6 @@ class Feed {
   #openingMs = 0;
   #readRevision = 0;
   #epoch = 0;
-  #streams = 0;
   /** The number of the first stream that `refresh` accepts. */
   #wantedStream = 0;
   #links = 0;
@@ -124,7 +125,7 @@ class Feed {
 
   /** Returns the number of a stream that begins after this call, and so has all changes before it. */
   refresh() {
-    this.#wantedStream = this.#streams + 1;
+    this.#wantedStream = lastNumber + 1;
     // A stream that is being opened delivers first, so that frequent calls cannot prevent all of them.
     if (this.#isWorking) this.#renew();
     return this.#wantedStream;
@@ -159,7 +160,7 @@ class Feed {
    */
   #follow(signal, failures) {
     const began = performance.now();
-    const stream = (this.#streams += 1);
+    const stream = (lastNumber += 1);
     /** @type {Map<Followed, Found>} */
     const pending = new Map();
     /** @type {Link} */
@@ -297,17 +298,24 @@ class Feed {
 
   /** @param {Link} link */
   #connected(link) {
-    this.#link = { ...link, order: (this.#links += 1) };
+    this.#link = { ...link, order: (this.#links = lastNumber += 1) };
     for (const followed of this.#followed.values()) this.#send(followed, {});
   }
 
   /** @param {MeridianError} error */
   #lost(error) {
+    const secrets = [...this.#followed.values()].filter(({ address }) => address.kind === 'secret').length;
+    // Earlier agents and members refuse the whole stream. The secrets must not end the documents.
+    if (secrets > 0 && this.#first.kind !== 'secret' && (error.status === 400 || error.code === 'NOT_SERVED')) {
+      this.#session.feeds.separateSecrets();
+      return;
+    }
+
     // Members and agents before version 0.2 take `$secret` for an invalid name of an application.
-    const isOld = this.#first.kind === 'secret' && error.status === 400 && error.message.includes('"$secret"');
+    const isOld = secrets > 0 && error.status === 400 && error.message.includes('"$secret"');
     const upgrade = 'following secrets needs members and agents of version 0.2: upgrade them, or use secretGet';
     const trouble = isOld ? new MeridianError(upgrade, 'UPGRADE_NEEDED', error.status) : error;
-    this.#link = { state: 'stale', trouble, order: (this.#links += 1) };
+    this.#link = { state: 'stale', trouble, order: (this.#links = lastNumber += 1) };
     for (const follower of this.followers) follower.setLink(this.#link);
   }
 }

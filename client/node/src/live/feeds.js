@@ -8,12 +8,18 @@ const { Feed } = require('./feed.js');
 
 const NAME = '[A-Za-z0-9][\\w.-]{0,62}';
 const USUAL_NAME = new RegExp(`^${NAME}/${NAME}$`);
-const USUAL_SECRET = new RegExp(`^${NAME}/${NAME}(@${NAME})?$`);
+const USUAL_SECRET = new RegExp(`^${NAME}(/${NAME})+(@${NAME})?$`);
 
 class Feeds {
   #session;
   /** @type {Map<string, Feed>} */
   #feeds = new Map();
+  /**
+   * The first document. Secrets have no target, and use its stream so that they change together with its documents.
+   * @type {Address | undefined}
+   */
+  #first;
+  #hasMixedStreams = true;
 
   /** @param {import('../session.js').Session} session */
   constructor(session) {
@@ -27,15 +33,19 @@ class Feeds {
   /** @param {AnyFollower} follower */
   add(follower) {
     const { address } = follower.bound;
-    const key = keyOf(address);
-    const feed = this.#feeds.get(key) ?? new Feed(this.#session, address, this.#headers(address));
+    if (!this.#first && address.kind !== 'secret' && isUsual(address) && !isPlainFlags(address)) {
+      this.#moveSecrets(() => (this.#first = address));
+    }
+    const lead = this.#leadOf(address);
+    const key = keyOf(lead);
+    const feed = this.#feeds.get(key) ?? new Feed(this.#session, lead, this.#headers(lead));
     this.#feeds.set(key, feed);
     feed.add(follower);
   }
 
   /** @param {AnyFollower} follower */
   remove(follower) {
-    const key = keyOf(follower.bound.address);
+    const key = keyOf(this.#leadOf(follower.bound.address));
     const feed = this.#feeds.get(key);
     feed?.remove(follower);
     if (!feed?.isEmpty) return;
@@ -48,7 +58,13 @@ class Feeds {
    * @param {AnyFollower} follower
    */
   refresh(follower) {
-    return this.#feeds.get(keyOf(follower.bound.address))?.refresh() ?? 0;
+    return this.#feeds.get(keyOf(this.#leadOf(follower.bound.address)))?.refresh() ?? 0;
+  }
+
+  /** Gives the secrets a stream without documents. */
+  separateSecrets() {
+    this.#session.logger.warn('the agent or member sends secrets apart from documents, so they do not change together');
+    this.#moveSecrets(() => (this.#hasMixedStreams = false));
   }
 
   async close() {
@@ -56,6 +72,23 @@ class Feeds {
     for (const follower of this.followers) follower.end();
     this.#feeds.clear();
     await Promise.all(feeds.map((feed) => feed.close()));
+  }
+
+  /**
+   * The address that selects the feed of a live value.
+   * @param {Address} address
+   */
+  #leadOf(address) {
+    const joinsDocuments = address.kind === 'secret' && this.#hasMixedStreams && isUsual(address);
+    return joinsDocuments ? (this.#first ?? address) : address;
+  }
+
+  /** @param {() => void} change selects another feed for secrets */
+  #moveSecrets(change) {
+    const secrets = this.followers.filter(({ bound: { address } }) => address.kind === 'secret' && isUsual(address));
+    for (const follower of secrets) this.remove(follower);
+    change();
+    for (const follower of secrets) this.add(follower);
   }
 
   /** @param {Address} address */
@@ -79,13 +112,18 @@ function isPlainFlags({ kind, document }) {
   return kind === 'document' && document === 'flags';
 }
 
+/**
+ * Members refuse a whole stream for one invalid name, so a doubtful one gets a stream of its own.
+ * @param {Address} address
+ */
+function isUsual({ kind, application, document }) {
+  return kind === 'secret' ? USUAL_SECRET.test(document) : USUAL_NAME.test(`${application}/${document}`);
+}
+
 /** @param {Address} address */
 function keyOf(address) {
-  const isSecret = address.kind === 'secret';
-  const name = isSecret ? address.document : `${address.application}/${address.document}`;
-  // Members refuse a whole stream for one invalid name, so a doubtful one gets a stream of its own.
-  const doubtful = (isSecret ? USUAL_SECRET : USUAL_NAME).test(name) ? null : [name];
-  return JSON.stringify([isSecret, address.target, isPlainFlags(address), doubtful]);
+  const doubtful = isUsual(address) ? null : [address.application, address.document];
+  return JSON.stringify([address.kind === 'secret', address.target, isPlainFlags(address), doubtful]);
 }
 
 module.exports = { Feeds };

@@ -75,7 +75,7 @@ const { nameOf } = require('./address.js');
  * @property {import('../session.js').Session} session
  * @property {import('./address.js').Address} address
  * @property {(content: Content) => T | Promise<T>} parse
- * @property {import('./cache.js').CacheFile | undefined} cacheFile
+ * @property {import('./cache-owner.js').OwnFile | undefined} cacheFile
  * @property {(value: T) => boolean} [isKept] whether a value is cached and reported; default: all
  */
 

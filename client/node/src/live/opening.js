@@ -2,9 +2,9 @@
 'use strict';
 
 const { ALLOW_STALE, CUT_OFF, isFromCutOffMember, olderCopy } = require('../connection/stale.js');
-const { InvalidDocument, MeridianError, closed } = require('../errors.js');
-const { cacheIdentity, pathOf } = require('./address.js');
-const { CacheFile } = require('./cache.js');
+const { InvalidDocument, MeridianError, closed, withCacheTrouble } = require('../errors.js');
+const { cachePlace, pathOf } = require('./address.js');
+const { OwnFile } = require('./cache-owner.js');
 const { linkOf } = require('./events.js');
 const { Follower } = require('./follower.js');
 
@@ -30,8 +30,9 @@ const PATIENCE_MS = 2_000;
  * @param {string | undefined} cache the folder
  */
 function createFollower(value, binding, cache) {
-  const identity = cacheIdentity(binding.session.settings.tenant ?? 'default', binding.address);
-  return new Follower(value, { ...binding, cacheFile: cache ? new CacheFile(cache, identity) : undefined });
+  const { session, address } = binding;
+  const cacheFile = cache ? new OwnFile(session.members.tenancy, cache, cachePlace(address)) : undefined;
+  return new Follower(value, { ...binding, cacheFile });
 }
 
 /**
@@ -88,7 +89,7 @@ async function chooseFirst(follower, { hasDefault = false, neverFails = false, t
     // Only a value shortens the start, and not an empty cache.
     const hasTime = trouble.isUnavailable && (skips || shortMs < fullMs || trouble.code === CUT_OFF);
     const last = hasTime ? await fromMember(follower, { began, timeoutMs: fullMs }) : trouble;
-    if (last) throw last;
+    if (last) throw withCacheTrouble(last, follower.status.cacheTrouble);
     return;
   }
   follower.absence = trouble;

@@ -63,6 +63,7 @@ export class Members {
     /** Whether the last stream came from a member before version 0.2. */
     lacksHeartbeats: boolean;
     cluster: Cluster;
+    tenancy: Tenancy;
     get size(): number;
     /**
      * The error for a call that no member has answered.
@@ -91,4 +92,5 @@ export class Members {
     #private;
 }
 import { Cluster } from "./cluster.js";
+import { Tenancy } from "../live/cache-owner.js";
 import { MeridianError } from "../errors.js";

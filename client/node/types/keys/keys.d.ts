@@ -16,7 +16,8 @@ export type WatchOptions = {
      */
     maxKeys?: number | undefined;
     /**
-     * a folder from which the map starts if no member answers; default `MERIDIAN_CACHE`
+     * a folder from which the map starts if no member answers, if necessary without keys; default
+     * `MERIDIAN_CACHE`, with which it needs stored keys
      */
     cache?: string | undefined;
 };

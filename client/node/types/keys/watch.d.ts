@@ -28,8 +28,13 @@ export class Watch {
     cache: CachedKeys | undefined;
     logger: import("../settings.js").Logger;
     name: string;
-    /** Fails if the keys cannot be listed, or members refuse the watch. An agent without members only lists them. */
-    open(): Promise<void>;
+    /**
+     * Fails if the keys cannot be listed, or members refuse the watch. An agent without members only lists them.
+     * @param {{ mayStartEmpty: boolean }} start
+     */
+    open({ mayStartEmpty }: {
+        mayStartEmpty: boolean;
+    }): Promise<void>;
     close(): Promise<void>;
     #private;
 }

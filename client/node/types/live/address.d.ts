@@ -24,11 +24,10 @@ export type Address = {
  */
 export function addressOfSecret(name: string): Address;
 /**
- * The identity of the cache file.
- * @param {string} tenant
+ * What distinguishes its file in the cache of a tenant.
  * @param {Address} address
  */
-export function cacheIdentity(tenant: string, { kind, application, document, target }: Address): string[];
+export function cachePlace({ kind, application, document, target }: Address): string[];
 /** @param {Address} address */
 export function nameOf({ kind, application, document, target }: Address): string;
 /**

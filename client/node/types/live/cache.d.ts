@@ -1,5 +1,5 @@
 export type Entry = import("./cache-format.js").Entry;
-/** The cache file of a document. */
+/** The file of a document under the name of one tenant. */
 export class CacheFile {
     /**
      * @param {string} folder
@@ -18,5 +18,23 @@ export class CacheFile {
     write(entry: Entry): Promise<void>;
     /** Removes the file, if there is one. */
     remove(): Promise<void>;
+    /** @param {string} reason */
+    error(reason: string): Error;
+    #private;
+}
+/** The folder of the files, with their key and the records of their owners. */
+export class CacheFolder {
+    /** @param {string} given */
+    constructor(given: string);
+    given: string;
+    /** The given folder, or the private one in it. */
+    path: string;
+    /** @param {boolean} creates */
+    choose(creates: boolean): Promise<void>;
+    records(): Promise<string[]>;
+    /** @param {string} name */
+    addRecord(name: string): Promise<void>;
+    key(): Promise<NonSharedBuffer | undefined>;
+    createKey(): Promise<NonSharedBuffer>;
     #private;
 }

@@ -13,6 +13,8 @@ export class Feeds {
      * @param {AnyFollower} follower
      */
     refresh(follower: AnyFollower): number;
+    /** Gives the secrets a stream without documents. */
+    separateSecrets(): void;
     close(): Promise<void>;
     #private;
 }

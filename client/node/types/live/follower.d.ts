@@ -90,7 +90,7 @@ export type Binding<T> = {
     session: import("../session.js").Session;
     address: import("./address.js").Address;
     parse: (content: Content) => T | Promise<T>;
-    cacheFile: import("./cache.js").CacheFile | undefined;
+    cacheFile: import("./cache-owner.js").OwnFile | undefined;
     /**
      * whether a value is cached and reported; default: all
      */
@@ -150,7 +150,7 @@ export type Binding<T> = {
  * @property {import('../session.js').Session} session
  * @property {import('./address.js').Address} address
  * @property {(content: Content) => T | Promise<T>} parse
- * @property {import('./cache.js').CacheFile | undefined} cacheFile
+ * @property {import('./cache-owner.js').OwnFile | undefined} cacheFile
  * @property {(value: T) => boolean} [isKept] whether a value is cached and reported; default: all
  */
 /** @template T */
