@@ -52,7 +52,7 @@ const (
 
 var errNotCached = errors.New("there is no cached value")
 
-// cacheFile is the file of one document. It is replaced as a whole, so there is always a complete old or new one.
+// cacheFile is the file of one document under the name of one tenant. It is replaced as a whole, so there is always a complete old or new one.
 type cacheFile struct {
 	folder, name string
 	identity     []byte
@@ -67,9 +67,6 @@ type cacheEntry struct {
 }
 
 func newCacheFile(tenant string, document Document) *cacheFile {
-	if tenant == "" {
-		tenant = "default"
-	}
 	target := document.config.target
 	name := document.name
 	if document.kind == flagsKind {
@@ -143,15 +140,6 @@ func (f *cacheFile) read() (*cacheEntry, error) {
 	return entry, nil
 }
 
-// readOf also rejects the file of another cluster than that of the members which answer.
-func (f *cacheFile) readOf(members *members) (*cacheEntry, error) {
-	entry, err := f.read()
-	if _, cluster := members.epoch.current(); err == nil && cluster != 0 && entry.cluster != 0 && cluster != entry.cluster {
-		return nil, f.fail(fmt.Errorf("it belongs to another cluster (%x)", entry.cluster))
-	}
-	return entry, err
-}
-
 func (f *cacheFile) unseal(sealed []byte) ([]byte, error) {
 	key, err := readCacheKey(f.keyPaths())
 	if err != nil {
@@ -182,16 +170,24 @@ func (f *cacheFile) checkFolder() error {
 	return nil
 }
 
-// write returns when the file is on disk.
-func (f *cacheFile) write(entry *cacheEntry) error {
-	if len(entry.content.body) > cacheDocumentBytes || len(f.identity) > cacheIdentityBytes {
-		return f.fail(fmt.Errorf("documents larger than %d bytes are not cached", cacheDocumentBytes))
-	}
+// prepareFolder creates the folder, and checks that only its owner can write to it.
+func (f *cacheFile) prepareFolder() error {
 	if err := os.MkdirAll(f.folder, 0o700); err != nil {
 		return err
 	}
 	if err := f.checkFolder(); err != nil {
 		return f.fail(err)
+	}
+	return nil
+}
+
+// write returns when the file is on disk.
+func (f *cacheFile) write(entry *cacheEntry) error {
+	if len(entry.content.body) > cacheDocumentBytes || len(f.identity) > cacheIdentityBytes {
+		return f.fail(fmt.Errorf("documents larger than %d bytes are not cached", cacheDocumentBytes))
+	}
+	if err := f.prepareFolder(); err != nil {
+		return err
 	}
 	key, err := readCacheKey(f.keyPaths())
 	if errors.Is(err, errNoCacheKey) {
@@ -408,7 +404,7 @@ type cacheWriter struct {
 }
 
 type cacheJob struct {
-	file *cacheFile
+	file *ownFile
 	// content is nil to remove the file.
 	content *content
 	written func(error)
@@ -420,7 +416,7 @@ func (w *cacheWriter) add(job cacheJob) {
 	if w.waiting == nil {
 		w.waiting = map[string]cacheJob{}
 	}
-	w.waiting[job.file.path()] = job
+	w.waiting[job.file.key()] = job
 	if !w.isRunning {
 		w.isRunning = w.client.start(w.run)
 	}

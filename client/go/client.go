@@ -64,6 +64,10 @@ type Client struct {
 	feeds    map[string]*feed
 	// hasSingleStreams is set if members are too old to send several documents on one stream.
 	hasSingleStreams bool
+	// firstTarget is that of the first document. Secrets have no target, and use its stream so that they change together with its
+	// documents, unless that was refused.
+	firstTarget     *Target
+	areSecretsApart bool
 	// showing is held while the values of one revision are replaced, so that a callback does not begin with a part of them.
 	showing sync.Mutex
 	// reportedGeneration is that of the last restored cluster in the log.

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"time"
@@ -26,6 +27,8 @@ const (
 // feed follows all documents of a target on one stream, so that their values are of one revision:
 //
 //	member --events--> round of documents --revision--> replace all values --> callbacks
+//
+// The feed of the first target also has the secrets.
 //
 // Older members send one document for each stream. Then each feed has one document.
 type feed struct {
@@ -71,10 +74,46 @@ var (
 func (c *Client) follow(f *follower) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	target := f.document.config.target
-	key := f.document.feedKey()
+	if _, err := c.followLocked(f); err != nil {
+		return err
+	}
+	if target := f.document.config.target; c.firstTarget == nil && f.document.feedKey() == target.key() {
+		c.firstTarget = &target
+		c.moveSecrets(c.feeds[Document{kind: secretKind}.feedKey()])
+	}
+	return nil
+}
+
+// moveSecrets passes the secrets of a feed, which can be nil, to the one that is now right for them. It needs the lock.
+func (c *Client) moveSecrets(from *feed) {
+	if from == nil {
+		return
+	}
+	for name, entry := range maps.Clone(from.documents) {
+		if entry.document.kind != secretKind {
+			continue
+		}
+		delete(from.documents, name)
+		from.restartSoon()
+		for _, each := range entry.followers {
+			to, err := c.followLocked(each)
+			if err != nil {
+				// The client is closed, or the other feed is full.
+				from.documents[name] = entry
+				break
+			}
+			// Live values ignore contents from before the last restore that they know.
+			to.restores = max(to.restores, from.restores)
+		}
+	}
+}
+
+func (c *Client) followLocked(f *follower) (*feed, error) {
+	target, key := f.document.config.target, f.document.feedKey()
 	if c.hasSingleStreams {
 		key = singleKey(f.document)
+	} else if f.document.kind == secretKind && c.firstTarget != nil && !c.areSecretsApart {
+		target, key = *c.firstTarget, c.firstTarget.key()
 	}
 	found := c.feeds[key]
 	if found == nil {
@@ -82,7 +121,7 @@ func (c *Client) follow(f *follower) error {
 		generation, cluster := c.members.epoch.current()
 		found.generation, found.isKnown = generation, cluster != 0
 		if !c.startLocked(found.run) {
-			return errClosed
+			return nil, errClosed
 		}
 		c.feeds[key] = found
 	}
@@ -90,7 +129,7 @@ func (c *Client) follow(f *follower) error {
 	entry := found.documents[name]
 	if entry == nil {
 		if len(found.documents) >= documentsMax {
-			return &Error{Code: CodeInvalidSettings, Message: fmt.Sprintf("a client follows at most %d documents of a target", documentsMax)}
+			return nil, &Error{Code: CodeInvalidSettings, Message: fmt.Sprintf("a client follows at most %d documents of a target", documentsMax)}
 		}
 		entry = &followedDocument{document: f.document}
 		found.documents[name] = entry
@@ -101,7 +140,7 @@ func (c *Client) follow(f *follower) error {
 	// The stream may have sent a newer document after this value was read.
 	entry.id = ""
 	found.restartSoon()
-	return nil
+	return found, nil
 }
 
 // feedKey identifies the feed of a document. A stream has either the definitions of flags or the plain document with them.
@@ -202,7 +241,7 @@ func (f *feed) request(documents []followedDocument) request {
 	if slices.ContainsFunc(documents, func(each followedDocument) bool { return each.document.kind == flagsKind }) {
 		headers.Set("Meridian-Flags", "flagd")
 	}
-	if options := f.client.options; options.Instance != "" && documents[0].document.kind != secretKind {
+	if options := f.client.options; options.Instance != "" && countSecrets(documents) < len(documents) {
 		headers.Set("Meridian-Instance", options.Instance)
 		if !options.CommittedOnly {
 			headers.Set(processHeader, f.client.process)
@@ -242,6 +281,12 @@ func (f *feed) stream(ctx context.Context, documents []followedDocument, retry *
 	response, err := members.openStream(ctx, f.request(documents), retry.failures)
 	if err != nil {
 		problem := asError(err)
+		// Earlier agents and members refuse the whole stream. The secrets must not end the documents.
+		isRefused := problem.Status == http.StatusBadRequest || problem.Code == codeNotServed
+		if secrets := countSecrets(documents); isRefused && secrets > 0 && secrets < len(documents) {
+			f.separateSecrets()
+			return errRestart
+		}
 		isUnknown := problem.Status == http.StatusNotFound && problem.Code != codeNotServed || problem.Status == http.StatusMethodNotAllowed
 		if isUnknown && !f.isSingle {
 			f.split()
@@ -272,6 +317,24 @@ func (f *feed) stream(ctx context.Context, documents []followedDocument, retry *
 		}
 		retry.works()
 	}
+}
+
+func countSecrets(documents []followedDocument) (count int) {
+	for _, each := range documents {
+		if each.document.kind == secretKind {
+			count++
+		}
+	}
+	return count
+}
+
+// separateSecrets gives the secrets a stream without documents.
+func (f *feed) separateSecrets() {
+	f.client.log().Warn("meridian: the agent or member sends secrets apart from documents, so they do not change together")
+	f.client.mu.Lock()
+	defer f.client.mu.Unlock()
+	f.client.areSecretsApart = true
+	f.client.moveSecrets(f)
 }
 
 // split gives each document a stream of its own.

@@ -15,7 +15,7 @@ import (
 type follower struct {
 	client   *Client
 	document Document
-	file     *cacheFile
+	file     *ownFile
 	// parse returns a function that replaces the value.
 	parse func(body []byte) (replace func(revision int64), err error)
 	// next replaces the value by an accepted one that is not shown yet; otherwise nil.
@@ -58,7 +58,7 @@ func newFollower(document Document) *follower {
 	f.isReported.Store(document.kind == plainKind)
 	f.status = Status{State: FromDefault, Since: time.Now()}
 	if document.config.target.Cache != "" {
-		f.file = newCacheFile(f.client.options.Tenant, document)
+		f.file = &ownFile{document}
 	}
 	return f
 }
@@ -97,7 +97,7 @@ func asInvalid(err error) *InvalidDocument {
 
 // useCached uses the cached value, if it is valid and belongs to the same cluster as the members that answer.
 func (f *follower) useCached(isConnected bool) bool {
-	entry, err := f.file.readOf(f.client.members)
+	entry, err := f.file.read()
 	var replace func(int64)
 	if err == nil {
 		if replace, err = f.parseSafely(entry.content); err != nil {

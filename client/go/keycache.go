@@ -17,7 +17,7 @@ const (
 // keyCache keeps the keys of a live map in a cache file, as a document with the entries of etcd's gateway.
 type keyCache struct {
 	keys *LiveKeys
-	file *cacheFile
+	file *ownFile
 	// changed is full while the file lacks a change.
 	changed chan struct{}
 }
@@ -28,32 +28,33 @@ type cachedKeys struct {
 
 func newKeyCache(keys *LiveKeys, watched keyRange, folder string) *keyCache {
 	encoded := base64.StdEncoding.EncodeToString
-	place := Config{application: "$keys", target: Target{Environment: encoded(watched.End), Cache: folder}}
-	return &keyCache{keys, newCacheFile(keys.client.options.Tenant, place.Document(encoded(watched.Key))), make(chan struct{}, 1)}
+	place := Config{client: keys.client, application: "$keys", target: Target{Environment: encoded(watched.End), Cache: folder}}
+	return &keyCache{keys, &ownFile{place.Document(encoded(watched.Key))}, make(chan struct{}, 1)}
 }
 
-// load gives the map the stored keys, or none if they cannot be used.
-func (c *keyCache) load() {
+// read returns the stored keys and their revision. The map is nil if there are none that can be used.
+func (c *keyCache) read() (map[string]Entry, int64) {
 	var stored cachedKeys
-	entries, revision := map[string]Entry{}, int64(0)
-	found, err := c.file.readOf(c.keys.client.members)
+	found, err := c.file.read()
 	if err == nil && json.Unmarshal(found.content.body, &stored) != nil {
-		err = c.file.fail(errors.New("it does not contain keys"))
+		err = c.file.fail(errors.New("the file does not contain keys"))
 	}
-	if err == nil {
-		revision = found.content.revision
-		for _, entry := range stored.Entries {
-			entries[string(entry.Key)] = entry.entry()
+	if err != nil {
+		if err != errNotCached {
+			c.keys.setCacheTrouble(err)
 		}
-	} else if err != errNotCached {
-		c.keys.setCacheTrouble(err)
+		return nil, 0
 	}
-	c.keys.replace(entries, revision, ResetInitial)
+	entries := map[string]Entry{}
+	for _, entry := range stored.Entries {
+		entries[string(entry.Key)] = entry.entry()
+	}
+	return entries, found.content.revision
 }
 
 // isAheadOf reports whether the stored keys have a later revision.
 func (c *keyCache) isAheadOf(revision int64) bool {
-	found, err := c.file.readOf(c.keys.client.members)
+	found, err := c.file.read()
 	return err == nil && revision < found.content.revision
 }
 

@@ -69,6 +69,7 @@ type members struct {
 	options     *Options
 	credentials credentials
 	epoch       epochCheck
+	tenancy     tenancy
 	ranking     *ranking
 	// probing ends when the client is closed.
 	probing    context.Context
@@ -295,6 +296,7 @@ func (m *members) check(response *opened) (err error) {
 		if response.generation, err = m.epoch.check(response.Header); err != nil {
 			return err
 		}
+		m.tenancy.note(response.Header)
 	}
 	if isFromCutOffMember(response.Header) {
 		m.ranking.noteStale(response.at)

@@ -52,7 +52,7 @@ func (f *follower) substitute(ctx context.Context, problem *Error, hasDefault, h
 	case hasCached && f.useCached(isInvalid) || hasDefault:
 	case hasCached && !isInvalid:
 		// The cached value cannot be used, so only a member can help.
-		return f.readFirst(ctx, false)
+		return withCacheTrouble(f.readFirst(ctx, false), f.currentStatus().CacheTrouble)
 	default:
 		return problem
 	}
@@ -91,7 +91,7 @@ func (f *follower) useNewerCache(readRevision int64) bool {
 	if f.file == nil || f.isOpen.Load() {
 		return false
 	}
-	entry, err := f.file.readOf(f.client.members)
+	entry, err := f.file.read()
 	return err == nil && readRevision < entry.content.readRevision && f.useCached(false)
 }
 

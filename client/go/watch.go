@@ -23,10 +23,13 @@ type WatchOption func(*watch)
 func KeysMax(count int) WatchOption { return func(w *watch) { w.keysMax = count } }
 
 // KeysCache sets a folder for the keys of a live map, in place of that of MERIDIAN_CACHE. If no member answers within two seconds, the
-// map starts [Stale] with the stored keys, or with none. An empty name means no cache.
-func KeysCache(folder string) WatchOption { return func(w *watch) { w.folder = folder } }
+// map starts [Stale] with the stored keys, or with none. With only the variable, it never starts without stored keys. An empty name
+// means no cache.
+func KeysCache(folder string) WatchOption {
+	return func(w *watch) { w.folder, w.mayStartEmpty = folder, true }
+}
 
-// Watch follows one key until the client or the map is closed. Without a cache, it fails if the key cannot be read now.
+// Watch follows one key until the client or the map is closed. Without cached keys, it fails if the key cannot be read now.
 func (kv KV) Watch(ctx context.Context, key string, options ...WatchOption) (*LiveKeys, error) {
 	return kv.watch(ctx, key, keyRange{Key: []byte(key)}, options)
 }
@@ -45,6 +48,8 @@ type watch struct {
 	keys    *LiveKeys
 	keysMax int
 	folder  string
+	// mayStartEmpty says that the program has set the folder. MERIDIAN_CACHE is often meant for documents only.
+	mayStartEmpty bool
 	// cache is nil without a folder.
 	cache *keyCache
 	// first gets the outcome of the first stream.
@@ -91,6 +96,14 @@ func (w *watch) open(ctx context.Context) error {
 	if w.cache == nil {
 		return w.list(ctx)
 	}
+	stored, revision := w.cache.read()
+	if stored == nil && !w.mayStartEmpty {
+		return withCacheTrouble(w.list(ctx), w.keys.Status().CacheTrouble)
+	}
+	if stored == nil {
+		stored = map[string]Entry{}
+	}
+
 	// Only the first answer has to be quick: a large map needs longer.
 	brief, cancel := context.WithTimeout(ctx, startPatience-w.kv.client.members.silence())
 	defer cancel()
@@ -101,7 +114,7 @@ func (w *watch) open(ctx context.Context) error {
 	if err == nil || asError(err).isLasting() || asError(err).isOwn() || errors.Is(ctx.Err(), context.Canceled) {
 		return err
 	}
-	w.cache.load()
+	w.keys.replace(stored, revision, ResetInitial)
 	w.keys.setTrouble(err)
 	w.reset = ResetCache
 	return nil
