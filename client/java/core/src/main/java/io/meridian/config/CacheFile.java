@@ -24,7 +24,8 @@ import java.util.Set;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
- * The file with the last valid content of a document. It is replaced as a whole, so there is always a complete old or new one.
+ * The file with the last valid content of a document, under the name of one tenant. It is replaced as a whole, so there is always a
+ * complete old or new one.
  *
  * <p>The format is that of Meridian's Rust client and of {@code meridian agent}, so they can share a folder:
  *
@@ -73,7 +74,7 @@ final class CacheFile {
 
   CacheFile(Path folder, String tenant, List<String> place) {
     ByteArrayOutputStream parts = new ByteArrayOutputStream();
-    append(parts, tenant.isEmpty() ? "default" : tenant);
+    append(parts, tenant);
     place.forEach(part -> append(parts, part));
     named = folder;
     identity = parts.toByteArray();
@@ -97,15 +98,6 @@ final class CacheFile {
   /** Also true for a file that is ignored because others can write to its folder, so that reading says why. */
   boolean exists() {
     return Files.exists(path(), LinkOption.NOFOLLOW_LINKS) || Files.exists(named.resolve(name), LinkOption.NOFOLLOW_LINKS);
-  }
-
-  /** Like {@link #read}, and rejects the file of another cluster. Zero stands for an unknown one. */
-  Entry readOf(long cluster) throws IOException {
-    Entry entry = read();
-    if (cluster != 0 && entry.cluster() != 0 && cluster != entry.cluster()) {
-      throw error("it belongs to another cluster");
-    }
-    return entry;
   }
 
   /** Reads the file. Exceptions say why it must not be used. */
@@ -274,7 +266,7 @@ final class CacheFile {
     return name.getBytes(StandardCharsets.UTF_8);
   }
 
-  private IOException error(String reason) {
+  IOException error(String reason) {
     return new IOException(path() + ": " + reason);
   }
 

@@ -1,12 +1,17 @@
 package io.meridian.config;
 
 import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.attribute.FileAttribute;
 import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.util.List;
 import java.util.Set;
+import java.util.stream.Stream;
 
 /**
  * The folder that has the files of a cache, and that no other user can change.
@@ -14,6 +19,8 @@ import java.util.Set;
  * @param isPrivate whether it is the subfolder {@code meridian-UID} of a folder that others can write to, as volumes of Kubernetes are
  */
 record CacheFolder(Path path, boolean isPrivate) {
+  private static final String RECORDS = "tenants";
+
   /** Initialised at the first use of a cache. */
   private static final class User {
     /** The effective user of this process; empty if the system does not tell it. */
@@ -58,6 +65,30 @@ record CacheFolder(Path path, boolean isPrivate) {
   void create() throws IOException {
     if (!Files.isDirectory(path)) {
       Files.createDirectories(path, ownerOnly(path, "rwx------"));
+    }
+  }
+
+  /** The names of the records of {@link Tenancy}. */
+  List<String> records() throws IOException {
+    try (Stream<Path> files = Files.list(path.resolve(RECORDS))) {
+      return files.map(file -> file.getFileName().toString()).toList();
+    } catch (NoSuchFileException none) {
+      return List.of();
+    } catch (UncheckedIOException error) {
+      throw error.getCause();
+    }
+  }
+
+  /** Creates a record, unless it exists. */
+  void addRecord(String name) throws IOException {
+    create();
+    check();
+    Path records = Files.createDirectories(path.resolve(RECORDS), ownerOnly(path, "rwx------"));
+    try {
+      CacheFile.writeNew(records.resolve(name), new byte[0]);
+      CacheFile.flushFolder(records);
+    } catch (FileAlreadyExistsException known) {
+      // An earlier write has created it.
     }
   }
 

@@ -51,7 +51,7 @@ final class Certificates {
     return context;
   }
 
-  private static Collection<? extends Certificate> certificates(byte[] pem) throws GeneralSecurityException {
+  static Collection<? extends Certificate> certificates(byte[] pem) throws GeneralSecurityException {
     Collection<? extends Certificate> found =
         CertificateFactory.getInstance("X.509").generateCertificates(new ByteArrayInputStream(pem));
     if (found.isEmpty()) {

@@ -19,9 +19,10 @@ final class Credentials {
   /**
    * What one connection uses.
    *
+   * @param claim see {@link CacheClaim}
    * @param generation rises when the content of a file has changed
    */
-  record Snapshot(String token, SSLContext tls, long generation) {}
+  record Snapshot(String token, SSLContext tls, String claim, long generation) {}
 
   private final Settings settings;
   private final List<Path> files;
@@ -109,7 +110,8 @@ final class Credentials {
       throw new IllegalArgumentException("a token has one line");
     }
     SSLContext tls = Certificates.context(settings, found.get(1), found.get(2), found.get(3));
+    String claim = CacheClaim.of(settings.tenant(), token, found.get(2));
     contents = found;
-    known = new Snapshot(token, tls, known == null ? 1 : known.generation() + 1);
+    known = new Snapshot(token, tls, claim, known == null ? 1 : known.generation() + 1);
   }
 }

@@ -118,13 +118,13 @@ public final class Document {
   }
 
   /** Null without a cache. */
-  CacheFile cacheFile() {
+  OwnFile cacheFile() {
     if (cache == null) {
       return null;
     }
     List<String> place = new ArrayList<>(List.of(application, kind == Kind.FLAGS ? "flags.flagd" : name));
     place.addAll(target.parts());
-    return new CacheFile(cache, client.settings().tenant(), place);
+    return new OwnFile(client.members(), cache, place);
   }
 
   /** The path with the parameters of the instance. */

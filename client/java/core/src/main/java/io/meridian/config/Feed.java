@@ -7,11 +7,12 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Predicate;
 
 /**
  * Follows all documents of an instance on one stream, so that their values are of one revision. The definitions of flags are one of
- * these documents. Secrets have a feed of their own.
+ * these documents. The feed of the first instance also has the secrets.
  *
  * <pre>
  *   member --events--> round of documents --revision--> replace all values --> callbacks
@@ -43,7 +44,6 @@ final class Feed extends StreamLoop {
   private final MeridianClient client;
   private final Feeds feeds;
   private final Target target;
-  private final boolean hasSecrets;
   private final boolean isSingle;
   private final Pulse pulse = new Pulse();
 
@@ -57,21 +57,31 @@ final class Feed extends StreamLoop {
 
   private boolean isKnown;
   private long readRevision;
-  private long restores;
 
-  Feed(MeridianClient client, Feeds feeds, Document first, boolean isSingle) {
+  /** How often the cluster went back to an older state. */
+  private final AtomicLong restores = new AtomicLong();
+
+  Feed(MeridianClient client, Feeds feeds, Target target, boolean isSingle) {
     super(client.members());
     this.client = client;
     this.feeds = feeds;
     this.isSingle = isSingle;
-    target = first.target();
-    hasSecrets = first.kind() == Document.Kind.SECRET;
+    this.target = target;
     generation = members.epoch.generation();
     isKnown = members.epoch.cluster() != 0;
   }
 
   synchronized int size() {
     return entries.size();
+  }
+
+  private synchronized long secrets() {
+    return entries.values().stream().filter(entry -> entry.document.kind() == Document.Kind.SECRET).count();
+  }
+
+  /** Prepares for live values of another feed. They ignore contents from before the last restore that they know. */
+  void inherit(Feed other) {
+    restores.accumulateAndGet(other.restores.get(), Math::max);
   }
 
   /** Adds a live value to the next stream. Returns false if a restart was requested already. */
@@ -167,18 +177,24 @@ final class Feed extends StreamLoop {
   /** Returns the exception that ends a stream after an error of the member. */
   private RuntimeException handle(MeridianException error) {
     boolean lacksPath = error.status() == 404 || error.status() == 405;
+    boolean hasOnlySecrets = secrets() == size();
+    // Earlier agents and members have no code for these refusals.
+    boolean refusesSecrets = error.problem().contains(Document.SECRETS) || error.problem().contains("separate streams");
     if (error.isLasting() && isIncomplete()) {
       // The error need not apply to the documents that were added meanwhile.
       return new Restart();
+    } else if (refusesSecrets && secrets() > 0 && !hasOnlySecrets) {
+      feeds.separateSecrets(this);
+      return new Restart();
     } else if (error.code().equals("NOT_SERVED")) {
       return isolate(error, follower -> error.problem().endsWith(" " + follower.document()));
-    } else if (hasSecrets && error.status() == 400 && error.problem().contains(Document.SECRETS)) {
+    } else if (hasOnlySecrets && error.status() == 400 && error.problem().contains(Document.SECRETS)) {
       // Older members and agents take this name for an invalid application, with different codes.
       String problem = "following secrets needs members and agents of version 0.2";
       return new MeridianException(MeridianException.UPGRADE_NEEDED, problem, "upgrade them, or use secretGet", error.status(), error);
     } else if (error.status() == 400) {
       return isolate(error, follower -> !follower.hasReceived());
-    } else if (hasSecrets || isSingle || !lacksPath) {
+    } else if (hasOnlySecrets || isSingle || !lacksPath) {
       return error;
     }
     Log.write(Level.DEBUG, "the members are older and send one document for each stream");
@@ -214,7 +230,7 @@ final class Feed extends StreamLoop {
       request = differences.resume(request, name -> entries.containsKey(name) && !entries.get(name).id.isEmpty());
     }
     Settings settings = client.settings();
-    if (hasSecrets || settings.instance().isEmpty()) {
+    if (secrets() == size() || settings.instance().isEmpty()) {
       return request;
     }
     request = request.with("Meridian-Instance", settings.instance());
@@ -238,8 +254,7 @@ final class Feed extends StreamLoop {
       }
       wanted.add(fields);
     }
-    return Request.json(
-        "POST", "/v1/config/watch", hasSecrets ? Map.of("documents", wanted) : Map.of("target", target.json(), "documents", wanted));
+    return Request.json("POST", "/v1/config/watch", Map.of("target", target.json(), "documents", wanted));
   }
 
   /** The live values of all documents, or only of those that exist. */
@@ -288,7 +303,7 @@ final class Feed extends StreamLoop {
       throw new MeridianException(MeridianException.UNAVAILABLE, "the member is behind an earlier answer");
     }
     if (isOlder || isRestored) {
-      restores++;
+      restores.incrementAndGet();
       if (feeds.isNews(generation)) {
         Log.write(Level.WARNING, "the cluster was restored or recovered; live values follow it");
       }
@@ -335,12 +350,12 @@ final class Feed extends StreamLoop {
     }
     for (Follower<?> follower : followers) {
       if (change.problem() != null && change.problem().status() == 404) {
-        follower.missing(change.problem(), readRevision, restores, pulse);
+        follower.missing(change.problem(), readRevision, restores.get(), pulse);
       } else if (change.problem() != null) {
         follower.lost(change.problem());
       } else if (change.isPrepared()) {
         follower.prepare(change.content());
-      } else if (follower.accept(change.content(), restores)) {
+      } else if (follower.accept(change.content(), restores.get())) {
         changed.add(follower);
       }
     }

@@ -1,11 +1,12 @@
 package io.meridian.config;
 
+import java.lang.System.Logger.Level;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 
-/** The streams of documents of a client: one for each instance for which documents are resolved, and one for all secrets. */
+/** The streams of documents of a client: one for each instance for which documents are resolved. The first also has the secrets. */
 final class Feeds {
   /**
    * Identifies a feed.
@@ -13,6 +14,8 @@ final class Feeds {
    * @param part empty for the main feed of the target
    */
   private record Key(Target target, String part) {}
+
+  private static final Key SECRETS = new Key(Target.NONE, "secrets");
 
   /** How many documents one stream can have, as members allow. */
   private static final int DOCUMENTS_MAX = 4_096;
@@ -23,6 +26,12 @@ final class Feeds {
   /** Whether members are too old to send several documents on one stream. */
   private boolean areSingle;
 
+  /** Secrets have no target. They use the stream of the first one, so that they change together with its documents. */
+  private Target firstTarget;
+
+  /** Whether an agent or member has refused that. */
+  private boolean areSecretsApart;
+
   private boolean isClosed;
   private long noticedGeneration;
 
@@ -31,7 +40,35 @@ final class Feeds {
   }
 
   synchronized void follow(Follower<?> follower) {
-    follow(follower, key(follower.document()));
+    Key key = key(follower.document());
+    follow(follower, key);
+    if (firstTarget == null && key.part().isEmpty()) {
+      firstTarget = key.target();
+      if (feeds.containsKey(SECRETS)) {
+        moveSecrets(feeds.get(SECRETS));
+      }
+    }
+  }
+
+  /** Gives the secrets of a feed a stream without documents. */
+  synchronized void separateSecrets(Feed feed) {
+    Log.write(Level.WARNING, "the agent or member sends secrets apart from documents, so they do not change together");
+    areSecretsApart = true;
+    moveSecrets(feed);
+  }
+
+  /** Passes the secrets of a feed to the one that is now right for them. */
+  private void moveSecrets(Feed from) {
+    for (Follower<?> follower : from.followers(false)) {
+      if (follower.document().kind() == Document.Kind.SECRET && !isClosed) {
+        Key key = key(follower.document());
+        follow(follower, key);
+        feeds.get(key).inherit(from);
+        from.remove(follower);
+      }
+    }
+    from.requestRestart();
+    from.restartIfRequested();
   }
 
   private void follow(Follower<?> follower, Key key) {
@@ -41,14 +78,14 @@ final class Feeds {
     Document document = follower.document();
     Feed feed = feeds.get(key);
     if (feed == null) {
-      feed = new Feed(client, this, document, areSingle && document.kind() != Document.Kind.SECRET);
+      feed = new Feed(client, this, key.target(), areSingle && document.kind() != Document.Kind.SECRET);
       feeds.put(key, feed);
       feed.add(follower);
       client.threads().keepRunning("meridian-stream", feed);
       return;
     }
     if (feed.size() >= DOCUMENTS_MAX) {
-      String problem = "a client follows at most " + DOCUMENTS_MAX + " documents of one instance, and as many secrets";
+      String problem = "a client follows at most " + DOCUMENTS_MAX + " documents and secrets of one instance";
       throw MeridianException.invalidSettings(problem, null);
     }
     List<Follower<?>> displaced = new ArrayList<>();
@@ -68,7 +105,7 @@ final class Feeds {
 
   private Key key(Document document) {
     if (document.kind() == Document.Kind.SECRET) {
-      return new Key(Target.NONE, "secrets");
+      return firstTarget == null || areSecretsApart || areSingle ? SECRETS : new Key(firstTarget, "");
     } else if (areSingle) {
       return ownKey(document);
     }
@@ -106,6 +143,7 @@ final class Feeds {
       if (followers.contains(follower) && !isClosed) {
         feed.remove(follower);
         follow(follower, ownKey(follower.document()));
+        feeds.get(ownKey(follower.document())).inherit(feed);
       }
     }
   }

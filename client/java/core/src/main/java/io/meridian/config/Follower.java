@@ -16,7 +16,7 @@ final class Follower<T> {
   private final Lane callbacks;
 
   /** Null without a cache. */
-  private final CacheFile file;
+  private final OwnFile file;
 
   /** That of the last single read. */
   private final Pulse read = new Pulse();
@@ -161,13 +161,13 @@ final class Follower<T> {
   /** Uses the cached value, if it is valid and belongs to the same cluster as the members that answer. */
   boolean useCached() {
     try {
-      CacheFile.Entry entry = file.readOf(client.members().epoch.cluster());
-      showCached(parse(entry.content()), entry.content());
+      Content cached = file.read();
+      showCached(parse(cached), cached);
       return true;
     } catch (IOException error) {
       setCacheProblem(String.valueOf(error.getMessage()));
     } catch (InvalidDocumentException invalid) {
-      setCacheProblem(file.path() + ": the program cannot use it, at \"" + invalid.path() + "\"");
+      setCacheProblem(file.folder() + ": the program cannot use the cached value, at \"" + invalid.path() + "\"");
     }
     return false;
   }
@@ -186,7 +186,7 @@ final class Follower<T> {
 
   private boolean isCacheAheadOf(long foundRevision) {
     try {
-      return hasCached() && foundRevision < file.readOf(client.members().epoch.cluster()).content().readRevision();
+      return hasCached() && foundRevision < file.read().readRevision();
     } catch (IOException unusable) {
       return false;
     }

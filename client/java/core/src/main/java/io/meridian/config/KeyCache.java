@@ -5,6 +5,7 @@ import java.lang.System.Logger.Level;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.function.Supplier;
 
 /** Keeps the keys of a live map in a cache file, as a document with the entries of etcd's gateway. */
@@ -14,7 +15,7 @@ final class KeyCache {
 
   private final MeridianClient client;
   private final String name;
-  private final CacheFile file;
+  private final OwnFile file;
   private final Supplier<KeySnapshot> current;
   private volatile String problem;
 
@@ -25,7 +26,7 @@ final class KeyCache {
     this.client = client;
     this.current = current;
     name = range.name();
-    file = new CacheFile(folder, client.settings().tenant(), List.of("$keys", KeyRange.encoded(range.first()), KeyRange.encoded(range.end()), ""));
+    file = new OwnFile(client.members(), folder, List.of("$keys", KeyRange.encoded(range.first()), KeyRange.encoded(range.end()), ""));
   }
 
   /** Why the file cannot be used; otherwise null. */
@@ -33,23 +34,23 @@ final class KeyCache {
     return problem;
   }
 
-  /** Returns the stored keys, or none if they cannot be used. */
-  KeySnapshot load() {
+  /** Returns the stored keys, or nothing if there are none that can be used. */
+  Optional<KeySnapshot> load() {
     try {
       if (file.exists()) {
-        Content content = file.readOf(client.members().epoch.cluster()).content();
+        Content content = file.read();
         KeyTree tree = null;
         for (String entry : Json.items(Json.members(content.json()).get("kvs"))) {
           tree = KeyTree.put(tree, KeyEntry.of(entry));
         }
-        return new KeySnapshot(tree, content.revision());
+        return Optional.of(new KeySnapshot(tree, content.revision()));
       }
     } catch (IOException error) {
       setProblem(String.valueOf(error.getMessage()));
     } catch (IllegalArgumentException invalid) {
-      setProblem(file.path() + ": it does not contain keys");
+      setProblem(file.folder() + ": the file does not contain keys");
     }
-    return KeySnapshot.EMPTY;
+    return Optional.empty();
   }
 
   /** Lets the file follow a change. */

@@ -5,6 +5,7 @@ import java.lang.System.Logger.Level;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.function.Consumer;
 
 /**
@@ -39,12 +40,13 @@ final class KeyFollower extends KeyStream {
   }
 
   /** The folder of the cache and the callback may be null. */
-  static LiveKeys open(MeridianClient client, KeyRange range, int keysMax, Path folder, Consumer<KeyBatch> callback) {
+  static LiveKeys open(
+      MeridianClient client, KeyRange range, int keysMax, Path folder, boolean mayStartEmpty, Consumer<KeyBatch> callback) {
     KeyFollower follower = new KeyFollower(client, range, keysMax, folder);
     if (callback != null) {
       follower.content.subscribe(callback);
     }
-    follower.start();
+    follower.start(mayStartEmpty);
     follower.tasks.start("meridian-watch", follower);
     return new LiveKeys(follower);
   }
@@ -56,14 +58,18 @@ final class KeyFollower extends KeyStream {
   }
 
   /** Gets the first keys: those of a member, or else those of the cache. */
-  private void start() {
+  private void start(boolean mayStartEmpty) {
+    Optional<KeySnapshot> stored = cache == null ? Optional.empty() : cache.load();
+    boolean hasAlternative = stored.isPresent() || cache != null && mayStartEmpty;
     try {
-      list(cache == null ? Members.REQUEST_MILLIS : Math.max(1, Opening.START_MILLIS - members.rotation.silentMillis()));
+      list(hasAlternative ? Math.max(1, Opening.START_MILLIS - members.rotation.silentMillis()) : Members.REQUEST_MILLIS);
     } catch (MeridianException error) {
-      if (cache == null || error.isLasting() || error.isOwn()) {
+      if (error.isLasting() || error.isOwn()) {
         throw error;
+      } else if (!hasAlternative) {
+        throw error.withCacheTrouble(cache == null ? null : cache.problem());
       }
-      content.reset(cache.load(), resetReason);
+      content.reset(stored.orElse(KeySnapshot.EMPTY), resetReason);
       resetReason = ResetReason.CACHE;
       lost(error);
     }
@@ -80,7 +86,7 @@ final class KeyFollower extends KeyStream {
     // A member that is cut off may have older keys than the map.
     boolean allowsStale = content.snapshot().revision() == 0;
     KeyPage page = KeyPage.read(members, range, Map.of("limit", KeyValues.PAGE_SIZE), millis, allowsStale);
-    if (page.source().isCutOff() && cache != null && page.revision() < cache.load().revision()) {
+    if (page.source().isCutOff() && cache != null && page.revision() < cache.load().orElse(KeySnapshot.EMPTY).revision()) {
       throw Source.olderCopy();
     }
     MeridianException outdated = page.source().trouble();

@@ -28,7 +28,10 @@ public final class KeyValues {
   /** Null without a cache. */
   private final Path cache;
 
-  KeyValues(MeridianClient client, int keysMax, Path cache) {
+  private final boolean mayStartEmpty;
+
+  KeyValues(MeridianClient client, int keysMax, Path cache, boolean mayStartEmpty) {
+    this.mayStartEmpty = mayStartEmpty;
     this.cache = cache;
     this.client = client;
     this.keysMax = keysMax;
@@ -200,17 +203,27 @@ public final class KeyValues {
   /** Returns an object whose watches allow another number of keys than 100,000. */
   public KeyValues keysMax(int limit) {
     require(limit > 0, "a watch allows at least one key");
-    return new KeyValues(client, limit, cache);
+    return new KeyValues(client, limit, cache, mayStartEmpty);
   }
 
   /**
    * Returns an object whose watches store their keys, in place of the folder of {@code MERIDIAN_CACHE}. If no member answers within two
-   * seconds, such a watch starts stale with the stored keys, or with none.
+   * seconds, such a watch starts stale with the stored keys, or with none. With only the variable, it never starts without stored keys.
    *
    * @param folder null for no cache
    */
   public KeyValues cache(Path folder) {
-    return new KeyValues(client, keysMax, folder);
+    return cache(folder, true);
+  }
+
+  /**
+   * Like {@link #cache(Path)}.
+   *
+   * @param folder null for no cache
+   * @param mayStartEmpty whether a watch starts if there are neither members nor stored keys
+   */
+  public KeyValues cache(Path folder, boolean mayStartEmpty) {
+    return new KeyValues(client, keysMax, folder, mayStartEmpty);
   }
 
   /** Reads a key, which need not exist, and follows it. */
@@ -229,7 +242,7 @@ public final class KeyValues {
 
   /** Like {@link #watch(String, Consumer)}. */
   public LiveKeys watch(byte[] key, Consumer<KeyBatch> callback) {
-    return KeyFollower.open(client, KeyRange.of(key), keysMax, cache, callback);
+    return KeyFollower.open(client, KeyRange.of(key), keysMax, cache, mayStartEmpty, callback);
   }
 
   /** Reads all keys with a prefix, and follows them. */
@@ -248,7 +261,7 @@ public final class KeyValues {
 
   /** Like {@link #watchPrefix(String, Consumer)}. */
   public LiveKeys watchPrefix(byte[] prefix, Consumer<KeyBatch> callback) {
-    return KeyFollower.open(client, KeyRange.ofPrefix(prefix), keysMax, cache, callback);
+    return KeyFollower.open(client, KeyRange.ofPrefix(prefix), keysMax, cache, mayStartEmpty, callback);
   }
 
   /**

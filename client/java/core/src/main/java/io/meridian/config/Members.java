@@ -51,6 +51,7 @@ final class Members implements AutoCloseable {
 
   final Credentials credentials;
   final EpochCheck epoch = new EpochCheck();
+  final Tenancy tenancy;
   final Rotation rotation;
   final Ranking ranking;
   private final Worker probes;
@@ -63,6 +64,7 @@ final class Members implements AutoCloseable {
   Members(Settings settings, Credentials credentials) {
     this.settings = settings;
     this.credentials = credentials;
+    tenancy = new Tenancy(settings);
     probes = new Worker("meridian-probes", 2 * count());
     ranking = new Ranking(count(), member -> probes.add(() -> probe(member)));
     ranking.prefer(settings.target().region());
@@ -246,6 +248,7 @@ final class Members implements AutoCloseable {
     }
     try {
       long generation = epoch.check(head.headers().get(EpochCheck.EPOCH), head.headers().get(EpochCheck.CLUSTER));
+      tenancy.note(head.headers());
       if (head.status() >= 300) {
         throw credentials.explain(Answers.error(head.status(), head.headers(), Json.membersOrNone(text(body))));
       }

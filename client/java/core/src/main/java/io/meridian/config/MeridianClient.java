@@ -58,7 +58,7 @@ public final class MeridianClient implements AutoCloseable {
     Credentials credentials = new Credentials(settings);
     credentials.current();
     members = new Members(settings, credentials);
-    cache = new CacheWriter(members);
+    cache = new CacheWriter();
     keyTasks = new KeyTasks(members, threads);
     registrar = new Registrar(this);
     exitHook = new ExitHook(this);
@@ -93,7 +93,7 @@ public final class MeridianClient implements AutoCloseable {
 
   /** The keys of the tenant, with their versions, watches, transactions, leases and locks. */
   public KeyValues kv() {
-    return new KeyValues(this, KeyValues.KEYS_MAX, settings.cache());
+    return new KeyValues(this, KeyValues.KEYS_MAX, settings.cache(), false);
   }
 
   /**

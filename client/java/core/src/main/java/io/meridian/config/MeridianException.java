@@ -82,6 +82,12 @@ public class MeridianException extends RuntimeException {
     return of(code, problem, hint, status, getCause());
   }
 
+  /** Adds to the error of a start why the cache did not help; {@code trouble} is null if there was none. */
+  MeridianException withCacheTrouble(String trouble) {
+    boolean isHelpful = trouble != null && !code.equals(INVALID_DOCUMENT);
+    return isHelpful ? of(code, problem + "; the cache is not used: " + trouble, hint, status, getCause()) : this;
+  }
+
   MeridianException withUnknownOutcome() {
     return new MeridianException(
         code, "the outcome of the write is unknown, so read before you repeat it: " + problem, hint, status, getCause());

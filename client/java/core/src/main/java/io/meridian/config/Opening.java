@@ -66,8 +66,16 @@ final class Opening {
       throw error;
     } else {
       // The cached value cannot be used, so only a member can help.
-      follower.refresh(Members.REQUEST_MILLIS, true);
+      try {
+        follower.refresh(Members.REQUEST_MILLIS, true);
+      } catch (MeridianException last) {
+        throw explained(last);
+      }
     }
+  }
+
+  private MeridianException explained(MeridianException error) {
+    return error.withCacheTrouble(follower.status().cacheTrouble().orElse(null));
   }
 
   /** Secrets and definitions of flags arrive only in streams. Flags have a default, and start whatever the problem is. */
@@ -82,7 +90,7 @@ final class Opening {
     if (problem != null && !hasDefault) {
       follower.uncacheIfDeleted(problem);
       follower.close();
-      throw problem.again();
+      throw explained(problem.again());
     }
   }
 }

@@ -18,7 +18,7 @@ class CacheFileTest {
   @Test
   void aVolumeThatOthersCanWriteToGetsAPrivateFolder(@TempDir Path volume) throws Exception {
     Files.setPosixFilePermissions(volume, PosixFilePermissions.fromString("rwxrwxr-x"));
-    CacheFile file = new CacheFile(volume, "", List.of("shop", "limits"));
+    CacheFile file = new CacheFile(volume, "default", List.of("shop", "limits"));
     CacheFile.Entry entry = new CacheFile.Entry(0, new Content("1", 1, 1, "", false, List.of(), ""));
     file.write(entry);
     assertEquals(entry, file.read());
@@ -31,7 +31,7 @@ class CacheFileTest {
 
   @Test
   void unfinishedFilesOfOtherProgramsStay(@TempDir Path scratch) throws Exception {
-    CacheFile file = new CacheFile(scratch.resolve("cache"), "", List.of("shop", "limits"));
+    CacheFile file = new CacheFile(scratch.resolve("cache"), "default", List.of("shop", "limits"));
     file.write(new CacheFile.Entry(0, new Content("1", 1, 1, "", false, List.of(), "")));
     Path used = CacheFile.temporary(file.path(), CacheFile.WRITES.get() + 1);
     Path left = CacheFile.temporary(file.path(), CacheFile.WRITES.get() + 2);
@@ -47,7 +47,7 @@ class CacheFileTest {
   /** A link without a target exists when the file is created, and is missing when its age is read. */
   @Test
   void aFileThatAnotherProgramFinishesMeanwhileIsNoProblem(@TempDir Path scratch) throws Exception {
-    CacheFile file = new CacheFile(scratch.resolve("cache"), "", List.of("shop", "limits"));
+    CacheFile file = new CacheFile(scratch.resolve("cache"), "default", List.of("shop", "limits"));
     file.write(new CacheFile.Entry(0, new Content("1", 1, 1, "", false, List.of(), "")));
     Files.createSymbolicLink(CacheFile.temporary(file.path(), CacheFile.WRITES.get() + 1), scratch.resolve("missing"));
     file.write(new CacheFile.Entry(0, new Content("2", 2, 2, "", false, List.of(), "")));

@@ -220,7 +220,7 @@ public final class Adapter {
     String id = text(command, "id");
     Map<String, Supplier<Object>> others = new HashMap<>();
     if (command.hasNonNull("beside")) {
-      others.put("beside", () -> live(text(command, "beside")).get());
+      others.put("beside", () -> shown(live(text(command, "beside")).get()));
     }
     if (command.hasNonNull("beside_flag")) {
       Client provider = flags.opened(command);

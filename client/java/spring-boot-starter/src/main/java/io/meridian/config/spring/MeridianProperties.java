@@ -72,7 +72,8 @@ public record MeridianProperties(
   }
 
   KeyValues keys(MeridianClient client) {
-    return StringUtils.hasText(cache) ? client.kv().cache(path(cache)) : client.kv();
+    // The property is often meant for documents only, and `MERIDIAN_CACHE` also sets it.
+    return StringUtils.hasText(cache) ? client.kv().cache(path(cache), false) : client.kv();
   }
 
   private static void ifSet(String value, Consumer<String> option) {
