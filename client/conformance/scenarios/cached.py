@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from adapter import Adapter, ensure, ensure_fast, eventually, expect
+from keyspace import Keys
 from scenario import Run, scenario
 
 _DEFAULT = {"max_items": 9}
@@ -207,3 +208,25 @@ def start_with_many_documents(run: Run) -> None:
     alone = run.adapter(run.nobody())
     ensure_fast(open_all(alone, "from-cache"), 2.5, "the start")
     expect(alone.value("d99"), {"name": "d99"}, "cached value")
+
+
+@scenario(169, title="the variable for a cache starts no empty map", seconds=15)
+def empty_map(run: Run) -> None:
+    keys = Keys(run.open_store(), run.application)
+    keys.write({"blocked": "ann"})
+    relay, folder = run.relay(), run.folder("keys")
+    relay.block()
+    slow, alone = (run.adapter(address, cache=folder) for address in (relay.url, run.nobody()))
+    slow.ask("count")
+    failing = alone.send("watch", id="w", key=f"{keys.prefix}other", prefix=True)
+    waiting = slow.send("watch", id="w", key=keys.prefix, prefix=True)
+    # Longer than a program waits if it has cached keys.
+    time.sleep(3.0)
+    relay.unblock()
+    slow.answer(waiting)
+    expect(slow.do("keys", id="w")["entries"], keys.content(), "keys of slow members")
+    slow.end()
+
+    expect(alone.answer(failing).get("code"), "UNAVAILABLE", "a map without members and cached keys")
+    alone.do("watch", id="w", key=keys.prefix, prefix=True)
+    expect(alone.do("keys", id="w")["entries"], keys.content(), "cached keys")

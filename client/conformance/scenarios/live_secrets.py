@@ -45,6 +45,39 @@ def live_secret(run: Run) -> None:
     expect(len(adapter.find("changed")), 2, "number of callbacks")
 
 
+@scenario(170, title="a secret changes together with documents", seconds=6)
+def together(run: Run) -> None:
+    store = run.open_store()
+
+    def write(number: int) -> None:
+        secret = {"name": f"{run.application}/db", "value": b64encode(str(number).encode()).decode()}
+        document = {"layer": {"application": run.application, "document": "host"}, "document": {"n": number}}
+        store.request("POST", "/v1/changes", {"edits": [{"set_content": document}, {"set_secret": secret}]})
+
+    write(0)
+    relays = [run.relay(), run.relay()]
+    secret_first, document_first = adapters = [run.adapter(relay.url) for relay in relays]
+    open_secret(run, secret_first)
+    for adapter in adapters:
+        adapter.open(f"{run.application}/host", "any", beside="s")
+    open_secret(run, document_first)
+
+    for number in range(1, 13):
+        write(number)
+        for adapter in adapters:
+            found = adapter.wait_for("changed", 5.0, id="a", value={"n": number})
+            expect(found["beside"], str(number), "the secret in the callback of the document")
+
+    # Separate streams can pass by luck. The relay does not see the paths of gRPC.
+    for number, (adapter, relay) in enumerate(zip(adapters, relays, strict=True), 100):
+        before = relay.requests("/v1/config/watch")
+        relay.cut()
+        write(number)
+        adapter.wait_for("changed", 5.0, id="a", value={"n": number})
+        adapter.wait_for("changed", 5.0, id="s", value=str(number))
+        ensure(relay.requests("/v1/config/watch") - before <= 1, "one stream has the secret and the document")
+
+
 @scenario(149, title="secrets in a program with an environment", seconds=3)
 def environment(run: Run) -> None:
     store = run.open_store()
