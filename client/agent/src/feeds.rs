@@ -63,8 +63,7 @@ enum Subject {
     Secrets,
     /// Apart for the same reason.
     Manifests(GroupTarget),
-    /// Several of these kinds. It has neither a cache nor a fallback, whose parts would be of
-    /// different revisions.
+    /// Several of these kinds. Only while no member answers, they come from their common feeds.
     Program(GroupTarget),
 }
 
@@ -78,8 +77,8 @@ struct Table {
 pub struct Feed {
     pub group: DocumentGroup,
     uses: Mutex<HashMap<Arc<str>, Use>>,
-    /// Keeps the fallback of a process in its table.
-    _common: Option<Arc<Feed>>,
+    /// Keeps the fallbacks of a process in their table.
+    _common: Vec<Arc<Feed>>,
 }
 
 struct Use {
@@ -160,21 +159,19 @@ impl Feeds {
         });
         if !names.is_empty() {
             // The settings limit their number.
-            let _ = feeds.of(Subject::common(own), None).group.add(names);
+            let _ = feeds.of(Subject::common(own), vec![]).group.add(names);
         }
         feeds
     }
 
     /// The feed of a process if its `common` one is given; otherwise a common feed.
-    fn of(&self, subject: Subject, common: Option<&Arc<Feed>>) -> Arc<Feed> {
-        let table = if common.is_some() { &self.of_processes } else { &self.common };
+    fn of(&self, subject: Subject, common: Vec<Arc<Feed>>) -> Arc<Feed> {
+        let table = if common.is_empty() { &self.common } else { &self.of_processes };
         let mut feeds = locked(&table.feeds);
         let feed = feeds.entry(subject).or_insert_with_key(|subject| {
-            let options = match common {
-                Some(_) if matches!(subject, Subject::Program(_)) => GroupOptions::default(),
-                Some(common) => GroupOptions::default().fallback(&common.group),
-                None => GroupOptions::default().cache(self.cache.clone()),
-            };
+            let cache = self.cache.clone().filter(|_| common.is_empty());
+            let options = (common.iter())
+                .fold(GroupOptions::default().cache(cache), |all, it| all.fallback(&it.group));
             let (target, options) = match subject {
                 Subject::Documents(target) | Subject::Program(target) => {
                     (target.clone(), options.withholding_flags())
@@ -183,7 +180,7 @@ impl Feeds {
                 Subject::Manifests(target) => (target.clone(), options),
             };
             let group = self.client.config_group_with(target, options);
-            Arc::new(Feed { group, uses: Mutex::default(), _common: common.cloned() })
+            Arc::new(Feed { group, uses: Mutex::default(), _common: common })
         });
         Arc::clone(feed)
     }
@@ -201,7 +198,7 @@ impl Feeds {
     /// The state of the agent's own target, and the documents that it must have.
     pub fn prefetched(&self) -> (Arc<GroupState>, &BTreeSet<Arc<str>>) {
         let (subject, names) = &self.prefetched;
-        (self.of(subject.clone(), None).group.state(), names)
+        (self.of(subject.clone(), vec![]).group.state(), names)
     }
 
     /// What a member has last sent for a secret that is followed. Empty if that was no value.
@@ -238,7 +235,16 @@ impl Feeds {
         common: Vec<Reading>,
     ) -> Result<Reading, Problem> {
         let table = if common.is_empty() { &self.common } else { &self.of_processes };
-        let feed = self.of(subject, common.first().map(|common| &common.feed));
+        let fallbacks = match &subject {
+            // Later readers of the same feed can need other kinds.
+            Subject::Program(target) => {
+                [Subject::common(target), Subject::Secrets, Subject::of(target, MANIFESTS)]
+                    .map(|kind| self.of(kind, vec![]))
+                    .into()
+            }
+            _ => common.iter().map(|reading| Arc::clone(&reading.feed)).collect(),
+        };
+        let feed = self.of(subject, fallbacks);
         {
             let mut uses = locked(&feed.uses);
             for name in &names {
@@ -407,6 +413,6 @@ mod tests {
         assert_eq!(processes(), 1);
         drop(reading);
         assert_eq!(processes(), 0);
-        assert!(feeds.of(Subject::common(&target), None).group.follows("shop/limits"));
+        assert!(feeds.of(Subject::common(&target), vec![]).group.follows("shop/limits"));
     }
 }

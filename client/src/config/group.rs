@@ -122,7 +122,7 @@ pub struct GroupState {
 pub struct GroupOptions {
     cache: Option<PathBuf>,
     withholds_flags: bool,
-    fallback: Option<watch::Receiver<Arc<GroupState>>>,
+    fallbacks: Vec<watch::Receiver<Arc<GroupState>>>,
 }
 
 impl GroupOptions {
@@ -139,8 +139,9 @@ impl GroupOptions {
     }
 
     /// Takes the documents that no member sends in time from another group. It must have the same target, but no process.
+    /// A group can have several, for different kinds of documents.
     pub fn fallback(mut self, other: &DocumentGroup) -> Self {
-        self.fallback = Some(other.subscribe());
+        self.fallbacks.push(other.subscribe());
         self
     }
 }
@@ -391,17 +392,16 @@ impl Shared {
         opened.map_err(explain_old_version)
     }
 
-    /// Copies the documents that only the fallback has. Returns whether the group has all of them now.
+    /// Copies the documents that only a fallback has. Returns whether the group has all of them now.
     fn copy_from_fallback(&self, names: &BTreeSet<Arc<str>>) -> bool {
-        let Some(fallback) = &self.options.fallback else {
-            return false;
-        };
-        let other = Arc::clone(&fallback.borrow());
+        let others: Vec<_> = self.options.fallbacks.iter().map(|it| it.borrow().clone()).collect();
         let missing: Vec<&Arc<str>> = {
             let state = self.state.borrow();
             names.iter().filter(|name| !state.documents.contains_key(*name)).collect()
         };
-        let found = missing.iter().filter_map(|name| other.documents.get_key_value(*name));
+        let found = missing
+            .iter()
+            .filter_map(|name| others.iter().find_map(|it| it.documents.get_key_value(*name)));
         let found: Vec<_> = found.collect();
         let is_complete = found.len() == missing.len();
         if !found.is_empty() {
@@ -802,22 +802,23 @@ fn trouble_of(revision: &api::WatchDocumentsResponse, is_old_copy: bool) -> Opti
 
 /// Takes documents from the fallback that no member has sent in time.
 async fn use_fallback(shared: Arc<Shared>) {
-    let Some(mut other) = shared.options.fallback.clone() else {
+    let mut others = shared.options.fallbacks.clone();
+    if others.is_empty() {
         return;
-    };
+    }
     let mut wanted = shared.wanted.subscribe();
     loop {
         let names = wanted.borrow_and_update().clone();
-        let copy = async {
+        let each = others.iter_mut().map(|other| async {
             let is_away = other.wait_for(|state| {
                 state.trouble.is_some() || state.streams == 0 && !state.documents.is_empty()
             });
             let _ = tokio::time::timeout(CACHE_PATIENCE, is_away).await;
             while !shared.copy_from_fallback(&names) && other.changed().await.is_ok() {}
             std::future::pending::<()>().await;
-        };
+        });
         tokio::select! {
-            () = copy => {}
+            _ = futures::future::join_all(each) => {}
             changed = wanted.changed() => {
                 if changed.is_err() {
                     return;
