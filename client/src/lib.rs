@@ -141,13 +141,14 @@ pub use kv::{
 pub use lease::{Grant, KeepAlive, Lease, LeaseStatus};
 pub use locality::Locality;
 pub use lock::{Lock, LockBuilder};
+pub use meridian_api::v1::{RestoreTenantRequest, SwapStep, TenantRow};
 pub use meridian_core::kv::KeyValue;
 pub use meridian_core::tenant::{Quota, Retention, Usage};
 pub use options::{Login, Options, Prefer, Tls};
 pub use registration::{Registration, RegistrationState};
 pub use renamed::*;
 pub use retry::Policy;
-pub use tenant::{Shred, Tenant, TenantPart, TenantSizes};
+pub use tenant::{Shred, SwapProgress, Tenant, TenantPart, TenantSizes};
 pub use watch::{
     Changes, Event, KeyBatch, KeyBatches, KeySnapshot, KeysStatus, LiveKeys, LiveKeysBuilder,
     ResetReason, Watch, WatchBuilder,

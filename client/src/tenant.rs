@@ -11,6 +11,8 @@ use crate::connect::{Call, Client};
 use crate::error::{Error, Kind, Result};
 use crate::time::time;
 
+const SWAP: &str = "tenant swap";
+
 /// A tenant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tenant {
@@ -34,6 +36,10 @@ pub struct Tenant {
     pub shred: Option<Shred>,
     /// Whether it is protected against its deletion.
     pub is_protected: bool,
+    /// Whether its restore has not finished.
+    pub is_incomplete: bool,
+    /// The tenant with which it is only partly swapped.
+    pub unfinished_swap: Option<String>,
 }
 
 /// A requested deletion of all data of a tenant.
@@ -60,6 +66,22 @@ pub struct TenantPart {
     pub key_start: Bytes,
     /// Only keys before this one; empty is no limit.
     pub key_end: Bytes,
+}
+
+/// The state of a swap after [`Client::tenant_swap_step`].
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct SwapProgress {
+    /// Both tenants.
+    pub tenants: [Tenant; 2],
+    /// The first key of the next part; `None` if the swap is complete.
+    pub next_key: Option<Bytes>,
+    /// Whether the swap has to be acknowledged. Clusters below level 7 store no position.
+    pub has_position: bool,
+    /// Whether an earlier request has begun the swap.
+    pub is_continued: bool,
+    /// What the swap of the configuration has done in each tenant, as far as the caller may see it.
+    pub descriptions: [Option<api::EffectDescription>; 2],
 }
 
 /// What a tenant stores beside its live keys.
@@ -163,56 +185,72 @@ impl Client {
         self.change(Call::write("tenant delete"), request, tenant_methods::DELETE).await.map(drop)
     }
 
-    /// Exchanges the keys and the configuration of two tenants in one step, for example after one of them was restored
-    /// beside the other. Returns both. Clients of the tenants stay connected and see ordinary changes. Repeat it to undo
-    /// it.
+    /// Sends one step of the restore of a tenant from the rows of a backup. Returns the tenant.
+    pub async fn tenant_restore(&self, request: api::RestoreTenantRequest) -> Result<Tenant> {
+        let call = Call::planned_write("tenant restore");
+        tenant("tenant restore", self.change(call, request, tenant_methods::RESTORE).await?.tenant)
+    }
+
+    /// Swaps the keys and the configuration of two tenants in one step, for example after one of
+    /// them was restored beside the other. Returns both. Clients of the tenants stay connected and
+    /// see ordinary changes. Repeat it to undo it.
     pub async fn tenant_swap(&self, name: &str, other: &str) -> Result<(Tenant, Tenant)> {
         self.tenant_swap_part(name, other, TenantPart::default()).await
     }
 
-    /// As [`Client::tenant_swap`], for a part of the tenants: those that differ in many keys cannot be exchanged in one step,
-    /// because other tenants would wait. An empty part is everything.
+    /// As [`Client::tenant_swap`], for a part of the tenants. An empty part is everything.
     pub async fn tenant_swap_part(
         &self,
         name: &str,
         other: &str,
         part: TenantPart,
     ) -> Result<(Tenant, Tenant)> {
-        let answer = self.send_swap(name, other, part, false).await?;
-        self.record_change(answer.revision);
-        let first = tenant("tenant swap", answer.tenant)?;
-        Ok((first, tenant("tenant swap", answer.other)?))
+        let swapped = self.tenant_swap_step(name, other, part, api::SwapStep::Unspecified).await?;
+        Ok(swapped.tenants.into())
     }
 
-    /// Returns where to divide the keys of `part` so that other tenants hardly notice the exchange: exchange those before this key
-    /// first. `None`: no division is necessary. Exchanges nothing.
+    /// Sends one step of a swap that the member divides: `Begin`, then `Continue` as long as there
+    /// is a next key, then `Acknowledge`. Until then, `Begin` continues the swap and never undoes it.
+    pub async fn tenant_swap_step(
+        &self,
+        name: &str,
+        other: &str,
+        part: TenantPart,
+        step: api::SwapStep,
+    ) -> Result<SwapProgress> {
+        let request = api::SwapTenantsRequest { step: step.into(), ..swap(name, other, part) };
+        let answer = self.change(Call::planned_write(SWAP), request, tenant_methods::SWAP).await?;
+        Ok(SwapProgress {
+            tenants: [tenant(SWAP, answer.tenant)?, tenant(SWAP, answer.other)?],
+            next_key: answer.next_key,
+            has_position: answer.has_position,
+            is_continued: answer.continued,
+            descriptions: [answer.description, answer.other_description],
+        })
+    }
+
+    /// Returns where to divide the keys of `part` so that other tenants hardly notice the swap: swap
+    /// those before this key first. `None`: no division is necessary. Swaps nothing.
     pub async fn tenant_swap_division(
         &self,
         name: &str,
         other: &str,
         part: TenantPart,
     ) -> Result<Option<Bytes>> {
-        let answer = self.send_swap(name, other, part, true).await?;
-        Ok(answer.next_key)
+        let request = api::SwapTenantsRequest { only_compare: true, ..swap(name, other, part) };
+        Ok(self.call(Call::planned_write(SWAP), request, tenant_methods::SWAP).await?.next_key)
     }
+}
 
-    async fn send_swap(
-        &self,
-        name: &str,
-        other: &str,
-        part: TenantPart,
-        only_compare: bool,
-    ) -> Result<api::SwapTenantsResponse> {
-        let request = api::SwapTenantsRequest {
-            name: name.to_owned(),
-            other: other.to_owned(),
-            configuration: part.configuration,
-            key_prefix: part.key_prefix,
-            key_start: part.key_start,
-            key_end: part.key_end,
-            only_compare,
-        };
-        self.call(Call::planned_write("tenant swap"), request, tenant_methods::SWAP).await
+fn swap(name: &str, other: &str, part: TenantPart) -> api::SwapTenantsRequest {
+    api::SwapTenantsRequest {
+        name: name.to_owned(),
+        other: other.to_owned(),
+        configuration: part.configuration,
+        key_prefix: part.key_prefix,
+        key_start: part.key_start,
+        key_end: part.key_end,
+        ..api::SwapTenantsRequest::default()
     }
 }
 
@@ -271,5 +309,7 @@ fn tenant(operation: &'static str, tenant: Option<api::Tenant>) -> Result<Tenant
         compacted_revision: tenant.compacted_revision,
         shred: tenant.shred.map(shred),
         is_protected: tenant.protected,
+        is_incomplete: tenant.incomplete,
+        unfinished_swap: Some(tenant.unfinished_swap).filter(|name| !name.is_empty()),
     })
 }

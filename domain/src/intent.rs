@@ -11,7 +11,7 @@ use meridian_core::revision::Revision;
 use meridian_core::txn::Txn;
 
 pub use meridian_access::description::Description;
-pub use meridian_access::request::{AnsweredWrite, FeatureWrite};
+pub use meridian_access::request::{AnsweredWrite, FeatureWrite, LeaderWrite};
 
 /// A requested write.
 #[derive(Clone, Debug)]

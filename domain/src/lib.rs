@@ -21,6 +21,7 @@ pub mod browse;
 pub mod intent;
 pub mod query;
 pub mod replacement;
+pub mod restore;
 pub mod versions;
 
 pub mod answer;
@@ -65,6 +66,7 @@ pub mod kv {
 
 /// Configuration: documents of applications, with content in layers, resolved for a target.
 pub mod config {
+    pub use meridian_configuration::answer::swaps;
     pub use meridian_configuration::{
         binding, exchange, explain, format, key, layer, manifest, merge, name, order, outcome,
         parts, paths, pointer, query, reader, reference, rejection, resolve, row, segment, source,

@@ -217,6 +217,7 @@ fn every_command_except_routine_reports_leaves_a_record() {
                 first: name(),
                 second: TenantName::new("y").unwrap(),
                 ranges: vec![],
+                txns: None,
             }),
             Some((AuditAction::TenantChange, "swap x y")),
         ),

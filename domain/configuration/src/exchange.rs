@@ -1,4 +1,4 @@
-//! The part of a tenant's configuration that an exchange of two tenants moves.
+//! The part of a tenant's configuration that a swap of two tenants moves.
 //!
 //! ```text
 //!   moves   environments, applications, content, references, schemas with their versions and bindings,
@@ -13,7 +13,7 @@ use crate::key::RowKind;
 use crate::validation::raw_keys;
 
 /// The rows that move.
-const MOVED: &[RowKind] = &[
+pub(crate) const MOVED: &[RowKind] = &[
     RowKind::Application,
     RowKind::Binding,
     RowKind::Content,

@@ -164,7 +164,7 @@ fn describe_edit(edit: &Edit) -> String {
         Edit::RefuseExceptions { environment, .. } => {
             format!("set the exceptions that {environment} refuses")
         }
-        Edit::AllowExchange { tenant } => format!("allow an exchange with the tenant {tenant}"),
+        Edit::AllowExchange { tenant, .. } => format!("allow a swap with the tenant {tenant}"),
         Edit::Prepared(write) => write
             .keys()
             .next()

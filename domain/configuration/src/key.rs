@@ -27,7 +27,7 @@
 //!   v <schema> 0 <version, 4 bytes>                  a version of a schema
 //!   w <as after u>                                   the reviewed use of an exception
 //!   x <application> 0 <name> 0 <environment>         the versions of a secret; no environment: all environments
-//!   y                                                the agreement to an exchange with another tenant
+//!   y                                                the agreement to a swap with another tenant
 //!   z <permission path> 0 <name>                     a setting of another feature; only in changes and their records
 //!
 //!   kind  0 defaults  1 profile  2 environment  3 region  4 labels
@@ -117,7 +117,7 @@ pub enum Key {
         change: ChangeId,
         at_ms: u64,
     },
-    /// The agreement to an exchange with another tenant.
+    /// The agreement to a swap with another tenant.
     Exchange,
     /// A setting that another feature stores. There is no such row: it names an item of a change.
     Setting {
@@ -314,7 +314,7 @@ impl std::fmt::Display for Key {
             Self::Refusals(name) => write!(f, "refused exceptions and accepted reviews of {name}"),
             Self::Exception { change, .. } => write!(f, "exception of change {change}"),
             Self::Withdrawal => f.write_str("last withdrawal of a change"),
-            Self::Exchange => f.write_str("agreement to an exchange of tenants"),
+            Self::Exchange => f.write_str("agreement to a swap of tenants"),
             Self::Setting { what, .. } => f.write_str(what),
             Self::Detection(None) => f.write_str("setting for credentials"),
             Self::Detection(Some(name)) => write!(f, "setting for credentials in {name}"),

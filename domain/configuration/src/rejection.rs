@@ -194,9 +194,12 @@ rejections! {
         /// A row of a waiting direct write has changed.
         #[error("meridian: {what} or its keys have changed since the proposal")]
         PreparedMoved { what: String } => Conflict "CHANGE_MOVED", "repeat the command that proposed it, with the same name of the change; if the change has several writes, withdraw it and repeat them all";
-        #[error("meridian: tenant {tenant:?} has protected or frozen environments, and has not agreed to an exchange with {other:?}")]
+        #[error("meridian: tenant {tenant:?} has protected or frozen environments, and has not agreed to a swap with {other:?}")]
         ExchangeNotAgreed { tenant: String, other: String } => Precondition "TENANT_SWAP_NOT_AGREED",
             "`meridian tenant allow-swap NAME OTHER --propose` asks its approvers; the agreement is valid for an hour";
+        #[error("meridian: tenant {tenant:?} has agreed to a swap with {other:?} that had another effect: one of them has changed since")]
+        SwapChanged { tenant: String, other: String } => Precondition "TENANT_SWAP_CHANGED",
+            "`meridian tenant allow-swap {tenant} {other} --propose` shows its approvers the present effect";
         #[error("meridian: {why}")]
         NotTransferable { why: String, remedy: &'static str } => Precondition "CONFIG_NOT_TRANSFERABLE", "{remedy}";
         /// The caller may not reveal a secret, and its copy would be a way around that.
@@ -216,10 +219,10 @@ rejections! {
         #[error("meridian: {what} did not exist at this time")]
         NotYetCreated { what: String } => Precondition "CONFIG_NOT_YET_CREATED",
             "restoring this state would delete everything since then: choose a later time or revision, see `meridian config history`";
-        /// The records of an exchange of tenants lack rows, or the revision lies between the exchange and its records.
-        #[error("meridian: the history cannot rebuild revision {revision}: it does not have the exchange of tenants {change:?} completely")]
+        /// The records of a swap below level 7 lack rows, or the revision lies between the swap and its records.
+        #[error("meridian: the history cannot rebuild revision {revision}: it does not have the swap of tenants {change:?} completely")]
         HistoryIncomplete { revision: Revision, change: String } => Precondition "HISTORY_INCOMPLETE",
-            "choose the revision of another change from `meridian config history`, or undo the exchange with `meridian tenant swap`";
+            "choose the revision of another change from `meridian config history`, or undo the swap with `meridian tenant swap`";
         /// The time of a rollback has not come yet.
         #[error("meridian: the time to restore is in the future, in {}", length(.seconds))]
         FutureTime { seconds: u64 } => Invalid State "CONFIG_FUTURE_TIME",

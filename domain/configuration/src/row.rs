@@ -141,7 +141,8 @@ encoding! {
     struct LabelState { revision }
     struct RetentionState { changes, age_ms }
     struct RefusalState { exceptions, accepted_program as last_text }
-    struct ExchangeState { tenant, until_ms }
+    struct ExchangeState { tenant, until_ms, effect as last_option }
+    struct AgreedEffect { salt, own, other, arrivals }
     struct ChangedRow { key, before, after }
 }
 
@@ -281,16 +282,31 @@ impl RowState for RefusalState {
     const KIND: &'static str = "refused exceptions";
 }
 
-/// The agreement to exchange the configuration with that of another tenant.
+/// The agreement to swap the configuration with that of another tenant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExchangeState {
     pub tenant: Box<str>,
     /// In milliseconds since 1970-01-01T00:00:00Z.
     pub until_ms: u64,
+    /// `None` below level 7.
+    pub effect: Option<AgreedEffect>,
 }
 
 impl RowState for ExchangeState {
-    const KIND: &'static str = "the agreement to an exchange";
+    const KIND: &'static str = "the agreement to a swap";
+}
+
+/// Digests of what a swap does to a tenant. The default is the effect of no swap.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct AgreedEffect {
+    /// Random, and never shown. Otherwise the hash of a change would reveal when the other tenant
+    /// changes, and confirm guesses of its content.
+    pub salt: [u8; 16],
+    /// The rows that leave, and those that replace them.
+    pub own: [u8; 16],
+    pub other: [u8; 16],
+    /// The stops and secrets that the tenant gets, if any.
+    pub arrivals: Option<[u8; 16]>,
 }
 
 /// A reference from a layer to a document. The key contains all data, so the state is empty.

@@ -10,6 +10,7 @@ use crate::level;
 use crate::member::{AlarmKind, MemberRecord};
 use crate::name::{TenantId, TenantName};
 use crate::tenant::{Quota, Retention};
+use crate::txn::Txn;
 
 /// An administrative command.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,13 +21,16 @@ pub enum AdminCommand {
     TenantChange { name: TenantName, quota: Option<Quota>, retention: Option<Retention> },
     /// Delete a tenant with all its data.
     TenantDelete { name: TenantName },
-    /// Exchange the keys of two tenants in some ranges. Keys of leases stay, because their holders do.
+    /// Swap the keys of two tenants in some ranges. Keys of leases stay, because their holders do.
     TenantSwap {
         first: TenantName,
         second: TenantName,
-        /// What is exchanged; disjoint. The plan contains it, so that apply needs no knowledge of the features that own
+        /// What is swapped; disjoint. The plan contains it, so that apply needs no knowledge of the features that own
         /// the keys.
         ranges: Vec<(Space, KeyRange)>,
+        /// What else each tenant gets, such as the record in its history. It has the revision of
+        /// the ranges that precede the raw keys. Nothing is swapped if either transaction fails.
+        txns: Option<Box<[Txn; 2]>>,
     },
     /// Raise or clear an alarm of a member.
     Alarm { member: u64, kind: AlarmKind, raised: bool },
@@ -109,7 +113,8 @@ impl AdminCommand {
             | Self::AuditGap { .. }
             | Self::AuditSigner { .. }
             | Self::AuditTaken { .. } => level::AUDIT,
-            Self::TenantSwap { .. } => level::TENANT_SWAP,
+            Self::TenantSwap { txns: None, .. } => level::TENANT_SWAP,
+            Self::TenantSwap { txns: Some(_), .. } => level::ATOMIC_SWAPS,
             Self::HostsSet(_) => level::HOST_RECORDS,
             Self::TenantCreate { .. }
             | Self::TenantChange { .. }

@@ -59,8 +59,8 @@ features! {
     /// Members encrypt their files and share a keyring.
     ENCRYPTION = CONFIGURATION, "encryption of files";
 
-    /// Two tenants can be exchanged.
-    TENANT_SWAP = CONFIGURATION, "exchanges of tenants";
+    /// Two tenants can be swapped.
+    TENANT_SWAP = CONFIGURATION, "swaps of tenants";
 
     /// Members get the content of log entries from others in their region (`raft/src/network/relay.rs`).
     CONTENT_FROM_PEERS = CONFIGURATION, "one stream of entries for each region";
@@ -265,6 +265,12 @@ features! {
 
     /// A row says when an environment's own value of a secret was removed. Older members would not write it.
     SECRET_REMOVALS = 7, "reads at compacted revisions that notice a secret which was deleted for good";
+
+    /// A swap contains a transaction for each tenant. Older members cannot read such an entry.
+    ATOMIC_SWAPS = 7, "swaps of tenants that are recorded in the same step, can be continued, and are approved for one effect";
+
+    /// A tenant is incomplete until its restore ends. Older members would swap it.
+    RESTORED_ROWS = 7, "`tenant restore` with the versions of schemas and the bindings of raw keys";
 
     /// Stops of flags are rows of their own. Older members would serve a stopped flag.
     FLAG_STOPS = 7, "stops of flags that hold against rollouts, rollbacks, imports and labels: until then, `flag off` edits a layer";

@@ -34,14 +34,14 @@ pub const TENANT_NAME_BYTES_MAX: usize = 63;
 /// The maximum number of tenants of a cluster. Each costs a few KiB on every member.
 pub const TENANTS_MAX: usize = 10_000;
 
-/// The maximum number of keys that one exchange of two tenants writes. Members write them in one step while other tenants
+/// The maximum number of keys that one swap of two tenants writes. Members write them in one step while other tenants
 /// wait: this number needs less than 100 ms of processor time, and must not delay others by more than 250 ms on busy hosts.
 pub const TENANT_SWAP_KEYS_MAX: usize = 10_000;
 
 /// The maximum size of these keys and their values, in bytes.
 pub const TENANT_SWAP_BYTES_MAX: usize = 16 << 20;
 
-/// The maximum number of keys that an exchange compares, whether they differ or not.
+/// The maximum number of keys that a swap compares, whether they differ or not.
 pub const TENANT_SWAP_COMPARED_MAX: usize = 250_000;
 
 /// The highest tenant id. The two bits above it contain the kind of a row on disk (`storage/src/row.rs`). No cluster

@@ -13,7 +13,7 @@
 //!
 //! A record does not contain the name of the subject, but a hash with a salt. Whoever knows the name can check it.
 //!
-//! A tenant can be protected against its deletion ([`protection`]).
+//! A tenant can be protected against its deletion ([`protection`]). Its restore or swap can be [`unfinished`].
 //!
 //! Deliberately absent: keys, signatures, clocks, and finding out which copies exist.
 
@@ -24,6 +24,7 @@ pub mod origin;
 pub mod protection;
 pub mod record;
 pub mod scheduled;
+pub mod unfinished;
 
 mod request;
 pub mod shred;

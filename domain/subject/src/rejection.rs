@@ -23,7 +23,7 @@ rejections! {
         Protected { tenant: Box<str> } => Precondition "TENANT_PROTECTED",
             "an administrator of the tenant removes the protection with `meridian tenant protect NAME --off`, or two of them \
              delete its data with `meridian tenant shred NAME`";
-        #[error("meridian: the tenant {tenant} is protected, and an exchange would move its data into a tenant that can be deleted")]
+        #[error("meridian: the tenant {tenant} is protected, and a swap would move its data into a tenant that can be deleted")]
         ExchangeProtected { tenant: Box<str> } => Precondition "TENANT_PROTECTED",
             "an administrator of the tenant removes the protection with `meridian tenant protect NAME --off`";
         /// The name may belong to another customer now.

@@ -103,7 +103,7 @@ fn edits() -> Vec<Edit> {
         }),
         Edit::RemoveSecret { name: "app/none".parse().unwrap(), expected: None },
         Edit::RefuseExceptions { environment: environment(), state: RefusalState::default() },
-        Edit::AllowExchange { tenant: "other".into() },
+        Edit::AllowExchange { tenant: "other".into(), effect: None },
     ];
     all.extend(schemas().into_iter().map(Edit::Schema));
     for edit in &all {

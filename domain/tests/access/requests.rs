@@ -37,6 +37,7 @@ fn intents() -> Vec<Intent> {
             first: name(),
             second: TenantName::new("y").unwrap(),
             ranges: vec![],
+            txns: None,
         }),
         Intent::Admin(AdminCommand::Alarm { member: 1, kind: AlarmKind::NoSpace, raised: true }),
         Intent::Admin(AdminCommand::MemberPublish(MemberRecord::default())),

@@ -1,11 +1,14 @@
 //! What a rollback restores and refuses, what it says about the rest, and the secrets of earlier states.
 
 use meridian_domain::change::description::HintKind;
-use meridian_domain::change::guard::Passage;
-use meridian_domain::change::guard::exchange::{ExchangeStep, RecordExchange};
+use meridian_domain::change::history::{self, Record};
+use meridian_domain::config::key::Key;
+use meridian_domain::config::row::{ChangedRow, Row, RowState as _, WriteStamp};
+use meridian_domain::intent::{Description, LeaderWrite};
+use meridian_domain::key::Space;
 use meridian_domain::level;
-use meridian_domain::name::TenantName;
 use meridian_domain::secret::write::SecretOperation;
+use meridian_domain::txn::Txn;
 
 use super::*;
 
@@ -190,21 +193,38 @@ fn a_plan_names_the_newer_secrets_of_its_readers() {
     assert_eq!(fixture.hints(back(good, "shop/limits", ""), HintKind::SecretsStay), [""; 0]);
 }
 
+/// The record of a swap as releases wrote it: its reason, and the properties of its only item.
+#[derive(Debug)]
+struct LateRecord(&'static str, &'static str);
+
+impl LeaderWrite for LateRecord {
+    fn describe(&self) -> Description {
+        Description::new("record a swap")
+    }
+
+    fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
+        let Self(reason, properties) = *self;
+        let key = "zenvironment\0exchange with tenant copy".into();
+        let items = vec![ChangedRow { key, before: None, after: Some(properties.into()) }];
+        let last = history::before(call.view, i64::MAX, None)?.next().unwrap()?;
+        let record = Record { items, reason: reason.into(), ..last.record };
+
+        let (at_ms, change) = (last.at_ms + 1, change_id("swap"));
+        let key = Key::History { at_ms, change: change.clone() }.encode();
+        let stamp = WriteStamp { revision: 0, author: "user:root".into(), at_ms, change };
+        Ok(Txn::single(Space::CONFIG.put(key, Row::new(record.encode(), vec![stamp]).encode())))
+    }
+}
+
 #[test]
-fn no_state_is_rebuilt_across_an_exchange_with_missing_records() {
-    for (part, lacks_rows) in [(None, true), (Some("1 of 2".to_owned()), false)] {
+fn no_state_is_rebuilt_across_a_swap_with_missing_records() {
+    for record in [
+        LateRecord("its content could not be recorded, so only `tenant swap` undoes it", "{}"),
+        LateRecord("", r#"{"record":"1 of 2"}"#),
+    ] {
         let mut fixture = ConfigFixture::with_sample_data();
         fixture.tenant.level = level::NEWEST;
         let before = fixture.tenant.revision;
-        let record = RecordExchange {
-            other: TenantName::new("copy").unwrap(),
-            change: change_id("exchange"),
-            author: "user:root".into(),
-            at_ms: fixture.tenant.now_ms + 1,
-            reason: "".into(),
-            step: ExchangeStep::After { rows: vec![], passage: Passage::default(), part },
-        };
-        let record = if lacks_rows { record.without_rows() } else { record };
         assert!(fixture.tenant.write("system", Intent::feature(record)).unwrap());
         let after = fixture.tenant.revision;
         fixture.commit("ann", vec![path("shop/limits@defaults", "/more", "1")]).unwrap();

@@ -436,6 +436,8 @@ fn expected_status(operation: &str) -> u16 {
             | "post_placement_pause"
             | "post_placement_resume"
             | "post_access_user_change-password"
+            // The tenant exists already.
+            | "post_tenants_tenant_restore"
             // The member can open its keys.
             | "post_encryption_reset"
             // The settings of the member have no targets, and no rotation has failed.

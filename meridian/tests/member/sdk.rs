@@ -61,8 +61,7 @@ async fn clients_of_exchanged_tenants_continue_without_a_gap() {
 
     let mut watch = default.watch(Keys::all()).await.unwrap();
     let swapped = default.tenant_swap("default", "copy").await.unwrap();
-    // The origins of the data are recorded first, so that no crash can lose them.
-    let revision = read + 2;
+    let revision = read + 1;
     assert_eq!(default.tenant_show("default").await.unwrap().revision, revision);
     assert_eq!((swapped.0.revision, swapped.1.name.as_str()), (revision, "copy"));
     let events = watch.next().await.unwrap().unwrap().events;

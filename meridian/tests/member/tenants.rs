@@ -176,7 +176,7 @@ async fn diff_and_swap_name_the_secrets_that_differ() {
     assert_eq!(diff.ok(), "- secret shop/a\n~ secret shop/db\n+ secret shop/b\n3 differences\n");
     assert_eq!(run(&member, "tenant diff a a").await.ok(), "no differences\n");
     let swap = run(&member, "tenant swap a b").await;
-    assert!(swap.err.contains("these differ: shop/a, shop/db, shop/b"), "{swap:?}");
+    assert!(swap.err.contains("they differ in tenant b: shop/a, shop/b, shop/db"), "{swap:?}");
 
     // Tenants with different keys do not get each other's secrets.
     run(&member, "--tenant a app create shop").await.ok();

@@ -175,6 +175,9 @@ impl Session<'_> {
         let Call { actor, method, creates, breaks_glass, via, namespace, request, .. } = call;
         let (url, cookie) =
             (&self.member.urls.http, self.cookies.get(actor).cloned().unwrap_or_default());
+        // The cluster has one list of IDs for its own requests, which all sequences share.
+        let id = Some(&call.request_id).filter(|id| !id.is_empty());
+        let id = id.map(|id| format!("{}-{id}", self.tenant.name)).unwrap_or_default();
         let headers = [
             ("meridian-tenant", tenant),
             ("token", token),
@@ -184,7 +187,7 @@ impl Session<'_> {
             ),
             ("meridian-break-glass", if *breaks_glass { "true" } else { "" }),
             ("meridian-reason", if *breaks_glass { "outage" } else { "" }),
-            ("meridian-request-id", call.request_id.as_str()),
+            ("meridian-request-id", id.as_str()),
             ("flagd-selector", "shop/prod"),
             ("x-vault-namespace", namespace.as_str()),
             ("sec-fetch-site", if method.contains(" /ui/session") { "same-origin" } else { "" }),

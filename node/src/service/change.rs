@@ -293,7 +293,9 @@ impl ChangeService for ChangeApi {
         } else {
             Written::Applied(&change.set.id, &change.set.edits)
         };
-        let description = describe(&self.pipeline, &ctx, written).await;
+        let mut description = describe(&self.pipeline, &ctx, written).await;
+        super::swap::effect::add_to_answer(&self.pipeline, &ctx, &change.set, &mut description)
+            .await;
         Ok(Response::new(CommitChangeResponse { id, revision, warnings, unchanged, description }))
     }
 
@@ -321,6 +323,7 @@ impl ChangeService for ChangeApi {
         add_reassigned_users(&self.pipeline, &ctx, &planned, &mut answer).await?;
         add_replaced_keys(&self.pipeline, &ctx, &planned, &mut answer).await?;
         add_on_call_changes(&self.pipeline, &ctx, &planned, &mut answer).await?;
+        super::swap::effect::add_to_plan(&self.pipeline, &ctx, &planned, &mut answer).await?;
         answer.aborts_rollouts = self.overtaken_rollouts(&ctx, &planned).await?;
         answer.problems.extend(self.paused_rollouts(&ctx).await?.remove(&planned.set.id));
         if let Some(waiting) = &planned.waiting {
@@ -347,7 +350,9 @@ impl ChangeService for ChangeApi {
         let hash = self.hashes(&ctx, Some(change.set.id.clone())).await.into_values().next();
         let hash = hash.unwrap_or_else(|| stored_hash(&tenant, &change.set));
         let (id, revision) = (change.set.id.to_string(), applied.revision);
-        let description = describe_proposal(&self.pipeline, &ctx, &change.set.id).await;
+        let mut description = describe_proposal(&self.pipeline, &ctx, &change.set.id).await;
+        super::swap::effect::add_to_answer(&self.pipeline, &ctx, &change.set, &mut description)
+            .await;
         Ok(Response::new(ProposeChangeResponse { id, hash, warnings, revision, description }))
     }
 
@@ -452,7 +457,8 @@ impl ChangeService for ChangeApi {
         for planned in self.read(&ctx, plans).await? {
             let plan = plan(&self.pipeline, &ctx, &planned)?;
             if let Some(change) = changes.iter_mut().find(|change| change.id == plan.id) {
-                change.plan = Some(plan);
+                let plan = change.plan.insert(plan);
+                super::swap::effect::add_to_plan(&self.pipeline, &ctx, &planned, plan).await?;
             }
         }
         Ok(Response::new(ListWaitingResponse { changes }))

@@ -22,7 +22,6 @@ mod delegate;
 mod description;
 pub mod drift;
 pub mod encryption;
-mod exchange;
 mod experiments;
 mod flag;
 pub mod flag_usage;
@@ -50,6 +49,7 @@ mod service_level;
 mod shifts;
 pub mod starting;
 pub mod subject;
+mod swap;
 pub mod tenant;
 pub mod vault;
 
@@ -172,11 +172,13 @@ impl Services {
     /// Adds the services for the cluster, its tenants and their access rules.
     fn add_cluster_services(&self, routes: Routes) -> Routes {
         let pipeline = || Arc::clone(&self.pipeline);
+        // The rows of a restore can be as large as the layers of a change.
+        let tenants =
+            bounded!(self.pipeline, TenantServiceServer::new(tenant::Tenants::new(pipeline())));
         bounded_routes!(
             self.pipeline,
-            routes,
+            routes.add_service(tenants.max_decoding_message_size(CHANGE_MESSAGE_BYTES_MAX)),
             HealthServer::new(health::Health::new(pipeline())),
-            TenantServiceServer::new(tenant::Tenants::new(pipeline())),
             AuditServiceServer::new(audit::Trails::new(pipeline(), Arc::clone(&self.heads))),
             ClusterServiceServer::new(cluster::Cluster::new(pipeline(), self.status())),
             BackupServiceServer::new(backup::Backup::new(pipeline(), Arc::clone(&self.backups))),

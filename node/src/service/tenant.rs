@@ -1,4 +1,4 @@
-//! The tenant service: creates, lists, changes and deletes tenants.
+//! The tenant service: creates, lists, changes, restores, swaps and deletes tenants.
 //!
 //! These requests apply to the cluster. The tenant in their metadata is replaced by the tenant `default`, which has the
 //! access rules for the cluster.
@@ -11,23 +11,26 @@ use meridian_data_plane::service::Answer;
 use meridian_domain::access::Action;
 use meridian_domain::access::change::AccessChange;
 use meridian_domain::access::principal::Subject;
+use meridian_domain::change::plan::author;
 use meridian_domain::command::Applied;
+use meridian_domain::config::name::ChangeId;
+use meridian_domain::config::row::WriteStamp;
 use meridian_domain::cost::rows::names;
 use meridian_domain::intent::Intent;
-use meridian_domain::key::Space;
+use meridian_domain::level;
 use meridian_domain::name::{TenantId, TenantName};
 use meridian_domain::query;
 use meridian_domain::rejection::Rejection;
+use meridian_domain::restore::{RestoreStep, RestoreTenant};
 use meridian_domain::subject::protection::is_protected;
-use meridian_domain::subject::{SubjectRejection, scheduled};
-use meridian_domain::swap::SwapRejection;
+use meridian_domain::subject::{SubjectRejection, scheduled, unfinished};
 use meridian_domain::tenant::{TenantRecord, Usage};
-use meridian_domain::view::View;
+use meridian_domain::view::{ClusterView as _, View};
+use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::request::RequestContext;
 use meridian_member::settings::mode;
 use meridian_member::status::{EtcdError, RequestError};
-use meridian_member::threads::at_low_priority;
 use meridian_proto::api::subject::shred;
 use meridian_proto::api::tenant as wire;
 use meridian_proto::api::v1;
@@ -35,14 +38,14 @@ use meridian_proto::api::v1::tenant_service_server::TenantService;
 use meridian_proto::api::v1::{
     ChangeTenantRequest, ChangeTenantResponse, CreateTenantRequest, CreateTenantResponse,
     DeleteTenantRequest, DeleteTenantResponse, GetTenantRequest, GetTenantResponse,
-    ListTenantsRequest, ListTenantsResponse, SwapTenantsRequest, SwapTenantsResponse, Tenant,
+    ListTenantsRequest, ListTenantsResponse, RestoreTenantRequest, RestoreTenantResponse, SwapStep,
+    SwapTenantsRequest, SwapTenantsResponse, Tenant,
 };
-use meridian_storage::mvcc::exchange::{self, Work};
 use meridian_storage::store;
 use tokio::time::Instant;
 use tonic::{Request, Response};
 
-use super::subject::origins;
+use super::swap::{Swap, effect};
 use crate::cost::ASK_STORE;
 
 /// How long a deletion waits for the leader to store the name of a new tenant for its bill.
@@ -119,9 +122,13 @@ impl Tenants {
     async fn check_deletion(&self, ctx: &RequestContext, name: &str) -> Result<(), RequestError> {
         // Another member may have protected it a moment ago.
         self.pipeline.barrier(ctx).await?;
-        self.check_shreds(&[name])?;
-        let tenant = self.pipeline.store.tenant_named(name);
-        if tenant.is_some_and(|tenant| is_protected(&tenant.view()).unwrap_or(true)) {
+        let Some(view) = self.pipeline.store.tenant_named(name).map(|it| it.view()) else {
+            return Ok(());
+        };
+        if let (Some(scheduled), _) = scheduled::read(&view)? {
+            return Err(SubjectRejection::ShredRequested { author: scheduled.author }.into());
+        }
+        if is_protected(&view).unwrap_or(true) {
             let tenant = name.into();
             return Err(SubjectRejection::Protected { tenant }.into());
         }
@@ -148,57 +155,35 @@ impl Tenants {
         }
     }
 
-    /// Rejects the exchange of a tenant whose data will be deleted: the confirmation does not cover the data of the other one.
-    fn check_shreds(&self, names: &[&str]) -> Result<(), RequestError> {
-        for name in names {
-            let Some(tenant) = self.pipeline.store.tenant_named(name) else {
-                continue;
-            };
-            if let (Some(scheduled), _) = scheduled::read(&tenant.view())? {
-                let author = scheduled.author;
-                return Err(SubjectRejection::ShredRequested { author }.into());
-            }
+    /// The caller as the author of a record in the history of another tenant.
+    fn author(&self, ctx: &RequestContext) -> Result<Box<str>, RequestError> {
+        let rules = self.pipeline.known_tenant(ctx)?.view();
+        let principal = self.pipeline.authn.principal(&rules, &ctx.requester)?;
+        Ok(author(ctx.call(&rules, &principal))?)
+    }
+
+    /// Creates a tenant that is marked as incomplete, and then its first administrator.
+    async fn begin_restore(
+        self,
+        ctx: RequestContext,
+        request: RestoreTenantRequest,
+        begin: RestoreTenant,
+    ) -> Result<(), RequestError> {
+        let administrator = parse_administrator(&request.administrator)?;
+        let create = CreateTenantRequest { name: request.name, ..CreateTenantRequest::default() };
+        let created = self.write(&ctx, wire::create(&create)?).await?;
+
+        let TenantRecord { id, name, .. } = created.clone().reply_as()?;
+        let system = self.pipeline.system_context(name.clone());
+        self.write(&system, Intent::feature(RestoreTenant { id, ..begin })).await?;
+        if let Some(administrator) = administrator {
+            self.create_administrator(&name, administrator, Ok(created)).await?;
         }
         Ok(())
     }
 
-    /// Rejects an exchange that would delay other tenants. If the request only compares the tenants, returns the first key
-    /// after the part that should be exchanged first.
-    fn check_size(&self, request: &SwapTenantsRequest) -> Result<Option<Bytes>, RequestError> {
-        let first = self.tenant_named(&TenantName::new(&request.name)?)?.root();
-        let second = self.tenant_named(&TenantName::new(&request.other)?)?.root();
-        let ranges = wire::swap_ranges(request);
-        let limit = if request.only_compare { &Work::PART } else { &Work::STEP_MAX };
-        match at_low_priority(|| exchange::first_beyond(limit, &first, &second, &ranges)) {
-            None => Ok(None),
-            Some((Space::RAW, key)) if request.only_compare => Ok(Some(key)),
-            Some(_) => Err(SwapRejection::TooLarge.into()),
-        }
-    }
-
-    async fn exchange(
-        &self,
-        ctx: &RequestContext,
-        request: &SwapTenantsRequest,
-        intent: Intent,
-    ) -> Result<(), RequestError> {
-        let first = self.tenant_named(&TenantName::new(&request.name)?)?;
-        let second = self.tenant_named(&TenantName::new(&request.other)?)?;
-        super::exchange::check_unprotected([&first, &second])?;
-        super::exchange::check_predecessors([&first, &second])?;
-        let has_configuration =
-            wire::swap_ranges(request).iter().any(|(space, _)| *space != Space::RAW);
-        if has_configuration && first.id() != second.id() {
-            return super::exchange::with_configuration(
-                &self.pipeline,
-                ctx,
-                [&first, &second],
-                intent,
-            )
-            .await;
-        }
-        origins::exchange(&self.pipeline, [&first, &second]).await?;
-        self.pipeline.write(ctx, intent).await.map(drop)
+    fn present_message(&self, tenant: &Arc<store::Tenant>) -> Tenant {
+        self.tenant_message(&tenant.record(), tenant.view().usage())
     }
 
     /// Converts a tenant to a protobuf message. The revisions are those that this member has applied.
@@ -217,6 +202,10 @@ impl Tenants {
         let (scheduled, _) = scheduled::read(&view).unwrap_or_default();
         message.shred = scheduled.as_ref().map(shred);
         message.protected = is_protected(&view).unwrap_or_default();
+        message.incomplete = unfinished::is_incomplete(&view).unwrap_or_default();
+        if let Ok(Some((other, _))) = unfinished::swap_of(&view) {
+            message.unfinished_swap = other.to_string();
+        }
         message
     }
 
@@ -227,6 +216,12 @@ impl Tenants {
         let usage = tenant.map(|tenant| tenant.view().usage());
         Ok(self.tenant_message(&record, usage.unwrap_or_default()))
     }
+}
+
+/// `None` if the request names no administrator.
+fn parse_administrator(text: &str) -> Result<Option<Subject>, EtcdError> {
+    let named = Some(text).filter(|text| !text.is_empty());
+    named.map(|text| mode::parse_subject(text).ok_or(EtcdError::InvalidAdministrator)).transpose()
 }
 
 /// The size of the deleted keys and earlier versions of a tenant that are not compacted.
@@ -241,13 +236,7 @@ impl TenantService for Tenants {
         let ctx = self.context(&request)?;
         let request = request.into_inner();
         let intent = wire::create(&request)?;
-        let administrator = match request.administrator.as_str() {
-            "" => None,
-            text => Some(
-                mode::parse_subject(text)
-                    .ok_or(RequestError::from(EtcdError::InvalidAdministrator))?,
-            ),
-        };
+        let administrator = parse_administrator(&request.administrator)?;
         let created = self.write(&ctx, intent).await;
         let tenant = match administrator {
             None => self.changed_tenant(created?)?,
@@ -312,24 +301,74 @@ impl TenantService for Tenants {
         let ctx = self.context(&request)?;
         let request = request.into_inner();
         let intent = wire::swap(&request)?;
-        let names = [&*request.name, &*request.other];
         self.permit(&ctx, &intent).await?;
         // Another member may have written to the tenants a moment ago.
         self.pipeline.barrier(&ctx).await?;
-        self.check_shreds(&names)?;
-        let next_key = self.check_size(&request)?;
-        if !request.only_compare {
-            self.exchange(&ctx, &request, intent).await?;
-        }
-        let shown = |name: &str| -> Result<Tenant, RequestError> {
-            let tenant = self.tenant_named(&TenantName::new(name)?)?;
-            Ok(self.tenant_message(&tenant.record(), tenant.view().usage()))
+        let first = self.tenant_named(&TenantName::new(&request.name)?)?;
+        let second = self.tenant_named(&TenantName::new(&request.other)?)?;
+        let (author, change) = (self.author(&ctx)?, ctx.generated_change_id()?);
+        let swap = Swap {
+            pipeline: &self.pipeline,
+            request: &request,
+            tenants: [Arc::clone(&first), Arc::clone(&second)],
+            stamp: WriteStamp { revision: 0, author, at_ms: unix_ms(), change },
         };
+
+        let mut answer = SwapTenantsResponse::default();
+        if request.only_compare {
+            answer.next_key = swap.division()?;
+        } else {
+            Box::pin(swap.run(&ctx)).await?;
+            let position = swap.position()?.filter(|_| request.step() != SwapStep::Unspecified);
+            let change = position.as_ref().map_or(&swap.stamp.change, |it| &it.change);
+            answer.has_position = position.is_some();
+            answer.continued = *change != swap.stamp.change;
+            answer.next_key = position.as_ref().and_then(|it| it.next_key.clone());
+
+            let is_first = matches!(request.step(), SwapStep::Unspecified | SwapStep::Begin);
+            if is_first && wire::swap_ranges(&request).len() > 1 {
+                let describe = |both| Box::pin(effect::of_swap(&self.pipeline, &ctx, both, change));
+                answer.description = Some(describe([&first, &second]).await);
+                answer.other_description = Some(describe([&second, &first]).await);
+            }
+        }
         Ok(Response::new(SwapTenantsResponse {
-            tenant: Some(shown(&request.name)?),
-            other: Some(shown(&request.other)?),
-            next_key,
+            tenant: Some(self.present_message(&first)),
+            other: Some(self.present_message(&second)),
             revision: self.pipeline.applied_revision(&ctx),
+            ..answer
         }))
+    }
+
+    async fn restore(
+        &self,
+        request: Request<RestoreTenantRequest>,
+    ) -> Answer<RestoreTenantResponse> {
+        let ctx = self.context(&request)?;
+        let request = request.into_inner();
+        let (ctx, name) = (ctx.with_reason(&request.reason), TenantName::new(&request.name)?);
+        let (id, step) = (TenantId(request.id), wire::restore_step(&request)?);
+        let change = ChangeId::new(&format!("restore-{}", ctx.generated_change_id()?))?;
+        let write =
+            RestoreTenant { id, step, change, author: "".into(), reason: ctx.reason.clone() };
+        self.permit(&ctx, &Intent::feature(write.clone())).await?;
+        let write = RestoreTenant { author: self.author(&ctx)?, ..write };
+
+        if matches!(write.step, RestoreStep::Begin) {
+            self.pipeline.barrier(&ctx).await?;
+            self.pipeline.store.cluster().require_level(level::RESTORED_ROWS)?;
+            // The mark must follow the creation also if the caller is gone.
+            let service = Self::new(Arc::clone(&self.pipeline));
+            let begun = tokio::spawn(service.begin_restore(ctx.clone(), request, write));
+            begun.await??;
+        } else {
+            let system = self.pipeline.system_context(name.clone());
+            let system = RequestContext { request_id: ctx.request_id.clone(), ..system };
+            self.write(&system, Intent::feature(write)).await?;
+        }
+
+        let tenant = Some(self.present_message(&self.tenant_named(&name)?));
+        let revision = self.pipeline.applied_revision(&ctx);
+        Ok(Response::new(RestoreTenantResponse { tenant, revision }))
     }
 }

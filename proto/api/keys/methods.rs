@@ -26,4 +26,5 @@ MethodName { service: "meridian.v1.TenantService", name: "Get", kind: MethodKind
 MethodName { service: "meridian.v1.TenantService", name: "Change", kind: MethodKind::Unary },
 MethodName { service: "meridian.v1.TenantService", name: "Delete", kind: MethodKind::Unary },
 MethodName { service: "meridian.v1.TenantService", name: "Swap", kind: MethodKind::Unary },
+MethodName { service: "meridian.v1.TenantService", name: "Restore", kind: MethodKind::Unary },
 ]

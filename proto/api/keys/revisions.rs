@@ -17,6 +17,9 @@ impl HasRevision for crate::v1::ListKeysResponse {
 impl HasRevision for crate::v1::RestoreKeysResponse {
                     fn revision(&self) -> i64 { self.revision }
                 }
+impl HasRevision for crate::v1::RestoreTenantResponse {
+                    fn revision(&self) -> i64 { self.revision }
+                }
 impl HasRevision for crate::v1::SearchKeysResponse {
                     fn revision(&self) -> i64 { self.revision }
                 }

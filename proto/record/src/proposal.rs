@@ -198,12 +198,13 @@ fn write_admin(command: &AdminCommand) -> Body {
         AdminCommand::TenantDelete { name } => {
             Body::TenantDelete(schema::TenantDelete { name: name.as_str().to_owned() })
         }
-        AdminCommand::TenantSwap { first, second, ranges } => {
+        AdminCommand::TenantSwap { first, second, ranges, txns } => {
             let ranges = ranges.iter();
             Body::TenantSwap(schema::TenantSwap {
                 first: first.as_str().to_owned(),
                 second: second.as_str().to_owned(),
                 ranges: ranges.map(|(space, range)| txn::write_range(*space, range)).collect(),
+                txns: txns.iter().flat_map(|both| both.iter()).map(txn::write).collect(),
             })
         }
         AdminCommand::Alarm { member, kind, raised } => {
@@ -255,6 +256,21 @@ fn write_admin(command: &AdminCommand) -> Body {
     }
 }
 
+fn read_swap(swap: schema::TenantSwap) -> Result<AdminCommand, Unreadable> {
+    let ranges = swap.ranges.into_iter().map(|range| txn::read_range(Some(range)));
+    let txns = match <[schema::Txn; 2]>::try_from(swap.txns) {
+        Ok([first, second]) => Some(Box::new([txn::read(first, 1)?, txn::read(second, 1)?])),
+        Err(txns) if txns.is_empty() => None,
+        Err(_) => return Err(Unreadable::Invalid { what: "transactions of a swap" }),
+    };
+    Ok(AdminCommand::TenantSwap {
+        first: tenant::read_name(&swap.first)?,
+        second: tenant::read_name(&swap.second)?,
+        ranges: ranges.collect::<Result<_, _>>()?,
+        txns,
+    })
+}
+
 fn read(command: Body) -> Result<Command, Unreadable> {
     Ok(match command {
         Body::Txn(txn) => Command::Txn(txn::read(txn, 1)?),
@@ -282,16 +298,7 @@ fn read(command: Body) -> Result<Command, Unreadable> {
         Body::TenantDelete(delete) => {
             Command::Admin(AdminCommand::TenantDelete { name: tenant::read_name(&delete.name)? })
         }
-        Body::TenantSwap(swap) => {
-            let ranges = swap.ranges.into_iter();
-            Command::Admin(AdminCommand::TenantSwap {
-                first: tenant::read_name(&swap.first)?,
-                second: tenant::read_name(&swap.second)?,
-                ranges: ranges
-                    .map(|range| txn::read_range(Some(range)))
-                    .collect::<Result<_, _>>()?,
-            })
-        }
+        Body::TenantSwap(swap) => Command::Admin(read_swap(swap)?),
         Body::Alarm(alarm) => {
             let kind = match schema::AlarmKind::try_from(alarm.kind) {
                 Ok(schema::AlarmKind::NoSpace) => AlarmKind::NoSpace,

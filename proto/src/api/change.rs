@@ -255,6 +255,7 @@ fn edit(edit: &v1::ConfigEdit) -> Result<Edit, ConfigRejection> {
             };
             Edit::AllowExchange {
                 tenant: TenantName::new(tenant).map_err(invalid)?.as_str().into(),
+                effect: None,
             }
         }
         // The member has replaced them.

@@ -72,15 +72,6 @@ pub(super) fn add_to_plan(planned: &ChangePreview, plan: &mut v1::PlanChangeResp
     if planned.has_more_notes {
         plan.warnings.push("there are more such notes than a plan can list".into());
     }
-
-    // The effect of an exchange depends on a tenant that this plan must not read.
-    for edit in &planned.set.edits {
-        if let Edit::AllowExchange { tenant } = edit {
-            plan.warnings.push(format!(
-                "until this agreement ends, operators can repeatedly replace all configuration with that of the tenant {tenant}, including its later changes; `meridian tenant diff` shows the present differences"
-            ));
-        }
-    }
 }
 
 /// Converts the edit of the exceptions that an environment refuses.

@@ -1,12 +1,16 @@
 //! Conversions between `meridian.v1.TenantService` and the domain.
 
+use meridian_domain::change::restored_rows::TenantRow;
 use meridian_domain::command::AdminCommand;
 use meridian_domain::config::exchange;
 use meridian_domain::intent::Intent;
 use meridian_domain::key::{KeyRange, RangeEnd, Space};
 use meridian_domain::name::TenantName;
 use meridian_domain::rejection::Rejection;
+use meridian_domain::restore::RestoreStep;
 use meridian_domain::revision::Revision;
+use meridian_domain::subject::unfinished::SwapSelection;
+use meridian_domain::swap::SwapRejection;
 use meridian_domain::tenant::{Quota, Retention, TenantRecord, Usage};
 
 use super::v1;
@@ -35,16 +39,41 @@ pub fn delete(request: &v1::DeleteTenantRequest) -> Result<Intent, Rejection> {
     Ok(Intent::Admin(AdminCommand::TenantDelete { name: TenantName::new(&request.name)? }))
 }
 
-/// Converts a request to exchange two tenants.
+/// The step that a request to restore a tenant asks for.
+pub fn restore_step(request: &v1::RestoreTenantRequest) -> Result<RestoreStep, Rejection> {
+    let rows = request.rows.iter().zip(1..).map(|(row, number)| {
+        let space = Space::named(&row.space).ok_or(SwapRejection::InvalidRow { number })?;
+        Ok(TenantRow { space, key: row.key.clone(), value: row.value.clone() })
+    });
+    match (request.id, request.finish) {
+        (0, false) if request.rows.is_empty() => Ok(RestoreStep::Begin),
+        (1.., true) if request.rows.is_empty() => Ok(RestoreStep::Finish),
+        (_, false) => rows.collect::<Result<_, Rejection>>().map(RestoreStep::Rows),
+        (_, true) => Err(SwapRejection::InvalidRow { number: 1 }.into()),
+    }
+}
+
+/// Converts a request to swap two tenants.
 pub fn swap(request: &v1::SwapTenantsRequest) -> Result<Intent, Rejection> {
     Ok(Intent::Admin(AdminCommand::TenantSwap {
         first: TenantName::new(&request.name)?,
         second: TenantName::new(&request.other)?,
         ranges: swap_ranges(request),
+        txns: None,
     }))
 }
 
-/// What a request exchanges. Without a selection, this is the configuration and all keys.
+/// What a request swaps, in its own terms.
+pub fn swap_selection(request: &v1::SwapTenantsRequest) -> SwapSelection {
+    SwapSelection {
+        configuration: request.configuration,
+        key_prefix: request.key_prefix.clone(),
+        key_start: request.key_start.clone(),
+        key_end: request.key_end.clone(),
+    }
+}
+
+/// What a request swaps; raw keys are last. Without a selection, this is the configuration and all keys.
 pub fn swap_ranges(request: &v1::SwapTenantsRequest) -> Vec<(Space, KeyRange)> {
     let (start, end) = (&request.key_start, &request.key_end);
     let selects_keys = request.key_prefix.is_some() || !start.is_empty() || !end.is_empty();
@@ -85,7 +114,7 @@ pub fn retention(retention: v1::Retention) -> Retention {
 }
 
 /// Converts a tenant at `revision` to its message. `compacted` is its oldest readable revision. The caller adds the number of
-/// watches, the requested deletion of its data, and whether it is protected.
+/// watches, and what its rows say.
 pub fn tenant(
     record: &TenantRecord,
     usage: Usage,
@@ -109,8 +138,7 @@ pub fn tenant(
         usage: Some(v1::Usage { bytes: usage.bytes, keys: usage.keys, ..v1::Usage::default() }),
         revision,
         compacted_revision: compacted,
-        shred: None,
-        protected: false,
+        ..v1::Tenant::default()
     }
 }
 
@@ -160,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn a_part_of_two_tenants_can_be_exchanged() {
+    fn a_part_of_two_tenants_can_be_swapped() {
         let keys = |prefix: &'static str| (Space::RAW, KeyRange::prefix(prefix.into()));
         let between = |start: &'static str, end: RangeEnd| {
             let start = start.into();
@@ -189,7 +217,7 @@ mod tests {
                 key_prefix: key_prefix.map(Into::into),
                 key_start: key_start.into(),
                 key_end: key_end.into(),
-                only_compare: false,
+                ..v1::SwapTenantsRequest::default()
             };
             assert_eq!(swap_ranges(&request), expected, "{request:?}");
         }

@@ -87,6 +87,15 @@ fn hosts_set(states: &[HostState]) -> Command {
     Command::Admin(AdminCommand::HostsSet(Hosts { version: 2, membership_index: 9, records }))
 }
 
+fn swap_with_txns() -> Command {
+    Command::Admin(AdminCommand::TenantSwap {
+        first: TenantName::new("a").unwrap(),
+        second: TenantName::new("b").unwrap(),
+        ranges: vec![],
+        txns: Some(Box::new([Txn::single(Space::CONFIG.delete(bytes("k"))), Txn::default()])),
+    })
+}
+
 #[test]
 fn proposals_of_version_2() {
     let origin = Origin {
@@ -115,8 +124,10 @@ fn proposals_of_version_2() {
                     (Space::RAW, KeyRange::all()),
                     (Space::CONFIG, KeyRange::prefix(bytes("a"))),
                 ],
+                txns: None,
             })),
         ),
+        ("tenant-swap-with-txns", none(swap_with_txns())),
         ("level-raise", none(Command::Admin(AdminCommand::LevelRaise { level: 1, salt: [0; 32] }))),
         ("audit-on", none(Command::Admin(AdminCommand::AuditSwitch { on: true }))),
         ("audit-off", none(Command::Admin(AdminCommand::AuditSwitch { on: false }))),

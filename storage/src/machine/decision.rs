@@ -106,8 +106,8 @@ impl Machine {
                 self.change_tenant(entry, name, *quota, *retention)?
             }
             AdminCommand::TenantDelete { name } => self.delete_tenant(entry, name)?,
-            AdminCommand::TenantSwap { first, second, ranges } => {
-                self.swap_tenants(entry, first, second, ranges)?
+            AdminCommand::TenantSwap { first, second, ranges, txns } => {
+                self.swap_tenants(entry, [first, second], ranges, txns.as_deref())?
             }
             AdminCommand::Alarm { member, kind, raised } => {
                 self.alarm(entry, *member, *kind, *raised)

@@ -133,9 +133,10 @@ impl<'a> KeyWriter<'a> {
         Ok(old)
     }
 
-    /// Gives a key the value of `new`, which is a version in another tenant. The key gets no lease. `old` is its present version,
-    /// if the key exists. Does not check the quota.
-    pub(super) fn replace(&mut self, space: Space, old: Option<&Cell>, new: &Cell) {
+    /// Gives a key the value of `new`, which is a version in another tenant. The key gets no lease.
+    /// Does not check the quota.
+    pub(super) fn replace(&mut self, space: Space, new: &Cell) {
+        let old = self.keyspace.live(space, new.key());
         let before = old.map(|cell| (Arc::new(cell.to_key_value()), cell.at()));
         let KeyValue { key, value, .. } = new.to_key_value();
         self.append(space, key, value, 0, before);

@@ -1,4 +1,4 @@
-//! Exchanges the content of two tenants in one entry.
+//! Swaps the content of two tenants in one entry.
 //!
 //! ```text
 //!   first    a=1  b=2  c=3         a=1  b=7  d=4       rows for b, c, d
@@ -9,23 +9,32 @@
 //! revisions. So no revision is used twice, compares of older revisions fail as they should, and watchers, caches and
 //! etcd's clients continue without a gap. Other tenants wait while the differences are written, so the member that receives a
 //! request limits them ([`crate::mvcc::exchange`]).
+//!
+//! From level 7 on, the entry also has a transaction for each tenant. It shares one revision with
+//! all swapped rows that are no raw keys, so no read sees a configuration without its record.
+
+use std::sync::Arc;
 
 use meridian_audit::derive::{self, Header};
 use meridian_core::command::{AdminCommand, Command, Receipt, Reply, Verdict};
 use meridian_core::key::{KeyRange, Space};
+use meridian_core::kv::KeyValue;
 use meridian_core::name::{TenantId, TenantName};
 use meridian_core::rejection::Rejection;
 use meridian_core::swap::SwapRejection;
 use meridian_core::tenant::QuotaKind;
+use meridian_core::txn::Txn;
 use meridian_record::audit;
 
-use super::{EntryContext, Machine};
+use super::key_writer::KeyWriter;
+use super::{EntryContext, Machine, txn};
 use crate::mvcc::Keyspace;
 use crate::mvcc::cell::Cell;
 use crate::mvcc::exchange::{self, Pair};
 use crate::mvcc::range::ReadError;
+use crate::mvcc::slot::OlderVersion;
 
-/// The maximum number of exchanged keys. The member that received the request has checked lower limits, but the tenants may
+/// The maximum number of swapped keys. The member that received the request has checked lower limits, but the tenants may
 /// have changed since. Stored logs depend on this number.
 const KEYS_MAX: usize = 250_000;
 /// As [`KEYS_MAX`], for the size of these keys and their values, in bytes.
@@ -52,13 +61,13 @@ impl Replacement {
 }
 
 impl Machine {
-    /// Exchanges the keys of two tenants in `ranges`. Changes nothing if it returns a rejection.
+    /// Swaps the keys of two tenants in `ranges`. Changes nothing if it returns a rejection.
     pub(super) fn swap_tenants(
         &mut self,
         entry: &EntryContext<'_>,
-        first: &TenantName,
-        second: &TenantName,
+        [first, second]: [&TenantName; 2],
         ranges: &[(Space, KeyRange)],
+        txns: Option<&[Txn; 2]>,
     ) -> Result<Reply, ReadError> {
         let ids = [self.tenant_id(first)?, self.tenant_id(second)?];
         let [one, other] = ids;
@@ -66,14 +75,24 @@ impl Machine {
             let name = first.clone();
             return Err(Rejection::from(SwapRejection::SameTenant { name }).into());
         }
+
+        // A transaction that succeeds on a copy cannot fail after the other tenant has changed.
+        let txns = txns.map_or([None; 2], |both| both.each_ref().map(Some));
+        for (id, own) in ids.into_iter().zip(txns) {
+            if let Some(own) = own {
+                let mut copy = self.keyspace(id)?.clone();
+                txn::run(&mut KeyWriter::new(&mut copy, self.cluster.level), own, &no_history)?;
+            }
+        }
         let before = self.keyspace(one)?.clone();
         let replacements = differences(&before, self.keyspace(other)?, ranges)?;
         for (id, replacements) in ids.iter().zip(&replacements) {
             check_quota(self.keyspace(*id)?, replacements)?;
         }
-        for (id, replacements) in ids.into_iter().zip(&replacements) {
-            let entry = EntryContext { tenant: id, ..*entry };
-            self.replace_keys(entry, replacements)?;
+
+        for ((id, replacements), own) in ids.into_iter().zip(&replacements).zip(txns) {
+            let entry = EntryContext { tenant: id, reserve_bytes: None, ..*entry };
+            self.replace_keys(entry, replacements, own)?;
             if self.is_audited(id) {
                 self.record_swap(&entry, first, second);
             }
@@ -86,21 +105,26 @@ impl Machine {
         self.find_tenant(name).ok_or_else(not_found)
     }
 
-    /// Writes the replacements of a tenant, at as many revisions as needed.
+    /// Writes the transaction and the replacements of a tenant, at as many revisions as needed.
     fn replace_keys(
         &mut self,
         entry: EntryContext<'_>,
-        replacements: &[Replacement],
+        mut rest: &[Replacement],
+        mut own: Option<&Txn>,
     ) -> Result<(), ReadError> {
-        let mut rest = replacements;
-        while let Some((now, later)) = rest.split_at_checked(keys_of_one_revision(rest)) {
-            if now.is_empty() {
-                break;
-            }
+        while own.is_some() || !rest.is_empty() {
+            let joined =
+                rest.iter().take_while(|it| own.is_some() && it.space != Space::RAW).count();
+            let count = joined + keys_of_one_revision(rest.get(joined..).unwrap_or_default());
+            let Some((now, later)) = rest.split_at_checked(count) else { break };
+
             self.write(entry, false, |work, _| {
+                if let Some(own) = own.take() {
+                    txn::run(work, own, &no_history)?;
+                }
                 for Replacement { space, old, new } in now {
                     match (old, new) {
-                        (old, Some(new)) => work.replace(*space, old.as_ref(), new),
+                        (_, Some(new)) => work.replace(*space, new),
                         (Some(old), None) => work.delete(*space, old.key()),
                         (None, None) => {}
                     }
@@ -119,6 +143,7 @@ impl Machine {
             first: first.clone(),
             second: second.clone(),
             ranges: vec![],
+            txns: None,
         });
         let header = Header {
             tenant: entry.tenant,
@@ -147,6 +172,11 @@ impl Machine {
             self.append(entry.at, entry.tenant, body);
         }
     }
+}
+
+/// The transactions of a swap read no earlier versions.
+fn no_history(_: OlderVersion) -> Result<Arc<KeyValue>, ReadError> {
+    Err(Rejection::UnknownProposal.into())
 }
 
 /// The keys in `ranges` that differ, as the replacements of both tenants.

@@ -24,7 +24,7 @@ mod merge;
 mod outdated;
 mod pages;
 mod reconcile;
-mod restored;
+mod restored_before_level_7;
 mod settings_file;
 mod state;
 mod steps;
@@ -46,8 +46,7 @@ pub(super) use self::apply::{Apply, Plan};
 pub(super) use self::export::Export;
 pub(super) use self::pages::stops;
 pub(super) use self::state::ConfigObject;
-pub(super) use self::steps::effective_approvals;
-pub(super) use self::tree::{LayerKey, Tree};
+pub(super) use self::tree::Tree;
 
 use self::compare::{ClusterState, CompareOptions, compare};
 use self::comparison::{Comparison, Scope};

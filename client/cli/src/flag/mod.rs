@@ -39,8 +39,6 @@ use super::failure::Failure;
 use super::flag_name::FlagName;
 use super::out::Out;
 
-pub(super) use self::query::read_or_empty;
-
 #[derive(Debug, Args)]
 pub(super) struct Flag {
     #[command(subcommand)]

@@ -5,18 +5,20 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, VecDeque};
 
+use meridian_client::config::api;
 use meridian_client::secret::Secret;
 use meridian_client::{Client, KeyValue, Keys, Pages};
 use serde_json::json;
 
-use super::safeguards::{self, Side};
+use super::swap;
+use crate::config::ChangeOptions;
 use crate::failure::Failure;
 use crate::files::{ConfigObject, Tree, read_configuration};
-use crate::out::Out;
+use crate::out::{Out, plain};
 
 /// How an object differs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Difference {
+enum Difference {
     /// Only the first tenant has it.
     Removed,
     /// Only the second tenant has it.
@@ -51,14 +53,8 @@ pub(super) async fn run(
 ) -> Result<(), Failure> {
     let before = read_configuration(first).await?;
     let after = read_configuration(second).await?;
-    let sides = [
-        Side { tenant: first_name, client: first, tree: &before },
-        Side { tenant: second_name, client: second, tree: &after },
-    ];
-    // Flags that cannot be read must not hide the other differences.
-    if let Err(failure) = Box::pin(safeguards::warn("after an exchange", sides)).await {
-        safeguards::warn_unchecked(&failure);
-    }
+    warn_of_swap(first, first_name, second_name).await;
+    warn_of_swap(second, second_name, first_name).await;
 
     let mut count = 0;
     for (object, difference) in configuration(&before, &after) {
@@ -91,6 +87,29 @@ pub(super) async fn run(
     Ok(())
 }
 
+/// Prints what the member would tell those who agree to a swap. A failure must not hide the
+/// differences, and nobody must take the lack of warnings for a result.
+async fn warn_of_swap(client: &Client, tenant: &str, other: &str) {
+    let agreement =
+        ChangeOptions::default().change_set("", vec![api::Edit::AllowExchange(other.into())]);
+    let change = Some(api::Planned::Set(agreement));
+    let reason = match client.change_plan(api::PlanChangeRequest { change }).await {
+        Ok(plan) => {
+            let description = plan.description.unwrap_or_default();
+            if description.hints.iter().any(|hint| hint.kind == swap::AGREEMENT) {
+                return swap::warn(tenant, &description);
+            }
+            "the member has an earlier version".into()
+        }
+        Err(error) => Failure::from(error).short_message(),
+    };
+    eprintln!(
+        "meridian: a swap can switch flags on and lower approvals in tenant {tenant}, which was not \
+         checked: {}",
+        plain(&reason)
+    );
+}
+
 /// Operators of the cluster have no access to a tenant, which a denial does not tell them.
 pub(super) fn name_role(failure: Failure) -> Failure {
     if failure.error_code() != Some("PERMISSION_DENIED") {
@@ -103,10 +122,7 @@ pub(super) fn name_role(failure: Failure) -> Failure {
 }
 
 /// The secrets whose current versions differ. A restore keeps versions, so no value is revealed.
-pub(super) async fn secrets(
-    first: &Client,
-    second: &Client,
-) -> Result<Vec<(String, Difference)>, Failure> {
+async fn secrets(first: &Client, second: &Client) -> Result<Vec<(String, Difference)>, Failure> {
     let by_name = |all: Vec<Secret>| -> BTreeMap<String, CurrentVersion> {
         all.into_iter().map(|secret| (secret.name.clone(), CurrentVersion(secret))).collect()
     };

@@ -1,9 +1,10 @@
 //! `meridian tenant`: manages tenants with their quotas and retention, restores them from backups, and compares them.
 
+mod before_level_7;
 mod diff;
 mod omissions;
+mod pace;
 mod restore;
-mod safeguards;
 mod shred;
 mod swap;
 
@@ -62,8 +63,8 @@ enum Verb {
     },
     /// Restore a tenant from an archive of backups, as a new tenant beside the existing one
     ///
-    /// Configuration and keys are written as the caller. Not restored: history, access rules, credentials, keys of leases,
-    /// freeze windows, labels, waiting changes, and schemas of raw keys.
+    /// The new tenant is incomplete until the end; repeat the command if it was interrupted. Not restored: history, access
+    /// rules, credentials, keys of leases, freeze windows, labels and waiting changes.
     ///
     /// It needs the roles meridian:backup-operator and meridian:cluster-admin.
     Restore(Box<RestoreTenant>),
@@ -74,21 +75,23 @@ enum Verb {
         /// Name of the second tenant
         second: String,
     },
-    /// Exchange the keys and the configuration of two tenants in one step; the same command undoes it
+    /// Swap the keys and the configuration of two tenants in one step; the same command undoes it
     ///
     /// Secrets, access rules, tokens, quotas, revisions, audit trails, keys of leases, labels, freeze windows and the
     /// history of changes stay. Clients stay connected and see ordinary changes.
     ///
     /// A tenant and its restored copy get the secrets that they lack for their new documents. Without these secrets, nothing is
-    /// exchanged.
+    /// swapped.
     ///
-    /// Tenants that differ in more than 10,000 keys are exchanged in parts: first the configuration, then one part of the keys
-    /// after the other. Readers see each part at once, but some parts before others.
+    /// Tenants that differ in more than 10,000 keys are swapped in parts: first the configuration, then one part of the keys
+    /// after the other. Readers see each part at once, but some parts before others. After an interruption, the same command
+    /// continues the swap.
     Swap(SwapTenants),
-    /// Agree to an exchange of the configuration, for an hour; a tenant with protected or frozen environments needs this
+    /// Agree to a swap of the configuration, for an hour; a tenant with protected or frozen environments needs this
     ///
-    /// The agreement is a change of the tenant that needs the approvals of all its environments. `meridian tenant diff` shows what
-    /// the exchange would change.
+    /// The agreement is a change of the tenant that needs the approvals of all its environments. It covers the present effect of
+    /// the swap, and its undo. Its plan shows that effect to readers of the other tenant, and to all approvers once that tenant
+    /// has agreed, too.
     AllowSwap {
         /// Name of the tenant that agrees
         name: String,
@@ -103,7 +106,7 @@ enum Verb {
     /// and issues a signed certificate (`meridian subject certificates`), which lists the copies that still exist, for example in
     /// backups. The access rules, the audit trail and the certificates of the tenant stay until the tenant is deleted.
     Shred(ShredTenant),
-    /// Protect a tenant: it cannot be deleted or exchanged until one of its own administrators removes the protection
+    /// Protect a tenant: it cannot be deleted or swapped until one of its own administrators removes the protection
     Protect {
         /// Name of the tenant
         name: String,
@@ -311,6 +314,13 @@ async fn warn_if_open(global: &GlobalOptions, client: &Client, name: &str) {
     }
 }
 
+/// Says that the restore or a swap of a tenant has not finished.
+fn unfinished(tenant: &Record) -> Option<String> {
+    let restore = tenant.is_incomplete.then(|| "incomplete: its restore has not finished".into());
+    let swap = tenant.unfinished_swap.as_ref();
+    restore.or(swap.map(|other| format!("partly swapped with {other}: the same command continues")))
+}
+
 fn to_json(tenant: &Record) -> Value {
     json!({
         "id": tenant.id,
@@ -330,6 +340,8 @@ fn to_json(tenant: &Record) -> Value {
             "seconds": tenant.retention.seconds,
         },
         "protected": tenant.is_protected,
+        "incomplete": tenant.is_incomplete,
+        "unfinished_swap": tenant.unfinished_swap,
         "shred": tenant.shred.as_ref().map(shred::to_json),
     })
 }
@@ -372,8 +384,8 @@ fn list(out: &mut Out, tenants: &[(Record, TenantSizes)]) -> Result<(), Failure>
             rows,
         )?;
         for (tenant, _) in tenants {
-            if let Some(shred) = &tenant.shred {
-                out.line(format!("{}: {}", tenant.name, shred::describe(shred)))?;
+            for state in tenant.shred.iter().map(shred::describe).chain(unfinished(tenant)) {
+                out.line(format!("{}: {state}", tenant.name))?;
             }
         }
         Ok(())
@@ -411,6 +423,7 @@ fn show(out: &mut Out, tenant: &Record, sizes: TenantSizes) -> Result<(), Failur
             ("keep revisions", keep(retention.revisions, retention.revisions.to_string())),
             ("keep for", keep(retention.seconds, kept_for)),
         ];
+        rows.extend(unfinished(tenant).map(|state| ("state", state)));
         if tenant.is_protected {
             rows.push(("protected", "against its deletion".into()));
         }

@@ -1,12 +1,12 @@
 //! `meridian tenant restore`: a tenant of an archive as a new tenant of the running cluster.
 //!
 //! ```text
-//!   archive --the program--> view of the tenant --> configuration, keys --ordinary writes--> new tenant
+//!   archive --the program--> view of the tenant --> rows, in batches --> new tenant
 //! ```
 //!
-//! The new tenant is written like any other, so its limits, its audit trail and its history begin with the restore. Deliberately
-//! not restored: access rules and credentials, which would give revoked users access again, and keys of leases, whose
-//! holders are gone.
+//! The new tenant is marked as incomplete until the last request. Its audit trail and its history
+//! begin with the restore. Deliberately not restored: access rules and credentials, which would
+//! give revoked users access again, and keys of leases, whose holders are gone.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -14,40 +14,28 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
-use meridian_client::config::api;
-use meridian_client::{Client, KeyValue, Put, Quota, Retention};
+use meridian_client::{Client, Kind, Quota, RestoreTenantRequest, Retention, Tenant};
 use meridian_domain::access::document::auth_state;
-use meridian_domain::config::key::{Key, RowKind};
-use meridian_domain::config::reader::{RowReader, Rows as _};
-use meridian_domain::config::segment::stored_keys;
-use meridian_domain::flags::{DOCUMENT, HashedKeys};
+use meridian_domain::change::restored_rows::{self, TenantRow};
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::kv::Range;
 use meridian_domain::name::TenantName;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::secret::restore::{SecretRow, secret_rows};
-use meridian_domain::segment;
 use meridian_domain::subject::{origin, record};
 use meridian_domain::text::counted;
 use meridian_domain::view::View;
-use meridian_proto::api::change::write_layer;
-use meridian_proto::api::v1::ConfigLayer;
 use serde_json::json;
 
+use super::before_level_7::{self, Export};
 use super::omissions::omissions;
+use super::pace::{PAUSE, batches};
 use crate::archive::{ArchiveAccess, ArchiveLocation, PointOptions};
 use crate::failure::Failure;
-use crate::files::Tree;
 use crate::global_options::GlobalOptions;
 use crate::out::Out;
 use crate::snapshot::{Offline, RunOffline};
 
-/// The maximum number of keys in one transaction.
-const KEYS_MAX: usize = 50;
-/// A transaction is sent when its keys and values reach this size, in bytes.
-const BYTES_MAX: usize = 64 << 10;
-/// The pause after each transaction, as a multiple of its duration. Other tenants have the cluster for themselves meanwhile.
-const PAUSE: u32 = 3;
 const DENIED: &str = "PERMISSION_DENIED";
 
 #[derive(Debug, Args)]
@@ -63,7 +51,7 @@ pub struct RestoreTenant {
     pub point: PointOptions,
     #[command(flatten)]
     pub access: ArchiveAccess,
-    /// First administrator of the new tenant: spiffe://ID, dns:NAME or cn:NAME. In production mode, it must be the caller
+    /// First administrator of the new tenant: spiffe://ID, dns:NAME or cn:NAME
     #[arg(long, value_name = "IDENTITY", default_value = "")]
     admin: String,
     /// Restore a tenant with access rules without an administrator: outside of production mode, everybody can then read it
@@ -89,12 +77,10 @@ impl fmt::Debug for ReadTenant<'_> {
 struct Content {
     /// The id and the time of creation, which distinguish tenants with the same name.
     identity: (u32, SystemTime),
-    configuration: Tree,
-    /// The edits that stop its flags.
-    stops: Vec<api::Edit>,
-    segments: Vec<(ConfigLayer, HashedKeys)>,
+    rows: Vec<TenantRow>,
+    /// An error only matters for a cluster that needs this.
+    export: Result<Export, Rejection>,
     omissions: Vec<String>,
-    keys: Vec<KeyValue>,
     /// The secrets, sealed, with the encrypted keys of the tenant.
     secrets: Vec<SecretRow>,
     origins: Vec<String>,
@@ -110,45 +96,27 @@ struct Content {
 
 impl Content {
     fn read(view: &dyn View, new_name: &str) -> Result<Self, Rejection> {
-        let raw = view.range(&Range::of(Space::RAW, KeyRange::all()))?;
-        let all = raw.kvs.len();
-        let keys = raw.kvs.into_iter().filter(|kv| kv.lease == 0);
-        let keys: Vec<KeyValue> = keys.collect();
+        let rows = restored_rows::of_view(view)?;
+        let leased = Space::RAW.count(view, KeyRange::all())? - count(&rows, Space::RAW);
         let created = UNIX_EPOCH + Duration::from_millis(view.tenant().created.unix_ms);
         Ok(Self {
             identity: (view.tenant().id.0, created),
-            configuration: Tree::of_view(view)?,
-            stops: Tree::stops_of_view(view)?,
-            segments: segments(view)?,
+            rows,
+            export: Export::of_view(view),
             omissions: omissions(view, new_name)?,
             secrets: secret_rows(view)?,
             origins: origin::of_copy(view)?.into_iter().map(String::from).collect(),
             last_erasure_ms: record::newest(view, 1)?.first().map_or(0, |it| it.erasure.erased_ms),
-            leased: all - keys.len(),
+            leased,
             has_access_rules: has_access_rules(view)?,
-            keys,
             quota: view.tenant().quota,
             retention: view.tenant().retention,
         })
     }
 }
 
-/// The stored keys of segments, with the layers that refer to them.
-fn segments(view: &dyn View) -> Result<Vec<(ConfigLayer, HashedKeys)>, Rejection> {
-    let reader = RowReader::of(view);
-    let mut found = vec![];
-    for (key, row) in reader.peek(&RowKind::Content.prefix(), false)? {
-        if let Key::Content(layer) = key
-            && layer.document.as_str() == DOCUMENT
-        {
-            let content = row.content()?;
-            for (_, stored) in stored_keys(&content) {
-                let keys = segment::read(view, &stored, 0)?;
-                found.extend(keys.map(|keys| (write_layer(&layer), keys)));
-            }
-        }
-    }
-    Ok(found)
+fn count(rows: &[TenantRow], space: Space) -> usize {
+    rows.iter().filter(|row| row.space == space).count()
 }
 
 /// Whether access to the tenant is restricted. The rules revision does not show it: it also counts schemas, protected
@@ -174,7 +142,7 @@ impl RestoreTenant {
         out: &mut Out,
     ) -> Result<(), Failure> {
         let client = global.client()?;
-        self.check_new_name(&client).await?;
+        self.find_incomplete(&client).await?;
         let content = RefCell::new(None);
         let read = |view: &dyn View| {
             let found = Content::read(view, &self.new_name)
@@ -195,22 +163,18 @@ impl RestoreTenant {
             ));
         }
 
-        // Without limits, so that the restore is not throttled.
-        let (quota, retention) = (Quota::default(), Retention::default());
-        let created = client.tenant_create_for(&self.new_name, quota, retention, &self.admin).await;
-        created.map_err(|error| name_roles(error.into()))?;
-        let restored = global.client_for_tenant(&self.new_name)?;
-        let written = self.write(&client, &restored, &content).await;
-        let name = &self.new_name;
-        let (edits, warnings) = match written {
-            Ok(written) => written,
-            Err(failure) => return Err(self.discard(&client, name_roles(failure)).await),
+        let tenant = self.create(&client).await.map_err(name_roles)?;
+        let (name, written) = (&self.new_name, self.write(global, &tenant, &content).await);
+        let warnings = match written {
+            Ok(warnings) => warnings,
+            Err(failure) => return Err(self.discard(&client, &tenant, name_roles(failure)).await),
         };
 
         for omission in &content.omissions {
             eprintln!("meridian: not restored: {omission}");
         }
-        let (keys, leased) = (content.keys.len(), content.leased);
+        let [keys, edits] = [Space::RAW, Space::CONFIG].map(|space| count(&content.rows, space));
+        let leased = content.leased;
         let json = json!({
             "tenant": name,
             "keys": keys,
@@ -234,15 +198,43 @@ impl RestoreTenant {
         out.done(&json, text)
     }
 
+    /// Creates the tenant, in place of one that an earlier restore has left incomplete. It has no
+    /// limits yet, so that the restore is not throttled.
+    async fn create(&self, client: &Client) -> Result<Tenant, Failure> {
+        let (name, admin) = (&self.new_name, &self.admin);
+        if self.find_incomplete(client).await? {
+            eprintln!(
+                "meridian: an earlier restore of {name} has not finished; this one replaces it"
+            );
+            client.tenant_delete(name).await?;
+        }
+
+        let request = RestoreTenantRequest { administrator: admin.clone(), ..self.request(0) };
+        match client.tenant_restore(request).await {
+            Err(error)
+                if *error.kind() == Kind::Unsupported || error.code() == Some("LEVEL_TOO_LOW") =>
+            {
+                let (quota, retention) = (Quota::default(), Retention::default());
+                Ok(client.tenant_create_for(name, quota, retention, admin).await?)
+            }
+            created => Ok(created?),
+        }
+    }
+
+    fn request(&self, id: u32) -> RestoreTenantRequest {
+        let reason = format!("restored from tenant {} of a backup", self.name);
+        RestoreTenantRequest { name: self.new_name.clone(), id, reason, ..Default::default() }
+    }
+
     /// Deletes the incomplete tenant, which may already hold secrets.
-    async fn discard(&self, client: &Client, failure: Failure) -> Failure {
+    async fn discard(&self, client: &Client, tenant: &Tenant, failure: Failure) -> Failure {
         let name = &self.new_name;
+        if client.tenant_show(name).await.is_ok_and(|present| present.id != tenant.id) {
+            return failure.hint("another restore has replaced this one");
+        }
         failure.add_hint(match client.tenant_delete(name).await {
             Ok(()) => format!("the incomplete tenant {name} was deleted"),
-            Err(_) => format!(
-                "the tenant is not complete: run `meridian tenant delete {name}` before you try \
-                 again"
-            ),
+            Err(_) => format!("tenant {name} is not complete: `meridian tenant delete` removes it"),
         })
     }
 
@@ -261,21 +253,22 @@ impl RestoreTenant {
         ))
     }
 
-    /// Fails before the archive is read, which can take long.
-    async fn check_new_name(&self, client: &Client) -> Result<(), Failure> {
+    /// Whether an incomplete tenant has the new name. Fails if the name is invalid or in use, which
+    /// people should learn before the archive is read.
+    async fn find_incomplete(&self, client: &Client) -> Result<bool, Failure> {
         let name = &self.new_name;
         TenantName::new(name).map_err(|invalid| {
             let rejection = Rejection::from(invalid);
             Failure::usage(rejection.to_string())
         })?;
         // Callers who may not list tenants get the error when the tenant is created.
-        if client.tenant_show(name).await.is_ok() {
-            let hint = format!(
-                "choose another name. If an earlier restore did not finish, run `meridian tenant delete {name}` first"
-            );
-            return Err(Failure::general(format!("tenant {name} already exists")).hint(hint));
+        match client.tenant_show(name).await {
+            Ok(tenant) if !tenant.is_incomplete => {
+                let hint = format!("choose another name, or run `meridian tenant delete {name}`");
+                Err(Failure::general(format!("tenant {name} already exists")).hint(hint))
+            }
+            found => Ok(found.is_ok()),
         }
-        Ok(())
     }
 
     /// Makes the new tenant known to certificates of erasures. Returns warnings.
@@ -294,7 +287,7 @@ impl RestoreTenant {
         match client.origins_restore(name, content.origins.clone(), content.last_erasure_ms).await {
             Ok(Some(erasures)) => Ok(erasures.iter().map(revived).collect()),
             Ok(None) => Ok(unlisted("the member has an earlier version")),
-            // Everything but secrets can be restored with ordinary writes.
+            // Below level 7, everything but secrets can be restored with ordinary writes.
             Err(error) if error.code() == Some(DENIED) && content.secrets.is_empty() => {
                 Ok(unlisted("you lack backup.restore on the cluster"))
             }
@@ -302,42 +295,61 @@ impl RestoreTenant {
         }
     }
 
-    /// Writes the content into the new tenant. Returns the number of edits of the configuration, and
-    /// the warnings.
+    /// Writes the content into the new tenant. Returns the warnings.
     async fn write(
         &self,
-        client: &Client,
-        restored: &Client,
+        global: &GlobalOptions,
+        tenant: &Tenant,
         content: &Content,
-    ) -> Result<(usize, Vec<String>), Failure> {
+    ) -> Result<Vec<String>, Failure> {
+        let (client, name) = (&global.client()?, &self.new_name);
         let mut warnings = self.record_origins(client, content).await?;
         warnings.extend(self.check_original(client, content).await);
+        if !tenant.is_incomplete {
+            warnings.extend(before_level_7::lost_validation(&content.rows));
+        }
         for warning in &warnings {
             eprintln!("meridian: {warning}");
         }
 
         // Documents refer to them.
         for rows in batches(&content.secrets, |row| row.key.len() + row.value.len()) {
-            client.secrets_restore(&self.new_name, rows.to_vec()).await?;
+            client.secrets_restore(name, rows.to_vec()).await?;
         }
-        for (layer, keys) in &content.segments {
-            restored.segment_keys(&layer.application, &layer.place).restore(keys).await?;
+        let request = self.request(tenant.id);
+        if tenant.is_incomplete {
+            write_rows(client, &request, &content.rows).await?;
+        } else {
+            let export = content.export.as_ref().map_err(Failure::rejected)?;
+            export.write(&global.client_for_tenant(name)?, &content.rows, &request.reason).await?;
         }
 
-        let reason = format!("restored from tenant {} of a backup", self.name);
-        let count =
-            Box::pin(content.configuration.restore(restored, &content.stops, &reason)).await?;
-        for keys in batches(&content.keys, |kv| kv.key.len() + kv.value.len()) {
-            let txn = keys.iter().fold(restored.txn(), |txn, kv| {
-                txn.then(Put::new(kv.key.to_vec(), kv.value.to_vec()))
-            });
-            let begun = Instant::now();
-            txn.await?;
-            tokio::time::sleep(begun.elapsed() * PAUSE).await;
+        client.tenant_change(name, Some(content.quota), Some(content.retention)).await?;
+        if tenant.is_incomplete {
+            client.tenant_restore(RestoreTenantRequest { finish: true, ..request }).await?;
         }
-        client.tenant_change(&self.new_name, Some(content.quota), Some(content.retention)).await?;
-        Ok((count, warnings))
+        Ok(warnings)
     }
+}
+
+async fn write_rows(
+    client: &Client,
+    request: &RestoreTenantRequest,
+    all: &[TenantRow],
+) -> Result<(), Failure> {
+    for batch in batches(all, |row| row.key.len() + row.value.len()) {
+        let rows = batch.iter().map(|TenantRow { space, key, value }| meridian_client::TenantRow {
+            space: space.to_string(),
+            key: key.clone(),
+            value: value.clone(),
+        });
+        let begun = Instant::now();
+        client
+            .tenant_restore(RestoreTenantRequest { rows: rows.collect(), ..request.clone() })
+            .await?;
+        tokio::time::sleep(begun.elapsed() * PAUSE).await;
+    }
+    Ok(())
 }
 
 /// A denial names only the permission of one step, so this adds those of the whole command.
@@ -353,40 +365,6 @@ fn name_roles(failure: Failure) -> Failure {
     }
     failure.add_hint(
         "a restore needs the roles meridian:backup-operator and meridian:cluster-admin on the \
-         cluster, and your own identity as --admin",
+         cluster; before `meridian upgrade finish`, also your own identity as --admin",
     )
-}
-
-/// Splits keys into transactions.
-fn batches<T>(keys: &[T], size: impl Fn(&T) -> usize) -> Vec<&[T]> {
-    let mut batches = vec![];
-    let (mut start, mut bytes) = (0, 0);
-    for (at, kv) in keys.iter().enumerate() {
-        let size = size(kv);
-        if at > start && (at - start == KEYS_MAX || bytes + size > BYTES_MAX) {
-            batches.extend(keys.get(start..at));
-            (start, bytes) = (at, 0);
-        }
-        bytes += size;
-    }
-    batches.extend(keys.get(start..).filter(|rest| !rest.is_empty()));
-    batches
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn sizes(values: &[usize]) -> Vec<usize> {
-        let batches = batches(values, |bytes| bytes + 1);
-        batches.iter().map(|batch| batch.len()).collect()
-    }
-
-    #[test]
-    fn transactions_have_a_maximum_number_of_keys_and_bytes() {
-        assert_eq!(sizes(&[]), Vec::<usize>::new());
-        assert_eq!(sizes(&[1; 120]), [50, 50, 20]);
-        assert_eq!(sizes(&[BYTES_MAX / 2; 3]), [1, 1, 1]);
-        assert_eq!(sizes(&[1, BYTES_MAX * 2, 1]), [1, 1, 1]);
-    }
 }

@@ -431,7 +431,7 @@ impl Read for query::AppliedEffect {
 }
 
 /// What the caller may see of a change by `author`.
-fn reviewer<'p>(
+pub(super) fn reviewer<'p>(
     view: &dyn View,
     principal: &'p Principal,
     author: &str,
@@ -453,7 +453,7 @@ fn adopted(call: Call<'_>, set: &ChangeSet) -> Result<Vec<Environment>, Rejectio
 }
 
 /// The part of a dry run that the caller may see.
-fn preview(
+pub(super) fn preview(
     call: Call<'_>,
     visibility: Visibility<'_>,
     set: &ChangeSet,

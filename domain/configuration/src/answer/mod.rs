@@ -16,6 +16,7 @@ mod schemas;
 mod search;
 mod secret_heirs;
 mod stops;
+pub mod swaps;
 mod timeline;
 mod timeline_focus;
 

@@ -16,8 +16,8 @@ use super::changes::{searched_text, with_exception};
 use super::timeline_focus::TimelineFocus;
 use crate::change::affected_documents::Focus;
 use crate::change::description::{Detail, Selection};
-use crate::change::guard::exchange;
 use crate::change::history::{self, HistoryEntry};
+use crate::change::history_gaps;
 use crate::change::impact::Impact;
 use crate::change::past_impact;
 use crate::change::program_tokens::to_list_changes;
@@ -156,7 +156,7 @@ impl<'q> Filter<'q> {
             past.record.items.retain(|item| {
                 Key::decode(&item.key)
                     .is_some_and(|key| item.before.is_some() || focus.has_row(&key, item))
-                    || exchange::marks_part(item)
+                    || history_gaps::marks_part(item)
             });
         }
         let mut past = with_exception(view, past.loaded(view)?)?;

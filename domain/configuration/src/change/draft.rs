@@ -152,9 +152,9 @@ fn apply_edit(draft: &mut Draft<'_, '_>, edit: &Edit, now: &WriteStamp) -> Resul
         Edit::RefuseExceptions { environment, state } => {
             refusals::edit(draft, environment, state, now)
         }
-        Edit::AllowExchange { tenant } => {
+        Edit::AllowExchange { tenant, effect } => {
             let until_ms = now.at_ms.saturating_add(AGREEMENT_MS);
-            let state = ExchangeState { tenant: tenant.clone(), until_ms };
+            let state = ExchangeState { tenant: tenant.clone(), until_ms, effect: *effect };
             set(draft, &Key::Exchange, Some(state.encode()), now)
         }
         Edit::Prepared(write) => write.edit(draft, now),
@@ -440,7 +440,7 @@ pub(super) fn set_layer(
 }
 
 /// The keys of the reference rows of a content.
-fn reference_keys(layer: &Layer, content: Option<&Value>) -> Vec<Key> {
+pub(super) fn reference_keys(layer: &Layer, content: Option<&Value>) -> Vec<Key> {
     let Some(content) = content else {
         return vec![];
     };

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! A record has a [`Stub`] in place of each large state. A new series begins when reading the differences of the last one costs as
-//! much as the layer. A series depends neither on the present layer nor on records, so exchanging tenants and removing records leave
+//! much as the layer. A series depends neither on the present layer nor on records, so swapping tenants and removing records leave
 //! it readable.
 
 use std::collections::BTreeMap;
@@ -35,8 +35,11 @@ use crate::row::{ChangedRow, Row, RowState, WriteStamp};
 /// Smaller states stay in their records, in bytes: rows of their own would save little.
 const INLINE_BYTES_MAX: usize = 1_024;
 
+/// The same for a record whose states are [staged](stage): it can have 10,000 layers.
+const STAGED_INLINE_BYTES_MAX: usize = 64;
+
 /// What reading a row costs, as bytes of a layer. It is also the share of each edit in the whole state that begins a series.
-const ROW_COST_BYTES: usize = 1_024;
+pub(super) const ROW_COST_BYTES: usize = 1_024;
 
 /// Larger differences are compressed, so that they fit into one request together with their layer. In bytes.
 const PLAIN_BYTES_MAX: usize = 768 << 10;
@@ -217,7 +220,7 @@ pub(super) fn store(
         };
 
         if let Some(before) = &before {
-            // The series has another state after an upgrade, an exchange or a redaction.
+            // The series has another state after an upgrade, a swap or a redaction.
             if !assemble(&rows).is_ok_and(|known| known == before) {
                 (last, rows) = (put(next_series(last), &[], before), vec![]);
             }
@@ -239,6 +242,51 @@ pub(super) fn store(
         item.after = stub(at, &after, false);
     }
     Ok(ops)
+}
+
+/// As [`store`], for states that are written before their record, as a series of their own. Returns
+/// no operations if that is the last series already.
+pub(super) fn stage(
+    reader: &RowReader<'_>,
+    item: &mut ChangedRow,
+    stamp: &WriteStamp,
+) -> Result<Vec<Op>, Rejection> {
+    let Some(Key::Content(layer)) = Key::decode(&item.key) else { return Ok(vec![]) };
+    let [before, after] = [&item.before, &item.after]
+        .map(|it| it.clone().filter(|state| state.len() > STAGED_INLINE_BYTES_MAX));
+    let steps = match (&before, &after) {
+        _ if reader.level() < level::LAYER_DIFFERENCES => return Ok(vec![]),
+        (None, None) => return Ok(vec![]),
+        (None, Some(after)) => vec![Step::between(&[], after)],
+        (Some(before), None) => vec![Step::between(&[], before), Step::between(&[], &[])],
+        (Some(before), Some(after)) => {
+            vec![Step::between(&[], before), Step::between(before, after)]
+        }
+    };
+
+    let (last, rows) = last_series(reader, &layer)?;
+    let is_same = |(row, step): (&KeyValue, &Step)| {
+        Row::decode(&row.value).is_ok_and(|row| row.state == step.encode())
+    };
+    let is_staged = rows.len() == steps.len()
+        && last.number as usize + 1 == steps.len()
+        && rows.iter().zip(&steps).all(is_same);
+    let series = if is_staged { last.series } else { next_series(last).series };
+
+    let stub = |number, state: &[u8], may_lose_links| {
+        let at = StateNumber { series, number };
+        Some(Stub { at, checksum: crc32fast::hash(state), may_lose_links }.encode())
+    };
+    if let Some(before) = &before {
+        item.before = stub(0, before, links::may_be_lost(before, item.after.as_deref()));
+    }
+    if let Some(after) = &after {
+        item.after = stub(u32::from(before.is_some()), after, false);
+    }
+
+    let missing = steps.iter().zip(0..).filter(|_| !is_staged);
+    let key = |number| row_key(&layer, StateNumber { series, number });
+    Ok(missing.map(|(step, number)| step.put(key(number), vec![stamp.clone()])).collect())
 }
 
 /// The latest state of a layer and the rows of its series. The change depends on them.
@@ -287,7 +335,7 @@ impl ExpiredStates {
     ) -> Result<Vec<Op>, Rejection> {
         let (mut ops, mut bytes) = (vec![], 0);
         for (layer, mut kept) in self.kept {
-            // An exchange of tenants removes a layer before its record, if any, ends the series.
+            // Below level 7, a swap removes a layer before its record, if any, ends the series.
             let content = Key::Content(layer.clone());
             if last_series(reader, &layer)?.0 == kept
                 && reader.get(&content)?.is_none()

@@ -60,6 +60,7 @@
 //! | [`history_redaction`] | removing secrets from these records |
 //! | [`secret`] | new versions of secrets |
 //! | [`transfer`] | the edits that promote, copy and rename |
+//! | [`swap`], [`restored_rows`] | the swap of two tenants; the rows of a tenant from a backup |
 //! | [`plan`] | all steps in order, for dry runs and for commits |
 //! | [`problems`] | why a waiting change cannot take effect |
 //!
@@ -89,7 +90,7 @@ mod flag_excerpt;
 mod flat_names;
 pub mod guard;
 pub mod history;
-mod history_gaps;
+pub(crate) mod history_gaps;
 mod history_index;
 pub mod history_redaction;
 pub mod impact;
@@ -123,6 +124,7 @@ mod reapply;
 pub mod reauthorization;
 pub mod recent_activity;
 mod record;
+pub mod restored_rows;
 mod revert;
 pub mod review;
 mod rollback;
@@ -133,6 +135,7 @@ mod rule_words;
 mod schema_edit;
 pub mod secret;
 pub mod sensitive;
+pub mod swap;
 pub mod switches;
 pub mod transfer;
 mod undo;

@@ -63,7 +63,7 @@ fn compute(
     let items: Vec<_> =
         items.collect::<Option<_>>().ok_or(ConfigRejection::Unreadable { what: "a key" })?;
 
-    // The record has precedence: secrets can have been removed from it, and that of an exchange is written after the rows. Where the
+    // The record has precedence: secrets can have been removed from it, and that of a swap below level 7 is written after the rows. Where the
     // store has the same, its row is better, because that is usually decoded already.
     let stored = |revision: Revision, key, state: Option<&Bytes>| {
         let held = RowReader::at(view, revision.max(1)).get(key).ok()?;

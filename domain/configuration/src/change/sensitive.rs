@@ -20,7 +20,7 @@ use meridian_secret_value::detect::{inspect, may_be_credential};
 
 use crate::binding::SchemaReader;
 use crate::change::diff::{Difference, diff};
-use crate::change::guard::exchange;
+use crate::change::history_gaps;
 use crate::change::impact::Effect;
 use crate::change::layer_files::{FILE_PATH, diff_with_order};
 use crate::format::json;
@@ -74,7 +74,7 @@ impl Sensitive {
 
         // The schemas and bindings for a part of an exchange can be in its other records.
         let mut found =
-            Self { is_unknown: edited.iter().any(exchange::marks_part), ..Self::default() };
+            Self { is_unknown: edited.iter().any(history_gaps::marks_part), ..Self::default() };
 
         // A description must not fail a write.
         for rows in states {

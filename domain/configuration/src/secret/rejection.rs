@@ -92,10 +92,10 @@ rejections! {
             by: String,
         } => Precondition "SECRET_IN_USE",
             "remove the reference ${{secret:..}} from these documents first";
-        /// An exchange of tenants cannot copy a secret that the moved documents need.
+        /// A swap of tenants cannot copy a secret that the moved documents need.
         #[error("meridian: tenant {tenant} would get documents that refer to secrets which it lacks: {names}")]
         LackingForExchange { tenant: String, names: String } => Precondition "TENANT_SWAP_LACKS_SECRETS",
-            "nothing was exchanged; first run `meridian --tenant {tenant} secret put` for each, or `secret restore` for a deleted one";
+            "nothing was swapped; first run `meridian --tenant {tenant} secret put` for each, or `secret restore` for a deleted one";
         /// The next rotation would create the secret again.
         #[error("meridian: the secret {name:?} has a rotation")]
         Rotated { name: String } => Precondition "SECRET_ROTATED",

@@ -1,92 +1,66 @@
-//! The exchange of a protected tenant with another one.
+//! The swap of a protected tenant with another one.
 
-use meridian_domain::change::guard::Passage;
-use meridian_domain::change::guard::exchange::{self, AGREEMENT_MS, ExchangeStep, RecordExchange};
+use meridian_domain::change::guard::exchange::{self, AGREEMENT_MS};
+use meridian_domain::change::history::Record;
+use meridian_domain::change::swap;
 use meridian_domain::config::key::Key;
-use meridian_domain::name::TenantName;
+use meridian_domain::config::reader::RowReader;
+use meridian_domain::config::row::{Row, RowState as _, WriteStamp};
+use meridian_domain::level;
+use meridian_domain::rejection::Rejection;
+use meridian_domain::txn::{Op, Txn};
+use meridian_domain::view::View as _;
 
 use super::reached;
-use crate::{ConfigFixture, Edit, Intent, change_id, code, layer, path};
+use crate::{ConfigFixture, Edit, change_id, code, layer, path};
 
-/// A tenant that has just agreed to an exchange with the tenant `copy`.
-fn agreed() -> ConfigFixture {
-    let mut fixture = ConfigFixture::guarded();
-    fixture.break_glass("ann", vec![Edit::AllowExchange { tenant: "copy".into() }]).unwrap();
-    fixture
+/// A protected tenant that has just agreed to a swap with `other`, and a tenant with one more layer.
+fn agreed(other: Option<&str>) -> [ConfigFixture; 2] {
+    let (mut own, mut copy) = (ConfigFixture::guarded(), ConfigFixture::with_sample_data());
+    (own.tenant.level, copy.tenant.level) = (level::NEWEST, level::NEWEST);
+    copy.commit("ann", vec![path("pay/own@defaults", "/max", r#""${ref:shop/limits#/max}""#)])
+        .unwrap();
+
+    let effect =
+        exchange::effect(&RowReader::of(&own.tenant), &RowReader::of(&copy.tenant), [1; 16]);
+    let tenant = other.unwrap_or(copy.tenant.tenant().name.as_str()).into();
+    let agreement = Edit::AllowExchange { tenant, effect: Some(effect.unwrap()) };
+    own.break_glass("ann", vec![agreement]).unwrap();
+    [own, copy]
+}
+
+fn plan([own, copy]: &[ConfigFixture; 2], later_ms: u64) -> Result<Txn, Rejection> {
+    let (at_ms, change) = (own.tenant.now_ms + later_ms, change_id("swap"));
+    let stamp = WriteStamp { revision: 0, author: "user:root".into(), at_ms, change };
+    let [side, _] = swap::plan([&own.tenant, &copy.tenant], &stamp, "restore")?;
+    Ok(side.txn)
 }
 
 #[test]
 fn an_agreement_is_for_one_tenant_and_ends() {
-    let tenant = agreed().tenant;
-    let check = |other, later_ms| {
-        code(exchange::check(&tenant, &TenantName::new(other).unwrap(), tenant.now_ms + later_ms))
+    assert_eq!(code(plan(&agreed(None), AGREEMENT_MS - 1)), "accepted");
+    assert_eq!(code(plan(&agreed(None), AGREEMENT_MS)), "TENANT_SWAP_NOT_AGREED");
+    assert_eq!(code(plan(&agreed(Some("third")), 0)), "TENANT_SWAP_NOT_AGREED");
+}
+
+#[test]
+fn one_transaction_has_the_exception_and_the_rows_that_differ() {
+    let txn = plan(&agreed(None), 0).unwrap();
+    let written = |is_wanted: fn(&Key) -> bool| {
+        txn.success.iter().find_map(|op| match op {
+            Op::Put(put) if Key::decode(&put.key).as_ref().is_some_and(is_wanted) => {
+                put.value.clone()
+            }
+            _ => None,
+        })
     };
-    assert_eq!(check("copy", AGREEMENT_MS - 1), "accepted");
-    assert_eq!(check("copy", AGREEMENT_MS), "TENANT_SWAP_NOT_AGREED");
-    assert_eq!(check("other", 0), "TENANT_SWAP_NOT_AGREED");
-}
+    assert!(written(|key| matches!(key, Key::Exception { .. })).is_some());
 
-#[test]
-fn only_rows_that_differ_are_listed() {
-    let (first, mut second) =
-        (ConfigFixture::with_sample_data(), ConfigFixture::with_sample_data());
-    let edit = path("pay/own@defaults", "/max", r#""${ref:shop/limits#/max}""#);
-    second.commit("ann", vec![edit]).unwrap();
-    let rows = exchange::changed_rows(&first.tenant, &second.tenant).unwrap();
-    let keys: Vec<_> = rows.iter().filter_map(|row| Key::decode(&row.key)).collect();
-    assert_eq!(keys, [Key::Content(layer("pay/own@defaults"))]);
-}
-
-#[test]
-fn the_exchange_and_its_exception_are_recorded() {
-    let mut fixture = agreed();
-    let before = RecordExchange {
-        other: TenantName::new("copy").unwrap(),
-        change: change_id("exchange"),
-        author: "user:root".into(),
-        at_ms: fixture.tenant.now_ms + 1,
-        reason: "restore".into(),
-        step: ExchangeStep::Before,
-    };
-    let passage = Passage { bypassed: vec!["an approval".into()], ..Passage::default() };
-    let after = before.after(vec![], &passage).unwrap();
-    for write in [before].into_iter().chain(after) {
-        assert!(fixture.tenant.write("system", Intent::feature(write)).unwrap());
-    }
-    let entry = fixture.last_change();
-    assert_eq!(&*entry.exception.unwrap().reason, "restore");
-    assert_eq!(&*entry.record.reason, "restore");
-    assert_eq!(entry.record.bypassed, ["an approval".into()]);
-    assert_eq!(reached(&entry.record), ["prod", "prod-eu"]);
-}
-
-#[test]
-fn only_a_recent_record_of_the_same_exchange_counts_as_an_earlier_attempt() {
-    let mut fixture = agreed();
-    let (change, now_ms) = (fixture.last_change().change, fixture.tenant.now_ms);
-
-    // The first attempt finds an ordinary change with its name.
-    let attempts = [
-        ("copy", 1, true),
-        ("copy", 2, false),
-        ("other", 3, true),
-        ("other", 3 + AGREEMENT_MS, true),
-    ];
-    for (other, later_ms, is_recorded) in attempts {
-        let at_ms = now_ms + later_ms;
-        let write = RecordExchange {
-            other: TenantName::new(other).unwrap(),
-            change: change.clone(),
-            author: "user:root".into(),
-            at_ms,
-            reason: "".into(),
-            step: ExchangeStep::After { rows: vec![], passage: Passage::default(), part: None },
-        };
-        fixture.tenant.write("system", Intent::feature(write)).unwrap();
-        assert_eq!(
-            fixture.last_change().at_ms == at_ms,
-            is_recorded,
-            "{other} after {later_ms} ms"
-        );
-    }
+    let row = Row::decode(&written(|key| matches!(key, Key::History { .. })).unwrap()).unwrap();
+    let record = Record::decode(&row.state).unwrap();
+    let keys = record.items.iter().filter_map(|item| Key::decode(&item.key));
+    let layers: Vec<Key> = keys.filter(|key| key.value_layer().is_some()).collect();
+    assert_eq!(layers, [Key::Content(layer("pay/own@defaults"))]);
+    assert_eq!((&*record.reason, record.bypassed.is_empty()), ("restore", false));
+    assert_eq!(reached(&record), ["prod", "prod-eu"]);
 }

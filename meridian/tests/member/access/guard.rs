@@ -255,7 +255,7 @@ async fn an_exchange_needs_the_agreement_of_a_protected_tenant_and_is_in_its_his
     rejects("tenant allow-swap a empty", "APPROVAL_NEEDED").await;
     run("--as ann tenant allow-swap a empty --propose=swap").await.ok();
     let plan = run("--tenant a change plan swap -o json").await.json();
-    assert!(plan["warnings"].to_string().contains("the tenant empty, including its later changes"));
+    assert!(plan["description"].to_string().contains("removes the protected environment prod"));
     for line in ["--tenant a --as bob change approve swap", "--tenant a change apply swap"] {
         run(line).await.ok();
     }

@@ -1,6 +1,6 @@
 //! An operation is invisible or complete, and takes effect once: also if its answer is lost, or the member is killed.
 //!
-//! Exchanges and restores of tenants take several steps. No story interrupts them.
+//! Restores of tenants, and swaps of many keys, take several requests. No story interrupts them.
 
 use std::collections::BTreeSet;
 

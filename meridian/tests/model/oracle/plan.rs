@@ -48,7 +48,7 @@ pub fn shows(
                 && subjects.any(|subject| text(&it["after"]).contains(subject))
         }),
         Object::Rotation(name) => names(name),
-        Object::Exchange => names("exchange"),
+        Object::Exchange => names("swap"),
         Object::Settings => names(environment),
         Object::Detection => names("credential") || names("detection") || names("environment"),
         // Another parent has other windows.

@@ -2,8 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::{Play, Told, edits, is_fit, secrets, trouble};
+use super::{Play, Told, crew, edits, is_fit, secrets, trouble};
 use crate::api::list;
+use crate::script::Call;
 
 pub fn commit(play: &mut Play<'_, '_>, actor: &str, edits: &[Value], is_emergency: bool) -> Told {
     let mut change = json!({"id": play.name("c"), "edits": edits});
@@ -272,7 +273,7 @@ pub fn two_rules(play: &mut Play<'_, '_>) -> Told {
     waiting.iter().try_for_each(|id| apply(play, id))
 }
 
-/// An administrator of the cluster exchanges the tenant with one that has other values and no protection.
+/// An administrator of the cluster swaps the tenant with one that has other values and no protection.
 pub fn exchange(play: &mut Play<'_, '_>) -> Told {
     if play.chance(70) {
         let author = play.who("propose");
@@ -285,8 +286,9 @@ pub fn exchange(play: &mut Play<'_, '_>) -> Told {
     }
     let [name, other] = play.pick(&[["$tenant", "$other"], ["$other", "$tenant"]]);
     let request = json!({"name": name, "other": other, "configuration": play.chance(50)});
-    if play.call("cluster", "Tenant.Swap", request.clone())?.is_some() {
-        play.tell("cluster", "Tenant.Swap", request)?;
+    let swap = Call::new("cluster", "Tenant.Swap", request);
+    if crew::send(play, swap.clone())? {
+        crew::send(play, swap)?;
     }
     trouble::thaw(play)
 }

@@ -78,8 +78,6 @@ fn apply(play: &mut Play<'_, '_>, mut call: Call, id: String) -> Told<Option<Str
 pub fn send(play: &mut Play<'_, '_>, mut call: Call) -> Told<bool> {
     // Commands choose the IDs of their requests themselves.
     let is_lost = call.request_id.is_empty() && !call.method.contains(' ') && play.chance(12);
-    // An exchange takes several entries, and its repetition is refused once the agreement is used.
-    let is_lost = is_lost && call.method != "Tenant.Swap";
     if is_lost {
         call.request_id = play.name("r");
     }

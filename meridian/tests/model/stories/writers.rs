@@ -47,7 +47,7 @@ pub const WRITERS: &[Writer] = &[
     removal,
     directory,
     import,
-    exchange,
+    |_| Ok(Rest::Swap),
     proposal,
     rollout,
     schedule,
@@ -67,6 +67,7 @@ pub enum Rest {
     /// A request of `Flag.Edits`.
     Operation(Value),
     Calls(Vec<Call>),
+    Swap,
     /// The leader applies the change with this ID.
     Due(String),
 }
@@ -92,6 +93,7 @@ impl Rest {
                 }
                 Ok(play.session.oracle.view.newest_record() != newest)
             }
+            Self::Swap => swap(play),
             Self::Due(id) => {
                 for _ in 0..2 {
                     if !play.session.oracle.ledger.applied.contains(&id) {
@@ -247,11 +249,12 @@ fn import(play: &mut Play<'_, '_>) -> Told<Rest> {
     Ok(Rest::Calls(vec![second]))
 }
 
-/// The tenant is exchanged with one in which nothing is stopped, and back.
-fn exchange(play: &mut Play<'_, '_>) -> Told<Rest> {
+/// The tenant is swapped with one in which nothing is stopped, and back. It agrees only then,
+/// because the agreement would not cover the changes of other writers.
+fn swap(play: &mut Play<'_, '_>) -> Told<bool> {
     crew::write(play, &[json!({"allow_exchange": "$other"})])?;
     let request = json!({"name": "$tenant", "other": "$other", "configuration": true});
-    Ok(Rest::Calls(vec![Call::new("cluster", "Tenant.Swap", request); 2]))
+    Rest::Calls(vec![Call::new("cluster", "Tenant.Swap", request); 2]).finish(play)
 }
 
 /// A change that waits while the flag is stopped. It may name the switch, because it is older than the stop.

@@ -10,6 +10,7 @@ use std::time::Duration;
 use aws_lc_rs::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
 use base64::Engine as _;
 use meridian_archive::log::tail;
+use meridian_client::{Client, Options, RestoreTenantRequest};
 use serde_json::Value;
 
 use crate::healing::archive::{FolderArchive, time_after};
@@ -422,6 +423,60 @@ async fn a_tenant_is_restored_beside_the_running_one() {
     assert!(roles.contains("reader"), "{roles}");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn schemas_and_stops_hold_after_a_repeated_restore_and_a_swap() {
+    let mut cluster = Processes::start(1);
+    let dir = cluster.dir.path().display().to_string();
+    let attempt = |cluster: &Processes, line: &str| {
+        cluster.try_meridian(0, &line.split(' ').collect::<Vec<_>>())
+    };
+    let run = |cluster: &Processes, line: &str| attempt(cluster, line).expect(line);
+
+    run(&cluster, "tenant create shop");
+    for maximum in [10, 1_000] {
+        let limit = format!(r#"{{"type":"object","properties":{{"n":{{"maximum":{maximum}}}}}}}"#);
+        std::fs::write(format!("{dir}/lim.json"), limit).unwrap();
+        run(&cluster, &format!("--tenant shop schema put lim -f {dir}/lim.json"));
+    }
+    for line in [
+        "app create web",
+        "config set web/old /n 1",
+        "config set web/new /n ${ref:old#/n}",
+        "schema bind lim/1 web/old",
+        "schema bind lim/2 web/new",
+        "schema bind lim --raw-prefix jobs/",
+        "flag create web/early --default on",
+        "flag create web/late --default on",
+        "flag off web/early",
+    ] {
+        run(&cluster, &format!("--tenant shop {line}"));
+    }
+    cluster.kill(0);
+    let from = FolderArchive::create(&cluster, 0, &[3], None).await.options().join(" ");
+    cluster.start_member(0);
+    run(&cluster, "--tenant shop flag on web/early");
+    run(&cluster, "--tenant shop flag off web/late");
+
+    // This is what a killed command leaves behind.
+    let endpoint = cluster.members[0].client.clone();
+    let client = Client::connect([endpoint], Options::default()).await.unwrap();
+    let begin = RestoreTenantRequest { name: "copy".into(), ..Default::default() };
+    assert!(client.tenant_restore(begin).await.unwrap().is_incomplete);
+    run(&cluster, &format!("tenant restore shop copy --scratch {dir}/scratch {from}"));
+    run(&cluster, "tenant swap shop copy");
+
+    for tenant in ["shop", "copy"] {
+        let attempt = |line: &str| attempt(&cluster, &format!("--tenant {tenant} {line}"));
+        assert!(attempt("kv put jobs/2 junk").unwrap_err().contains("lim"));
+        assert!(attempt("config set web/old /n 500").unwrap_err().contains("10"));
+        assert!(attempt("config unset web/old /n").unwrap_err().contains("web/new"));
+        attempt("config set web/new /n 500").unwrap();
+        for flag in ["early", "late"] {
+            assert_eq!(attempt(&format!("flag evaluate web/{flag}")).unwrap(), "false\n");
+        }
+    }
+}
+
 #[test]
 fn a_deleted_tenant_returns_with_its_segments_and_names_its_rotations() {
     let mut cluster = Processes::prepare(1, "http");
@@ -479,7 +534,7 @@ fn a_deleted_tenant_returns_with_its_segments_and_names_its_rotations() {
 }
 
 #[test]
-fn an_exchange_returns_secrets_to_their_tenant_but_nothing_to_its_successor() {
+fn a_swap_returns_secrets_to_their_tenant_but_nothing_to_its_successor() {
     let mut cluster = Processes::prepare(1, "http");
     let dir = cluster.dir.path().display().to_string();
     cluster.flags(0, &[("encryption-key-file", &format!("{dir}/key"))]);
@@ -506,7 +561,8 @@ fn an_exchange_returns_secrets_to_their_tenant_but_nothing_to_its_successor() {
     restore("copy");
     run("--tenant shop app delete web --yes");
     run("--tenant shop secret delete web/db --yes --permanently");
-    run("tenant swap shop copy");
+    let swapped = run("-o json tenant swap shop copy");
+    assert!(swapped.contains("secret-returns") && swapped.contains("to them: web/db"), "{swapped}");
     assert!(run("--tenant shop run web -- printenv").contains("hunter2"));
 
     run("tenant delete shop --yes");

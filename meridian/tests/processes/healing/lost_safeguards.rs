@@ -1,4 +1,4 @@
-//! An exchange of tenants keeps stops, and names the other switches and the approvals that it removes.
+//! A swap of tenants keeps stops, and names the other switches and the approvals that it removes.
 
 use std::process::Command;
 
@@ -14,7 +14,7 @@ fn warnings(cluster: &Processes, line: &str) -> String {
 }
 
 #[test]
-fn a_comparison_and_an_exchange_name_what_is_no_longer_off_or_protected() {
+fn a_comparison_and_a_swap_name_what_is_no_longer_off_or_protected() {
     let cluster = Processes::start(1);
     let run = |line: &str| warnings(&cluster, line);
     let on = r#""variants":{"on":true,"off":false},"default":"on","off":"off""#;
@@ -42,19 +42,24 @@ fn a_comparison_and_an_exchange_name_what_is_no_longer_off_or_protected() {
     for line in ["tenant diff live backup", "tenant diff backup live", "tenant swap live backup"] {
         let found = run(line);
         assert_eq!(found.matches("in tenant live, ").count(), 2, "{line}: {found}");
-        assert!(found.contains("the flag shop/pay is no longer off"), "{line}: {found}");
-        assert!(found.contains(r#"the rule "test" of the flag shop/basket"#), "{line}: {found}");
+        assert!(found.contains("the swap switches flag shop/pay on"), "{line}: {found}");
+        assert!(found.contains("enables rule test of flag shop/basket"), "{line}: {found}");
         assert!(!found.contains("in tenant backup, "), "{line}: {found}");
     }
 
+    let schema = cluster.dir.path().join("job.json");
+    std::fs::write(&schema, r#"{"type":"object"}"#).unwrap();
+    run(&format!("--tenant live schema put job -f {}", schema.display()));
+    run("--tenant live schema bind job --raw-prefix jobs/");
     run("--tenant live env change prod --approvals 1");
     let found = run("tenant diff live backup");
-    assert!(found.contains("in tenant live, the approvals of prod fall from 1 to 0"), "{found}");
-    assert!(found.contains("in tenant backup, the flag shop/pay"), "{found}");
+    assert!(found.contains("live, the swap removes the schema of keys jobs/*"), "{found}");
+    assert!(found.contains("live, the swap lowers the approvals of prod from 1 to 0"), "{found}");
+    assert!(found.contains("in tenant backup, the swap switches flag shop/pay"), "{found}");
 }
 
 #[test]
-fn the_stops_of_both_tenants_hold_after_an_exchange() {
+fn the_stops_of_both_tenants_hold_after_a_swap() {
     let cluster = Processes::start(1);
     let run = |line: &str| warnings(&cluster, line);
     for tenant in ["live", "next"] {
@@ -69,7 +74,7 @@ fn the_stops_of_both_tenants_hold_after_an_exchange() {
 
     for line in ["tenant diff live next", "tenant swap live next"] {
         let found = run(line);
-        assert!(!found.contains("no longer off"), "{line}: {found}");
+        assert!(!found.contains("switches flag"), "{line}: {found}");
     }
     let is_on = |flag: &str| {
         let line = format!("--tenant live flag evaluate shop/{flag} --env prod");
@@ -109,17 +114,17 @@ fn switches_are_compared_as_programs_get_them() {
     }
 
     let found = run("tenant diff live backup");
-    let prefix = "meridian: after an exchange: in tenant live, the ";
+    let prefix = "meridian: in tenant live, the swap switches ";
     let losses: Vec<&str> = found.lines().map(|line| line.trim_start_matches(prefix)).collect();
     let expected = [
-        "flag shop/overridden is no longer off in prod",
-        "flag shop/referring is no longer off in prod, the defaults",
-        "flag shop/regional is no longer off in prod (region/eu), the defaults (region/eu)",
+        "flag shop/overridden on in prod",
+        "flag shop/referring on in the defaults, prod",
+        "flag shop/regional on in the defaults (region eu), prod (region eu)",
     ];
     assert_eq!(losses, expected);
 
     run("--tenant live env create bank --approvals 1");
     let found = run("tenant diff live backup");
-    assert!(found.contains("the protected environment bank no longer exists"), "{found}");
-    assert!(found.contains("moved was off, and programs use their own default for it in bank"));
+    assert!(found.contains("the swap removes the protected environment bank"), "{found}");
+    assert!(found.contains("moved, which is off, to the defaults of programs in bank"));
 }

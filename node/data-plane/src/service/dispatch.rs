@@ -286,8 +286,10 @@ impl Grpc {
             }
             return call.count(response);
         }
-        let is_change = request.uri().path().starts_with("/meridian.v1.ChangeService/");
-        let message_bytes = if is_change { CHANGE_MESSAGE_BYTES_MAX } else { self.message_bytes };
+        let has_layers = ["/meridian.v1.ChangeService/", "/meridian.v1.TenantService/"]
+            .iter()
+            .any(|service| request.uri().path().starts_with(service));
+        let message_bytes = if has_layers { CHANGE_MESSAGE_BYTES_MAX } else { self.message_bytes };
         let allows_stale = stale::is_allowed(request.headers());
         let request = request.map(Body::new);
         let Ok(mut response) = Box::pin(self.services.oneshot(request).instrument(span)).await;

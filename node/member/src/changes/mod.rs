@@ -3,6 +3,7 @@
 //! ```text
 //!   receive   request -> edits, and the values of secrets in the clear -> transfers become edits
 //!   write     credentials become secrets -> values are sealed -> pipeline: plan, log, quorum
+//!             an agreement to a swap gets its effect
 //! ```
 //!
 //! Most changes have no transfer and no secret, and are only parsed and written. The values of
@@ -11,6 +12,7 @@
 //! Deliberately absent: validation, approvals and the effect on documents, which are part of the
 //! plan ([`meridian_domain::change`]).
 
+mod agreement;
 mod detection;
 mod transfer;
 
@@ -155,6 +157,13 @@ impl<'a> Changes<'a> {
             // Checked before the keys of the tenant are created.
             let permitted = intent(&change.set);
             self.pipeline.permit(ctx, &tenant, Action::Write(&permitted)).await?;
+        }
+
+        if change.set.edits.iter().any(|edit| matches!(edit, Edit::AllowExchange { .. })) {
+            // This reads two whole tenants.
+            let permitted = intent(&change.set);
+            self.pipeline.permit(ctx, &tenant, Action::Write(&permitted)).await?;
+            self.bind_agreements(ctx, &tenant, &mut change.set).await?;
         }
 
         // The keys of the tenant may be rotated between sealing and the write.

@@ -19,7 +19,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use meridian_domain::access::{Action, Principal};
 use meridian_domain::answer::Answer;
-use meridian_domain::command::{Applied, Command, Receipt};
+use meridian_domain::command::{AdminCommand, Applied, Command, Receipt};
 use meridian_domain::intent::{AnsweredWrite, Intent};
 use meridian_domain::limits;
 use meridian_domain::name::TenantId;
@@ -405,6 +405,10 @@ impl Pipeline {
         }
         if let Intent::Feature(write) = intent {
             limit = (limit * write.growth()).min(limits::REQUEST_BYTES_MAX);
+        }
+        if matches!(intent, Intent::Admin(AdminCommand::TenantSwap { .. })) {
+            // It contains the records of two tenants.
+            limit = limits::REQUEST_BYTES_MAX;
         }
         let bytes = record.len().saturating_sub(RECORD_OVERHEAD_BYTES);
         if bytes > limit {

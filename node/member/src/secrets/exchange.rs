@@ -1,4 +1,4 @@
-//! The secrets that accompany their documents in an exchange of two tenants.
+//! The secrets that accompany their documents in a swap of two tenants.
 //!
 //! Values are copied sealed, so only a tenant with the same keys gets them: a restored copy or its
 //! original. Existing secrets are never replaced, and personal values never copied.

@@ -22,21 +22,6 @@ pub async fn add(
     pipeline.write(&ctx, Intent::feature(AddOrigins(origins))).await.map(drop)
 }
 
-/// Gives each of two tenants the origins of the other. It precedes their exchange: after a failure
-/// in between, certificates list a tenant too many instead of omitting a copy.
-pub async fn exchange(
-    pipeline: &Pipeline,
-    [first, second]: [&Arc<Tenant>; 2],
-) -> Result<(), RequestError> {
-    for (own, other) in [(first, second), (second, first)] {
-        let origins = origin::present(&other.view())?;
-        if !origins.is_subset(&origin::present(&own.view())?) {
-            add(pipeline, own, origins).await?;
-        }
-    }
-    Ok(())
-}
-
 /// The other tenants that may have a common origin with this one.
 fn relatives(pipeline: &Pipeline, tenant: &Arc<Tenant>) -> Result<Vec<Arc<Tenant>>, Rejection> {
     let (own, mut found) = (origin::tenants(&tenant.view())?, vec![]);
@@ -68,7 +53,7 @@ pub async fn copies(
         } else {
             continue;
         };
-        let place = format!("tenant {}, through a restore or an exchange", other.record().name);
+        let place = format!("tenant {}, through a restore or a swap", other.record().name);
         copies.push(RemainingCopy { place: place.into(), until: Until::Event(until.into()) });
     }
     Ok(copies)

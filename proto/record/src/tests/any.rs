@@ -162,7 +162,7 @@ fn any_command() -> impl Strategy<Value = Command> {
             .prop_map(|(name, quota, retention)| Command::Admin(AdminCommand::TenantChange { name, quota, retention })),
         1 => any_name().prop_map(|name| Command::Admin(AdminCommand::TenantDelete { name })),
         1 => (any_name(), any_name(), vec((any::<u8>().prop_map(Space), any_range()), 0..3)).prop_map(
-            |(first, second, ranges)| Command::Admin(AdminCommand::TenantSwap { first, second, ranges })
+            |(first, second, ranges)| Command::Admin(AdminCommand::TenantSwap { first, second, ranges, txns: None })
         ),
         1 => (any::<u64>(), kind(), any::<bool>())
             .prop_map(|(member, kind, raised)| Command::Admin(AdminCommand::Alarm { member, kind, raised })),

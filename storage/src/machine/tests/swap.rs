@@ -1,4 +1,4 @@
-//! Tests of the exchange of two tenants.
+//! Tests of the swap of two tenants.
 
 use meridian_core::command::AdminCommand;
 use meridian_core::name::TenantName;
@@ -32,10 +32,15 @@ fn put_in(rig: &mut Rig, tenant: TenantId, key: &str, value: &str, lease: LeaseI
 }
 
 fn swap(rig: &mut Rig) -> Receipt {
+    swap_with(rig, vec![(Space::RAW, KeyRange::all())], None)
+}
+
+fn swap_with(rig: &mut Rig, ranges: Vec<(Space, KeyRange)>, txns: Option<[Txn; 2]>) -> Receipt {
     let command = Command::Admin(AdminCommand::TenantSwap {
         first: name("default"),
         second: name("copy"),
-        ranges: vec![(Space::RAW, KeyRange::all())],
+        ranges,
+        txns: txns.map(Box::new),
     });
     let receipt =
         rig.apply(&record(&Proposal { tenant: TenantId::SYSTEM, ..proposal_of(command) }));
@@ -50,6 +55,28 @@ fn keys(rig: &Rig, tenant: TenantId) -> Vec<String> {
     let text = |bytes: &Bytes| String::from_utf8(bytes.to_vec()).unwrap();
     let pairs = found.kvs.iter();
     pairs.map(|kv| format!("{}={}", text(&kv.key), text(&kv.value))).collect()
+}
+
+#[test]
+fn the_transactions_share_a_revision_with_the_configuration_or_nothing_changes() {
+    let mut rig = two_tenants(Quota::default());
+    let rows = (0..1_500).map(|n| Space::CONFIG.put(format!("c{n}").into(), Bytes::new()));
+    let txn = Txn { success: rows.collect(), ..Txn::default() };
+    rig.apply(&record(&Proposal { tenant: COPY, ..proposal_of(Command::Txn(txn)) }));
+    put_in(&mut rig, COPY, "k", "v", 0);
+
+    let ranges = vec![(Space::CONFIG, KeyRange::prefix("c".into())), (Space::RAW, KeyRange::all())];
+    let own = |guards| Txn::guarded(guards, vec![Space::CONFIG.put("h".into(), Bytes::new())]);
+    let outdated = own(vec![Space::RAW.unchanged("k".into(), 0)]);
+    let refused = swap_with(&mut rig, ranges.clone(), Some([own(vec![]), outdated]));
+    assert_eq!(refused.verdict, Verdict::Rejected(Rejection::KeyNotFound));
+    assert_eq!(rig.tenant().view().revision(), 1);
+
+    swap_with(&mut rig, ranges, Some([own(vec![]), own(vec![])]));
+    let view = rig.tenant().view();
+    let rows = Space::CONFIG.rows(&view, KeyRange::all()).unwrap();
+    assert_eq!((rows.len(), view.revision()), (1_501, 2));
+    assert_eq!(keys(&rig, TenantId::DEFAULT), ["k=v"]);
 }
 
 #[test]

@@ -23,6 +23,7 @@
 //! | `labels` | the secrets that pinned programs lack |
 //! | `schedules` | the scheduled changes of a flag that is switched |
 //! | `stops` | the flags that stay stopped |
+//! | `swaps` | what a tenant loses or gets back in a swap |
 //!
 //! A description is derived when it is read, and is never stored. It is short: the complete differences are beside it.
 //!
@@ -44,6 +45,8 @@ mod served;
 mod stops;
 mod terraform;
 mod values;
+
+pub(crate) mod swaps;
 
 use meridian_core::text::counted;
 
@@ -254,6 +257,12 @@ named! {
         LockedOut = "locked-out",
         UnknownReaders = "unknown-readers",
         Scheduled = "scheduled",
+        SwapAgreement = "swap-agreement",
+        NotCompared = "not-compared",
+        SwitchedOn = "switched-on",
+        FewerApprovals = "fewer-approvals",
+        OtherValidation = "other-validation",
+        SecretReturns = "secret-returns",
         Note = "note",
     }
 }

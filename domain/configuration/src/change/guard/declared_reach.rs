@@ -127,7 +127,7 @@ fn draft_of<'s, 'v>(
 }
 
 /// A setting as an item of a plan or of the history.
-pub(super) fn setting_row(setting: &Setting) -> ChangedRow {
+pub(in crate::change) fn setting_row(setting: &Setting) -> ChangedRow {
     let state = |properties: &[(&str, String)]| {
         let mut object = Object::default();
         for (name, text) in properties {
@@ -197,7 +197,7 @@ fn reason(call: Call<'_>, write: &DirectWrite) -> Box<str> {
 }
 
 /// Earlier versions cannot show a record with a setting.
-pub(super) fn readable_by_all_members(
+pub(in crate::change) fn readable_by_all_members(
     view: &dyn View,
     mut items: Vec<ChangedRow>,
 ) -> Vec<ChangedRow> {

@@ -1,10 +1,9 @@
-//! The stops that a tenant gets before an exchange.
+//! The stops that a tenant gets in a swap.
 //!
 //! Stops do not move with the layers, so a backup cannot switch a flag on. But the layers that arrive
-//! can have flags that were only off through a stop. So each tenant first gets those of the other one.
+//! can have flags that were only off through a stop. So each tenant also gets those of the other one.
 
 use meridian_core::rejection::Rejection;
-use meridian_core::view::View;
 
 use crate::change::{draft, switches};
 use crate::key::Key;
@@ -16,9 +15,9 @@ use crate::stop::{Position, Switch, SwitchRow, SwitchState};
 /// A stop, with the layers that it spares.
 pub type CopiedStop = (Switch, Vec<Layer>);
 
-/// The stops of `other` for the switches that `view` has not stopped.
-pub fn lacking(view: &dyn View, other: &dyn View) -> Result<Vec<CopiedStop>, Rejection> {
-    let (own, all) = (RowReader::of(view), SwitchRow::all(&RowReader::of(other), None)?);
+/// The stops of `other` for the switches that `own` has not stopped.
+pub fn lacking(own: &RowReader<'_>, other: &RowReader<'_>) -> Result<Vec<CopiedStop>, Rejection> {
+    let all = SwitchRow::all(other, None)?;
     let mut found = vec![];
     for stop in &all {
         let Position::Off { spared, .. } = &stop.state.position else { continue };
@@ -36,7 +35,7 @@ pub fn lacking(view: &dyn View, other: &dyn View) -> Result<Vec<CopiedStop>, Rej
 }
 
 /// Adds the stops that are still missing. Their flags and environments may only arrive later.
-pub(super) fn add(
+pub fn add(
     draft: &mut Draft<'_, '_>,
     stops: &[CopiedStop],
     now: &WriteStamp,

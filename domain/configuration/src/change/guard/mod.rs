@@ -21,7 +21,7 @@
 //! | [`refusals`] | exceptions that an environment refuses |
 //! | [`scope`] | which environments with scope tags a write has reached |
 //! | [`exception_uses`] | the records of used exceptions, and their review |
-//! | [`exchange`], [`exchange_stops`] | the exchange of two tenants; the stops of flags in it |
+//! | [`exchange`], `exchange_stops` | the agreement to a swap of two tenants; the stops of flags in a swap |
 //!
 //! Deliberately absent: raw keys, which belong to no environment.
 
@@ -32,7 +32,7 @@ mod effective_rows;
 mod exception_rights;
 pub mod exception_uses;
 pub mod exchange;
-pub mod exchange_stops;
+pub(super) mod exchange_stops;
 pub mod external_review;
 mod flag_digest;
 pub mod joined_writes;
@@ -43,6 +43,7 @@ mod row_class;
 pub mod scope;
 
 pub use declared_reach::{enforce, is_not_needed};
+pub(super) use declared_reach::{readable_by_all_members, setting_row};
 pub use row_class::only_adds_protection;
 
 pub use crate::change::kill_switch::is_kill_switch;

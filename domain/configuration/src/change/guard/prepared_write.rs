@@ -231,7 +231,7 @@ mod tests {
         };
         let edits = vec![
             Edit::RefuseExceptions { environment: Environment::new("e").unwrap(), state },
-            Edit::AllowExchange { tenant: "t".into() },
+            Edit::AllowExchange { tenant: "t".into(), effect: None },
             Edit::Prepared(write),
         ];
         let set = ChangeSet::new(ChangeId::new("c").unwrap(), edits);

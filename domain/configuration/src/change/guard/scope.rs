@@ -21,7 +21,7 @@ use crate::change::history::{ChangedRow, Record};
 use crate::change::impact::Impact;
 use crate::change::protection;
 use crate::name::Environment;
-use crate::reader::{Draft, RowReader};
+use crate::reader::Draft;
 use crate::resolve::Resolver;
 use crate::row::{Row, RowState as _, WriteStamp};
 
@@ -63,14 +63,16 @@ pub(in crate::change) fn reached(
     Ok(Some(found))
 }
 
-/// The value of [`Record::reached`] for a write that has replaced everything.
-pub(in crate::change) fn all(view: &dyn View) -> Result<Option<BTreeSet<Environment>>, Rejection> {
-    let Some(mut found) = tagged(view)? else { return Ok(None) };
-    let reader = RowReader::of(view);
-    let resolver = Resolver::new(&reader);
-    for (name, _) in resolver.environments()? {
-        if resolver.lineage(Some(&name))?.iter().any(|one| found.contains(one)) {
-            found.insert(name);
+/// The value of [`Record::reached`] for a write that replaces everything.
+pub(in crate::change) fn all(
+    draft: &Draft<'_, '_>,
+) -> Result<Option<BTreeSet<Environment>>, Rejection> {
+    let Some(mut found) = tagged(draft.stored().view())? else { return Ok(None) };
+    for resolver in [Resolver::new(draft.stored()), Resolver::new(draft)] {
+        for (name, _) in resolver.environments()? {
+            if resolver.lineage(Some(&name))?.iter().any(|one| found.contains(one)) {
+                found.insert(name);
+            }
         }
     }
     Ok(Some(found))

@@ -22,7 +22,8 @@ use crate::pointer::Pointer;
 use crate::reader::Rows;
 use crate::rejection::{ChangeLimit, ConfigRejection};
 use crate::row::{
-    ApplicationState, EnvironmentState, FreezeState, RefusalState, RetentionState, RowState,
+    AgreedEffect, ApplicationState, EnvironmentState, FreezeState, RefusalState, RetentionState,
+    RowState,
 };
 use crate::source::Source;
 use crate::time::When;
@@ -111,8 +112,9 @@ pub enum Edit {
     },
     /// Replaces the exceptions that an environment refuses.
     RefuseExceptions { environment: Environment, state: RefusalState },
-    /// Agrees for some time to an exchange of the configuration with that of another tenant.
-    AllowExchange { tenant: Box<str> },
+    /// Agrees for some time to a swap of the configuration with that of another tenant. The member
+    /// that receives the change adds the effect.
+    AllowExchange { tenant: Box<str>, effect: Option<AgreedEffect> },
     /// A direct write. Only the guard creates this edit, as the only one of a waiting change.
     Prepared(PreparedWrite),
 }
@@ -277,12 +279,13 @@ impl ChangeSet {
     }
 
     /// Whether the change gets another hash when it begins to wait: secrets are sealed, points in time become revisions,
-    /// and files and their order are dropped below their level.
+    /// agreements get their effect, and files and their order are dropped below their level.
     pub fn is_completed_by_proposal(&self) -> bool {
         self.edits.iter().any(|edit| {
             matches!(
                 edit,
                 Edit::SetSecret(_)
+                    | Edit::AllowExchange { .. }
                     | Edit::Restore { .. }
                     | Edit::RestorePart { .. }
                     | Edit::SetLabel { .. }

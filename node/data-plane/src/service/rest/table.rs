@@ -398,6 +398,9 @@ pub const ROUTES: &[Route] = &[
     Route::post("/v1/tenants/{tenant}/swap/{other}", ("TenantService", "Swap"))
         .path(&[("tenant", "name"), ("other", "other")])
         .body(Body::Message("")),
+    Route::post("/v1/tenants/{tenant}/restore", ("TenantService", "Restore"))
+        .path(&[("tenant", "name")])
+        .body(Body::Message("")),
     // ---- backups -----------------------------------------------------------------------------------
     Route::get("/v1/backup", ("BackupService", "Status")),
     Route::put("/v1/backup", ("BackupService", "Set")).body(Body::Message("")),

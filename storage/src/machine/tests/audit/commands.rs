@@ -40,6 +40,7 @@ fn every_command_creates_the_expected_audit_records() {
                 first: name("default"),
                 second: name("t"),
                 ranges: vec![(Space::RAW, KeyRange::all())],
+                txns: None,
             }),
             true,
             true,

@@ -1,4 +1,4 @@
-//! Copies the configuration of a tenant from a state that was restored from an archive.
+//! The configuration of a backup as ordinary changes, for clusters that do not accept its rows.
 
 use meridian_client::Client;
 use meridian_client::config::api;
@@ -81,26 +81,25 @@ impl Tree {
         Ok(edits)
     }
 
-    /// Creates the configuration in an empty tenant, and then its stops. Returns the number of edits.
+    /// Creates the configuration in an empty tenant, and then its stops.
     pub(crate) async fn restore(
         &self,
         client: &Client,
         stops: &[api::Edit],
         reason: &str,
-    ) -> Result<usize, Failure> {
+    ) -> Result<(), Failure> {
         let edits = edits_for_empty_tenant(self);
         let all = [&edits[..], stops].concat();
-        let count = all.len();
         let change = |id: &str, edits| api::ChangeSet {
             reason: reason.into(),
             ..ChangeOptions::default().change_set(id, edits)
         };
 
-        if count > 0 && may_fit(&all) {
+        if !all.is_empty() && may_fit(&all) {
             let whole = api::CommitChangeRequest { change: Some(change("restore", all)) };
             match client.change_commit(whole).await.map_err(Failure::from) {
                 Err(failure) if is_too_large(&failure) => {}
-                answer => return answer.map(|_| count),
+                answer => return answer.map(drop),
             }
         }
 
@@ -111,6 +110,6 @@ impl Tree {
         steps.protect_last(&empty);
         let step = |edits| change(&format!("restore-{:08x}", rand::random::<u32>()), edits);
         commit::all(client, steps, step).await?;
-        Ok(count)
+        Ok(())
     }
 }

@@ -1,0 +1,324 @@
+//! The swap of two tenants: its record, its agreement, its position, and the restore before it.
+
+use meridian_client::{Client, Options, RestoreTenantRequest, SwapStep, TenantPart, TenantRow};
+use meridian_proto::api::v1::SwapTenantsRequest;
+use meridian_proto::api::v1::tenant_service_client::TenantServiceClient;
+use serde_json::{Value, json};
+
+use crate::command_line::{run, run_with_input};
+use crate::test_member::TestMember;
+
+/// Creates the tenants `a` and `b` with documents of about 200 KB, each of which names its tenant.
+/// With their files, two of them need staged states, and three exceed the reserve of a full tenant.
+async fn with_documents(count: usize) -> TestMember {
+    let member = TestMember::start().await;
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("texts.json");
+    for tenant in ["a", "b"] {
+        let texts = vec![format!("words of {tenant} ").repeat(900); 20];
+        // A file is only kept beside its values if it has a layout of its own.
+        let content = format!("{{\"owner\": \"{tenant}\", \"texts\": {}}}\n", json!(texts));
+        std::fs::write(&file, content).unwrap();
+
+        run(&member, &format!("tenant create {tenant}")).await.ok();
+        let documents =
+            (0..count).map(|n| format!("config set shop/d{n} --file {}", file.display()));
+        for line in
+            ["env create prod", "app create shop"].map(String::from).into_iter().chain(documents)
+        {
+            run(&member, &format!("--tenant {tenant} {line}")).await.ok();
+        }
+    }
+    member
+}
+
+async fn run_all(member: &TestMember, lines: &[&str]) {
+    for line in lines {
+        run(member, line).await.ok();
+    }
+}
+
+async fn assert_refused(member: &TestMember, line: &str, code: &str) {
+    let refused = format!("{:?}", run(member, &format!("{line} -o json")).await);
+    assert!(refused.contains(code), "{line}: {refused}");
+}
+
+async fn client(member: &TestMember, tenant: &str) -> Client {
+    let options = Options { tenant: Some(tenant.into()), ..Options::default() };
+    Client::connect([member.authority()], options).await.unwrap()
+}
+
+/// Each tenant names itself in `shop/d0`. Only `a` is protected, and has `shop/pay` disabled.
+async fn with_protection() -> TestMember {
+    let member = with_documents(0).await;
+    for (tenant, is_on) in [("a", false), ("b", true)] {
+        let flag = json!({"variants": {"on": true}, "enabled": is_on});
+        for line in [format!("shop/d0 /owner {tenant}"), format!("shop/flags /flags/pay {flag}")] {
+            run(&member, &format!("--tenant {tenant} config set {line}")).await.ok();
+        }
+    }
+    run(&member, "--tenant a env change prod --approvals 1").await.ok();
+    member
+}
+
+/// The records of the tenant `a`, latest first.
+async fn history(member: &TestMember, options: &str) -> Vec<Value> {
+    let found = run(member, &format!("--tenant a -o json config history {options}")).await.json();
+    found["changes"].as_array().unwrap().clone()
+}
+
+async fn owner(member: &TestMember, options: &str) -> String {
+    let document = run(member, &format!("--tenant a config get {options}")).await;
+    document.ok().lines().find_map(|line| line.strip_prefix("owner: ")).unwrap().to_owned()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_revision_before_a_swap_has_one_answer_and_can_be_restored() {
+    for count in [1, 3] {
+        let member = with_documents(count).await;
+        run(&member, "tenant swap a b").await.ok();
+        assert_eq!(history(&member, "--find swap").await.len(), 1);
+
+        // After a compaction, only the history knows the past.
+        let swapped = history(&member, "--limit 1").await[0]["revision"].as_i64().unwrap();
+        let documents = || (0..count).map(|n| format!("shop/d{n}"));
+        for line in ["kv put later x".to_owned(), format!("kv compact {}", swapped + 1)] {
+            run(&member, &format!("--tenant a {line}")).await.ok();
+            for document in documents() {
+                assert_eq!(owner(&member, &format!("{document} --at {swapped}")).await, "b");
+                assert_eq!(owner(&member, &format!("{document} --at {}", swapped - 1)).await, "a");
+            }
+        }
+
+        run(&member, &format!("--tenant a config rollback --to {}", swapped - 1)).await.ok();
+        for document in documents() {
+            assert_eq!(history(&member, &document).await[1]["reason"], "swap with tenant b");
+            assert_eq!(owner(&member, &document).await, "a");
+        }
+        member.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn author_approver_and_operator_get_the_same_hints() {
+    let member = with_protection().await;
+    let of_swap = |description: &Value| -> Vec<String> {
+        let hints = description["hints"].as_array().unwrap().iter();
+        let hints = hints.filter(|hint| hint["kind"] != "swap-agreement");
+        hints.map(|hint| format!("{}: {}", hint["kind"], hint["text"]).replace('"', "")).collect()
+    };
+    let expected = [
+        "fewer-approvals: the swap lowers the approvals of prod from 1 to 0",
+        "switched-on: the swap switches flag shop/pay on in the defaults, prod",
+    ];
+
+    let proposed = run(&member, "--as ann tenant allow-swap a b --propose=swap -o json").await;
+    assert_eq!(of_swap(&proposed.json()["description"]), expected);
+    let plan = run(&member, "--tenant a --as bob change plan swap -o json").await.json();
+    assert_eq!(of_swap(&plan["description"]), expected);
+    assert!(plan["effects"].to_string().contains("/owner"), "{plan}");
+
+    run_all(&member, &["--tenant a --as bob change approve swap", "--tenant a change apply swap"])
+        .await;
+    let swapped = run(&member, "tenant swap a b -o json").await.json();
+    assert_eq!(of_swap(&swapped["descriptions"][0]), expected);
+    let open = run(&member, "--tenant a change exceptions").await;
+    assert_eq!(open.ok().matches("tenant-exchange").count(), 1, "{open:?}");
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_agreement_covers_one_effect_and_its_undo() {
+    let member = with_protection().await;
+    let agree = "tenant allow-swap a b --break-glass -m restore";
+    for change in [
+        "--tenant b config set shop/d0 /more 1",
+        "--tenant a config set shop/d0 /more 2 --break-glass -m outage",
+        "--tenant b flag off shop/pay",
+    ] {
+        run_all(&member, &[agree, "tenant allow-swap a b --propose=swap", change]).await;
+        assert_refused(&member, "tenant swap a b", "TENANT_SWAP_CHANGED").await;
+        let plan = run(&member, "--tenant a change plan swap -o json").await.json();
+        assert!(plan["description"].to_string().contains("propose it again"), "{plan}");
+    }
+
+    // Raw keys belong to no environment. The protection moves to `b`, which has not agreed.
+    run_all(&member, &[agree, "--tenant b kv put k v", "tenant swap a b"]).await;
+    assert_eq!(owner(&member, "shop/d0").await, "b");
+    run(&member, "tenant swap b a").await.ok();
+    assert_eq!(owner(&member, "shop/d0").await, "a");
+
+    // It is no undo if the tenant without protection has changed.
+    run_all(&member, &[agree, "tenant swap a b", "--tenant a config set shop/d0 /more 3"]).await;
+    assert_refused(&member, "tenant swap a b", "TENANT_SWAP_NOT_AGREED").await;
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_plan_reveals_another_tenant_only_if_that_has_agreed() {
+    let member = with_protection().await;
+    run_all(
+        &member,
+        &[
+            "tenant create c",
+            "--tenant b config set shop/d0 /owner confidential",
+            "tenant allow-swap b c",
+            "tenant create b --admin cn:nobody",
+        ],
+    )
+    .await;
+    let plan = async |tenants: &str| {
+        let line = format!("tenant allow-swap {tenants} --dry-run -o json");
+        run(&member, &line).await.json()
+    };
+
+    let hidden = plan("a b").await;
+    assert!(!hidden.to_string().contains("confidential"), "{hidden}");
+    let hints = |plan: &Value, name| plan["description"]["hints"].to_string().replace(name, "");
+    assert_eq!(hints(&hidden, " b"), hints(&plan("a missing").await, " missing"));
+    assert!(plan("c b").await.to_string().contains("confidential"));
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repeated_request_gets_its_first_answer() {
+    let member = with_protection().await;
+    run(&member, "tenant allow-swap a b --break-glass -m restore").await.ok();
+    let mut tenants = TenantServiceClient::new(member.channel().await);
+    let mut answers = vec![];
+    for number in 0..2 {
+        let swap = SwapTenantsRequest { name: "a".into(), other: "b".into(), ..Default::default() };
+        let mut request = tonic::Request::new(swap);
+        request.metadata_mut().insert("meridian-request-id", "same".parse().unwrap());
+        answers.push(tenants.swap(request).await.unwrap().into_inner().description.unwrap());
+
+        assert_eq!(owner(&member, "shop/d0").await, "b");
+        assert_eq!(history(&member, "shop/d0").await.len(), 2 + number);
+        // A new request would now be refused.
+        run(&member, &format!("--tenant a config set shop/d0 /more {number}")).await.ok();
+    }
+    assert_eq!(answers[0], answers[1]);
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_same_command_continues_an_interrupted_swap() {
+    let member = with_documents(0).await;
+    let copy = client(&member, "b").await;
+    for number in 10..27 {
+        copy.put(format!("k/{number}"), vec![7_u8; 1 << 20]).await.unwrap();
+    }
+    for step in [SwapStep::Begin, SwapStep::Continue, SwapStep::Continue] {
+        copy.tenant_swap_step("a", "b", TenantPart::default(), step).await.unwrap();
+    }
+
+    let member = member.restart().await;
+    let (live, copy) = (client(&member, "a").await, client(&member, "b").await);
+    assert!(live.get("k/11").await.unwrap().is_some() && live.get("k/12").await.unwrap().is_none());
+    assert_eq!(run(&member, "tenant show a -o json").await.json()["unfinished_swap"], "b");
+    for other in ["a b --from-key k/11", "a b --configuration", "default b"] {
+        assert_refused(&member, &format!("tenant swap {other}"), "TENANT_SWAP_UNFINISHED").await;
+    }
+    assert_eq!(run(&member, "tenant swap b a -o json").await.json()["continued"], true);
+    let keys = run(&member, "tenant diff a b").await;
+    assert_eq!(keys.ok().matches("- key k/").count(), 17, "{keys:?}");
+
+    // The answer of the last part is lost. Only the command after that is an undo.
+    let last = TenantPart { key_start: "k/26".into(), ..TenantPart::default() };
+    copy.tenant_swap_step("a", "b", last, SwapStep::Begin).await.unwrap();
+    for has_key in [&copy, &live] {
+        run(&member, "tenant swap a b --from-key k/26").await.ok();
+        assert!(has_key.get("k/26").await.unwrap().is_some());
+        assert!(live.get("k/25").await.unwrap().is_some());
+    }
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rows_are_only_restored_into_an_incomplete_tenant() {
+    let member = with_documents(0).await;
+    let client = client(&member, "default").await;
+    let restore = async |name: &str, id, rows: &[(&str, &'static str, &'static str)], finish| {
+        let rows = rows.iter().map(|(space, key, value)| TenantRow {
+            space: (*space).into(),
+            key: (*key).into(),
+            value: (*value).into(),
+        });
+        let (name, rows) = (name.to_owned(), rows.collect());
+        let request = RestoreTenantRequest { name, id, rows, finish, ..Default::default() };
+        let answer = client.tenant_restore(request).await;
+        answer.map_err(|error| error.code().unwrap().to_owned())
+    };
+
+    let id = restore("new", 0, &[], false).await.unwrap().id;
+    let listed = run(&member, "tenant list -o table").await;
+    assert!(listed.ok().contains("new: incomplete"), "{listed:?}");
+    assert_refused(&member, "tenant swap a new", "TENANT_INCOMPLETE").await;
+    for row in [
+        ("config", "ashop", "no row"),
+        // A valid row, whose state is no environment; and a kind of row that is not restored.
+        ("config", "eprod", "\x01\x01x\x01\0\x01a\0\x01c\0"),
+        ("config", "l", "\x01\x02\0\0\x01\0\x01a\0\x01c\0"),
+        ("access", "user/root", ""),
+        ("segment", "s", ""),
+        ("credentials", "token", ""),
+    ] {
+        assert_eq!(restore("new", id, &[row], false).await.unwrap_err(), "TENANT_ROW_INVALID");
+    }
+
+    let rows = [("raw", "k", "v"), ("config", "ashop", "\x01\x02\0\0\x01\0\x01a\0\x01c\0")];
+    restore("new", id, &rows, false).await.unwrap();
+    let other = client.tenant_show("a").await.unwrap().id;
+    assert_eq!(restore("new", other, &rows[..1], false).await.unwrap_err(), "TENANT_NOT_RESTORING");
+    assert!(!restore("new", id, &[], true).await.unwrap().is_incomplete);
+    for (name, id) in [("new", id), ("a", other)] {
+        assert_eq!(restore(name, id, &rows[..1], false).await.unwrap_err(), "TENANT_NOT_RESTORING");
+        assert_eq!(restore(name, 0, &[], false).await.unwrap_err(), "TENANT_EXISTS");
+    }
+    assert!(run(&member, "--tenant new app list").await.ok().contains("shop"));
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_removed_layer_stays_readable_when_its_earlier_record_expires() {
+    let member = with_documents(0).await;
+    let write = format!("config set shop/only /text {}", "word,".repeat(500));
+    for line in ["config keep --changes 1", &write] {
+        run(&member, &format!("--tenant a {line}")).await.ok();
+    }
+    run(&member, "tenant swap a b").await.ok();
+
+    let id = history(&member, "--limit 1").await[0]["id"].as_str().unwrap().to_owned();
+    let shown = run(&member, &format!("--tenant a change show {id}")).await;
+    assert!(shown.ok().contains("word,word"), "{shown:?}");
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_marked_value_stays_hidden_in_the_record_of_a_swap() {
+    let member = with_documents(0).await;
+    let schema = r#"{"properties": {"margin": {"writeOnly": true}}}"#;
+    run_with_input(&member, "--tenant a schema put deal -f -", schema).await.ok();
+    for line in ["config set shop/deal /margin generous", "schema bind deal shop/deal"] {
+        run(&member, &format!("--tenant a {line}")).await.ok();
+    }
+    run(&member, "--tenant b config set shop/deal /margin none").await.ok();
+    run(&member, "tenant swap a b").await.ok();
+
+    let shown = run(&member, "--tenant a config history shop/deal --limit 1").await;
+    assert!(shown.ok().contains("swap with") && !shown.ok().contains("generous"), "{shown:?}");
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_is_swapped_if_the_record_exceeds_the_quota() {
+    let member = with_documents(3).await;
+    let tenant = run(&member, "tenant show a -o json").await.json();
+    let quota = tenant["usage"]["bytes"].as_u64().unwrap() + 20_000;
+    run(&member, &format!("tenant quota a --bytes {quota}")).await.ok();
+    assert_refused(&member, "tenant swap a b", "QUOTA_EXCEEDED").await;
+    assert_eq!(owner(&member, "shop/d0").await, "a");
+    assert_eq!(history(&member, "--find swap").await.len(), 0);
+
+    member.stop().await;
+}
