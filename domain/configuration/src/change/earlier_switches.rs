@@ -90,13 +90,13 @@ pub(super) fn lifted(draft: &Draft<'_, '_>) -> Result<Vec<(Switch, WriteStamp)>,
 }
 
 /// The earlier switches in the layers of an application, or in all layers.
-pub fn all(
+pub(super) fn all(
     reader: &RowReader<'_>,
     application: Option<&Application>,
 ) -> Result<Vec<Switch>, Rejection> {
     let prefix = application.map_or(RowKind::Content.prefix(), |it| key::documents(Some(it)));
     let mut found = vec![];
-    for (key, held) in reader.scan(&prefix)? {
+    for (key, held) in reader.peek(&prefix, true)? {
         if let Some(layer) = layer_of_flags(&key) {
             let switches = requested(reader, &held, listed(layer, &held)?)?;
             found.extend(switches.into_iter().map(|(switch, _)| switch));

@@ -145,7 +145,7 @@ fn draft_of<'s, 'v>(
         }
     }
 
-    exchange_stops::add(&mut draft, &exchange_stops::lacking(own, other)?, stamp)?;
+    exchange_stops::add(&mut draft, other, stamp)?;
     for key in usage::lacking(other, own)?.into_iter().map(Key::Secret) {
         let state = other.get(&key)?.map(|held| held.row.state.clone());
         draft::set(&mut draft, &key, state, stamp)?;

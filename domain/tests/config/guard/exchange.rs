@@ -64,3 +64,24 @@ fn one_transaction_has_the_exception_and_the_rows_that_differ() {
     assert_eq!((&*record.reason, record.bypassed.is_empty()), ("restore", false));
     assert_eq!(reached(&record), ["prod", "prod-eu"]);
 }
+
+#[test]
+fn both_tenants_get_a_stop_for_a_switch_from_before_the_upgrade() {
+    let flag = r#"{"variants":{"on":true,"off":false},"default":"on","off":"off"}"#;
+    let mut both = [(); 2].map(|()| ConfigFixture::with_sample_data());
+    for fixture in &mut both {
+        fixture.tenant.level = level::FLAG_STOPS - 1;
+        fixture.commit("ann", vec![path("shop/flags@defaults", "/flags/pay", flag)]).unwrap();
+    }
+    let off = path("shop/flags@environment/prod", "/flags/pay/enabled", "false");
+    both[0].commit("ann", vec![off]).unwrap();
+    for fixture in &mut both {
+        fixture.tenant.level = level::NEWEST;
+    }
+
+    for _ in 0..2 {
+        let is_stop = |op: &Op| matches!(op, Op::Put(put) if matches!(Key::decode(&put.key), Some(Key::Switch(_))));
+        assert!(plan(&both, 0).unwrap().success.iter().any(is_stop));
+        both.reverse();
+    }
+}

@@ -112,8 +112,8 @@ pub fn effect(
     salt: [u8; 16],
 ) -> Result<AgreedEffect, Rejection> {
     let mut arrivals = Writer::unversioned();
-    for (switch, spared) in exchange_stops::lacking(own, other)? {
-        (Key::Switch(switch).encode(), spared).write(&mut arrivals);
+    for (switch, state) in exchange_stops::lacking(own, other)? {
+        (Key::Switch(switch).encode(), state).write(&mut arrivals);
     }
     for key in usage::lacking(other, own)?.into_iter().map(Key::Secret) {
         (key.encode(), other.get(&key)?.map(|held| held.row.state.clone())).write(&mut arrivals);

@@ -2,56 +2,64 @@
 //!
 //! Stops do not move with the layers, so a backup cannot switch a flag on. But the layers that arrive
 //! can have flags that were only off through a stop. So each tenant also gets those of the other one.
+//! Both also get stops for the [earlier switches](earlier_switches) that only one of them has.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use meridian_core::level;
 use meridian_core::rejection::Rejection;
 
-use crate::change::{draft, switches};
+use crate::change::{draft, earlier_switches, switches};
 use crate::key::Key;
-use crate::layer::Layer;
 use crate::reader::{Draft, RowReader, Rows as _};
 use crate::row::{RowState as _, WriteStamp};
 use crate::stop::{Position, Switch, SwitchRow, SwitchState};
 
-/// A stop, with the layers that it spares.
-pub type CopiedStop = (Switch, Vec<Layer>);
+/// The stops that `own` gets in a swap with `other`. They have no order yet.
+pub fn lacking(
+    own: &RowReader<'_>,
+    other: &RowReader<'_>,
+) -> Result<BTreeMap<Switch, SwitchState>, Rejection> {
+    let mut found = BTreeMap::new();
+    if own.level() < level::FLAG_STOPS {
+        return Ok(found);
+    }
 
-/// The stops of `other` for the switches that `own` has not stopped.
-pub fn lacking(own: &RowReader<'_>, other: &RowReader<'_>) -> Result<Vec<CopiedStop>, Rejection> {
+    let leaving = BTreeSet::from_iter(earlier_switches::all(own, None)?);
+    let arriving = BTreeSet::from_iter(earlier_switches::all(other, None)?);
+    for switch in leaving.difference(&arriving) {
+        found.insert(switch.clone(), switches::as_stop(own, switch, 0)?);
+    }
+    for switch in arriving.difference(&leaving) {
+        found.insert(switch.clone(), switches::as_stop(other, switch, 0)?);
+    }
+
     let all = SwitchRow::all(other, None)?;
-    let mut found = vec![];
     for stop in &all {
         let Position::Off { spared, .. } = &stop.state.position else { continue };
-        let held: Option<SwitchState> = own.state(&Key::Switch(stop.switch.clone()))?;
-        if held.is_some_and(|it| it.is_stop()) {
-            continue;
-        }
-
         let of_flag = all.iter().filter(|row| row.switch.flag == stop.switch.flag);
         let layers = spared.iter().chain(of_flag.map(|row| &row.switch.layer));
         let spared = layers.filter(|layer| stop.spares(layer, &all)).cloned().collect();
-        found.push((stop.switch.clone(), spared));
+        let position = Position::Off { spared, pause: None };
+        found.insert(stop.switch.clone(), SwitchState { order: 0, position, ..stop.state.clone() });
+    }
+
+    for held in SwitchRow::all(own, None)?.iter().filter(|row| row.state.is_stop()) {
+        found.remove(&held.switch);
     }
     Ok(found)
 }
 
-/// Adds the stops that are still missing. Their flags and environments may only arrive later.
+/// Adds these stops. Their flags and environments may only arrive later.
 pub fn add(
     draft: &mut Draft<'_, '_>,
-    stops: &[CopiedStop],
+    other: &RowReader<'_>,
     now: &WriteStamp,
 ) -> Result<(), Rejection> {
     let order = switches::next_order(draft, &SwitchRow::all(&*draft, None)?);
-    for (switch, spared) in stops {
-        let key = Key::Switch(switch.clone());
-        if draft.state::<SwitchState>(&key)?.is_none_or(|it| !it.is_stop()) {
-            let position = Position::Off { spared: spared.clone(), pause: None };
-            draft::set(
-                draft,
-                &key,
-                Some(SwitchState { order, position, remnant: "".into() }.encode()),
-                now,
-            )?;
-        }
+    for (switch, state) in lacking(draft.stored(), other)? {
+        let state = SwitchState { order, ..state };
+        draft::set(draft, &Key::Switch(switch), Some(state.encode()), now)?;
     }
     Ok(())
 }
