@@ -20,7 +20,7 @@ use meridian_domain::{segment, shell};
 use meridian_proto::api::change::write_layer;
 use meridian_proto::api::v1::ConfigLayer;
 
-use super::pace::{PAUSE, batches};
+use super::pace::{PAUSE, announce_parts, batches};
 use crate::failure::Failure;
 use crate::files::Tree;
 use crate::lock::interrupted;
@@ -35,6 +35,8 @@ pub(super) async fn swap_in_parts(
         let configuration = TenantPart { configuration: true, ..TenantPart::default() };
         client.tenant_swap_part(first, second, configuration).await?;
     }
+    announce_parts(first, second);
+
     let prefix = whole.key_prefix.unwrap_or_default();
     let command = |start: &[u8]| {
         let [prefix, start] = [&prefix[..], start].map(shell::quote_bytes);

@@ -7,6 +7,13 @@ const KEYS_MAX: usize = 50;
 /// A request is sent when its keys and values reach this size, in bytes.
 const BYTES_MAX: usize = 64 << 10;
 
+pub(super) fn announce_parts(first: &str, second: &str) {
+    eprintln!(
+        "meridian: {first} and {second} differ in many keys, which are swapped in parts: readers \
+         see some parts before others"
+    );
+}
+
 /// Splits rows into requests.
 pub(super) fn batches<T>(keys: &[T], size: impl Fn(&T) -> usize) -> Vec<&[T]> {
     let mut batches = vec![];

@@ -11,7 +11,7 @@ use meridian_client::config::api::EffectDescription;
 use meridian_client::{Error, SwapStep, Tenant as Record, TenantPart};
 use serde_json::json;
 
-use super::pace::PAUSE;
+use super::pace::{PAUSE, announce_parts};
 use super::{before_level_7, to_json};
 use crate::config::description;
 use crate::failure::Failure;
@@ -54,9 +54,7 @@ impl SwapTenants {
         };
 
         if begun.next_key.is_some() {
-            eprintln!(
-                "meridian: {first} and {second} differ in many keys, which are swapped in parts: readers see some parts before others"
-            );
+            announce_parts(first, second);
         }
         let mut last = begun.clone();
         while last.next_key.is_some() {
