@@ -13,7 +13,7 @@
 use serde_json::{Value, json};
 
 use super::ledger::{Change, Ledger, change_of};
-use super::switches::{self, Reader};
+use super::switches::{self, Asks, Reader};
 use super::verdict::Interval;
 use super::view::View;
 use super::{Violation, writers};
@@ -45,6 +45,18 @@ impl Stop {
     fn covers(&self, reader: &Reader, view: &View) -> bool {
         let gets = |place: &String| reader.gets(place, view);
         gets(&self.switch.place) && !self.spared.iter().any(gets)
+    }
+
+    /// Whether the running rollout is that of a later request for the switch. Its instances get the
+    /// flag before the change is applied.
+    fn spares_rollout(&self, view: &View, ledger: &Ledger) -> bool {
+        let id = view.rolled_out.get("flags").map(|it| text(&it["rollout"]["change"]));
+        let change = id.and_then(|id| ledger.change(id)).filter(|it| it.written_at > self.time);
+        change.iter().flat_map(|it| &it.edits).filter_map(switched_on).any(|switch| {
+            let Switch { flag, field, place } = &self.switch;
+            (flag, field) == (&switch.flag, &switch.field)
+                && (*place == switch.place || overrides(&switch.place, place, view))
+        })
     }
 }
 
@@ -89,11 +101,13 @@ impl Stops {
         let asks_all = records.is_empty() || !records.iter().all(edits_other_document);
         for stop in &self.standing {
             let covers = |reader: &Reader| stop.covers(reader, after);
-            switches::check_off(tenant, after, &stop.switch.flag, covers, asks_all, reached)
-                .map_err(|reader| {
+            let asks = Asks { all: asks_all, rollout: !stop.spares_rollout(after, ledger) };
+            switches::check_off(tenant, after, &stop.switch.flag, covers, asks, reached).map_err(
+                |reader| {
                     let details = format!("for {reader}, despite {stop:?}");
                     Violation::new("a stopped flag is on", details)
-                })?;
+                },
+            )?;
         }
 
         if self.standing.iter().any(|stop| stop.time < ledger.time) {

@@ -24,13 +24,21 @@ type Protocol = fn(&Tenant<'_>, &Reader, &str) -> Option<bool>;
 const PROTOCOLS: [(&str, Protocol); 5] =
     [("a watch", watch), ("Spring", spring), ("OFREP", ofrep), ("flagd", flagd), ("a sync", sync)];
 
-/// Returns a reader that a stop covers, and for whom the flag is on. Without `asks_all`, it only uses what the view knows.
+/// Which kinds of readers are asked.
+#[derive(Clone, Copy)]
+pub struct Asks {
+    /// Also those that the view does not know.
+    pub all: bool,
+    pub rollout: bool,
+}
+
+/// Returns a reader that a stop covers, and for whom the flag is on.
 pub fn check_off(
     tenant: &Tenant<'_>,
     view: &View,
     flag: &str,
     covers: impl Fn(&Reader) -> bool,
-    asks_all: bool,
+    asks: Asks,
     reached: &mut Reached,
 ) -> Result<(), String> {
     let mut judge = |reader: &Reader, kind: &str, is_on: Option<bool>| {
@@ -45,10 +53,10 @@ pub fn check_off(
         if let Some(body) = view.bodies.get("flags") {
             judge(&prod, "a program", is_enabled(&parse(body), flag))?;
         }
-        if let Some(response) = view.rolled_out.get("flags") {
+        if let Some(response) = view.rolled_out.get("flags").filter(|_| asks.rollout) {
             judge(&prod, "an instance in a rollout", is_enabled(&parse(&response["body"]), flag))?;
         }
-        for label in view.labels.keys().filter(|_| asks_all) {
+        for label in view.labels.keys().filter(|_| asks.all) {
             judge(
                 &prod,
                 "a pinned program",
@@ -56,7 +64,7 @@ pub fn check_off(
             )?;
         }
     }
-    if !asks_all {
+    if !asks.all {
         return Ok(());
     }
 
