@@ -129,6 +129,9 @@ pub trait Rows {
     /// The [level](meridian_core::level) of the cluster.
     fn level(&self) -> u32;
 
+    /// Whether these are the layers of an earlier state with the present stops, as for a label.
+    fn has_present_stops(&self) -> bool;
+
     /// See [`View::spend`].
     fn spend(&self, bytes: usize) -> Result<(), Rejection>;
 
@@ -150,6 +153,7 @@ pub fn state<S: RowState>(held: Option<&Arc<DecodedRow>>) -> Result<Option<S>, R
 pub struct RowReader<'v> {
     view: &'v dyn View,
     at: Revision,
+    has_present_stops: bool,
     read: RefCell<ReadLog>,
 }
 
@@ -232,7 +236,12 @@ impl<'v> RowReader<'v> {
 
     /// Reads a view at an older revision; zero means the present state.
     pub fn at(view: &'v dyn View, at: Revision) -> Self {
-        Self { view, at, read: RefCell::default() }
+        Self { view, at, has_present_stops: false, read: RefCell::default() }
+    }
+
+    /// See [`Rows::has_present_stops`].
+    pub(crate) fn with_present_stops(self, has_present_stops: bool) -> Self {
+        Self { has_present_stops, ..self }
     }
 
     pub fn view(&self) -> &'v dyn View {
@@ -390,6 +399,10 @@ impl<'v> RowReader<'v> {
 }
 
 impl Rows for RowReader<'_> {
+    fn has_present_stops(&self) -> bool {
+        self.has_present_stops
+    }
+
     fn level(&self) -> u32 {
         self.view.cluster().level()
     }
@@ -568,6 +581,10 @@ impl<'s, 'v> Draft<'s, 'v> {
 }
 
 impl Rows for Draft<'_, '_> {
+    fn has_present_stops(&self) -> bool {
+        self.stored.has_present_stops
+    }
+
     fn level(&self) -> u32 {
         self.stored.level()
     }

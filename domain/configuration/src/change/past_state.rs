@@ -11,6 +11,8 @@
 //! Direct writes of secrets have no record, so the history cannot rebuild their rows. A read at a
 //! revision therefore [checks each secret](PastState::is_known), and never reveals a guess.
 
+use std::collections::BTreeMap;
+
 use meridian_core::key::{RangeEnd, Space};
 use meridian_core::kv::{KeyValue, Range, RangeReply};
 use meridian_core::rejection::Rejection;
@@ -21,11 +23,22 @@ use meridian_secret_value::Versions;
 use crate::change::past_rows::PastRows;
 use crate::change::{history, history_gaps};
 use crate::key::{self, Key, RowKind};
-use crate::name::{ChangeId, Environment, SecretName};
+use crate::name::{ChangeId, Environment, RevisionLabel, SecretName};
 use crate::reader::{RowReader, Rows as _};
-use crate::row::{Row, RowState, WriteStamp};
+use crate::row::{LabelState, Row, RowState, WriteStamp};
 use crate::secret::{rows, usage};
 use crate::time::When;
+
+/// The names of all labels, by their revision.
+pub(super) fn labels(view: &dyn View) -> Result<BTreeMap<Revision, Vec<RevisionLabel>>, Rejection> {
+    let mut found: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for (key, held) in RowReader::of(view).peek(&RowKind::Label.prefix(), false)? {
+        if let Key::Label(label) = key {
+            found.entry(held.state::<LabelState>()?.revision).or_default().push(label);
+        }
+    }
+    Ok(found)
+}
 
 /// A view that answers reads of configuration at one revision. All other reads are those of its base.
 pub(crate) struct PastState<'v> {
@@ -62,7 +75,7 @@ impl<'v> PastState<'v> {
     }
 
     pub(crate) fn reader(&self) -> RowReader<'_> {
-        RowReader::at(self, self.revision)
+        RowReader::at(self, self.revision).with_present_stops(self.has_present_secrets)
     }
 
     /// Whether it is certain that the environment with this lineage got the version that the rows

@@ -15,6 +15,7 @@ use meridian_core::level;
 use meridian_core::rejection::Rejection;
 
 use crate::change::layer_order::{may_override, share_readers};
+use crate::change::past_state::{self, PastState};
 use crate::change::plan::read_waiting;
 use crate::change::set::{ChangeSet, Edit};
 use crate::change::{WaitingChange, draft, inherited_lists, record};
@@ -28,6 +29,9 @@ use crate::resolve::{Resolver, ancestry};
 use crate::row::{ChangedRow, Row, RowState as _, WriteStamp};
 use crate::stop::{Field, Position, Switch, SwitchRow, SwitchState, is_stop, remnant};
 use crate::value::Value;
+
+/// The maximum number of labelled revisions in which an unknown flag is searched.
+const LABELS_MAX: usize = 50;
 
 /// The switch that an edit names, with its value; `None` as the value if it is unset.
 pub(crate) fn named_by(edit: &Edit) -> Option<(Switch, Option<&Value>)> {
@@ -66,12 +70,12 @@ pub(super) fn apply(
 
     if value == Some(&switch.field.value(false)) {
         // The switch of a misspelt flag is rejected as an incomplete definition.
-        if own.is_none() && !is_defined(draft, &switch)? {
+        if own.is_none() && !is_defined(draft, &switch)? && !is_on_label(draft, &switch)? {
             return Ok(false);
         }
         let (order, position) = (next_order(draft, &all), stop(draft, &switch, &all)?);
-        let remnant = remnant_in(draft, &switch).or_else(|| Some(own?.state.remnant.clone()));
-        let state = SwitchState { order, position, remnant: remnant.unwrap_or_default() };
+        let remnant = remnant_in(draft, &switch, own.map_or("", |row| &row.state.remnant));
+        let state = SwitchState { order, position, remnant };
         return draft::set(draft, &Key::Switch(switch), Some(state.encode()), now).map(|()| true);
     }
 
@@ -117,20 +121,39 @@ pub(super) fn as_stop(
     order: i64,
 ) -> Result<SwitchState, Rejection> {
     let spared = enabling_layers(reader, switch)?;
-    let remnant = remnant_in(&Draft::over(reader), switch).unwrap_or_default();
+    let remnant = remnant_in(&Draft::over(reader), switch, "");
     Ok(SwitchState { order, position: Position::Off { spared, pause: None }, remnant })
 }
 
-/// The remnant for a new stop; `None` if neither its layer nor a lower one has the flag. Other
-/// layers do not count, because their flag must not reach further readers.
-fn remnant_in(draft: &Draft<'_, '_>, switch: &Switch) -> Option<Box<str>> {
-    // A flag can be stopped whatever state its definitions are in.
+/// The definition of a flag in the layer of its switch and in the lower ones, lowest first. A flag
+/// can be stopped whatever state its definitions are in, so this does not fail.
+fn parts_below(draft: &Draft<'_, '_>, switch: &Switch) -> Vec<Value> {
     let lower = inherited_lists::lower_layers(draft, &switch.layer).unwrap_or_default();
     let at = switch.definition();
     let own = value_at(draft, &switch.layer, &at).unwrap_or_default();
+    lower.iter().filter_map(|(_, content)| content.at(&at).cloned()).chain(own).collect()
+}
 
-    let parts: Vec<&Value> = lower.iter().filter_map(|(_, it)| it.at(&at)).chain(&own).collect();
-    (!parts.is_empty()).then(|| remnant::of(&parts))
+/// The remnant for a new stop, which replaces one with `earlier`.
+fn remnant_in(draft: &Draft<'_, '_>, switch: &Switch, earlier: &str) -> Box<str> {
+    let parts = parts_below(draft, switch);
+    let parts: Vec<&Value> = parts.iter().collect();
+    if remnant::addition(earlier, &parts).is_some() {
+        return earlier.into();
+    }
+
+    // One remnant cannot serve readers with different variants, and a stop must change none.
+    let (found, resolver, at) = (remnant::of(&parts), Resolver::new(draft), switch.definition());
+    let Layer { application, document, .. } = &switch.layer;
+    let owners = BTreeSet::from([None, application.as_ref()]);
+    let layers = owners.into_iter().filter_map(|it| draft.scan(&key::layers(it, document)).ok());
+    let differs = layers.flatten().any(|(key, held)| {
+        matches!(&key, Key::Content(layer) if may_override(&resolver, layer, &switch.layer))
+            && held.content().is_ok_and(|content| {
+                content.at(&at).is_some_and(|part| remnant::is_overridden(&found, part))
+            })
+    });
+    if differs { "".into() } else { found }
 }
 
 /// The stops of a flag that have a remnant, for the application of a layer.
@@ -153,9 +176,16 @@ fn with_remnants(
 
 /// Lets the flags disappear that some edits have removed by name. Their stops stay.
 pub(super) fn remove_remnants(draft: &mut Draft<'_, '_>, edits: &[Edit]) -> Result<(), Rejection> {
+    // A renaming stops the new name. Programs still ask for the old one.
+    let stops =
+        |(switch, value): (Switch, Option<&Value>)| value == Some(&switch.field.value(false));
+    if edits.iter().filter_map(named_by).any(stops) {
+        return Ok(());
+    }
+
     for (layer, flag) in edits.iter().filter_map(removed_by) {
         for SwitchRow { switch, state, held } in with_remnants(draft, layer, flag)? {
-            if has_place(draft, &switch)? && remnant_in(draft, &switch).is_none() {
+            if has_place(draft, &switch)? && parts_below(draft, &switch).is_empty() {
                 let state = SwitchState { remnant: "".into(), ..state }.encode();
                 let row = held.kept_stamp().map(|stamp| Row::new(state, vec![stamp]));
                 draft.set(&Key::Switch(switch), row);
@@ -291,6 +321,17 @@ fn has_place(draft: &Draft<'_, '_>, switch: &Switch) -> Result<bool, Rejection> 
         }
     }
     Ok(true)
+}
+
+/// Whether the programs on one of the newest labels have the flag of a switch.
+pub fn is_on_label(draft: &Draft<'_, '_>, switch: &Switch) -> Result<bool, Rejection> {
+    let view = draft.unguarded();
+    let mut revisions = past_state::labels(view)?.into_keys().rev().take(LABELS_MAX);
+    Ok(revisions.any(|revision| {
+        PastState::with_present_secrets(view, revision)
+            .and_then(|state| is_defined(&Draft::over(&state.reader()), switch))
+            .unwrap_or(false)
+    }))
 }
 
 /// Whether readers of the layer of a switch can have its flag, now or through a rollout.

@@ -13,10 +13,11 @@
 //!
 //! A stop *spares* a higher layer in two cases: an environment had enabled the flag itself before
 //! the stop, or a later request has switched it on there. Readers of that layer are exempt for as
-//! long as it has a value for the switch.
+//! long as it has a value for the switch. The layers of a label can be older than that value, so
+//! pinned programs are exempt without it.
 //!
 //! A stop outlives its flag, application and environment, because a rollback can bring them back.
-//! While no layer defines the flag, programs get the `remnant` of its definition.
+//! Its `remnant` keeps what programs get while the flag is off.
 
 pub(crate) mod overlay;
 pub(crate) mod remnant;
@@ -141,6 +142,17 @@ impl SwitchRow {
                 && row.switch.layer == *layer
         });
         later.map_or_else(|| self.has_spared(layer), |row| row.state.position == Position::On)
+    }
+
+    /// The layers that this stop spares. `all` has the other rows of its flag.
+    pub(crate) fn spared<'a>(&'a self, all: &'a [Self]) -> impl Iterator<Item = &'a Layer> {
+        let listed = match &self.state.position {
+            Position::Off { spared, .. } => &spared[..],
+            Position::On | Position::Inherited => &[],
+        };
+        let later = all.iter().filter(|row| row.switch.is_like(&self.switch));
+        let layers = listed.iter().chain(later.map(|row| &row.switch.layer));
+        layers.filter(|layer| self.spares(layer, all))
     }
 
     /// Whether a layer was spared when this stop was made.

@@ -24,16 +24,16 @@ use crate::value::Value;
 pub(crate) struct Stops<'r> {
     rows: &'r dyn Rows,
     switches: RefCell<BTreeMap<Application, Rc<[SwitchRow]>>>,
-    /// By the addresses of their rows, which `switches` keeps. Targets with the same stops then
-    /// share their merged value.
-    layers: RefCell<BTreeMap<Vec<(usize, bool)>, FilledLayer>>,
+    /// By the addresses of their rows, which `switches` keeps, and the sizes of their additions.
+    /// Targets with the same stops then share their merged value.
+    layers: RefCell<BTreeMap<Vec<(usize, usize)>, FilledLayer>>,
 }
 
 /// A stop that holds for a target.
 struct InForce<'s> {
     row: &'s SwitchRow,
-    /// Whether no layer defines its flag, so that its remnant does.
-    defines: bool,
+    /// What its remnant adds to the definition.
+    addition: Option<Value>,
 }
 
 /// What stops add to the document of a target.
@@ -83,17 +83,26 @@ impl<'r> Stops<'r> {
                     && filled.content.at(&pointer).is_some()
                     && row.spares(&filled.layer, switches)
             };
-            if !row.state.is_stop() || layers.iter().any(is_exempt) {
+            let is_exempt_on_label = || {
+                self.rows.has_present_stops()
+                    && row.spared(switches).any(|layer| height(layer) > Some(own))
+            };
+            if !row.state.is_stop() || layers.iter().any(is_exempt) || is_exempt_on_label() {
                 continue;
             }
 
             // A switch without the rest of its definition would make all flags invalid.
+            let at = row.switch.definition();
+            let parts: Vec<&Value> = layers.iter().filter_map(|it| it.content.at(&at)).collect();
+            let addition = || remnant::addition(&row.state.remnant, &parts);
             match definition(layers, &row.switch.flag) {
+                // Each application can have its own variant for a flag that all share.
                 Some(Value::Object(_)) => {
-                    in_force.entry(own).or_default().push(InForce { row, defines: false });
+                    let addition = row.switch.layer.application.as_ref().and_then(|_| addition());
+                    in_force.entry(own).or_default().push(InForce { row, addition });
                 }
                 None if !row.state.remnant.is_empty() => {
-                    in_force.entry(own).or_default().push(InForce { row, defines: true });
+                    in_force.entry(own).or_default().push(InForce { row, addition: addition() });
                 }
                 Some(Value::Text(_)) => overlay.referred.push(row.switch.clone()),
                 _ => {}
@@ -106,7 +115,9 @@ impl<'r> Stops<'r> {
 
     /// The layer for stops of one place, in which each leaf has the stamp of its stop.
     fn layer_of(&self, in_force: &[InForce<'_>]) -> Option<FilledLayer> {
-        let address = |stop: &InForce<'_>| (Arc::as_ptr(&stop.row.held).addr(), stop.defines);
+        let address = |stop: &InForce<'_>| {
+            (Arc::as_ptr(&stop.row.held).addr(), stop.addition.as_ref().map_or(0, Value::nodes))
+        };
         let addresses: Vec<_> = in_force.iter().map(address).collect();
         if let Some(known) = self.layers.borrow().get(&addresses) {
             return Some(known.clone());
@@ -114,8 +125,9 @@ impl<'r> Stops<'r> {
 
         // The switches come last, because both fields of a flag can have a stop with a remnant.
         let (mut content, mut authors) = (Value::empty(), BTreeMap::new());
-        for (index, InForce { row, .. }) in (0..).zip(in_force).filter(|(_, it)| it.defines) {
-            content.set_at(&row.switch.definition(), remnant::definition(&row.state.remnant)?);
+        for (index, InForce { row, addition }) in (0..).zip(in_force) {
+            let Some(addition) = addition else { continue };
+            content.set_at(&row.switch.definition(), addition.clone());
             authors.insert(row.switch.definition(), index);
         }
         for (index, InForce { row, .. }) in (0..).zip(in_force) {

@@ -12,7 +12,7 @@ use meridian_access::principal::Caller;
 use meridian_access::request::{Call, Read, Required};
 use meridian_configuration::change::description::still_off;
 use meridian_configuration::change::set::Edit;
-use meridian_configuration::change::switches::can_stop;
+use meridian_configuration::change::switches::{can_stop, is_on_label};
 use meridian_configuration::explain::explain_selected;
 use meridian_configuration::format::json;
 use meridian_configuration::key::Key;
@@ -215,7 +215,10 @@ impl FlagEdits {
                 flag: self.name.as_str().into(),
                 field: Field::Killed,
             };
-            if reader.level() < level::FLAG_STOPS || !can_stop(&Draft::over(&reader), &named)? {
+            let draft = Draft::over(&reader);
+            if reader.level() < level::FLAG_STOPS
+                || !(can_stop(&draft, &named)? || is_on_label(&draft, &named)?)
+            {
                 return Err(self.no_flag().into());
             }
         }

@@ -426,6 +426,7 @@ fn a_renamed_flag_keeps_its_stops_with_their_exceptions() {
     let edits = fixture.transferred(Transfer::Flag(renaming)).unwrap();
     fixture.edit(edits);
     assert_eq!(fixture.readers_at("till", &When::Now), "dev region");
+    assert_eq!(fixture.off_value("prod").as_deref(), Some("false"), "the old name");
 }
 
 #[test]
@@ -521,4 +522,74 @@ fn a_revert_lifts_an_earlier_switch_and_a_value_of_a_file_is_none() {
         fixture.edit(vec![content(PROD, text)]);
     }
     assert_eq!(fixture.readers(), EVERYBODY);
+}
+
+impl ConfigFixture {
+    /// The variant of the disabled flag `pay` in an environment, as JSON.
+    fn off_value(&self, environment: &str) -> Option<String> {
+        let flags = json::read(self.get("shop/flags", environment).unwrap().as_bytes()).unwrap();
+        let flag = flags.step("flags")?.step("pay")?;
+        let Value::Text(name) = flag.step("off")? else { return None };
+        Some(json::write(flag.step("variants")?.step(name)?))
+    }
+}
+
+#[test]
+fn a_stopped_flag_keeps_serving_false() {
+    let writes = [
+        unset(DEFAULTS, "/flags/pay/off"),
+        path(PROD, "/flags/pay/off", "null"),
+        path(PROD, "/flags/pay/off", r#""on""#),
+        path(DEFAULTS, "/flags/pay/variants/off", "true"),
+        path(DEFAULTS, "/flags/pay", r#"{"variants":{"yes":true},"default":"yes"}"#),
+    ];
+    for write in writes {
+        let mut fixture = ConfigFixture::with_enabled_flags();
+        for edit in [off(PROD), write.clone(), off(PROD)] {
+            fixture.edit(vec![edit]);
+            assert_eq!(fixture.off_value("prod-eu").as_deref(), Some("false"), "{write:?}");
+        }
+    }
+
+    // A wrong variant can be corrected, and a stop changes that of no environment.
+    let mut fixture = ConfigFixture::with_enabled_flags();
+    for edit in [path(PROD, "/flags/pay/off", r#""on""#), off(DEFAULTS), off(PROD)] {
+        fixture.edit(vec![edit]);
+        assert_eq!(fixture.off_value("prod").as_deref(), Some("true"));
+    }
+    fixture.edit(vec![unset(PROD, "/flags/pay/off")]);
+    assert_eq!(fixture.off_value("prod").as_deref(), Some("false"));
+}
+
+#[test]
+fn pinned_programs_follow_the_switch_of_their_environment_and_its_plan_says_so() {
+    let mut fixture = ConfigFixture::with_enabled_flags();
+    fixture.edit(vec![Edit::SetLabel { name: label("v1"), revision: 0 }]);
+    fixture.edit(vec![off(DEFAULTS), path(PROD, "/flags/pay/default", r#""off""#)]);
+    let pinned = |fixture: &ConfigFixture| fixture.readers_at("pay", &When::Label(label("v1")));
+    assert_eq!(pinned(&fixture), "");
+
+    fixture.propose_as_ann("launch", vec![on(PROD)]);
+    let hints = fixture.plan(&change_id("launch")).description.hints;
+    let hint = hints.iter().find(|hint| hint.kind == HintKind::PinnedPrograms).unwrap();
+    assert!(hint.text.ends_with("defined there: on in prod, prod-eu (label v1)"), "{}", hint.text);
+    fixture.apply_as_ann("launch").unwrap();
+    assert_eq!(pinned(&fixture), "prod child region canary");
+}
+
+#[test]
+fn a_flag_that_only_a_label_has_can_be_stopped() {
+    let mut fixture = ConfigFixture::with_enabled_flags();
+    fixture.edit(vec![Edit::SetLabel { name: label("v1"), revision: 0 }]);
+    fixture.edit(vec![unset(DEFAULTS, "/flags/pay")]);
+    fixture.edit(vec![off(PROD)]);
+    assert_eq!(fixture.readers_at("pay", &When::Label(label("v1"))), "dev");
+}
+
+#[test]
+fn the_plan_of_another_parent_names_the_stop_that_it_leaves() {
+    let mut fixture = ConfigFixture::with_enabled_flags();
+    fixture.edit(vec![off(PROD)]);
+    let hints = fixture.stop_hints(vec![environment("prod-eu", "dev", 0)]);
+    assert!(hints.contains("at environment/prod no longer holds in prod-eu"), "{hints}");
 }

@@ -1,7 +1,7 @@
 //! Hints about programs that are pinned to labels. They get the present secrets, so a secret that no
 //! present document uses can still be needed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
@@ -10,7 +10,7 @@ use meridian_core::view::View;
 use meridian_secret_value::{Label, Versions};
 
 use super::{Hint, HintKind, Selection, counted, listed, rows};
-use crate::change::past_state::PastState;
+use crate::change::past_state::{PastState, labels};
 use crate::change::row_history::RowHistory;
 use crate::key::{Key, RowKind};
 use crate::layer::Layer;
@@ -88,12 +88,7 @@ fn of_deleted_secret(
 }
 
 fn needing(view: &dyn View, name: &SecretName) -> Result<Vec<RevisionLabel>, Rejection> {
-    let mut labels: BTreeMap<Revision, Vec<RevisionLabel>> = BTreeMap::new();
-    for (key, held) in RowReader::of(view).peek(&RowKind::Label.prefix(), false)? {
-        if let Key::Label(label) = key {
-            labels.entry(held.state::<LabelState>()?.revision).or_default().push(label);
-        }
-    }
+    let labels = labels(view)?;
     let Some(oldest) = labels.keys().next().copied() else { return Ok(vec![]) };
 
     // Only these layers can have referred to it, so no state is read completely.

@@ -16,6 +16,7 @@
 //! | `sentence` | one sentence for an edit of a flag and its result |
 //! | `access` | who can read more or less |
 //! | `hints` | likely mistakes |
+//! | `pinned_flags` | what programs on a label get when a stop is lifted |
 //! | `replacements` | edits that replace or hide more than their author may know |
 //! | `schemas` | keywords that check nothing |
 //! | `terraform` | changes that Terraform's state still includes |
@@ -34,6 +35,7 @@ mod detail;
 mod flags;
 mod hints;
 mod labels;
+mod pinned_flags;
 mod replacements;
 mod rollbacks;
 mod rows;

@@ -7,7 +7,7 @@ use meridian_core::shell::quote;
 use meridian_core::view::View;
 use meridian_core::{actor, level};
 
-use super::{Hint, HintKind, Selection, rows};
+use super::{Hint, HintKind, Selection, listed, rows};
 use crate::change::later_switch::is_off_in;
 use crate::change::layer_order::{may_override, share_readers};
 use crate::change::rollback::Rollback;
@@ -115,7 +115,8 @@ impl Selection<'_> {
             if edited.iter().any(|[before, after]| is_whole(*before) && !is_whole(*after))
                 && !edited.iter().any(|[_, after]| is_whole(*after))
             {
-                found.extend((!edits.iter().any(is_named)).then(|| without_definition(stop)));
+                let is_meant = stop.state.remnant.is_empty() && edits.iter().any(is_named);
+                found.extend((!is_meant).then(|| without_definition(stop)));
             } else if !edited.is_empty()
                 || created.contains(&stop.switch.layer.place)
                 || edits.iter().any(is_replaced)
@@ -124,6 +125,45 @@ impl Selection<'_> {
             }
         }
 
+        Ok(shortened(found))
+    }
+
+    /// The stops that no longer hold for some readers, because these get another parent or lose a
+    /// profile.
+    pub(super) fn escape_hints(
+        &self,
+        view: &dyn View,
+        visibility: Visibility<'_>,
+    ) -> Result<Vec<Hint>, Rejection> {
+        let moves = self.rows.iter().any(|(key, row, _)| {
+            matches!(key, Key::Environment(_) | Key::Application(_)) && row.before.is_some()
+        });
+        if !moves {
+            return Ok(vec![]);
+        }
+
+        let (mut found, effects) = (vec![], self.readable_flags());
+        for SwitchRow { switch, state, .. } in SwitchRow::all(&RowReader::of(view), None)? {
+            let escaping = effects.iter().filter(|effect| {
+                switch.layer.application.as_ref().is_none_or(|it| *it == effect.application)
+                    && is_off_in(effect.before.as_deref(), &switch.pointer())
+                    && effect.after.as_deref().is_some_and(|after| {
+                        after.at(&switch.definition()).is_some()
+                            && !is_off_in(Some(after), &switch.pointer())
+                    })
+            });
+            let names: BTreeSet<_> =
+                escaping.filter_map(|it| it.target.environment.as_ref()).collect();
+            if state.is_stop()
+                && !names.is_empty()
+                && visibility.row_disclosure(&Key::Switch(switch.clone())) == Disclosure::Full
+            {
+                let (flag, place) = (switch.full_name(), &switch.layer.place);
+                let names = listed(&Vec::from_iter(names));
+                let text = format!("the stop of flag {flag} at {place} no longer holds in {names}");
+                found.push(Hint { kind: HintKind::Stopped, text, command: String::new() });
+            }
+        }
         Ok(shortened(found))
     }
 

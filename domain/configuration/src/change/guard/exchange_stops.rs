@@ -35,12 +35,8 @@ pub fn lacking(
     }
 
     let all = SwitchRow::all(other, None)?;
-    for stop in &all {
-        let Position::Off { spared, .. } = &stop.state.position else { continue };
-        let of_flag = all.iter().filter(|row| row.switch.flag == stop.switch.flag);
-        let layers = spared.iter().chain(of_flag.map(|row| &row.switch.layer));
-        let spared = layers.filter(|layer| stop.spares(layer, &all)).cloned().collect();
-        let position = Position::Off { spared, pause: None };
+    for stop in all.iter().filter(|row| row.state.is_stop()) {
+        let position = Position::Off { spared: stop.spared(&all).cloned().collect(), pause: None };
         found.insert(stop.switch.clone(), SwitchState { order: 0, position, ..stop.state.clone() });
     }
 
