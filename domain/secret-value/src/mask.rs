@@ -76,6 +76,23 @@ impl Mask {
         let (first, last) = shown.unwrap_or_default();
         format!("{first}{MASK}{last}")
     }
+
+    /// Whether a text has the form of a masked value, or of the mask with a version that plans
+    /// show. A line break at its end is ignored.
+    pub fn is_result(text: &str) -> bool {
+        let Some((first, last)) = text.trim_end_matches(['\r', '\n']).split_once(MASK) else {
+            return false;
+        };
+        let is_number = |digits: &str| digits.bytes().all(|b| b.is_ascii_digit());
+        let version = last.strip_prefix(" (version ").and_then(|rest| rest.strip_suffix(')'));
+        match (first.chars().count(), last.chars().count()) {
+            (0, 0 | 4) | (1, 0) => true,
+            (0, _) => version.is_some_and(is_number),
+            (1, _) => last.starts_with('@') && !last.contains(char::is_whitespace),
+            (6, 4) => is_number(first) && is_number(last),
+            _ => false,
+        }
+    }
 }
 
 impl fmt::Display for Mask {
@@ -140,6 +157,15 @@ mod tests {
         ];
         for (mask, value, shown) in cases {
             assert_eq!(mask.apply(value), shown, "{mask} {value}");
+            assert!(Mask::is_result(shown), "{shown}");
+        }
+    }
+
+    #[test]
+    fn other_texts_with_asterisks_are_not_masks() {
+        assert!(Mask::is_result("********\n") && Mask::is_result("******** (version 3)"));
+        for text in ["", "*******", "kq8Z********r2vL", "# ********\nkey: 1", "********\nkey: 1"] {
+            assert!(!Mask::is_result(text), "{text}");
         }
     }
 

@@ -68,3 +68,4 @@ mod tls;
 mod transfers;
 mod unread;
 mod vault;
+mod written_back;

@@ -57,7 +57,10 @@ pub(super) fn add_to_plan(planned: &ChangePreview, plan: &mut v1::PlanChangeResp
     for (note, environments, shows_values) in &planned.notes {
         let sentence = note.sentence(environments, *shows_values);
         let NoteKind::Overridden { by, .. } = &note.kind else {
-            plan.warnings.push(sentence);
+            // This one is a hint with a kind of its own.
+            if !matches!(note.kind, NoteKind::FixedText { .. }) {
+                plan.warnings.push(sentence);
+            }
             continue;
         };
         plan.unreached.push(v1::UnreachedValue {

@@ -32,6 +32,7 @@
 //! | `past_impact` | the same effect for a change of the history |
 //! | [`affected_instances`] | the live instances that would receive another value |
 //! | `inherited_lists` | single values below an inherited list |
+//! | `masks` | masks that are written back in place of secrets or hidden values |
 //! | `revert` | reverting changes |
 //! | `rollback`, `rollback_permissions` | the rows that return to an earlier state, and the permissions for them |
 //! | `past_state`, `past_difference` | what readers get from an earlier state, and how another one differs |
@@ -103,6 +104,7 @@ mod later_switch;
 pub mod layer_files;
 mod layer_order;
 pub mod layer_states;
+mod masks;
 mod named_list;
 pub mod outbound_permissions;
 pub mod ownership;

@@ -31,8 +31,8 @@ use crate::change::record::{self, changed_rows};
 use crate::change::set::ChangeSet;
 use crate::change::{
     Approval, ChangeOperation, ConfigIntent, WaitingChange, applied_files, credentials, draft,
-    inherited_lists, layer_states, ownership, revert, review, rollback, rule_intention, secret,
-    switches, waiting,
+    inherited_lists, layer_states, masks, ownership, revert, review, rollback, rule_intention,
+    secret, switches, waiting,
 };
 use crate::key::{Key, KeySelector};
 use crate::name::{ChangeId, Environment};
@@ -296,8 +296,9 @@ pub fn dry_run(call: Call<'_>, set: &ChangeSet) -> Result<DryRun, Rejection> {
         draft::apply_edits(&mut draft, &set.edits, &now)?;
         inherited_lists::check(&draft, &set.edits)?;
     }
-    let mut impact = impact_with_notes(&draft, &|source| may_see(view, principal, source))?;
-    impact.violations.extend(credentials::violations(&reader, set)?);
+    let may_see = |source: ViolationSource<'_>| may_see(view, principal, source);
+    let mut impact = impact_with_notes(&draft, &may_see)?;
+    check_values(&draft, set, &mut impact, stored.is_none().then_some(&may_see))?;
     let restrictions = protection::restrictions(&draft, &impact, now_ms)?;
     let tally = match &stored {
         Some((held, waiting)) => Tally::of(&draft, &impact, &restrictions, held, waiting, now_ms)?,
@@ -379,7 +380,7 @@ fn commit(
         inherited_lists::check(&draft, &set.edits)?;
     }
     let mut impact = impact(&draft, by.may_see)?;
-    impact.violations.extend(credentials::violations(reader, set)?);
+    check_values(&draft, set, &mut impact, waiting.is_none().then_some(by.may_see))?;
     if !impact.violations.is_empty() {
         let all = impact.violations;
         return Err(ConfigRejection::Violations { all }.into());
@@ -443,6 +444,21 @@ fn commit(
     txn.compares.extend(more_guards);
     segment::mark_used(&draft, by.now_ms, &mut txn)?;
     Ok(PlannedCommit { txn, effects: impact.effects, exception })
+}
+
+/// Adds the violations of the written values: credentials and masks. `author_sees` is `None` for a
+/// waiting change, because what its approvers may read says nothing about its author.
+fn check_values(
+    draft: &Draft<'_, '_>,
+    set: &ChangeSet,
+    impact: &mut Impact,
+    author_sees: Option<MaySee<'_>>,
+) -> Result<(), Rejection> {
+    let masks = masks::violations(draft, &set.edits, impact, author_sees.unwrap_or(&|_| true))?;
+    // A mask also violates schemas, but it is the cause.
+    impact.violations.splice(..0, masks);
+    impact.violations.extend(credentials::violations(draft.stored(), set)?);
+    Ok(())
 }
 
 /// Asks the guard, with the exception that the change claims.
@@ -561,7 +577,7 @@ fn propose(
         inherited_lists::check(&draft, &set.edits)?;
     }
     let mut impact = impact(&draft, may_see)?;
-    impact.violations.extend(credentials::violations(reader, set)?);
+    check_values(&draft, set, &mut impact, Some(may_see))?;
     if !impact.violations.is_empty() {
         let all = impact.violations;
         return Err(ConfigRejection::Violations { all }.into());

@@ -11,6 +11,7 @@ use meridian_core::rejection::Rejection;
 
 use crate::binding::plain_json;
 use crate::change::diff::{Difference, diff};
+use crate::change::masks::{references, secrets};
 use crate::change::sensitive::{Sensitive, masked_path};
 use crate::earlier_rules;
 use crate::format::json;
@@ -20,7 +21,7 @@ use crate::name::{Application, Document, Environment};
 use crate::pointer::Pointer;
 use crate::purpose::Purpose;
 use crate::reader::{DecodedRow, Draft, Rows as _, state};
-use crate::resolve::Effective;
+use crate::resolve::{Effective, FilledLayer};
 use crate::stop::{Position, Switch, SwitchState};
 use crate::value::Value;
 use crate::visibility::{Disclosure, Visibility};
@@ -51,6 +52,8 @@ pub enum NoteKind {
     RemovesNothing { by: Layer },
     /// The new file of a layer has none of its comments: it was replaced, or could not be edited in place.
     LosesComments { by: Layer },
+    /// A value no longer follows the secret, or the other value, to which it referred.
+    FixedText { was_secret: bool },
     /// Programs get no document, or an empty one.
     BecomesEmpty,
     /// Meridian reads the document, but not these fields of its schema.
@@ -230,12 +233,37 @@ impl Collector {
                     }
                 }
             }
+            if let Some(old) = old.filter(|it| it.layers.iter().any(|it| it.held.has_placeholder()))
+            {
+                for leaf in edit.changed() {
+                    if let Some(kind) = fixed_text(leaf, old, higher) {
+                        note(&leaf.pointer, kind);
+                    }
+                }
+            }
             for pointer in edit.nulls().filter(|pointer| new.template.at(pointer).is_none()) {
                 let inherited = lower.iter().filter_map(|lower| lower.content.at(pointer));
                 note(pointer, removal(&edited.layer, inherited.collect()));
             }
         }
     }
+}
+
+/// The note for an edited leaf that replaces or overrides a reference. `layers` are the edited one
+/// and those above it.
+fn fixed_text(leaf: &Difference, old: &Effective, layers: &[FilledLayer]) -> Option<NoteKind> {
+    let after = leaf.after.as_ref()?;
+    let before = old.layers.iter().rev().find_map(|it| it.content.at(&leaf.pointer))?;
+    let is_replaced = match (before, after) {
+        // Elements can also be removed, or merged with those of other layers.
+        (Value::List(before), Value::List(after)) => before.len() == after.len(),
+        (Value::Text(_), after) => *after != Value::Null,
+        _ => false,
+    };
+    let count = |value: &Value| secrets(value) + references(value);
+    let is_overridden = || layers.iter().skip(1).any(|it| hides(&it.content, &leaf.pointer));
+    (is_replaced && count(after) < count(before) && !is_overridden())
+        .then(|| NoteKind::FixedText { was_secret: secrets(after) < secrets(before) })
 }
 
 fn ignored(
@@ -346,6 +374,14 @@ impl Note {
             NoteKind::UnlikePrometheus { .. } => {
                 format!("a rule of {document} has another meaning than in Prometheus")
             }
+            NoteKind::FixedText { was_secret: true } => format!(
+                "{document} {at} becomes fixed text {places}: it no longer follows its secret, \
+                 and all readers of the document see it"
+            ),
+            NoteKind::FixedText { was_secret: false } => format!(
+                "{document} {at} becomes fixed text {places}: it no longer follows the value to \
+                 which it referred"
+            ),
             NoteKind::BecomesEmpty => format!("{document} has no values any more {places}"),
             NoteKind::Ignored { schema, fields } => format!(
                 "Meridian ignores {} in {document}; `meridian schema show catalogue:{schema}` describes the fields",

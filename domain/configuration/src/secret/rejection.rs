@@ -42,6 +42,10 @@ rejections! {
             found: u32,
         } => Conflict "SECRET_MOVED",
             "see `meridian secret versions`";
+        /// The value is what a reader without `reveal` gets, so it was probably read and written back.
+        #[error("meridian: the new value of {name:?} is a mask, and would replace the secret")]
+        Masked { name: String } => Precondition "SECRET_MASKED",
+            "nothing was written; leave the secret out to keep its value, or read it with the permission `reveal`";
         #[error("meridian: the secret has {size} bytes, the limit is {VALUE_BYTES_MAX}")]
         TooLarge { size: usize } => Invalid "SECRET_TOO_LARGE",
             "store large files elsewhere, and only the key that encrypts them as a secret";

@@ -15,7 +15,7 @@ use meridian_domain::change::set::secret::SecretEdit;
 use meridian_domain::config::reader::RowReader;
 use meridian_domain::config::value::Value;
 use meridian_domain::secret::detection::DetectionMode;
-use meridian_domain::secret::reference;
+use meridian_domain::secret::{MASK, reference};
 use meridian_storage::store::Tenant;
 
 use super::ReceivedChange;
@@ -69,6 +69,10 @@ impl ReceivedChange {
         let Some(Value::Text(text)) = value(&self.set.edits, found) else {
             return None;
         };
+        // As a new secret, a mask would pass the check of the plan.
+        if text.contains(MASK) {
+            return None;
+        }
         self.values.push(Bytes::copy_from_slice(text.as_bytes()));
         let reference = Value::text(&reference::write(&name.at(None).to_string()));
         replace(&mut self.set.edits, found, reference);

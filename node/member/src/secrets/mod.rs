@@ -10,6 +10,7 @@
 //! | [`document`] | the values of secrets in documents |
 //! | [`recipient`] | who gets an error instead of a mask |
 //! | [`flags`] | feature flags with secrets that the caller may not read |
+//! | `masks` | masks that are written back as values |
 //! | [`object`] | several secrets that a client of Vault writes together |
 //! | [`keys`] | the keys of a tenant |
 //! | [`tokens`] | tokens that stand for values |
@@ -25,6 +26,7 @@ mod exchange;
 pub mod flags;
 pub mod history;
 pub mod keys;
+mod masks;
 pub mod object;
 pub mod recipient;
 pub mod subjects;
@@ -186,6 +188,7 @@ impl<'a> Secrets<'a> {
             let size = value.len();
             return Err(SecretRejection::TooLarge { size }.into());
         }
+        self.reject_mask(ctx, name, value).await?;
         let tenant = self.pipeline.tenant(ctx).await?;
         self.until_keys_are_ready().await;
         for _ in 0..SEALS_MAX {

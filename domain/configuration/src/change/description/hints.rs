@@ -129,7 +129,9 @@ impl Selection<'_> {
             };
             // The deletion of a document, or of its last flag, is a statement.
             if note.kind != NoteKind::BecomesEmpty || effects.any(remains) {
-                hints.add(HintKind::Note, note.sentence(&environments, shows_values));
+                let is_fixed = matches!(note.kind, NoteKind::FixedText { .. });
+                let kind = if is_fixed { HintKind::FixedText } else { HintKind::Note };
+                hints.add(kind, note.sentence(&environments, shows_values));
             }
         }
         EffectDescription { hints: hints.found, ..self.describe() }

@@ -242,6 +242,7 @@ named! {
         Anchor = "anchor",
         EmptyContent = "empty-content",
         TextOverValues = "text-over-values",
+        FixedText = "fixed-text",
         HiddenRules = "hidden-rules",
         SpoiledExperiment = "spoiled-experiment",
         UncheckedKeywords = "unchecked-keywords",

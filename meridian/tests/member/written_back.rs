@@ -1,0 +1,180 @@
+//! What was read can be written back: it changes nothing, or is refused because of a mask.
+
+use std::process::Stdio;
+
+use tempfile::TempDir;
+use tokio::process::Command;
+
+use crate::access::team::join;
+use crate::access::{SecuredMember, within_timeout};
+use crate::rest::send_request;
+
+const SETTINGS: &str = r#"# Comments, order and digits stay.
+rate: 1.50
+host: db1
+url: "pg://app:${secret:shop/db}@db1/shop"
+alias: ${ref:#/url}
+api: https://${ref:#/host}/v1
+arguments: [--password, "${secret:shop/db}"]
+literal: $${ref:none}
+"#;
+
+const FLAGS: &str = r#"flags:
+  pay:
+    variants: {"on": "${secret:shop/db}", "off": none}
+    default: "off"
+    rules:
+      - {name: staff, if: {attribute: team, in: "${ref:teams#/staff}"}, serve: "on"}
+      - {name: key, if: {attribute: key, equals: "${secret:shop/db}"}, serve: "on"}
+"#;
+
+const IN_PLACE_OF_SECRET: &str = "has the mask ******** in place of a secret";
+const IN_PLACE_OF_VALUE: &str = "has the mask ******** in place of a hidden value";
+const AS_SECRET: &str = "is a mask, and would replace the secret";
+
+/// A member with references and secrets, and a folder for files.
+struct Shop {
+    secured: SecuredMember,
+    /// The session of a user who may write, but lacks `reveal`.
+    editor: String,
+    folder: TempDir,
+}
+
+impl Shop {
+    async fn start() -> Self {
+        let secured = SecuredMember::with(&[("encryption", "true")]).await;
+        let editor = join(&secured, "ed", &["meridian:editor"]).await;
+        let shop = Self { secured, editor, folder: tempfile::tempdir().unwrap() };
+        std::fs::write(shop.folder.path().join("settings.yaml"), SETTINGS).unwrap();
+        std::fs::write(shop.folder.path().join("flags.yaml"), FLAGS).unwrap();
+        let setup = r#"m env create prod; m app create shop; m kv put greeting hello
+            printf kq8Zr2vL0pXw | m secret put shop/db
+            m config set shop/teams /staff '["qa","ops"]'
+            m config set shop/limits /max 5; m config set shop/limits /mode fast
+            m config set shop/settings -f settings.yaml; m config set shop/flags -f flags.yaml
+            echo '{"type": "object"}' | m schema put limits -f -"#;
+        shop.succeed(&shop.secured.root, setup).await;
+        shop
+    }
+
+    /// Runs a script in which `m` is the program. Returns whether it succeeded, and its output.
+    async fn run(&self, session: &str, script: &str) -> (bool, String) {
+        let command = Command::new("sh")
+            .args(["-ec", &format!(r#"m() {{ "$PROGRAM" "$@"; }}; {script}"#)])
+            .current_dir(self.folder.path())
+            .env("PROGRAM", test_support::program())
+            .env("EDITOR", "true")
+            .env("MERIDIAN_ENDPOINTS", self.secured.member.authority())
+            .env("MERIDIAN_TOKEN", session)
+            .env_remove("MERIDIAN_TENANT")
+            .env_remove("VISUAL")
+            .stdin(Stdio::null())
+            .kill_on_drop(true)
+            .output();
+        let output = within_timeout(command).await.unwrap();
+        let text = [output.stdout, output.stderr].concat();
+        (output.status.success(), String::from_utf8(text).unwrap())
+    }
+
+    async fn succeed(&self, session: &str, script: &str) -> String {
+        let (succeeded, output) = self.run(session, script).await;
+        assert!(succeeded, "{script}: {output}");
+        output
+    }
+
+    async fn refuse(&self, session: &str, script: &str, why: &str) {
+        let (succeeded, output) = self.run(session, script).await;
+        assert!(!succeeded && output.contains(why), "{script}: {output}");
+    }
+
+    /// The last change of configuration, and all that has none.
+    async fn state(&self) -> String {
+        let script = "m config history --limit 1 -o json; m access export; m secret get shop/db; \
+                      m kv get greeting";
+        self.succeed(&self.secured.root, script).await
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mask_replaces_no_secret_and_no_hidden_value_on_any_route() {
+    let shop = Shop::start().await;
+    let (root, before) = (&*shop.secured.root, shop.state().await);
+    for script in [
+        "m config get shop/settings | grep -v literal >f.yaml; m config set shop/settings -f f.yaml",
+        "m config set shop/settings -f f.yaml --env prod --propose",
+        "sed s/^url/dsn/ f.yaml | grep dsn | m config set shop/settings -f - --format yaml",
+        "m config set shop/settings /url 'pg://app:********@db2/shop' --env prod",
+        "m config set shop/settings /alias 'pg://app:******** (version 1)@db2' --region eu",
+        r#"m config set shop/settings /arguments '["-v","--password","********"]'"#,
+        "m flag set shop/pay --variant 'on=x********' --env prod",
+    ] {
+        shop.refuse(&shop.editor, script, IN_PLACE_OF_SECRET).await;
+    }
+    for (script, why) in [
+        ("m export conf; cp f.yaml $(grep -rl Comments conf); m apply -f conf", IN_PLACE_OF_SECRET),
+        (
+            "m change create --secret shop/db=flags.yaml --content shop/settings@environment/prod=f.yaml",
+            IN_PLACE_OF_SECRET,
+        ),
+        (
+            "m config get shop/limits --masked > f.yaml; m config set shop/limits -f f.yaml",
+            IN_PLACE_OF_VALUE,
+        ),
+        ("echo 'new: 1' >> f.yaml; m config set shop/limits -f f.yaml -e prod", IN_PLACE_OF_VALUE),
+        ("m secret get shop/db --masked > f; m secret put shop/db < f", AS_SECRET),
+        ("m secret put shop/db --env prod --subject ann < f", AS_SECRET),
+        ("echo '********0pXw' | m change create --secret shop/db=-", AS_SECRET),
+    ] {
+        shop.refuse(root, script, why).await;
+    }
+
+    let (bearer, vault) =
+        (format!("Authorization: Bearer {root}"), format!("X-Vault-Token: {root}"));
+    let layer = r#"{"application":"shop","document":"settings","place":"defaults"}"#;
+    let edit = format!(r#"{{"set_path":{{"layer":{layer},"path":"/url","value":"********"}}}}"#);
+    let change = format!(r#"{{"edits":[{edit}]}}"#);
+    let object = r#"{"data":{"value":"********"}}"#;
+    for (request, header, body, why) in [
+        ("POST /v1/changes", &*bearer, &*change, IN_PLACE_OF_SECRET),
+        ("PUT /vault/v1/secret/data/shop/db", &*vault, object, AS_SECRET),
+    ] {
+        let headers = [header, "Content-Type: application/json"];
+        let answer = send_request(&shop.secured.member.authority(), request, &headers, body).await;
+        assert!(answer.status >= 400 && answer.body.contains(why), "{request}: {}", answer.body);
+    }
+    assert_eq!(shop.state().await, before);
+
+    // Asterisks are a value wherever they replace nothing that is masked.
+    let literal = "m config set shop/settings /banner '******** sale ********'
+        m config set shop/limits /mode '********'
+        m config layer shop/settings | sed s/db1/db2/ | m config set shop/settings -f - --format yaml
+        m config set shop/limits /max '********' --env prod --propose=late";
+    shop.succeed(&shop.editor, literal).await;
+    let twice = "printf '********' > f; m secret put shop/stars < f; m secret put shop/stars < f";
+    shop.succeed(root, twice).await;
+
+    // The secret is newer than the waiting change.
+    shop.succeed(root, "m config set shop/limits /max '${secret:shop/db}'").await;
+    shop.refuse(root, "m change apply late", IN_PLACE_OF_SECRET).await;
+
+    // This user sees every value as a mask.
+    let role = "m access role put blind; m access grant add blind read_masked,write --whole-tenant";
+    shop.succeed(root, role).await;
+    let blind = join(&shop.secured, "bea", &["blind"]).await;
+    shop.refuse(&blind, "m config set shop/settings /host '********'", IN_PLACE_OF_VALUE).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fixed_text_in_place_of_a_reference_gets_a_hint() {
+    let shop = Shop::start().await;
+    for (edit, is_fixed) in [
+        ("/api https://db1/v2 --env prod --dry-run", true),
+        ("/api 'https://${ref:#/host}/v2' --env prod", false),
+        ("/host db2 --env prod", false),
+        ("/url pg://db1/shop", true),
+    ] {
+        let script = format!("m config set shop/settings {edit} -o json");
+        let output = shop.succeed(&shop.editor, &script).await;
+        assert_eq!(output.contains(r#""kind":"fixed-text""#), is_fixed, "{edit}: {output}");
+    }
+}
