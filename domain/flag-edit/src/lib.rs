@@ -18,6 +18,7 @@ mod fields;
 mod rule;
 
 mod difference;
+mod stored_text;
 mod switch;
 
 mod removal;

@@ -95,6 +95,67 @@ impl Shop {
     }
 }
 
+/// Each writing command, with a script that gives it what was read.
+const PAIRS: [(&str, &str); 13] = [
+    ("config set", "m config layer shop/settings > f.yaml; m config set shop/settings -f f.yaml"),
+    ("config set", "m config layer shop/limits > f.yaml; m config set shop/limits -f f.yaml"),
+    ("config set", "m config get shop/limits > f.yaml; m config set shop/limits -f f.yaml"),
+    ("config set", "m config set shop/limits /max $(m config get shop/limits /max)"),
+    ("config edit", "m config edit shop/settings; m config edit shop/flags --format json"),
+    ("flag set", "m flag set shop/pay --variant 'on=${secret:shop/db}' --env prod"),
+    ("schema put", "m schema show limits > f.json; m schema put limits -f f.json"),
+    ("apply", "rm -rf conf; m export conf; m apply -f conf"),
+    ("kv put", r#"m kv put greeting "$(m kv get greeting --print-value-only)""#),
+    ("secret put", "m secret get shop/db > f; m secret put shop/db < f"),
+    ("access apply", "m access export > f.json; m access apply -f f.json"),
+    ("access policy set", "m access policy show -o json > f.json; m access policy set -f f.json"),
+    ("access trust set", "m access trust show > f.json; m access trust set -f f.json"),
+];
+
+/// The writing commands whose input no command prints. Imports read the files of other systems.
+const WITHOUT_READER: [&str; 8] = [
+    "access role put",
+    "backup set",
+    "change apply",
+    "freeze set",
+    "label set",
+    "placement set",
+    "recover apply",
+    "rotation set",
+];
+
+#[test]
+fn every_writing_command_of_the_reference_has_its_pair() {
+    let reference = include_str!("../../../docs/reference/commands.md");
+    let commands = reference.lines().filter_map(|line| line.strip_prefix("## meridian "));
+    let writes = |command: &&str| {
+        matches!(command.rsplit(' ').next(), Some("set" | "put" | "edit" | "apply"))
+    };
+    let mut listed: Vec<&str> = commands.filter(writes).collect();
+    let mut known: Vec<&str> = PAIRS.iter().map(|(command, _)| *command).collect();
+    known.extend(WITHOUT_READER);
+    listed.sort_unstable();
+    known.sort_unstable();
+    known.dedup();
+    assert_eq!(listed, known);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unchanged_input_changes_nothing_with_and_without_reveal() {
+    let shop = Shop::start().await;
+    let before = shop.state().await;
+    for (command, script) in PAIRS {
+        shop.succeed(&shop.secured.root, script).await;
+        if command.starts_with("config") || command == "flag set" {
+            shop.succeed(&shop.editor, script).await;
+        } else {
+            let (succeeded, output) = shop.run(&shop.editor, script).await;
+            assert!(succeeded || output.contains("permission denied"), "{script}: {output}");
+        }
+        assert_eq!(shop.state().await, before, "{script}");
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_mask_replaces_no_secret_and_no_hidden_value_on_any_route() {
     let shop = Shop::start().await;
@@ -165,8 +226,18 @@ async fn a_mask_replaces_no_secret_and_no_hidden_value_on_any_route() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn fixed_text_in_place_of_a_reference_gets_a_hint() {
+async fn references_stay_in_edited_flags_and_fixed_text_gets_a_hint() {
     let shop = Shop::start().await;
+    let rules = "m flag rule shop/pay beta --attribute plan=beta --serve on --env prod
+        m flag rollout shop/pay 10 --variant on --env prod";
+    let output = shop.succeed(&shop.editor, rules).await;
+    assert!(!output.contains("fixed text"), "{output}");
+    let layer = shop.succeed(&shop.editor, "m config layer shop/flags --env prod").await;
+    assert!(
+        layer.contains("${ref:teams#/staff}") && layer.contains("${secret:shop/db}"),
+        "{layer}"
+    );
+
     for (edit, is_fixed) in [
         ("/api https://db1/v2 --env prod --dry-run", true),
         ("/api 'https://${ref:#/host}/v2' --env prod", false),

@@ -93,11 +93,7 @@ fn apply_edit(draft: &mut Draft<'_, '_>, edit: &Edit, now: &WriteStamp) -> Resul
     match edit {
         Edit::SetContent { layer, content, source, base } => {
             check_base(draft, &Key::Content(layer.clone()), *base)?;
-            let held = held_source(draft, layer)?;
-            let source = source.clone().map(|source| source.replacing(held.as_ref())).or(held);
-            let value = self::content(draft, layer)?
-                .map_or_else(|| content.clone(), |old| content.sharing(&old));
-            set_layer(draft, layer, Some(Content { value, source }), now)
+            replace_content(draft, layer, content, source.as_ref(), now)
         }
         Edit::SetPath { layer, pointer, value } => set_path(draft, layer, pointer, value, now),
         Edit::UnsetPath { layer, pointer } => unset_path(draft, layer, pointer, now),
@@ -159,6 +155,30 @@ fn apply_edit(draft: &mut Draft<'_, '_>, edit: &Edit, now: &WriteStamp) -> Resul
         }
         Edit::Prepared(write) => write.edit(draft, now),
     }
+}
+
+/// Replaces the values of a layer, and its file if there is a new one.
+fn replace_content(
+    draft: &mut Draft<'_, '_>,
+    layer: &Layer,
+    values: &Value,
+    source: Option<&Source>,
+    now: &WriteStamp,
+) -> Result<(), Rejection> {
+    let (held, old) = (held_source(draft, layer)?, content(draft, layer)?);
+
+    // A layer without a file is read as one. Writing that back is no change.
+    let is_read_back = |source: &Source| {
+        held.is_none()
+            && old.as_ref().is_some_and(|old| {
+                old.is_identical(values) && *source == Source::of_value(old).replacing(None)
+            })
+    };
+    let source = source.map(|source| source.clone().replacing(held.as_ref()));
+    let source = source.filter(|source| !is_read_back(source)).or(held);
+
+    let value = old.map_or_else(|| values.clone(), |old| values.sharing(&old));
+    set_layer(draft, layer, Some(Content { value, source }), now)
 }
 
 pub(super) fn set_path(

@@ -17,6 +17,7 @@ use meridian_configuration::explain::explain_selected;
 use meridian_configuration::format::json;
 use meridian_configuration::key::Key;
 use meridian_configuration::layer::{Layer, Place, Target};
+use meridian_configuration::merge::{Strategies, merged_value};
 use meridian_configuration::name::{Application, Document, Environment};
 use meridian_configuration::paths::{effective_path, layer_path, path};
 use meridian_configuration::pointer::Pointer;
@@ -43,6 +44,7 @@ use crate::difference::{self, FieldChange};
 use crate::fields::FlagFields;
 use crate::rejection::FlagRejection;
 use crate::rule::{Rollout, RuleChange};
+use crate::stored_text::Forms;
 use crate::switch::Switch;
 use crate::typed::{assignment, exact_value};
 
@@ -129,6 +131,11 @@ impl Read for FlagEdits {
             return Err(self.conflict(call.view, &at)?);
         }
         changes.retain(|(pointer, value)| present.at(pointer) != value.as_ref());
+        let stored = self.with_references(call.view);
+        let forms = stored.as_ref().map(|stored| Forms { stored, resolved: &present });
+        if let Some(forms) = &forms {
+            changes = forms.as_stored(&changes);
+        }
         if changes.is_empty() {
             return Ok(PreparedEdits { edits: vec![], notices });
         }
@@ -140,7 +147,8 @@ impl Read for FlagEdits {
             return Err(self.conflict(call.view, moved)?);
         }
         let mut after = (*present).clone();
-        difference::write(&mut after, &at, &changes, true);
+        let resolved = forms.map(|forms| forms.as_resolved(&changes));
+        difference::write(&mut after, &at, resolved.as_ref().unwrap_or(&changes), true);
         notices.extend(self.check(&after)?);
         Ok(PreparedEdits { edits: self.edits(call.view, &changes)?, notices })
     }
@@ -297,6 +305,21 @@ impl FlagEdits {
             }
             _ => Err(rejection),
         })
+    }
+
+    /// The merged definitions with their stored text; `None` if they have no references.
+    fn with_references(&self, view: &dyn View) -> Option<Value> {
+        let (layer, reader) = (self.layer().ok()?, RowReader::of(view));
+
+        // The same change can create the application or the environment, which then have none.
+        let resolver = Resolver::new(&reader);
+        let (layers, _) =
+            resolver.layers(&self.application, &layer.document, &self.target()).ok()?;
+        if !layers.iter().any(|it| it.held.has_placeholder()) {
+            return None;
+        }
+        let contents: Vec<&Value> = layers.iter().map(|it| &*it.content).collect();
+        merged_value(&contents, &Strategies::default()).map(|(value, _)| value)
     }
 
     /// The fields that the operation changes in a definition.
