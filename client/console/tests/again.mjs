@@ -47,8 +47,9 @@ export function again(visit) {
       assert.equal(await dialog.getByRole('button', { name: 'Apply', exact: true, disabled: false }).count(), 0);
       await dialog.getByRole('button', { name: 'Take theirs' }).click();
       await addRule(dialog, 'team', 'qa');
+      await dialog.getByLabel('Name', { exact: true }).fill('qa');
       await apply(dialog);
-      assert.deepEqual((await definitions()).flags[name].rules.map((rule) => rule.name), ['block-fraud', 'rule-2']);
+      assert.deepEqual((await definitions()).flags[name].rules.map((rule) => rule.name), ['block-fraud', 'qa']);
       await visit.close(page);
     });
   }

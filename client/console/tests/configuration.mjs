@@ -30,7 +30,7 @@ export function configuration(visit) {
     await page.locator('li', { hasText: 'in force' }).filter({ hasText: 'anonymous' }).waitFor();
     await page.locator('li', { hasText: 'overridden' }).filter({ hasText: 'defaults' }).waitFor();
 
-    await page.getByRole('button', { name: 'Try another value…' }).click();
+    await page.getByRole('button', { name: 'Edit…' }).click();
     await dialog.getByLabel('Value').fill('300');
     await dialog.locator('.after', { hasText: '300' }).first().waitFor();
     await dialog.getByRole('button', { name: 'Cancel' }).click();

@@ -33,17 +33,18 @@ export function flags(visit) {
     await page.getByRole('button', { name: 'Edit the rules' }).click();
     const dialog = ruleForm(page);
     await dialog.getByRole('button', { name: 'Add a rule' }).click();
+    await dialog.getByLabel('Name', { exact: true }).fill('europe');
     await dialog.getByLabel('Attribute', { exact: true }).fill('country');
     await dialog.getByLabel('Comparison').selectOption('in');
     await dialog.getByLabel('Value', { exact: true }).fill('DE, FR');
     await dialog.getByText('on 1, off 2 → on 2, off 1').waitFor();
-    await dialog.getByRole('row').filter({ hasText: 'eve' }).locator('summary', { hasText: 'rule rule-2' }).waitFor();
+    await dialog.getByRole('row').filter({ hasText: 'eve' }).locator('summary', { hasText: 'rule europe' }).waitFor();
     // The first rule that applies decides, so the order matters.
-    await dialog.getByRole('button', { name: 'Move rule-2 up' }).click();
+    await dialog.getByRole('button', { name: 'Move europe up' }).click();
     await dialog.getByRole('button', { name: 'Apply' }).click();
     await lastChange(page).getByText('The change is in force.').waitFor();
     const { value } = JSON.parse(await context.member.cli(['config', 'get', 'storefront/flags', '--env', 'staging', '-o', 'json']));
-    assert.deepEqual(value.flags.tested.rules, [{ name: 'rule-2', if: { attribute: 'country', in: ['DE', 'FR'] }, serve: 'on' }, ...rules]);
+    assert.deepEqual(value.flags.tested.rules, [{ name: 'europe', if: { attribute: 'country', in: ['DE', 'FR'] }, serve: 'on' }, ...rules]);
     await page.keyboard.press('Escape');
     await visit.close(page);
   });

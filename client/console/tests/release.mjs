@@ -136,9 +136,10 @@ export function release() {
     await open('rules');
     const form = ruleForm(page);
     await form.getByRole('button', { name: 'Add a rule' }).click();
+    await form.getByLabel('Name', { exact: true }).fill('beta');
     await form.getByLabel('Attribute', { exact: true }).fill('plan');
     await form.getByLabel('Value', { exact: true }).fill('beta');
-    await form.getByText('rule rule-2 added: if plan is "beta"').waitFor();
+    await form.getByText('rule beta added: if plan is "beta"').waitFor();
     assert.equal(await form.locator('.sentences p:not(.example)').count(), 1, 'one edit has one sentence');
     const waiting = [await propose(form)];
     for (const percent of ['50', '100']) {
@@ -148,7 +149,7 @@ export function release() {
     }
     await approve(waiting[0]);
     await approve(waiting[1]);
-    assert.deepEqual(await rules(), { 'rule-2': 100, rollout: 50 });
+    assert.deepEqual(await rules(), { beta: 100, rollout: 50 });
 
     await go(page, waiting[2]);
     const promise = page.getByText('It is applied as soon as it has all approvals.');
@@ -157,7 +158,7 @@ export function release() {
     await page.getByRole('button', { name: 'Propose again' }).click();
     await promise.waitFor();
     await approve(waiting[2]);
-    assert.deepEqual(await rules(), { 'rule-2': 100, rollout: 100 });
+    assert.deepEqual(await rules(), { beta: 100, rollout: 100 });
   });
 
   test('an approval is asked for again when another change has altered the effect', async () => {

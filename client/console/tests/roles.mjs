@@ -31,7 +31,7 @@ async function open(page, address) {
 
 async function changeValue(page, path, environment, value) {
   await open(page, `documents?app=shop&doc=settings&env=${environment}&path=${path}`);
-  await page.getByText('Try another value…').click();
+  await page.getByText('Edit…').click();
   await page.getByRole('dialog').getByLabel('Value').fill(value);
 }
 

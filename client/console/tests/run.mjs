@@ -20,6 +20,7 @@ import { context, topic, visitor } from './context.mjs';
 import { daily } from './daily.mjs';
 import { first } from './first.mjs';
 import { flags } from './flags.mjs';
+import { forms } from './forms.mjs';
 import { hostile } from './hostile.mjs';
 import { keys } from './keys.mjs';
 import { lists } from './lists.mjs';
@@ -61,6 +62,7 @@ describe('console', { concurrency: true }, () => {
     for (const tests of [keys, values, lists, connections]) tests(visit);
     topic('applications', applications);
     topic('release', release);
+    topic('forms', forms);
   });
   topic('own members', () => {
     describe('users', { concurrency: true }, users);

@@ -168,7 +168,7 @@ export function users() {
       await row('In an emergency, at once').getByText('oli', { exact: true }).waitFor();
       assert.match(await row('After approval by others').innerText(), /joe/);
       assert.match(await row('Can approve').innerText(), /ann, bob, cat/);
-      await page.getByRole('button', { name: 'Try another value…' }).click();
+      await page.getByRole('button', { name: 'Edit…' }).click();
       await dialog.getByLabel('Value').fill('300');
       await dialog.getByText('In an emergency, oli can do this at once.').waitFor();
       await dialog.getByRole('button', { name: 'Cancel' }).click();
@@ -426,7 +426,7 @@ export function users() {
       await keyboard.type('payments poolName');
       await keyboard.press('Enter');
       await hasFocus(page.getByRole('button', { name: '/poolName' }));
-      await tabTo(page, 'Try another value');
+      await tabTo(page, 'Edit…');
       await keyboard.press('Enter');
       await hasFocus(page.locator('dialog textarea'));
       const name = 'ledger-of-all-payments-in-europe';

@@ -116,6 +116,10 @@
     }
 
     .page .effect {
+      /* A long effect scrolls by itself. Otherwise the buttons would cover the reason. */
+      --effect-height: max(200px, 100vh - 600px);
+      --effect-overflow: auto;
+
       position: sticky;
       top: 112px;
     }

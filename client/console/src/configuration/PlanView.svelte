@@ -1,5 +1,7 @@
 <!-- The plan of a change: its sentences, violations and missing approvals, and the changed paths as details. -->
 <script lang="ts">
+  import { getContext } from 'svelte';
+
   import { type Difference, type Item, nameOf, type Plan, type Unreached as UnreachedValue } from '../api/configuration';
   import { clock } from '../parts/clock.svelte';
   import Copy from '../parts/Copy.svelte';
@@ -8,7 +10,7 @@
   import { count, plural, sentence } from '../parts/format';
   import State from '../parts/State.svelte';
   import { router } from '../router.svelte';
-  import { FILE, fileLinesOf, groupEffects, isFullyDescribed, missingText, needsOf } from './effects';
+  import { FILE, fileLinesOf, groupEffects, isFullyDescribed, missingText, needsOf, REMEDIES } from './effects';
   import Needs from './Needs.svelte';
   import Reached from './Reached.svelte';
   import Sentences from './Sentences.svelte';
@@ -39,6 +41,7 @@
   const SENTENCES_SHOWN = 6;
   /** Notes repeat `unreached` and `warnings`. */
   const hints = $derived((plan.description?.hints ?? []).filter(({ kind }) => kind !== 'note'));
+  const remedies = getContext<Record<string, string> | undefined>(REMEDIES);
   const warnings = $derived(new Set(plan.warnings.filter((warning) => !hints.some(({ text }) => text === warning))));
   /** Nobody may approve a value without seeing it, so the details are open if the sentences lack one. */
   const needsDetails = $derived(!isFullyDescribed(plan));
@@ -128,10 +131,11 @@
   <div class="plan" class:brief={isBrief}>
     <Sentences of={plan.description} limit={isWhole ? Infinity : SENTENCES_SHOWN} isLarge={!isRow} hasExamples={isWhole || !isRow} />
     <Unreached of={plan.unreached ?? []} {onfollow} />
-    {#each hints as { text, command }, place (place)}
+    {#each hints as { kind, text, command }, place (place)}
       <div class="data">
         <p><State tone="warning">{sentence(text)}</State></p>
-        {#if command && !isRow}<p class="remedy"><code>{command}</code><Copy text={command} what="remedy" /></p>{/if}
+        {#if remedies?.[kind]}<p class="remedy">{remedies[kind]}</p>
+        {:else if command && !isRow}<p class="remedy"><code>{command}</code><Copy text={command} what="remedy" /></p>{/if}
       </div>
     {/each}
     {#each warnings as warning (warning)}<p class="data"><State tone="warning">{sentence(warning)}</State></p>{/each}

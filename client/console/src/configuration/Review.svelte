@@ -202,7 +202,7 @@
     {@render footer()}
   {:else}
     <Loaded of={planned}>
-      {#snippet children(data)}<PlanView plan={data} hidesNeeds={isBypass} onfollow={follow} />{/snippet}
+      {#snippet children(data)}<div class="effect"><PlanView plan={data} hidesNeeds={isBypass} onfollow={follow} /></div>{/snippet}
     </Loaded>
     {#each followed as one, place (place)}
       <p class="row data">
@@ -279,6 +279,12 @@
     display: grid;
     gap: 12px;
     align-content: start;
+  }
+
+  .effect {
+    min-width: 0;
+    max-height: var(--effect-height, none);
+    overflow-y: var(--effect-overflow, visible);
   }
 
   /* The buttons stay in sight along the whole review. */

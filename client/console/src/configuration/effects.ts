@@ -123,3 +123,6 @@ export function instancesOf(plan: Plan): number {
   for (const one of plan.running) reported.set(nameOf(one), (reported.get(nameOf(one)) ?? 0) + one.instances);
   return Math.max(plan.instances_count, ...reported.values());
 }
+
+/** The context in which a form says, by the kind of a hint, what to do there instead of running its command. */
+export const REMEDIES = Symbol('remedies');

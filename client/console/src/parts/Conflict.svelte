@@ -14,6 +14,7 @@
     <h3>Their changes</h3>
     <Lines before={conflict.before} after={conflict.theirs} />
     <div class="row">
+      {#if form?.canKeepBoth}<button class="button" type="button" onclick={() => form.decide?.('both')}>Keep both</button>{/if}
       <button class="button" type="button" onclick={() => form?.decide?.('theirs')}>Take theirs</button>
       <button class="button" type="button" onclick={() => form?.decide?.('mine')}>Replace theirs with mine</button>
     </div>

@@ -1,5 +1,6 @@
 // The `meridian` command that does the same as a screen.
 
+import type { Target } from '../api/configuration';
 import { DEFAULT_TENANT, router } from '../router.svelte';
 
 /** Quotes a word for a POSIX shell, if necessary. */
@@ -23,6 +24,11 @@ export function tenantCommand(...words: (string | undefined)[]): string {
 export function clusterCommand(...words: (string | undefined)[]): string {
   const given = words.filter((word) => word !== undefined);
   return program('meridian', ...given);
+}
+
+/** The options that select the environment, the region and the labels of an effective document. */
+export function targetOptions({ environment = '', region = '', labels = '' }: Target): string[] {
+  return [...option('env', environment), ...option('region', region), ...labels.split(',').flatMap((label) => option('label', label))];
 }
 
 /** `--name value`, if there is a value. */

@@ -14,6 +14,8 @@ interface Options<T> {
   isRead?: () => boolean;
   /** The values in words, to show what others have changed. */
   describe?: (values: T) => string;
+  /** Values with the changes of both sides of a conflict, if there are such. */
+  merge?: (before: T, mine: T, theirs: T) => T | undefined;
 }
 
 /** What a form began with. */
@@ -26,7 +28,8 @@ interface Origin<T> {
 export interface Form {
   close: () => void;
   readonly conflict?: { before: string; theirs: string } | undefined;
-  decide?: (winner: 'mine' | 'theirs') => void;
+  readonly canKeepBoth?: boolean;
+  decide?: (winner: 'mine' | 'theirs' | 'both') => void;
 }
 
 const isSame = (one: unknown, other: unknown) => JSON.stringify(one) === JSON.stringify(other);
@@ -42,11 +45,13 @@ export class Fields<T extends object> implements Form {
   /** The object as it is stored now; `undefined` for forms that edit none. */
   readonly #stored: (() => Origin<T>) | undefined;
   readonly #describe: (values: T) => string;
+  readonly #merge: Options<T>['merge'];
 
   /** `initial` is a function if it describes a stored object, which others can change. Passwords must not be among the fields. */
-  constructor(form: string, initial: T | (() => T), { revision = () => 0, isRead = () => true, describe = inWords }: Options<T> = {}) {
+  constructor(form: string, initial: T | (() => T), { revision = () => 0, isRead = () => true, describe = inWords, merge }: Options<T> = {}) {
     this.#key = draftKey('form', form);
     this.#describe = describe;
+    this.#merge = merge;
     const present = () => ({ values: typeof initial === 'function' ? initial() : copy(initial), revision: revision() });
     this.#stored = typeof initial === 'function' ? () => (isRead() ? present() : this.#origin) : undefined;
     const now = present();
@@ -69,6 +74,19 @@ export class Fields<T extends object> implements Form {
     return this.#origin.revision;
   }
 
+  /** Whether the user has changed a field. */
+  get isTouched(): boolean {
+    return !isSame(this.values, this.#origin.values);
+  }
+
+  get canKeepBoth(): boolean {
+    return this.#merged !== undefined;
+  }
+
+  get #merged(): T | undefined {
+    return this.#stored && this.#merge?.(this.#origin.values, this.values, this.#stored().values);
+  }
+
   /** What others have changed, if the user has changed one of the same fields in another way. */
   get conflict(): { before: string; theirs: string } | undefined {
     const theirs = this.#isClosed ? undefined : this.#stored?.().values;
@@ -79,9 +97,10 @@ export class Fields<T extends object> implements Form {
   }
 
   /** Continues with the object as it is stored now. `winner` has the fields that both have changed. */
-  decide(winner: 'mine' | 'theirs'): void {
+  decide(winner: 'mine' | 'theirs' | 'both'): void {
     const now = this.#stored?.();
     if (!now) return;
+    if (winner === 'both') this.values = copy(this.#merged ?? this.values);
     const before = this.#origin.values;
     for (const name of Object.keys(now.values) as (keyof T)[]) {
       const follows = winner === 'theirs' || isSame(this.values[name], before[name]);

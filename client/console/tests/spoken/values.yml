@@ -51,8 +51,8 @@
         - cell "AGO by anonymous":
           - time: AGO
           - text: by anonymous
-      - row "in force 100 environment/prod anonymous, AGO why? overridden 50 defaults anonymous, AGO why? Try another value… Restore 50… Who may change it?":
-        - cell "in force 100 environment/prod anonymous, AGO why? overridden 50 defaults anonymous, AGO why? Try another value… Restore 50… Who may change it?":
+      - row "in force 100 environment/prod anonymous, AGO why? overridden 50 defaults anonymous, AGO why? Edit… Restore 50… Who may change it?":
+        - cell "in force 100 environment/prod anonymous, AGO why? overridden 50 defaults anonymous, AGO why? Edit… Restore 50… Who may change it?":
           - list:
             - listitem:
               - text: in force
@@ -68,7 +68,7 @@
               - time: AGO
               - link "why?":
                 - /url: "#/changes?applied=apply-files-ID&env=prod"
-          - button "Try another value…"
+          - button "Edit…"
           - button "Restore 50…"
           - button "Who may change it?"
     - rowgroup:

@@ -63,7 +63,7 @@
               {#if hasLinks(role)}
                 <a class="button small" href={router.with({ do: 'grant', of: role.name })} aria-label="Add a grant to {role.name}">Add a grant…</a>
               {:else if !role.shipped && may.is('rules')}
-                <a class="button small" href={router.with({ do: 'role', of: role.name })} aria-label="Change {role.name}">Change…</a>
+                <a class="button small" href={router.with({ do: 'role', of: role.name })} aria-label="Edit {role.name}">Edit…</a>
                 <a class="button small danger" href={router.with({ do: 'delete-role', of: role.name })} aria-label="Delete {role.name}">Delete…</a>
               {/if}
             </div>

@@ -1,8 +1,10 @@
-<!-- The documents, flags and secrets of an application. -->
+<!-- The values, documents, flags and secrets of an application. -->
 <script lang="ts">
   import type { Listed } from '../../api/configuration';
-  import { below, May } from '../../api/may.svelte';
+  import { chosenEnvironment } from '../../api/environment.svelte';
+  import { below, May, onLayer } from '../../api/may.svelte';
   import { Resource } from '../../api/resource.svelte';
+  import { usualColumns } from '../../parts/columns';
   import { authorOf, count } from '../../parts/format';
   import More from '../../parts/More.svelte';
   import State from '../../parts/State.svelte';
@@ -13,6 +15,7 @@
   import { readSecrets } from '../secrets/secret';
   import SecretTable from '../secrets/SecretTable.svelte';
   import Part from './Part.svelte';
+  import Values from './Values.svelte';
 
   interface Props {
     name: string;
@@ -48,7 +51,31 @@
   });
   let shown = $state(50);
   const states = $derived(flags?.states ?? []);
+
+  /** Each document costs a request for each column. */
+  const COMPARED_MAX = 4;
+  const environment = chosenEnvironment();
+  const columns = $derived(['', ...usualColumns((environment.all ?? []).map((one) => one.name), router.environment)]);
+  const compared = $derived(documents.slice(0, COMPARED_MAX).map(({ document }) => document));
+  const mayRead = new May<string>(() => {
+    const question = (document: string, column: string) => onLayer('read', { application: name, document, place: column ? `environment/${column}` : 'defaults' });
+    return Object.fromEntries(compared.flatMap((document) => columns.map((column) => [`${document} ${column}`, question(document, column)])));
+  });
+  const readableIn = (document: string) => columns.map((column) => mayRead.is(`${document} ${column}`));
+  const readable = $derived(environment.all ? compared.filter((document) => readableIn(document).includes(true)) : []);
 </script>
+
+{#if readable.length > 0}
+  <Part title="Values">
+    <Table pinned>
+      <table>
+        <thead><tr><th>Value</th>{#each columns as column (column)}<th class="data">{column || 'defaults'}</th>{/each}</tr></thead>
+        {#each readable as document (document)}<Values application={name} {document} {columns} readable={readableIn(document)} />{/each}
+      </table>
+    </Table>
+    <p class="muted">Grey values are inherited.{documents.length > COMPARED_MAX ? ' The other documents are listed below.' : ''}</p>
+  </Part>
+{/if}
 
 {#if documents.length > 0 || canAdd}
   <Part title="Documents">

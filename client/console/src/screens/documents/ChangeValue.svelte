@@ -15,7 +15,7 @@
     target: Target;
     path: string;
     place: string;
-    /** JSON; `undefined` removes the value from the layer. */
+    /** The stored text, as JSON; `undefined` removes the value from the layer. */
     value: string | undefined;
     /** Layers that have the value already. */
     places: string[];
@@ -36,6 +36,7 @@
   const form = new Fields(`value ${name}`, stored, { describe: ({ value: { text } }) => text });
   const fields = $derived(form.values);
   const type = $derived(fields.value.type || guess(fields.value.text));
+  const fault = $derived(fields.isRemoved ? '' : faultOfValue(fields.value.text, type));
 
   /** Typing replaces a short value. */
   const select = (field: HTMLTextAreaElement) => void tick().then(() => field.value.length <= SELECTED_CHARS_MAX && field.select());
@@ -50,6 +51,8 @@
     ]),
   ]);
   const edits = $derived.by((): Edit[] => {
+    // An inherited value would become a copy that no longer follows its layer.
+    if (!isRestored && !form.isTouched) return [];
     const layer = { application, document, place: fields.layer };
     if (fields.isRemoved) return [{ unset_path: { layer, path } }];
     const json = jsonOf(fields.value.text, type);
@@ -57,7 +60,7 @@
   });
 </script>
 
-<ChangeDialog title="Change {path || 'the document'}" {edits} {form} name={name} {onclose}>
+<ChangeDialog title="Edit {path || 'the document'}" {edits} {form} name={name} {onclose}>
   <p class="muted">The effect appears while you type. Nothing changes before you apply it.</p>
   <label class="field">
     <span>Value</span>
@@ -65,7 +68,7 @@
     <textarea class="input" bind:value={fields.value.text} disabled={fields.isRemoved} spellcheck="false" autofocus {@attach select}></textarea>
   </label>
   <div class="row"><span>Type</span><TypeField bind:chosen={fields.value.type} shown={type} /></div>
-  {#if !fields.isRemoved && edits.length === 0}<p class="data" role="alert">{faultOfValue(fields.value.text, type)}</p>{/if}
+  {#if fault}<p class="data" role="alert">{fault}</p>{/if}
   <label class="field">
     <span>Layer</span>
     <select class="input" bind:value={fields.layer}>

@@ -1,6 +1,6 @@
 <!-- Copies chosen values of one environment to another one. None is chosen at first: hosts and sizes usually belong to their environment. -->
 <script lang="ts">
-  import { type Edit, readExplained } from '../../api/configuration';
+  import { type Edit, type Leaf, readExplained } from '../../api/configuration';
   import { RawJson } from '../../api/json';
   import { Problem } from '../../api/request';
   import { Resource } from '../../api/resource.svelte';
@@ -25,6 +25,9 @@
   const VALUES_MAX = 1_000;
   const VALUE_CHARS = 60;
 
+  /** The stored text of a value with references, also in the elements of a list. */
+  const writtenOf = ({ said }: Leaf) => said.findLast(({ counts, value }) => counts && value.includes('${'))?.value;
+
   /** The values of a document, with references as they are written, and the paths that the environment itself and lower layers set. */
   async function readWritten(app: string, doc: string, environment: string, signal: AbortSignal) {
     const explained = readExplained(app, doc, { environment }, signal).catch((error: unknown) => {
@@ -35,7 +38,7 @@
     const leaves = (await explained)?.leaves ?? [];
     const setBy = (isOwn: boolean) =>
       new Set(leaves.filter(({ said }) => said.some(({ layer }) => (layer.application === app && layer.place === `environment/${environment}`) === isOwn)).map(({ path }) => path));
-    const values = leaves.flatMap(({ path, value, reference }) => (value === undefined ? [] : [[path, reference ? JSON.stringify(reference) : value] as const]));
+    const values = leaves.flatMap((leaf) => (leaf.value === undefined ? [] : [[leaf.path, writtenOf(leaf) ?? leaf.value] as const]));
     return { values: new Map(values), own: setBy(true), inherited: setBy(false) };
   }
 

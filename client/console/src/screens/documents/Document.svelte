@@ -6,7 +6,7 @@
   import CodeDialog from '../../configuration/code/CodeDialog.svelte';
   import TransferDialog from '../../configuration/TransferDialog.svelte';
   import WaitingHere from '../../configuration/WaitingHere.svelte';
-  import { command, option } from '../../parts/command';
+  import { command, option, targetOptions } from '../../parts/command';
   import Icon from '../../parts/Icon.svelte';
   import Screen from '../../parts/Screen.svelte';
   import State from '../../parts/State.svelte';
@@ -53,12 +53,7 @@
   const labels = $derived([...new Set([...namesOf('labels'), ...(target.labels ? [target.labels] : [])])]);
   const chosen = $derived(environments.data?.find((one) => one.name === target.environment));
 
-  const options = $derived([
-    ...option('env', target.environment ?? ''),
-    ...option('region', target.region ?? ''),
-    ...option('labels', target.labels ?? ''),
-    ...option('at', target.at ?? ''),
-  ]);
+  const options = $derived([...targetOptions(target), ...option('at', target.at ?? '')]);
   const place = $derived(router.get('place') || (target.environment ? `environment/${target.environment}` : ''));
   const effective = $derived({ application, document, place: environment ? `environment/${environment}` : 'defaults' });
   const may = new May(() => ({ ...editing({ application, document, place: place || 'defaults' }), read: onLayer('read', effective), masked: onLayer('read_masked', effective) }));
@@ -67,7 +62,7 @@
   const shownCommand = $derived.by(() => {
     if (view === 'edit') return command('config', 'edit', name, ...placeOption(place));
     if (view === 'history') return command('config', 'history', name);
-    if (view === 'compare') return command('config', 'diff', name, ...options, ...option('against', router.get('with')));
+    if (view === 'compare') return command('config', 'diff', name, ...options, '--against', router.get('with'));
     if (isMasked) return command('config', 'get', name, ...options, '--masked');
     return command('config', 'explain', name, ...options);
   });

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { ALL, type Target } from '../../api/configuration';
   import { path, send } from '../../api/request';
-  import { command, option } from '../../parts/command';
+  import { command, option, targetOptions } from '../../parts/command';
   import { download } from '../../parts/download';
   import { Fields } from '../../parts/fields.svelte';
   import FormDialog from '../../parts/FormDialog.svelte';
@@ -25,7 +25,7 @@
   const where = $derived(place || target.environment || 'defaults');
   const options = $derived.by(() => {
     const [kind = '', ...rest] = place.split('/');
-    if (!place) return [...option('env', target.environment ?? ''), ...option('region', target.region ?? ''), ...option('labels', target.labels ?? '')];
+    if (!place) return targetOptions(target);
     return option(kind === 'environment' ? 'env' : kind, rest.join('/'));
   });
 

@@ -1,7 +1,5 @@
 <!-- The origin of a value: its value and author in each layer, and the actions to change it. -->
 <script lang="ts">
-  import { untrack } from 'svelte';
-
   import { ALL, type Leaf, readApplied, type Said, type Target } from '../../api/configuration';
   import { editing, everywhere, May } from '../../api/may.svelte';
   import { Resource } from '../../api/resource.svelte';
@@ -24,10 +22,10 @@
 
   const REPEATED_CHARS_MAX = 80;
 
-  /** The value in the dialog, if it is open. */
-  let proposal = $state.raw<{ place: string; value: string | undefined }>();
+  /** The open dialog. Only a restored value has a place and a value of its own. */
+  let proposal = $state.raw<{ place: string; value?: string | undefined }>();
   $effect(() => {
-    if (router.get('do') === 'change') proposal ??= { place: '', value: untrack(() => leaf.value) };
+    if (router.get('do') === 'change') proposal ??= { place: '' };
   });
 
   /** Opens or closes the dialog. The address says that it is open, so typed text finds its place again after a reload. */
@@ -42,6 +40,15 @@
   const place = $derived(target.environment ? `environment/${target.environment}` : (decisive?.layer.place ?? 'defaults'));
   // Users who may read everything may see the effect of a change without making it.
   const may = new May(() => ({ ...editing({ application, document, place }), read: everywhere('read') }));
+
+  /** The text that is stored in the edited layer, or that it inherits. `leaf.value` has resolved references and masks. */
+  const stored = $derived.by(() => {
+    if (leaf.value === undefined) return undefined;
+    const own = leaf.said.findLast(({ layer, path }) => layer.application === application && layer.place === place && path === leaf.path);
+    // A layer only adds its own elements to a merged list.
+    const isMerged = leaf.said.filter(({ counts }) => counts).length > 1;
+    return own?.value || (isMerged ? '[]' : decisive?.value);
+  });
 
   /** The change that set the value contains the value before it. */
   const change = new Resource(() => {
@@ -110,9 +117,10 @@
   {#if isPresent}
     <div class="row">
       {#if may.is('write', 'propose', 'read')}
-        <button class="button" type="button" onclick={() => propose({ place: '', value: leaf.value })}>Try another value…</button>
+        <button class="button" type="button" onclick={() => propose({ place: '' })}>Edit…</button>
       {/if}
-      {#if before && decisive && may.is('write', 'propose')}
+      <!-- A hidden value is empty. -->
+      {#if before && before.before !== '' && decisive && may.is('write', 'propose')}
         <button class="button" type="button" onclick={() => propose({ place: decisive.layer.place, value: before.before })}>
           Restore {restored}…
         </button>
@@ -130,7 +138,7 @@
     {target}
     path={proposal.place ? (decisive?.path ?? leaf.path) : leaf.path}
     place={proposal.place || place}
-    value={proposal.place ? proposal.value : leaf.value}
+    value={proposal.place ? proposal.value : stored}
     places={leaf.said.map((said) => said.layer.place)}
     isRestored={proposal.place !== ''}
     onclose={() => propose(undefined)}

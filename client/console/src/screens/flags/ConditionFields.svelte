@@ -5,8 +5,9 @@
   import { localTime } from '../../parts/format';
   import Icon from '../../parts/Icon.svelte';
   import TypeField from '../../parts/TypeField.svelte';
-  import { COMPARISONS, type ConditionForm, hasSubject, hasType, isGroup, JOINS, type Test, typeOfTest } from './condition';
+  import { cellsOf, COMPARISONS, type ConditionForm, hasSubject, hasType, isGroup, JOINS, type Test, typeOfTest, withSeveral } from './condition';
   import ConditionFields from './ConditionFields.svelte';
+  import Items from './Items.svelte';
   import { universalTime } from './rules';
 
   interface Props {
@@ -42,6 +43,16 @@
 
   function remove(place: number): void {
     condition.tests.splice(place, 1);
+    void focusOn(place);
+  }
+
+  /** The field would join pasted lines to one value that nobody has. */
+  function paste(event: ClipboardEvent, test: Test, place: number): void {
+    const cells = cellsOf(event.clipboardData?.getData('text/plain') ?? '');
+    const several = cells.length > 1 ? withSeveral(test, cells) : undefined;
+    if (!several) return;
+    event.preventDefault();
+    condition.tests[place] = several;
     void focusOn(place);
   }
 </script>
@@ -105,8 +116,12 @@
               </label>
             {:else if kind === 'none'}<span></span>
             {:else}
-              <div class="value">
-                <label><span>Value</span><input class="input" bind:value={part.value} placeholder={PLACEHOLDERS[part.comparison] ?? PLACEHOLDERS[kind]} spellcheck="false" /></label>
+              {@const placeholder = PLACEHOLDERS[part.comparison] ?? PLACEHOLDERS[kind]}
+              <div class="value" class:list={kind === 'list'}>
+                {#if kind === 'list'}<Items bind:value={part.value} {placeholder} />
+                {:else}
+                  <label><span>Value</span><input class="input" bind:value={part.value} {placeholder} onpaste={(event) => paste(event, part, place)} spellcheck="false" /></label>
+                {/if}
                 {#if hasType(part.comparison)}
                   <label>
                     <span>Type</span>
@@ -199,6 +214,7 @@
     display: grid;
     grid-auto-flow: column;
     grid-template-columns: minmax(0, 1fr);
+    align-items: start;
     gap: 6px;
   }
 
@@ -213,6 +229,14 @@
 
     .test > :nth-child(3) {
       grid-area: auto;
+    }
+
+    .test > .value.list {
+      grid-area: 2 / 1 / 3 / 4;
+    }
+
+    .test > :last-child {
+      grid-area: 1 / 4;
     }
   }
 </style>

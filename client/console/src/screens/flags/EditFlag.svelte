@@ -53,11 +53,15 @@
 
   const request = $derived.by(() => {
     if (fault) return undefined;
-    const replace = write({
+    const all = {
       ...Object.fromEntries(TEXTS.map((field) => [field, fields[field] || null])),
       variants: Object.fromEntries(variants.map(({ variant, value }) => [variant, new RawJson(jsonOf(value, type) ?? '')])),
       users: Object.fromEntries(fields.users.map(({ user, variant }) => [Object.hasOwn(flag.users ?? {}, user) ? user : user.trim(), variant])),
-    });
+    };
+    // The form can express a stored field in another way, so only those that the user has changed are sent.
+    const old = stored();
+    const isChanged = (field: keyof typeof old) => write(fields[field]) !== write(old[field]);
+    const replace = write(Object.fromEntries(Object.entries(all).filter(([field]) => isChanged(field as keyof typeof old))));
     return { application, place, name, base: form.base, replace };
   });
 </script>

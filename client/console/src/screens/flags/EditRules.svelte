@@ -1,6 +1,9 @@
 <!-- Edits the rules of a flag on its page, as forms or JSON, with their effect and a test of users before they are written. -->
 <script lang="ts">
+  import { setContext } from 'svelte';
+
   import { isJson, read, write } from '../../api/json';
+  import { REMEDIES } from '../../configuration/effects';
   import { Fields } from '../../parts/fields.svelte';
   import { pretty } from '../../parts/format';
   import Icon from '../../parts/Icon.svelte';
@@ -9,7 +12,7 @@
   import { type Flag, type Rule, served } from './flag';
   import FlagDialog from './FlagDialog.svelte';
   import RuleFields from './RuleFields.svelte';
-  import { faultOf, formOfRule, isGeneral, newRule, type RuleForm, ruleOf } from './rules';
+  import { faultOf, formOfRule, isGeneral, newRule, type RuleForm, ruleOf, withAdded } from './rules';
   import Trial from './Trial.svelte';
 
   interface Props {
@@ -29,7 +32,12 @@
   const form = new Fields(draft, () => ({ list: { rules: (flag.rules ?? []).map(formOfRule), json: '' } }), {
     revision: () => revision,
     describe: ({ list }) => list.rules.map((rule) => `${rule.name}${rule.enables ? '' : ' (skipped)'}: ${summary(rule, '')}`).join('\n'),
+    merge: (before, mine, theirs) => {
+      const rules = mine.list.json ? undefined : withAdded(before.list.rules, mine.list.rules, theirs.list.rules);
+      return rules && { list: { rules, json: '' } };
+    },
   });
+  setContext(REMEDIES, { 'partial-exclusion': 'Press “Up” at the rule until it is before them.' });
   const fields = $derived(form.values.list);
   const variants = $derived(Object.keys(flag.variants));
   /** The rule whose fields are open. */
@@ -53,7 +61,7 @@
 
   function add(): void {
     const on = Object.entries(flag.variants).find(([, value]) => value === true);
-    const rule = newRule(names, on?.[0] ?? variants[0] ?? '');
+    const rule = newRule(on?.[0] ?? variants[0] ?? '');
     // After a rule for everybody, such as a rollout, it would miss the users whom that rule reaches.
     const general = fields.rules.findIndex(isGeneral);
     fields.rules.splice(general < 0 ? fields.rules.length : general, 0, rule);

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { write } from '../../api/json';
   import { Fields } from '../../parts/fields.svelte';
-  import { conditionOf, conditionText, faultOfCondition, formOfCondition } from './condition';
+  import { cellsOf, conditionOf, conditionText, faultOfCondition, formOfCondition } from './condition';
   import ConditionFields from './ConditionFields.svelte';
   import type { Segment } from './flag';
   import FlagDialog from './FlagDialog.svelte';
@@ -12,16 +12,17 @@
     environment: string;
     /** Empty for a new segment. */
     name: string;
-    /** All segments by name. */
-    segments: Record<string, Segment>;
-    /** The revision at which they were read. */
+    /** Absent for a new segment. */
+    before?: Segment;
+    /** The names of all segments. */
+    names: readonly string[];
+    /** The revision at which it was read. */
     revision: number;
     onclose: () => void;
   }
-  const { application, environment, name, segments, revision, onclose }: Props = $props();
+  const { application, environment, name, before, names, revision, onclose }: Props = $props();
 
   const place = $derived(environment ? `environment/${environment}` : 'defaults');
-  const before = $derived(name ? segments[name] : undefined);
   const lines = (keys: readonly string[] | undefined) => (keys ?? []).join('\n');
   const draft = (() => `segment ${application} ${place} ${name}`)();
   const stored = () => ({
@@ -39,9 +40,9 @@
   }
   const form = new Fields(draft, stored, { revision: () => revision, describe });
   const fields = $derived(form.values);
-  const exists = $derived(!name && Object.hasOwn(segments, fields.name.trim()));
+  const exists = $derived(!name && names.includes(fields.name.trim()));
   const fault = $derived(faultOfCondition(fields.condition));
-  const listOf = (text: string) => (text.trim() ? [...new Set(text.split('\n').map((line) => line.trim()).filter(Boolean))] : null);
+  const listOf = (text: string) => (text.trim() ? [...new Set(cellsOf(text))] : null);
 
   const request = $derived.by(() => {
     const named = fields.name.trim();
@@ -49,8 +50,8 @@
     // The form can express a stored field in another way, so only those that the user has changed are sent.
     const old = stored();
     const segment = write({
-      description: fields.description || null,
-      by: fields.by || null,
+      ...(fields.description !== old.description && { description: fields.description || null }),
+      ...(fields.by !== old.by && { by: fields.by || null }),
       ...(fields.include !== old.include && { include: listOf(fields.include) }),
       ...(fields.exclude !== old.exclude && { exclude: listOf(fields.exclude) }),
       ...(write(fields.condition) !== write(old.condition) && { if: conditionOf(fields.condition) ?? null }),
@@ -69,7 +70,7 @@
     </label>
   {/if}
   <label class="field"><span>Description</span><input class="input" bind:value={fields.description} placeholder="Who is in it" /></label>
-  <ConditionFields condition={fields.condition} segments={Object.keys(segments).filter((one) => one !== name)} otherwise="only the users in the list" />
+  <ConditionFields condition={fields.condition} segments={names.filter((one) => one !== name)} otherwise="only the users in the list" />
   {#if fault}<p role="alert">{fault}</p>{/if}
   <label class="field">
     <span>Always in it</span>

@@ -22,6 +22,7 @@
   import Switch from './Switch.svelte';
   import Switcher from './Switcher.svelte';
   import Trial from './Trial.svelte';
+  import WithStored from './WithStored.svelte';
 
   interface Props {
     of: FlagState;
@@ -104,7 +105,9 @@
   {/if}
 
   {#if action === 'rules'}
-    <EditRules {application} {environment} {name} {flag} {revision} {segments} {onclose} />
+    <WithStored {application} {environment} path={pathOf(name)} shown={flag}>
+      {#snippet children(stored, base)}<EditRules {application} {environment} {name} flag={stored} revision={base} {segments} {onclose} />{/snippet}
+    </WithStored>
   {:else}
     <section class="form">
       <div class="row">
@@ -198,7 +201,9 @@
 {:else if action === 'code'}
   <CodeDialog {application} subject={{ flag: name, variant: Object.values(flag.variants)[0] }} {onclose} />
 {:else if action === 'details'}
-  <EditFlag {application} {environment} {name} {flag} {revision} {onclose} />
+  <WithStored {application} {environment} path={pathOf(name)} shown={flag}>
+    {#snippet children(stored, base)}<EditFlag {application} {environment} {name} flag={stored} revision={base} {onclose} />{/snippet}
+  </WithStored>
 {/if}
 
 <style>

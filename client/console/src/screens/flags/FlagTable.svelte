@@ -10,7 +10,7 @@
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
   import { type Flag, isDisabled, isExpired, isPublic, type LastUse, UNUSED, UNUSED_MS, USAGE_ENVIRONMENTS_MAX } from './flag';
-  import { type FlagState, hasState, stateText, toneOf } from './state';
+  import { type FlagState, hasState, isInactive, stateText, toneOf } from './state';
   import Switch from './Switch.svelte';
   import Toggle from './Toggle.svelte';
 
@@ -103,7 +103,8 @@
                   <div class="cell">
                     <Toggle
                       label="{keyOf(row)} in {environment || 'the defaults'}"
-                      isOn={!isDisabled(here.flag)}
+                      isEnabled={!isDisabled(here.flag)}
+                      isInactive={isInactive(here)}
                       canPress={isDisabled(here.flag) ? here.mayChange : here.mayDisable}
                       onpress={() => press(here)}
                     />

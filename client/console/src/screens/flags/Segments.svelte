@@ -7,8 +7,9 @@
   import { router } from '../../router.svelte';
   import { conditionText } from './condition';
   import EditSegment from './EditSegment.svelte';
-  import type { Segment } from './flag';
+  import { type Segment, segmentPathOf } from './flag';
   import type { Overview } from './state';
+  import WithStored from './WithStored.svelte';
 
   interface Props {
     application: string;
@@ -23,6 +24,7 @@
   let shown = $state(100);
   const segments = $derived(Object.entries(definitions.segments));
   const asked = $derived(router.get('do'));
+  const edited = $derived(asked === 'edit' ? definitions.segments[router.get('of')] : undefined);
   const close = () => router.change({ do: undefined, of: undefined });
 
   function who({ if: condition, include = [], exclude = [], keys }: Segment): string {
@@ -73,8 +75,15 @@
   <More bind:shown all={segments.length} of="segments" />
 {/if}
 
-{#if asked === 'new' || (asked === 'edit' && definitions.segments[router.get('of')])}
-  {#key router.get('of')}
-    <EditSegment {application} {environment} name={asked === 'edit' ? router.get('of') : ''} segments={definitions.segments} {revision} onclose={close} />
+{#if asked === 'new'}
+  <EditSegment {application} {environment} name="" names={Object.keys(definitions.segments)} {revision} onclose={close} />
+{:else if edited}
+  {@const name = router.get('of')}
+  {#key name}
+    <WithStored {application} {environment} path={segmentPathOf(name)} shown={edited}>
+      {#snippet children(before, base)}
+        <EditSegment {application} {environment} {name} {before} names={Object.keys(definitions.segments)} revision={base} onclose={close} />
+      {/snippet}
+    </WithStored>
   {/key}
 {/if}

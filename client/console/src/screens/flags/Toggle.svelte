@@ -2,14 +2,19 @@
 <script lang="ts">
   interface Props {
     label: string;
-    isOn: boolean;
+    isEnabled: boolean;
+    /** Whether nobody gets the feature. */
+    isInactive: boolean;
     canPress: boolean;
     onpress: () => void;
   }
-  const { label, isOn, canPress, onpress }: Props = $props();
+  const { label, isEnabled, isInactive, canPress, onpress }: Props = $props();
+
+  const isIdle = $derived(isEnabled && isInactive);
+  const title = $derived(isIdle ? 'Enabled, but off for everybody' : isEnabled ? 'Enabled' : 'Disabled');
 </script>
 
-<button type="button" role="switch" aria-checked={isOn} aria-label={label} title={isOn ? 'Enabled' : 'Disabled'} disabled={!canPress} onclick={onpress}><span></span></button>
+<button type="button" role="switch" class:isIdle aria-checked={isEnabled} aria-label={label} {title} disabled={!canPress} onclick={onpress}><span></span></button>
 
 <style>
   /* The target is higher than the track, without moving the text beside it. */
@@ -44,6 +49,17 @@
   [aria-checked='true'] span {
     justify-content: end;
     background: var(--good);
+  }
+
+  /* Neither on, nor disabled: pressing it still stops the flag. */
+  .isIdle[aria-checked] span {
+    justify-content: center;
+    background: none;
+    box-shadow: inset 0 0 0 1px var(--control);
+  }
+
+  .isIdle span::before {
+    background: var(--control);
   }
 
   button:disabled {

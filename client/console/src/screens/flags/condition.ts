@@ -39,13 +39,13 @@ export const COMPARISONS: Record<string, Comparison> = {
 /** Whether a comparison has a first field: the attribute, the flag or the group. The others are about the user or the time. */
 export const hasSubject = (comparison: string): boolean => !['segment', 'time'].includes(COMPARISONS[comparison]?.value ?? '');
 
-const isRecord = (value: unknown): value is Record<string, unknown> =>
+export const isRecord = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof RawJson);
 
-/** A text that looks like a number has quotes. */
+/** A text that looks like a number, or like several values, has quotes. */
 const words = (value: unknown): string => {
   if (Array.isArray(value)) return value.map(words).join(', ');
-  return typeof value === 'string' && !/^(true|false|-?[\d.]+)$/.test(value) ? value : write(value);
+  return typeof value === 'string' && !/^(true|false|-?[\d.]+)$|,/.test(value) ? value : write(value);
 };
 
 /** A condition in words. What has no words remains JSON, so that nothing is left out. */
@@ -109,10 +109,35 @@ export const isGroup = (part: Test | ConditionForm): part is ConditionForm => 't
 const elementText = (value: unknown): string => (typeof value === 'string' && /^[^\s,"]([^,"\n\r]*[^\s,"])?$/.test(value) ? value : write(value));
 
 /** Splits a list at its commas, except for those in quotes. */
-const elementsOf = (text: string): string[] => (text.match(/\s*"(?:[^"\\]|\\.)*"|[^,]+/g) ?? []).map((one) => one.trim()).filter(Boolean);
+export const elementsOf = (text: string): string[] => (text.match(/\s*"(?:[^"\\]|\\.)*"|[^,]+/g) ?? []).map((one) => one.trim()).filter(Boolean);
 
 /** A text without its quotes, if it has any. */
 export const unquoted = (text: string): string => (guess(text) === 'json' && text.trim().startsWith('"') ? (JSON.parse(text) as string) : text);
+
+/** One typed value as an element of a list. */
+export function elementOf(typed: string): string {
+  const text = typed.trim();
+  if (unquoted(text) !== text) return text;
+  // Spreadsheets double the quotes within a quoted cell.
+  return elementText(/^"(.*)"$/s.exec(text)?.[1]?.replaceAll('""', '"') ?? text);
+}
+
+/** The lines and cells of a pasted text. */
+export const cellsOf = (text: string): string[] => text.split(/[\r\n\t]+/).map((cell) => cell.trim()).filter(Boolean);
+
+/** The elements in a pasted text. A cell of a column can contain commas, unless it is a list with a comma after each line. */
+export function pastedElements(text: string): string[] {
+  const cells = cellsOf(text);
+  const isColumn = cells.length > 1 && !cells[0]?.endsWith(',');
+  return (isColumn ? cells : cells.flatMap(elementsOf)).map(elementOf);
+}
+
+/** What a row becomes if several values are pasted in place of its only one; `undefined` if it cannot have several. */
+export function withSeveral(test: Test, cells: readonly string[]): Test | ConditionForm | undefined {
+  const { comparison } = test;
+  if (comparison.endsWith('equals')) return { ...test, comparison: comparison.replace('equals', 'in'), value: pastedElements(cells.join('\n')).join(', ') };
+  return COMPARISONS[comparison]?.value === 'text' ? { join: 'any', tests: cells.map((value) => ({ ...test, value })), json: '' } : undefined;
+}
 
 /** Whether the user chooses the type of the value. Other comparisons have one type. */
 export const hasType = (comparison: string): boolean => /^(not )?(equals|in)$/.test(comparison);
@@ -152,6 +177,8 @@ function testsOf(condition: unknown): Test[] | undefined {
   const rows = Object.entries(tests).map(([name, expected]): Test | undefined => {
     if (name === 'exists') return { attribute, comparison: expected === false ? 'missing' : 'exists', value: '' };
     if (!Object.hasOwn(COMPARISONS, name)) return undefined;
+    // A reference in place of a list or a number.
+    if (typeof expected === 'string' && ['list', 'number'].includes(COMPARISONS[name]?.value ?? '')) return undefined;
     const [type = 'text', ...others] = new Set([expected].flat().map((one) => typeOf(write(one))));
     // A row has one type and one line.
     if (others.length > 0 || type === 'json' || (typeof expected === 'string' && expected.includes('\n'))) return undefined;

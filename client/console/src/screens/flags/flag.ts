@@ -53,7 +53,9 @@ export interface Definitions {
 
 export async function readDefinitions(application: string, environment: string, signal: AbortSignal): Promise<Definitions> {
   try {
-    const response = await send('GET', path`/v1/config/${application}/flags`, { query: { environment }, signal });
+    // Otherwise one secret in one flag would hide all flags from users without `reveal`.
+    const headers = { 'Meridian-Masks': 'true' };
+    const response = await send('GET', path`/v1/config/${application}/flags`, { query: { environment }, headers, signal });
     const found = read(await response.text()) as Partial<Definitions>;
     return { flags: found.flags ?? {}, segments: found.segments ?? {}, revision: Number(response.headers.get('Meridian-Read-Revision')) };
   } catch (error) {
@@ -132,6 +134,8 @@ export interface Explanation {
 export function pathOf(...names: string[]): string {
   return ['/flags', ...names.map((name) => name.replaceAll('~', '~0').replaceAll('/', '~1'))].join('/');
 }
+
+export const segmentPathOf = (name: string): string => pathOf(name).replace('/flags', '/segments');
 
 export const isDisabled = ({ enabled, killed }: Flag): boolean => killed === true || enabled === false;
 

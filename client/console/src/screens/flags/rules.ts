@@ -44,10 +44,10 @@ export function formOfRule(rule: Rule, id = 0): RuleForm {
 }
 
 /** A new rule, which nobody matches by accident: it has a condition to fill in. */
-export function newRule(names: readonly string[], variant: string): RuleForm {
-  let number = names.length + 1;
-  while (names.includes(`rule-${number}`)) number += 1;
-  const rule = { ...formOfRule({ name: `rule-${number}`, serve: variant }, Math.random()), source: '' };
+export function newRule(variant: string): RuleForm {
+  // Waiting changes are merged by the names of their rules, so two people must not get the same one.
+  const name = `rule-${1_000 + Math.floor(Math.random() * 9_000)}`;
+  const rule = { ...formOfRule({ name, serve: variant }, Math.random()), source: '' };
   return { ...rule, condition: { join: 'all', tests: [{ attribute: '', comparison: 'equals', value: '', type: '' }], json: '' } };
 }
 
@@ -55,6 +55,20 @@ export function newRule(names: readonly string[], variant: string): RuleForm {
 export const isGeneral = ({ condition, result }: RuleForm): boolean => condition.tests.length === 0 && !condition.json && result !== 'logic';
 
 const same = (one: unknown, other: unknown) => JSON.stringify(one) === JSON.stringify(other);
+
+/** Their rules with those that the user has added; `undefined` if the user has changed others, too. */
+export function withAdded(before: RuleForm[], mine: RuleForm[], theirs: RuleForm[]): RuleForm[] | undefined {
+  if (!same(mine.filter(({ source }) => source), before)) return undefined;
+  const all = [...theirs];
+  for (const [place, rule] of mine.entries()) {
+    if (rule.source) continue;
+    // It stays before the same rule, such as a rollout.
+    const next = mine.slice(place).find(({ source }) => source);
+    const at = all.findIndex(({ name }) => name === next?.name);
+    all.splice(at < 0 ? all.length : at, 0, rule);
+  }
+  return all;
+}
 
 export function ruleOf(form: RuleForm): Rule {
   const source = form.source ? (read(form.source) as Rule) : undefined;

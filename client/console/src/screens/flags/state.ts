@@ -77,8 +77,8 @@ export function stateText({ flag, summary, isUniform }: Pick<FlagState, 'flag' |
   return `disabled${flag.killed ? ' everywhere' : ''}${staysOn(flag) ? ', but on' : ''}`;
 }
 
-/** Whether the flag is disabled, or everybody gets `false` from it. */
-export const isInactive = ({ flag, summary, isUniform }: FlagState): boolean => isDisabled(flag) || (isUniform && flag.variants[summary] === false);
+/** Whether the flag is disabled, or everybody gets `false` or the variant `off` from it. */
+export const isInactive = ({ flag, summary, isUniform }: FlagState): boolean => isDisabled(flag) || (isUniform && (flag.variants[summary] === false || (summary === 'off' && flag.variants.off !== true)));
 
 /** A disabled flag is a problem only if users still get the feature. */
 export const toneOf = (state: FlagState): Tone => (isDisabled(state.flag) && staysOn(state.flag) ? 'warning' : isInactive(state) ? 'neutral' : 'good');

@@ -25,8 +25,10 @@
   });
   const form = new Fields((() => `freeze ${before?.name ?? ''}`)(), stored);
   const fields = $derived(form.values);
-  const from = $derived(new Date(fields.from).getTime());
-  const until = $derived(new Date(fields.until).getTime());
+  /** The fields have only minutes, so a time that is shown as it was keeps its seconds. */
+  const timeOf = (shown: string, storedMs: number | undefined) => (storedMs !== undefined && shown === localTime(storedMs) ? storedMs : new Date(shown).getTime());
+  const from = $derived(timeOf(fields.from, before?.state?.from_unix_ms));
+  const until = $derived(timeOf(fields.until, before?.state?.until_unix_ms));
 
   const edits = $derived.by((): Edit[] => {
     const { name, environment, reason } = fields;

@@ -42,7 +42,7 @@
   });
 
   const body = $derived(
-    isComplete
+    isComplete && (!policy || form.isTouched)
       ? {
           secret,
           policy: {

@@ -33,7 +33,7 @@
     retention: { revisions: before?.retention.revisions ?? 0, seconds: Math.round((fields.days ?? 0) * DAY) },
   });
   const body = $derived.by(() => {
-    if (before) return limits;
+    if (before) return form.isTouched ? limits : undefined;
     return fields.name ? { name: fields.name, administrator: fields.administrator, ...limits } : undefined;
   });
   const shownCommand = $derived.by(() => {

@@ -62,8 +62,8 @@
       <td><When unixMs={tenant.created_unix_ms} /></td>
       <td class="number">
         {#if may.is('change')}
-          <button class="button quiet small" type="button" onclick={() => router.change({ do: 'edit', of: tenant.name })} aria-label="Limits of {tenant.name}">
-            Limits
+          <button class="button quiet small" type="button" onclick={() => router.change({ do: 'edit', of: tenant.name })} aria-label="Edit limits of {tenant.name}">
+            Edit limits
           </button>
         {/if}
       </td>
