@@ -24,10 +24,10 @@ use meridian_domain::config::value::Value;
 
 use super::config::{
     ChangeOptions, DocumentPath, LayerOptions, Sources, interpolation, json_or_text, notes,
-    parse_document, read_content, set_content, set_json_content, submit_files,
+    parse_document, read_content, set_content, set_json_content,
 };
 use super::failure::Failure;
-use super::files::{ImportFrom, exported, is_folder};
+use super::files::{ImportFrom, LayerImport, exported, is_folder};
 use super::global_options::GlobalOptions;
 use super::input;
 use super::out::Out;
@@ -51,6 +51,9 @@ pub(super) struct Import {
     /// Client URLs of the etcd cluster whose keys are imported; without it, keys of the current tenant are imported
     #[arg(long = "from", value_name = "URL", value_delimiter = ',', requires = "etcd")]
     etcd_endpoints: Vec<String>,
+    /// Also replace values that were changed in another way since the last import
+    #[arg(long)]
+    overwrite: bool,
     #[command(flatten)]
     options: ChangeOptions,
 }
@@ -102,8 +105,13 @@ impl Import {
             Source { .. } => return Err(Failure::usage("specify --file, --etcd or --consul")),
         };
         crate::config::layer_file::reject_text_over_values(client, &edit).await?;
-        let change = self.options.change_set_of(vec![edit]);
-        submit_files(client, out, self.options.mode(), change, "", &sources).await?;
+        let import = LayerImport {
+            edit,
+            overwrite: self.overwrite,
+            options: &self.options,
+            sources: &sources,
+        };
+        Box::pin(import.submit(client, out)).await?;
         Ok(ExitCode::SUCCESS)
     }
 

@@ -29,7 +29,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         let options = Options {
             source: Some(case.source.parse()?),
             fractional: Hashing::FractionalV2,
-            environment: None,
+            ..Options::default()
         };
         let import =
             read(&case.document.to_string(), &options).map_err(|problem| problem.to_string())?;

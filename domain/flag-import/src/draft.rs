@@ -6,6 +6,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::Import;
+use super::condition::always;
 use meridian_flags::FlagSet;
 use meridian_flags::definition::{Definitions, FlagDefinition, Reference, SegmentDefinition};
 use meridian_flags::effect::with_dependents;
@@ -41,6 +42,8 @@ pub(super) fn parse<T: DeserializeOwned>(value: &Value, place: &Location<'_>) ->
 
 pub(super) struct Draft {
     pub definitions: Definitions,
+    /// The flags and segments of the target, reduced to what a reference to them needs.
+    pub existing: Definitions,
     /// The place of each flag in the source.
     places: BTreeMap<String, String>,
     /// What is different here, with the flags and segments that it concerns.
@@ -84,18 +87,26 @@ impl Difference {
     }
 }
 
-impl Default for Draft {
-    fn default() -> Self {
+impl Draft {
+    pub fn new(target: &Definitions) -> Self {
+        let mut existing = Definitions::default();
+        for (name, flag) in target.flags.iter().filter(|(_, flag)| !flag.variants.is_empty()) {
+            let flag = FlagDefinition { variants: flag.variants.clone(), ..Default::default() };
+            existing.flags.insert(name.clone(), flag);
+        }
+        for name in target.segments.keys() {
+            let segment = SegmentDefinition { condition: Some(always()), ..Default::default() };
+            existing.segments.insert(name.clone(), segment);
+        }
         Self {
             definitions: Definitions::default(),
+            existing,
             places: BTreeMap::new(),
             differences: BTreeMap::new(),
             notes: Problems::of_import(),
         }
     }
-}
 
-impl Draft {
     pub fn note(&mut self, place: &Location<'_>, message: impl Into<String>) {
         self.notes.add(place, message);
     }
@@ -146,7 +157,7 @@ impl Draft {
 
     /// Removes what does not compile, and what refers to it.
     pub fn finish(mut self, text: &str) -> Import {
-        while let Err(problems) = check(&self.definitions) {
+        while let Err(problems) = check(&self.with_existing()) {
             let mut removed = BTreeSet::new();
             for problem in &problems {
                 let mut steps = problem.pointer.split('/').skip(1);
@@ -182,6 +193,29 @@ impl Draft {
         self.remove_unused_groups();
         self.note_differences();
         Import { definitions: self.definitions, notes: self.notes.locate(text) }
+    }
+
+    /// The definitions, and the existing ones that they refer to.
+    fn with_existing(&self) -> Definitions {
+        let mut all = self.definitions.clone();
+        let flags = self.definitions.flags.values().flat_map(FlagDefinition::references);
+        let segments = self.definitions.segments.values().flat_map(SegmentDefinition::references);
+        for reference in flags.chain(segments) {
+            match reference {
+                Reference::Flag(name) => {
+                    if let Some(flag) = self.existing.flags.get(name) {
+                        all.flags.entry(name.to_owned()).or_insert_with(|| flag.clone());
+                    }
+                }
+                Reference::Segment(name) => {
+                    if let Some(segment) = self.existing.segments.get(name) {
+                        all.segments.entry(name.to_owned()).or_insert_with(|| segment.clone());
+                    }
+                }
+                Reference::Group(_) => {}
+            }
+        }
+        all
     }
 
     /// One note for each difference, with the flags and segments that were converted.

@@ -16,6 +16,7 @@ mod condition;
 mod draft;
 mod growthbook;
 mod launchdarkly;
+pub mod layer;
 mod unleash;
 
 use std::str::FromStr;
@@ -23,6 +24,7 @@ use std::str::FromStr;
 use serde_json::{Map, Value};
 
 use self::draft::Draft;
+use meridian_flags::definition::Definitions;
 use meridian_flags::flagd;
 pub use meridian_flags::flagd::Import;
 use meridian_flags::hashing::Hashing;
@@ -35,7 +37,7 @@ pub enum Source {
     Flagd,
     /// The answer of `/api/client/features`, or an export.
     Unleash,
-    /// The file data source of the SDKs, the answer of `/sdk/latest-all`, or flags from the REST API.
+    /// The file data source of the SDKs, the answer of `/sdk/latest-all`, or flags or segments from the REST API.
     LaunchDarkly,
     /// The answer of `/api/features/KEY`.
     GrowthBook,
@@ -90,13 +92,15 @@ pub struct Options {
     pub fractional: Hashing,
     /// The environment, for flags from LaunchDarkly's REST API. They contain all of them.
     pub environment: Option<String>,
+    /// The definitions of the target, to which a page of the REST API can refer.
+    pub existing: Definitions,
 }
 
 /// Reads definitions.
 pub fn read(text: &str, options: &Options) -> Result<Import, Problem> {
     let document: Map<String, Value> = source::read(text, text, "")?;
     let source = options.source.unwrap_or_else(|| Source::of(&document));
-    let mut draft = Draft::default();
+    let mut draft = Draft::new(&options.existing);
     match source {
         Source::Flagd => return flagd::read(text, options.fractional),
         Source::Unleash => unleash::read(&document, &mut draft),

@@ -715,3 +715,34 @@ fn a_negative_variation_is_named() {
     document["flags"]["f"]["fallthrough"]["variation"] = json!(-1);
     assert!(notes(&document).contains("there is no variation -1"));
 }
+
+#[test]
+fn a_page_of_launchdarkly_refers_to_the_segments_and_flags_of_earlier_pages() {
+    let flag = |key: &str, mut environment: Value| {
+        environment["on"] = json!(true);
+        environment["fallthrough"] = json!({"variation": 1});
+        let variations = json!([{"value": true}, {"value": false}]);
+        json!({"key": key, "variations": variations, "environments": {"prod": environment}})
+    };
+    let vips = json!({"key": "vips", "included": ["ann"], "rules": []});
+    let existing =
+        import(&json!({"items": [vips, flag("base", json!({"rules": []}))]})).definitions;
+    assert!(existing.segments["vips"].include.contains("ann"));
+
+    let clause = json!({"attribute": "segmentMatch", "op": "segmentMatch", "values": ["vips"]});
+    let environment = json!({
+        "rules": [{"clauses": [clause], "variation": 0}],
+        "prerequisites": [{"key": "base", "variation": 1}],
+    });
+    let page = json!({"items": [flag("pay", environment)]});
+    assert!(import(&page).definitions.flags.is_empty());
+
+    let options = Options { existing, ..Options::default() };
+    let mut all = read(&page.to_string(), &options).unwrap().definitions;
+    assert_eq!((all.flags.len(), all.segments.len()), (1, 0));
+    all.flags.extend(options.existing.flags);
+    all.segments.extend(options.existing.segments);
+    let set = FlagSet::compile(&all).unwrap();
+    assert_eq!(value(&set, "pay", json!({"targetingKey": "ann"})), true);
+    assert_eq!(value(&set, "pay", json!({"targetingKey": "bob"})), false);
+}

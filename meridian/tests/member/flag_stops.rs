@@ -140,8 +140,10 @@ async fn an_import_lifts_no_stop() {
         run_all(&secured, &[&format!("flag on shop/pay {place}")]).await;
     }
 
-    run_all(&secured, &["flag set shop/pay --owner ann --env prod"]).await;
-    expect(&secured, &[(root, import, "no --overwrite replaces them")]).await;
+    // The environment has no switch of its own, which a stop in the defaults would spare.
+    run_all(&secured, &[&format!("flag import shop {}", file.display()), "flag off shop/pay"])
+        .await;
+    expect(&secured, &[(root, import, "ok shop/pay stays stopped")]).await;
     secured.member.stop().await;
 }
 

@@ -1,36 +1,29 @@
 //! `meridian plan` and `meridian apply`: one change that brings the files of a directory into a
 //! cluster, or several [steps](super::steps) if one cannot hold them.
 
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Args, ValueEnum};
+use meridian_client::Client;
 use meridian_client::config::api;
-use meridian_client::{Client, Kind};
 use meridian_domain::hex::hex;
 use meridian_domain::limits::{CHANGE_EDITS_MAX, REASON_BYTES_MAX};
 use meridian_domain::text::counted;
 use serde_json::json;
 
-use super::authors::Authors;
-use super::compare::{CompareOptions, compare};
+use super::applied::{Owner, digests_of_step, split_digests};
 use super::comparison::{Comparison, Scope};
 use super::digest::hash;
 use super::markdown;
-use super::reconcile::{Outcome, Reconciliation};
-use super::state::ConfigObject;
+use super::reconcile::{Outcome, report_kept};
 use super::steps::{Steps, is_removal, is_too_large, may_fit, preview};
 use super::texts;
 use super::tree::Tree;
 use crate::config::{ChangeMode, ChangeOptions, SecretFiles, is_incomplete, plan, submit_files};
 use crate::failure::Failure;
-use crate::out::{Out, plain};
+use crate::out::Out;
 
-/// The maximum size of the digests in one request, in bytes, and their number. The others follow, so that they never make a change too
-/// large.
-const DIGEST_BYTES_MAX: usize = 128 << 10;
-const DIGESTS_MAX: usize = 500;
 /// How often a directory is compared if somebody edits the store at the same moment.
 const ATTEMPTS_MAX: u32 = 3;
 
@@ -90,23 +83,10 @@ impl Files {
     async fn outcome(&self, client: &Client, files: &Tree) -> Result<Outcome, Failure> {
         let comparison =
             Comparison::fetch(client, &self.file, files, &self.owner, Scope::Directory).await?;
-        let owner = comparison.prefix.clone();
-        let options =
-            CompareOptions { owner: &owner, prune: self.prune, overwrite: self.overwrite };
-
-        let mut found = if comparison.current.keeps_files {
-            let authors =
-                &Authors::find(client, files, &comparison.current.tree, &comparison.bases).await?;
-            let mut found = Reconciliation { states: &comparison, authors, options }.outcome();
-            found.files.extend(texts::changed(&self.file, files, &comparison.recorded));
-            found
-        } else {
-            // Without a base, an edit of the store cannot be told from one of a file.
-            Outcome {
-                difference: compare(files, &comparison.current, options),
-                ..Outcome::default()
-            }
-        };
+        let texts = texts::changed(&self.file, files, &comparison.recorded);
+        let keeps_files = comparison.current.keeps_files;
+        let mut found = comparison.outcome(client, self.prune, self.overwrite).await?;
+        found.files.extend(texts.into_iter().filter(|_| keeps_files));
         if !found.difference.conflicts.is_empty() {
             return Err(Failure::general(format!(
                 "content was changed in another way and differs from this directory: {}",
@@ -116,71 +96,12 @@ impl Files {
         }
 
         found.difference.edits.extend(self.secrets.edits()?);
-        found.store = comparison.current.tree;
-        found.objects = comparison.current.stamps.into_keys().collect();
         Ok(found)
     }
 
-    /// A change of this directory.
-    fn change(
-        &self,
-        options: &ChangeOptions,
-        name: &str,
-        mut edits: Vec<api::Edit>,
-        digests: &[api::AppliedFile],
-    ) -> api::ChangeSet {
-        // Earlier versions know the directory of a change by its name.
-        if !digests.is_empty() || options.proposal_name().is_some() {
-            edits.push(api::Edit::Owner(self.owner.clone()));
-        }
-        edits.extend(digests.iter().cloned().map(api::Edit::AppliedFile));
-        options.change_set(name, edits)
+    fn owner(&self) -> Owner {
+        Owner::directory(&self.owner)
     }
-
-    fn generated_name(&self) -> String {
-        format!("apply-{}-{:08x}", self.owner, rand::random::<u32>())
-    }
-
-    /// Removes digests from the cluster: see [`Outcome::cleared`].
-    async fn clear(&self, client: &Client, cleared: &[api::AppliedFile]) -> Result<(), Failure> {
-        for some in cleared.chunks(DIGESTS_MAX) {
-            let change =
-                Some(self.change(&ChangeOptions::default(), &self.generated_name(), vec![], some));
-            client.change_commit(api::CommitChangeRequest { change }).await?;
-        }
-        Ok(())
-    }
-
-    /// Stores the digests that no change has taken along. Files that equal the store belong to the directory from then on.
-    async fn record_rest(&self, client: &Client, mut digests: &[api::AppliedFile]) {
-        while !digests.is_empty() {
-            let (first, rest) = split_digests(digests);
-            digests = rest;
-            let change =
-                Some(self.change(&ChangeOptions::default(), &self.generated_name(), vec![], first));
-            let Err(error) = client.change_commit(api::CommitChangeRequest { change }).await else {
-                continue;
-            };
-            // A directory may repeat what the caller cannot write.
-            if *error.kind() != Kind::Denied && error.code() != Some("CHANGE_LACKS") {
-                eprintln!(
-                    "meridian: the cluster has not noted all files as applied; repeat the command: {error}"
-                );
-                return;
-            }
-        }
-    }
-}
-
-/// The digests that fit a change, and the others.
-fn split_digests(all: &[api::AppliedFile]) -> (&[api::AppliedFile], &[api::AppliedFile]) {
-    let mut bytes = 0;
-    let fitting = all.iter().take(DIGESTS_MAX).take_while(|file| {
-        let is_within = bytes < DIGEST_BYTES_MAX;
-        bytes += file.digest.len();
-        is_within
-    });
-    all.split_at(fitting.count())
 }
 
 /// The digests that a single change takes along, and the others. A full tenant accepts a change that
@@ -199,17 +120,6 @@ fn steps_of(found: &Outcome, files: &Tree) -> Steps {
     steps
 }
 
-/// The digests that belong to a step, and the others. Without its digest, a merged layer would
-/// count as the directory's own after an interruption. An environment may still lack its approvals.
-fn digests_of_step(
-    all: &[api::AppliedFile],
-    edits: &[api::Edit],
-) -> (Vec<api::AppliedFile>, Vec<api::AppliedFile>) {
-    let complete = edits.iter().filter(|edit| !matches!(edit, api::Edit::SetEnvironment(_)));
-    let keys: BTreeSet<_> = complete.filter_map(|edit| ConfigObject::of(edit)?.key()).collect();
-    all.iter().cloned().partition(|file| keys.contains(&file.object))
-}
-
 /// The addresses of reviews, as many as fit. A change that needs no approvals records them only here.
 fn ticket_of(urls: &[String]) -> String {
     let mut ticket = String::new();
@@ -221,12 +131,6 @@ fn ticket_of(urls: &[String]) -> String {
         }
     }
     ticket.trim_end().to_owned()
-}
-
-fn report_kept(kept: &[String]) {
-    for line in kept {
-        eprintln!("meridian: {}", plain(line));
-    }
 }
 
 fn report_no_differences(out: &mut Out, files: &Tree, kept: &[String]) -> Result<(), Failure> {
@@ -281,7 +185,7 @@ impl Plan {
         let outcome = self.files.outcome(client, &files).await?;
         let differs = !outcome.difference.edits.is_empty();
         let found = if differs {
-            let name = self.files.generated_name();
+            let name = self.files.owner().generated_name();
             let change = |edits| ChangeOptions::default().change_set(&name, edits);
             planned(client, out, &files, &outcome, change).await?
         } else {
@@ -330,14 +234,14 @@ impl Apply {
         if edits.is_empty() {
             report_no_differences(out, files, &found.kept)?;
             if !matches!(mode, ChangeMode::DryRun) {
-                self.files.record_rest(client, &found.files).await;
+                self.files.owner().record(client, &found.files).await;
             }
             return Ok(ExitCode::SUCCESS);
         }
 
         let (digests, rest) = &digests_of_change(&found);
         if matches!(mode, ChangeMode::DryRun) {
-            let name = self.files.generated_name();
+            let name = self.files.owner().generated_name();
             let change = |edits| self.change(&name, edits, digests);
             let found = planned(client, out, files, &found, change).await?;
             plan(out, &found)?;
@@ -352,7 +256,7 @@ impl Apply {
                 Err(failure) => return Err(failure),
                 Ok(()) => {
                     if matches!(mode, ChangeMode::Commit) {
-                        self.files.record_rest(client, rest).await;
+                        self.files.owner().record(client, rest).await;
                     }
                     return Ok(ExitCode::SUCCESS);
                 }
@@ -372,7 +276,7 @@ impl Apply {
         }
         match mode {
             ChangeMode::Commit => {
-                self.files.clear(client, &found.cleared).await?;
+                self.files.owner().clear(client, &found.cleared).await?;
                 Box::pin(self.commit_steps(client, out, files, steps, found.files)).await?;
             }
             _ => Box::pin(self.propose_step(client, out, files, steps, &found)).await?,
@@ -400,7 +304,7 @@ impl Apply {
                     return Ok(());
                 }
             },
-            _ => self.files.generated_name(),
+            _ => self.files.owner().generated_name(),
         };
 
         let more = format!(", {}", counted(count, "edit"));
@@ -419,7 +323,7 @@ impl Apply {
         let (mut ids, mut count, mut revision) = (vec![], 0, 0);
         while let Some(edits) = steps.current() {
             let ((own, others), size) = (digests_of_step(&digests, &edits), edits.len());
-            let change = Some(self.change(&self.files.generated_name(), edits, &own));
+            let change = Some(self.change(&self.files.owner().generated_name(), edits, &own));
             let answer = client.change_commit(api::CommitChangeRequest { change }).await;
             let committed = match answer.map_err(Failure::from) {
                 Ok(committed) => committed,
@@ -441,7 +345,7 @@ impl Apply {
             eprintln!("meridian: applied {}, change {}", steps.progress(), committed.id);
             ids.push(committed.id);
         }
-        self.files.record_rest(client, &digests).await;
+        self.files.owner().record(client, &digests).await;
 
         let text = format!("revision {revision} by {} changes, {count} edits", ids.len());
         let json = json!({"id": ids.last(), "revision": revision, "edits": count, "unchanged": false, "steps": ids});
@@ -464,7 +368,10 @@ impl Apply {
             // The caller may only be allowed to propose, so the step clears as many digests as fit.
             let (mut own, _) = digests_of_step(&found.files, &edits);
             own.extend(digests_of_step(&found.cleared, &edits).1);
-            self.files.clear(client, &own.split_off(own.len().min(CHANGE_EDITS_MAX))).await?;
+            self.files
+                .owner()
+                .clear(client, &own.split_off(own.len().min(CHANGE_EDITS_MAX)))
+                .await?;
 
             let proposed = self.submit(client, out, files, edits, &own).await;
             if !(proposed.as_ref().is_err_and(is_too_large) && steps.shrink()) {
@@ -488,7 +395,7 @@ impl Apply {
         edits: Vec<api::Edit>,
         digests: &[api::AppliedFile],
     ) -> api::ChangeSet {
-        let mut set = self.files.change(&self.options, name, edits, digests);
+        let mut set = self.files.owner().change(&self.options, name, edits, digests);
         if let Some(commit) = &self.commit {
             if set.ticket.is_empty() {
                 set.ticket = ticket_of(&self.reviewed_at);
@@ -510,7 +417,7 @@ impl Apply {
     ) -> (String, Option<String>) {
         // A name must not depend on the value of a secret.
         if edits.iter().any(|edit| matches!(edit, api::Edit::SetSecret(_))) {
-            return (self.files.generated_name(), None);
+            return (self.files.owner().generated_name(), None);
         }
         let name = format!("apply-{}-{}", self.files.owner, hex(&hash(format!("{edits:?}"))[..4]));
         let waiting =
@@ -524,6 +431,6 @@ impl Apply {
         let request = api::ChangeHistoryRequest { id: name.clone(), ..Default::default() };
         let is_used =
             client.change_history(request).await.is_ok_and(|found| !found.changes.is_empty());
-        (if is_used { self.files.generated_name() } else { name }, None)
+        (if is_used { self.files.owner().generated_name() } else { name }, None)
     }
 }

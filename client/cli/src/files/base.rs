@@ -59,12 +59,15 @@ pub(super) struct Recorded {
     digests: BTreeMap<Bytes, (Digest, i64)>,
     /// The other rows, such as the [texts of files](super::texts).
     pub(super) texts: BTreeMap<Bytes, Bytes>,
+    /// Whether the cluster stores digests.
+    pub(super) is_supported: bool,
 }
 
 impl Recorded {
     pub(super) async fn fetch(client: &Client, owner: &str) -> Result<Self, Failure> {
-        let mut recorded = Self::default();
-        for file in applied_files(client, owner).await?.files {
+        let listed = applied_files(client, owner).await?;
+        let mut recorded = Self { is_supported: listed.supported, ..Self::default() };
+        for file in listed.files {
             if let Some(digest) = Digest::decode(&file.digest) {
                 recorded.digests.insert(file.object, (digest, file.revision));
             } else {

@@ -9,6 +9,8 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
+use meridian_client::config::api;
 use meridian_domain::config::format::json;
 use meridian_domain::config::pointer::Pointer;
 use meridian_domain::config::value::Value;
@@ -39,6 +41,17 @@ impl Digest {
 
     pub(super) fn with_file(self, bytes: &[u8]) -> Self {
         Self { file: hash(bytes), ..self }
+    }
+
+    /// This digest with the entries of another, which replace its own.
+    pub(super) fn with_values_of(mut self, other: &Self) -> Self {
+        self.values.extend(&other.values);
+        self
+    }
+
+    /// The digest as a part of a change. `object` is the key of a row.
+    pub(super) fn of_object(&self, object: Bytes) -> api::AppliedFile {
+        api::AppliedFile { object, digest: self.encode().into(), revision: 0 }
     }
 
     fn add(&mut self, at: &Pointer, value: &Value) -> Hash {

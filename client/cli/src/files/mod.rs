@@ -8,6 +8,7 @@
 //!                         '--> validated in an empty tenant, without a cluster
 //! ```
 
+mod applied;
 mod apply;
 mod authors;
 mod base;
@@ -40,11 +41,13 @@ use meridian_client::config::api;
 use meridian_domain::text::counted;
 use serde_json::json;
 
-pub(super) use self::import::{ImportFrom, exported, is_folder};
+pub(super) use self::import::{
+    DefinitionTexts, ImportFrom, LayerImport, MergedDefinitions, exported, is_folder,
+};
 
+pub(super) use self::applied::Owner;
 pub(super) use self::apply::{Apply, Plan};
 pub(super) use self::export::Export;
-pub(super) use self::pages::stops;
 pub(super) use self::state::ConfigObject;
 pub(super) use self::tree::Tree;
 

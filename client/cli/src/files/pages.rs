@@ -55,21 +55,6 @@ pub(super) async fn read<K>(
     Ok(())
 }
 
-/// The stopped flags of an application. Members of earlier versions have none.
-pub(crate) async fn stops(
-    client: &Client,
-    application: &str,
-) -> Result<Vec<api::FlagStop>, Failure> {
-    let mut found = vec![];
-    let name = |name: &String| NamedObject::Application(name.clone());
-    read(client, &[String::new(), application.to_owned()], name, Denied::IsSkipped, |_, object| {
-        found.extend(object.stops);
-        Ok(())
-    })
-    .await?;
-    Ok(found)
-}
-
 async fn read_one(client: &Client, name: NamedObject) -> Result<api::ObjectContent, Error> {
     let mut found = api::ObjectContent::default();
     match name {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use meridian_client::Client;
 use meridian_client::config::api;
 use meridian_domain::change::diff::diff;
 use meridian_domain::change::sensitive::masked_path;
@@ -17,15 +18,17 @@ use super::digest::{Digest, hash};
 use super::merge;
 use super::state::ConfigObject;
 use super::tree::{LayerKey, Tree};
+use crate::failure::Failure;
+use crate::out::plain;
 
 /// The maximum number of paths that a note or a conflict names for one write of a layer.
 const PATHS_MAX: usize = 10;
 
 /// The three states.
-pub(super) struct Reconciliation<'r> {
-    pub(super) states: &'r Comparison<'r>,
-    pub(super) authors: &'r Authors,
-    pub(super) options: CompareOptions<'r>,
+struct Reconciliation<'r> {
+    states: &'r Comparison<'r>,
+    authors: &'r Authors,
+    options: CompareOptions<'r>,
 }
 
 /// What applying a directory would do.
@@ -45,8 +48,37 @@ pub(super) struct Outcome {
     pub(super) cleared: Vec<api::AppliedFile>,
 }
 
+impl Comparison<'_> {
+    /// What applying the files would do.
+    pub(super) async fn outcome(
+        self,
+        client: &Client,
+        prune: bool,
+        overwrite: bool,
+    ) -> Result<Outcome, Failure> {
+        let options = CompareOptions { owner: &self.prefix, prune, overwrite };
+        let found = if self.current.keeps_files {
+            let authors =
+                &Authors::find(client, self.files, &self.current.tree, &self.bases).await?;
+            Reconciliation { states: &self, authors, options }.outcome()
+        } else {
+            // Without a base, an edit of the store cannot be told from one of a file.
+            let difference = compare(self.files, &self.current, options);
+            Outcome { difference, ..Outcome::default() }
+        };
+        let objects = self.current.stamps.into_keys().collect();
+        Ok(Outcome { store: self.current.tree, objects, ..found })
+    }
+}
+
+pub(super) fn report_kept(kept: &[String]) {
+    for line in kept {
+        eprintln!("meridian: {}", plain(line));
+    }
+}
+
 impl Reconciliation<'_> {
-    pub(super) fn outcome(&self) -> Outcome {
+    fn outcome(&self) -> Outcome {
         let (mut wanted, mut outcome) = (Tree::default(), Outcome::default());
         let stored = self.states.current.tree.digests();
         let mut keys = BTreeSet::new();
@@ -75,9 +107,7 @@ impl Reconciliation<'_> {
             }
             if !is_known || is_stale {
                 let at = if outcome.kept.len() > kept_before { 0 } else { outcome.files.len() };
-                let file =
-                    api::AppliedFile { object: key, digest: digest.encode().into(), revision: 0 };
-                outcome.files.insert(at, file);
+                outcome.files.insert(at, digest.of_object(key));
             }
         }
         let options = CompareOptions { prune: false, overwrite: true, ..self.options };

@@ -17,6 +17,9 @@ use serde_json::{Value, json};
 
 use super::edit::apply;
 
+/// The kind of a definition, such as `flags`, its name and its content.
+pub(super) type Named<'d> = (&'static str, &'d str, Value);
+
 /// A layer with the definitions that it gets.
 pub(super) struct Part {
     pub layer: api::ConfigLayer,
@@ -26,7 +29,7 @@ pub(super) struct Part {
     /// The size of the content.
     bytes: usize,
     bytes_max: usize,
-    /// The number of new definitions.
+    /// The number of new and replaced definitions.
     pub added: usize,
 }
 
@@ -46,11 +49,19 @@ impl Part {
         }
     }
 
+    /// The definition that this layer has.
+    pub fn get(&self, kind: &str, name: &str) -> Option<&Value> {
+        self.content.get(kind)?.get(name)
+    }
+
     /// Adds or replaces a definition. Returns false if there is no room for it.
     fn add(&mut self, kind: &str, name: &str, definition: &Value) -> bool {
         // With a colon and a comma.
         let size = |value: &Value| json!(name).to_string().len() + value.to_string().len() + 2;
-        let held = self.content.get(kind).and_then(|held| held.get(name));
+        let held = self.get(kind, name);
+        if held == Some(definition) {
+            return true;
+        }
         let bytes = (self.bytes + size(definition)).saturating_sub(held.map_or(0, size));
         if bytes > self.bytes_max {
             return false;
@@ -63,38 +74,46 @@ impl Part {
     }
 }
 
-/// Adds definitions to the first layers that have room. Returns the size of those for which there is none, in bytes.
-pub(super) fn divide(definitions: &Definitions, parts: &mut [Part]) -> usize {
-    let mut parts = parts.iter_mut().peekable();
-    let mut left = 0;
-    // Of the whole set, so that it belongs to the first layer.
-    for (name, value) in &definitions.metadata {
-        let value = json!(value);
-        if parts.peek_mut().is_some_and(|part| !part.add("metadata", name, &value)) {
-            left += value.to_string().len();
-        }
-    }
-    for reference in ordered(definitions) {
-        let (kind, name, definition) = match reference {
-            Reference::Group(name) => ("groups", name, json!(definitions.groups.get(name))),
-            Reference::Segment(name) => ("segments", name, json!(definitions.segments.get(name))),
-            Reference::Flag(name) => ("flags", name, json!(definitions.flags.get(name))),
-        };
-        // Layers with less room are not tried again: the definition could refer to one in a later layer.
-        while let Some(part) = parts.peek_mut()
-            && !part.add(kind, name, &definition)
+/// Replaces definitions in the layers that have them, and adds the others to the first layer, or
+/// with `may_spread` to the first ones that have room. Returns the size of those for which there is
+/// none, in bytes.
+pub(super) fn divide(definitions: &[Named<'_>], parts: &mut [Part], may_spread: bool) -> usize {
+    let end = if may_spread { parts.len() } else { 1 };
+    let (mut next, mut left) = (0, 0);
+    for (kind, name, definition) in definitions {
+        let has_room = if let Some(part) = parts.iter_mut().find(|it| it.get(kind, name).is_some())
         {
-            parts.next();
-        }
-        if parts.peek().is_none() {
+            part.add(kind, name, definition)
+        } else {
+            // Layers with less room are not tried again: the definition could refer to one in a
+            // later layer.
+            while next < end
+                && parts.get_mut(next).is_some_and(|it| !it.add(kind, name, definition))
+            {
+                next += 1;
+            }
+            next < end
+        };
+        if !has_room {
             left += definition.to_string().len();
         }
     }
     left
 }
 
-/// All definitions, each after those that it refers to.
-fn ordered(definitions: &Definitions) -> Vec<Reference<'_>> {
+/// The metadata and all definitions, each after those that it refers to.
+pub(super) fn ordered(definitions: &Definitions) -> Vec<Named<'_>> {
+    let metadata = definitions.metadata.iter();
+    let metadata = metadata.map(|(name, value)| ("metadata", name.as_str(), json!(value)));
+    let others = by_references(definitions).into_iter().map(|reference| match reference {
+        Reference::Group(name) => ("groups", name, json!(definitions.groups.get(name))),
+        Reference::Segment(name) => ("segments", name, json!(definitions.segments.get(name))),
+        Reference::Flag(name) => ("flags", name, json!(definitions.flags.get(name))),
+    });
+    metadata.chain(others).collect()
+}
+
+fn by_references(definitions: &Definitions) -> Vec<Reference<'_>> {
     let groups = definitions.groups.keys();
     let groups = groups.map(|name| (Reference::Group(name), vec![]));
     let segments = definitions.segments.iter();
@@ -158,7 +177,7 @@ mod tests {
     fn definitions_are_valid_after_each_change() {
         let definitions = chain(15);
         let mut parts = parts(4);
-        assert_eq!(divide(&definitions, &mut parts), 0);
+        assert_eq!(divide(&ordered(&definitions), &mut parts, true), 0);
         let added: Vec<usize> = parts.iter().map(|part| part.added).collect();
         assert_eq!(added, [9, 6, 3, 0]);
         let mut applied = Definitions::default();
@@ -176,11 +195,11 @@ mod tests {
     #[test]
     fn definitions_without_room_are_counted() {
         let mut parts = parts(1);
-        let left = divide(&chain(10), &mut parts);
+        let left = divide(&ordered(&chain(10)), &mut parts, true);
         assert!((160_000..164_000).contains(&left), "{left}");
         // Replacing a definition needs no room.
         let only =
             Definitions { flags: chain(10).flags.split_off("flag-09"), ..Definitions::default() };
-        assert_eq!(divide(&only, &mut parts), 0);
+        assert_eq!(divide(&ordered(&only), &mut parts, true), 0);
     }
 }

@@ -1,29 +1,29 @@
 //! Files with definitions: checking them, and exchange with other systems.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
-use meridian_client::Client;
 use meridian_client::config::api;
+use meridian_client::{Client, Kind};
+use meridian_domain::flag_import::layer::{self, Present};
 use meridian_domain::flag_import::{self, Options, Source};
-use meridian_domain::flags::definition::FlagDefinition;
-use meridian_domain::flags::{DOCUMENT, Definitions, FlagSet, Hashing, flagd};
+use meridian_domain::flags::{DOCUMENT, Definitions, FlagSet, Hashing, Problems, flagd};
 use meridian_domain::limits::{CONFIG_CONTENT_BYTES_MAX, FLAG_LAYER_BYTES_MAX, FLAG_NODES_MAX};
 use meridian_domain::text::counted;
 use serde_json::{Value, json};
 
-use super::divide::{Part, divide};
+use super::divide::{Part, divide, ordered};
 use super::edit::{content, target_of};
 use super::query::{invalid, read_or_empty};
 use crate::config::{
     ChangeMode, ChangeOptions, DocumentPath, LayerOptions, document_json, read_content,
-    set_content, submit_edits, wire,
+    set_content, submit_change, wire,
 };
 use crate::failure::Failure;
+use crate::files::{DefinitionTexts, MergedDefinitions, Owner};
+use crate::input;
 use crate::out::{self, Out};
-use crate::{files, input};
 
 /// Members cannot know which programs will read the definitions.
 const NEEDS_RECENT_CLIENTS: &str = "some conditions look into lists, or convert times or numbers. Rust programs before version 0.2 \
@@ -66,12 +66,12 @@ pub(super) struct Import {
     application: String,
     #[command(flatten)]
     source: ForeignFile,
-    /// Replace flags, segments and groups that the application already has
+    /// Also replace flags, segments and groups that were created or changed in another way
     #[arg(long)]
     overwrite: bool,
     /// Divide definitions that are too large for one layer among the defaults and the profiles of the application, with a change
     /// for each layer
-    #[arg(long, conflicts_with_all = ["place", "overwrite"])]
+    #[arg(long, conflicts_with = "place")]
     divide: bool,
     #[command(flatten)]
     layer: LayerOptions,
@@ -150,68 +150,81 @@ impl Check {
 }
 
 impl ForeignFile {
-    /// Converts the file. What could not be converted is printed to standard error.
-    fn read(&self) -> Result<Definitions, Failure> {
+    /// Converts the file. It can refer to the `existing` definitions.
+    fn read(&self, existing: Definitions) -> Result<flagd::Import, Failure> {
         let (body, _) = read_content(&self.file, Some("json"))?;
         let text = input::decode(&self.file, &body)?;
         let options = Options {
             source: self.from,
             fractional: self.hashing,
             environment: self.source_env.clone(),
+            existing,
         };
+        flag_import::read(&text, &options)
+            .map_err(|problem| Failure::general(format!("{}: {problem}", self.file.display())))
+    }
+
+    /// Prints what was left out or behaves differently.
+    fn report(&self, notes: &Problems) {
         let file = self.file.display();
-        let import = flag_import::read(&text, &options)
-            .map_err(|problem| Failure::general(format!("{file}: {problem}")))?;
-        for note in &import.notes {
+        for note in notes {
             eprintln!("{file}: {note}");
         }
-        if import.notes.omitted() > 0 {
-            eprintln!("{file}: and {} more", import.notes.omitted());
+        if notes.omitted() > 0 {
+            eprintln!("{file}: and {} more", notes.omitted());
         }
-        Ok(import.definitions)
     }
 }
 
 impl Convert {
     pub fn run(&self, out: &mut Out) -> Result<(), Failure> {
-        Ok(out.json(&json!(self.source.read()?))?)
+        let converted = self.source.read(Definitions::default())?;
+        out.json(&json!(converted.definitions))?;
+        self.source.report(&converted.notes);
+        Ok(())
     }
 }
 
 impl Import {
     pub async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
-        let mut imported = self.source.read()?;
-        if imported.flags.is_empty() {
+        // Read before the definitions, so that a change by somebody else in between is a conflict.
+        let parts = self.layers(client).await?;
+        let known = read_or_empty(client, &self.application, &target_of(&self.layer)).await?;
+        let converted = self.source.read(known.clone())?;
+
+        let result = Box::pin(self.import(client, out, converted.definitions, known, parts)).await;
+        self.source.report(&converted.notes);
+        result
+    }
+
+    async fn import(
+        &self,
+        client: &Client,
+        out: &mut Out,
+        imported: Definitions,
+        mut known: Definitions,
+        mut parts: Vec<Part>,
+    ) -> Result<(), Failure> {
+        if imported.flags.is_empty() && imported.segments.is_empty() {
             return Err(Failure::general("no flag could be converted"));
         }
-        // Read before the definitions, so that a change by somebody else in between is a conflict.
-        let mut parts = self.layers(client).await?;
-        let mut known = read_or_empty(client, &self.application, &target_of(&self.layer)).await?;
-        Box::pin(self.ignore_stops(client, &imported, &mut known)).await?;
-        let taken = [
-            retain_new("metadata", &mut imported.metadata, &known.metadata),
-            retain_new("groups", &mut imported.groups, &known.groups),
-            retain_new("segments", &mut imported.segments, &known.segments),
-            retain_new("flags", &mut imported.flags, &known.flags),
-        ];
-        let taken = taken.concat();
-        if !taken.is_empty() && !self.overwrite {
-            let message = format!("the application already has {}", taken.join(", "));
-            return Err(Failure::general(message).hint("--overwrite replaces them"));
-        }
-        let left = divide(&imported, &mut parts);
-        if left > 0 {
-            return Err(self.too_large(left));
+        let digests = self.merge(client, &imported, &known, &mut parts).await?;
+        if parts.iter().all(|part| part.added == 0) {
+            if !matches!(self.options.mode(), ChangeMode::Commit) {
+                return Ok(out.line("nothing changed")?);
+            }
+            Owner::import("flags").record(client, &digests).await;
+
+            // For a layer that is written again, the member names the flags that stay stopped.
+            parts.truncate(1);
+            return self.write(client, out, parts, &[]).await;
         }
         parts.retain(|part| part.added > 0);
-        if parts.is_empty() {
-            return Ok(out.line("nothing changed")?);
-        }
+
         if imported.has_recent_test() && !known.has_recent_test() {
             eprintln!("meridian: {NEEDS_RECENT_CLIENTS}");
         }
         note_remote_flags(&imported);
-
         if parts.len() > 1 {
             known.groups.extend(imported.groups);
             known.segments.extend(imported.segments);
@@ -222,54 +235,71 @@ impl Import {
                 eprintln!("  {}: {added} flags, segments and groups", layer.place);
             }
         }
-        self.write(client, out, parts).await
+        self.write(client, out, parts, &digests).await
     }
 
-    /// A stop is no edit of a definition, and no import lifts it. So a flag that differs in nothing else counts as imported.
-    async fn ignore_stops(
+    /// Gives the layers the imported definitions, except those that stay as they were edited.
+    /// Returns what the cluster should remember of the import.
+    async fn merge(
         &self,
         client: &Client,
         imported: &Definitions,
-        known: &mut Definitions,
-    ) -> Result<(), Failure> {
-        if known.flags.values().all(FlagDefinition::is_on) {
-            return Ok(());
-        }
-        for api::FlagStop { flag: name, command, .. } in
-            files::stops(client, &self.application).await?
-        {
-            let Some((new, old)) = imported.flags.get(&name).zip(known.flags.get_mut(&name)) else {
-                continue;
+        known: &Definitions,
+        parts: &mut [Part],
+    ) -> Result<Vec<api::AppliedFile>, Failure> {
+        let (all, effective, place) = (ordered(imported), json!(known), self.layer.place());
+        let (mut texts, mut present_texts) = (DefinitionTexts::new(), DefinitionTexts::new());
+        let mut wanted = vec![];
+        for (kind, name, definition) in all {
+            let present = Present {
+                own: parts.iter().find_map(|part| part.get(kind, name)),
+                effective: effective.get(kind).and_then(|all| all.get(name)),
+                is_defaults: place == "defaults",
             };
-            let unstopped =
-                FlagDefinition { enabled: new.enabled, killed: new.killed, ..old.clone() };
-            if !old.is_on() && new.is_on() && unstopped == *new {
-                *old = unstopped;
-                let text =
-                    format!("flag {}/{name} stays stopped until `{command}`", self.application);
-                eprintln!("meridian: {}", out::plain(&text));
-            }
+            let found = present.own.or(present.effective);
+            texts.insert((kind, name), layer::canonical(&definition));
+            present_texts.extend(found.map(|it| ((kind, name), layer::canonical(it))));
+            wanted.push((kind, name, layer::content(kind, &definition, present)));
         }
-        Ok(())
+
+        let (owner, layer) = (Owner::import("flags"), wire(&self.document(), &place));
+        let present = Some(&present_texts).filter(|_| *known != Definitions::default());
+        let merged =
+            MergedDefinitions::of(client, &owner, &layer, &texts, present, self.overwrite).await?;
+        wanted.retain(|(kind, name, _)| !merged.kept.contains(&(*kind, *name)));
+
+        match divide(&wanted, parts, self.divide) {
+            0 => Ok(merged.digests),
+            left => Err(self.too_large(left)),
+        }
     }
 
-    /// The layers that can get definitions, with their present content.
+    fn document(&self) -> DocumentPath {
+        DocumentPath { application: self.application.clone(), document: DOCUMENT.into() }
+    }
+
+    /// The layers that can get definitions, with their present content. An earlier import into the
+    /// defaults can have divided its definitions among the profiles.
     async fn layers(&self, client: &Client) -> Result<Vec<Part>, Failure> {
         let mut places = vec![self.layer.place()];
-        if self.divide {
-            let request = api::ListApplicationsRequest {};
-            let applications = client.config_applications(request).await?.applications;
-            let mut applications = applications.into_iter();
-            let application = applications.find(|found| found.name == self.application);
+        if self.layer.place() == "defaults" {
+            let applications =
+                match client.config_applications(api::ListApplicationsRequest {}).await {
+                    Ok(listed) => listed.applications,
+                    Err(error) if self.divide || *error.kind() != Kind::Denied => {
+                        return Err(error.into());
+                    }
+                    Err(_) => vec![],
+                };
+            let application = applications.into_iter().find(|it| it.name == self.application);
             let state = application.and_then(|found| found.state);
             let profiles = state.unwrap_or_default().profiles.into_iter();
             places.extend(profiles.map(|name| format!("profile/{name}")));
         }
-        let document =
-            DocumentPath { application: self.application.clone(), document: DOCUMENT.into() };
+
         let mut parts = vec![];
         for place in places {
-            let layer = wire(&document, &place);
+            let layer = wire(&self.document(), &place);
             let (body, revision) = content(client, &layer).await?;
             parts.push(Part::new(layer, &body, revision, self.layer_bytes_max()));
         }
@@ -299,12 +329,22 @@ impl Import {
     }
 
     /// Changes the layers one after the other. A change that is only shown or proposed ends it, because the next one needs it.
-    async fn write(&self, client: &Client, out: &mut Out, parts: Vec<Part>) -> Result<(), Failure> {
-        let count = parts.len();
+    async fn write(
+        &self,
+        client: &Client,
+        out: &mut Out,
+        parts: Vec<Part>,
+        digests: &[api::AppliedFile],
+    ) -> Result<(), Failure> {
+        let (count, name) = (parts.len(), self.options.proposal_name().unwrap_or_default());
         for (at, part) in parts.into_iter().enumerate() {
             let body = part.content.to_string().into_bytes();
             let edit = set_content(part.layer, body, "json".into(), Some(part.revision));
-            let written = submit_edits(client, out, &self.options, vec![edit]).await;
+
+            // With the new base, the layers that are still to be written would count as edited.
+            let digests = if at + 1 == count { digests } else { &[] };
+            let change = Owner::import("flags").change(&self.options, name, vec![edit], digests);
+            let written = submit_change(client, out, self.options.mode(), change, "").await;
             written.map_err(|failure| match at {
                 0 => failure,
                 _ => failure.add_hint(format!(
@@ -320,17 +360,6 @@ impl Import {
         }
         Ok(())
     }
-}
-
-/// Removes definitions that the application already has. Returns the names of those that it has in another form.
-fn retain_new<D: PartialEq>(
-    kind: &str,
-    imported: &mut BTreeMap<String, D>,
-    known: &BTreeMap<String, D>,
-) -> Vec<String> {
-    imported.retain(|name, definition| known.get(name) != Some(definition));
-    let taken = imported.keys().filter(|name| known.contains_key(*name));
-    taken.map(|name| format!("{kind}/{name}")).collect()
 }
 
 /// Checks what the members could only reject after some of the changes.

@@ -170,9 +170,17 @@ pub(super) fn is_flag(value: &Value) -> bool {
     value.get("fallthrough").is_some() && value.get("variations").is_some()
 }
 
-/// Whether this is an answer of the REST API: a list of flags, or one.
+/// Whether this is an answer of the REST API: a list of flags or segments, or one.
 pub(super) fn is_rest(document: &Map<String, Value>) -> bool {
-    document.get("items").is_some_and(Value::is_array) || document.contains_key("environments")
+    document.get("items").is_some_and(Value::is_array)
+        || document.contains_key("environments")
+        || is_segment(document)
+}
+
+fn is_segment(item: &Map<String, Value>) -> bool {
+    item.contains_key("key")
+        && !item.contains_key("variations")
+        && ["included", "rules", "unbounded"].iter().any(|name| item.contains_key(*name))
 }
 
 pub(super) fn read(document: &Map<String, Value>, environment: Option<&str>, draft: &mut Draft) {
@@ -192,13 +200,7 @@ pub(super) fn read(document: &Map<String, Value>, environment: Option<&str>, dra
     };
     let place = root.member("segments");
     for (name, segment) in members("segments") {
-        let place = place.member(name);
-        match read_segment(name, segment, &place, draft) {
-            Ok(segment) => {
-                draft.definitions.segments.insert(name.clone(), segment);
-            }
-            Err(error) => draft.leave_out(&format!("segment `{name}`"), &error),
-        }
+        add_segment(name, segment, &place.member(name), draft);
     }
     let place = root.member("flags");
     let flags = members("flags");
@@ -211,7 +213,16 @@ pub(super) fn read(document: &Map<String, Value>, environment: Option<&str>, dra
     }
 }
 
-/// Reads flags from the REST API, in which each environment has its own rules.
+fn add_segment(name: &str, segment: &Value, place: &Location<'_>, draft: &mut Draft) {
+    match read_segment(name, segment, place, draft) {
+        Ok(segment) => {
+            draft.definitions.segments.insert(name.to_owned(), segment);
+        }
+        Err(error) => draft.leave_out(&format!("segment `{name}`"), &error),
+    }
+}
+
+/// Reads segments and flags from the REST API, in which each environment has its own rules.
 fn read_rest(document: &Map<String, Value>, environment: Option<&str>, draft: &mut Draft) {
     let root = Location::ROOT;
     let items = root.member("items");
@@ -233,6 +244,10 @@ fn read_rest(document: &Map<String, Value>, environment: Option<&str>, draft: &m
     let mut flags = vec![];
     for (at, flag) in list.map_or(&only[..], Vec::as_slice).iter().enumerate() {
         let name = flag.get("key").and_then(Value::as_str).unwrap_or_default();
+        if flag.as_object().is_some_and(is_segment) {
+            add_segment(name, flag, &place_of(at), draft);
+            continue;
+        }
         match rest_flag(flag, environment, &place_of(at)) {
             Ok(flag) => flags.push((name, flag, at)),
             Err(error) => draft.leave_out(&format!("flag `{name}`"), &error),
@@ -373,8 +388,7 @@ fn required_variant(
 ) -> Converted<String> {
     let Prerequisite { key, variation } = prerequisite;
     let Some(value) = known.get(key.as_str()) else {
-        let reason = format!("the prerequisite `{key}` is not in the document");
-        return Err(Unsupported::at(place, reason));
+        return existing_variant(prerequisite, place, draft);
     };
     let flag: Flag = parse(value, place)?;
     let names = Names::of(&flag.variations, &mut Variants::default());
@@ -394,6 +408,34 @@ fn required_variant(
         draft.note(place, message);
     }
     Ok(variant)
+}
+
+/// The same for a flag of the target. It has lost the numbers of its variations, but those of a
+/// boolean flag are known.
+fn existing_variant(
+    Prerequisite { key, variation }: &Prerequisite,
+    place: &Location<'_>,
+    draft: &mut Draft,
+) -> Converted<String> {
+    let Some(flag) = draft.existing.flags.get(key) else {
+        let reason =
+            format!("the prerequisite `{key}` is not in the document, and not imported yet");
+        return Err(Unsupported::at(place, reason));
+    };
+    let value = *variation == 0;
+    let found = flag.variants.iter().find(|(_, held)| held.as_bool() == Some(value));
+    let Some(name) = found.filter(|_| (0..2).contains(variation)).map(|(name, _)| name.clone())
+    else {
+        let reason = format!(
+            "the prerequisite `{key}` is no boolean flag, so the document must have it; join the pages"
+        );
+        return Err(Unsupported::at(place, reason));
+    };
+    let message = format!(
+        "different: `{key}` is not in the document, so its variation {variation} is taken as {value}"
+    );
+    draft.note(place, message);
+    Ok(name)
 }
 
 /// Adds the variants of individual contexts. The first target that matches decides.
@@ -522,6 +564,11 @@ fn read_segment(
         let reason = "the keys of a big segment are not in the document; export them for `meridian flag segment import`";
         return Err(Unsupported::at(place, reason));
     }
+    // A list of the REST API can omit the members.
+    if value.get("_links").is_some() && value.get("rules").is_none() {
+        let reason = "the answer is only a summary; request the segment by its key";
+        return Err(Unsupported::at(place, reason));
+    }
     let others = segment.included_contexts.iter().chain(&segment.excluded_contexts);
     for other in others {
         if !matches!(other.context_kind.as_str(), "" | "user") && !other.values.is_empty() {
@@ -547,6 +594,10 @@ fn read_segment(
             continue;
         }
         if let Some(weight) = rule.weight.filter(|weight| *weight < WHOLE) {
+            if value.get("salt").is_none() {
+                let reason = "a percentage needs the `salt`, which only the file of the SDKs has";
+                return Err(Unsupported::at(&place, reason));
+            }
             let group = format!("segment {name}/{}", at + 1);
             let slots = [("inside", weight), ("outside", WHOLE - weight)];
             let slots = slots.map(|(name, weight)| Part::from((name.to_owned(), weight)));

@@ -191,6 +191,8 @@ fn repositories_and_trees_are_imported_after_a_plan() {
 
     // Content that another author changed is not replaced, and a file with profiles cannot be one layer.
     member.run_ok("bob", "config set checkout/application /max 3");
+    assert!(member.run_ok("ann", &format!("{arguments} --apply")).contains("/max stays as it is"));
+    member.conf("checkout.yml", "max: 4\n---\nspring.config.activate.on-profile: prod\nmax: 2\n");
     member.assert_rejected("ann", &arguments, "--overwrite");
     let file = member.dir.path().join("conf/checkout.yml");
     let arguments = format!("config set checkout/limits --file {}", file.display());
@@ -209,6 +211,7 @@ fn repositories_and_trees_are_imported_after_a_plan() {
     member.run_ok("ann", &format!("import consul {file} --apply"));
     let output = crate::configuration::http::get(&member, "/spring/pay/default");
     assert!(output.contains(r#"{"db":"postgres","db.host":"db.internal"}"#), "{output}");
+    member.conf("application.yml", "db: {host: other}\n");
     let other = format!("import spring {folder}/application.yml --to pay/application");
     member.assert_rejected("ann", &other, "--overwrite");
 

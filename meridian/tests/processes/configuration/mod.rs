@@ -5,6 +5,7 @@ mod edits;
 mod files;
 mod http;
 mod imported_files;
+mod imports;
 mod interfaces;
 mod merges;
 mod releases;

@@ -2,18 +2,22 @@
 //!
 //! ```text
 //!   files of Spring Cloud Config  --spring--.
-//!                                            >-- Converted --compare--> plan | change
+//!                                            >-- Converted --wanted--> plan | change
 //!   keys of Consul or etcd        --keys----'        |
 //!                                                    '--> files and keys that were not converted, with reasons
 //! ```
 //!
 //! Nothing is written without `--apply`. Existing applications and environments keep their settings.
 
+mod definitions;
 mod file_name;
 mod keys;
 mod spring;
+mod wanted;
 
+pub(crate) use self::definitions::{DefinitionTexts, MergedDefinitions};
 pub(crate) use self::keys::{exported, is_folder};
+pub(crate) use self::wanted::LayerImport;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -25,10 +29,12 @@ use meridian_client::{Client, Keys};
 use meridian_domain::config::format::json;
 use meridian_domain::config::source::Source;
 use meridian_domain::config::value::Value;
+use meridian_domain::text::counted;
 use serde_json::json;
 
-use super::compare::{ClusterState, CompareOptions, compare};
-use super::state::ConfigObject;
+use super::applied::{Owner, digests_of_step, split_digests};
+use super::compare::ClusterState;
+use super::reconcile::Outcome;
 use super::steps::{Steps, commit, is_too_large, preview};
 use super::tree::{Application, Environment, LayerKey, Tree};
 use crate::config::{ChangeMode, ChangeOptions, DocumentPath, plan, plan_json, submit_change};
@@ -77,7 +83,7 @@ struct ImportOptions {
     /// Write the changes that the plan shows
     #[arg(long)]
     apply: bool,
-    /// Replace content that was changed in another way since the last import
+    /// Also replace values that were changed in another way since the last import
     #[arg(long)]
     overwrite: bool,
     #[command(flatten)]
@@ -210,8 +216,7 @@ impl ImportFrom {
             }
         };
         // An import from one system does not replace content of another import.
-        let owner = format!("import-{owner}-");
-        confirm.submit(client, out, &owner, converted).await
+        Box::pin(confirm.submit(client, out, &Owner::import(owner), converted)).await
     }
 }
 
@@ -271,42 +276,47 @@ impl ImportOptions {
         &self,
         client: &Client,
         out: &mut Out,
-        owner: &str,
+        owner: &Owner,
         converted: Converted,
     ) -> Result<ExitCode, Failure> {
-        let (edits, steps) = self.edits(client, owner, &converted).await?;
-        let count = edits.len();
-        let generated = format!("{:08x}", rand::random::<u32>());
-        let name = self.change.proposal_name().unwrap_or(&generated);
-        let set = self.change.change_set(&format!("{owner}{name}"), edits);
+        let (found, steps) = self.compare(client, owner, &converted).await?;
         let mode = match self.change.mode() {
             ChangeMode::Commit if !self.apply => ChangeMode::DryRun,
             mode => mode,
         };
+        let (count, commits) = (found.difference.edits.len(), matches!(mode, ChangeMode::Commit));
         if count == 0 {
+            if commits {
+                owner.record(client, &found.files).await;
+            }
             converted.show(out, None)?;
             out.note("no differences")?;
             return Ok(ExitCode::SUCCESS);
         }
+
+        let name = match self.change.proposal_name() {
+            Some(name) => format!("{}{name}", owner.prefix),
+            None => owner.generated_name(),
+        };
+        let (digests, rest) = split_digests(&found.files);
+        let set = owner.change(&self.change, &name, found.difference.edits.clone(), digests);
+        let step = |edits: Vec<api::Edit>| {
+            let (digests, _) = digests_of_step(&found.files, &edits);
+            owner.change(&self.change, &owner.generated_name(), edits, &digests)
+        };
+
         if !matches!(mode, ChangeMode::DryRun) {
-            if out.is_json() {
-                // Standard output contains only the JSON object that every change prints.
-                for (title, remarks) in converted.remarks() {
-                    for remark in remarks {
-                        eprintln!("meridian: {title}: {}: {}", remark.source, remark.reason);
-                    }
+            let more = format!(", {}", counted(count, "edit"));
+            match submit_change(client, out, mode, set, &more).await {
+                Err(failure) if commits && is_too_large(&failure) => {
+                    Box::pin(commit_steps(client, out, steps, step)).await?;
+                    owner.record(client, &found.files).await;
                 }
-            } else {
-                converted.show(out, None)?;
+                Err(failure) => return Err(failure),
+                Ok(()) if commits => owner.record(client, rest).await,
+                Ok(()) => {}
             }
-            let s = if count == 1 { "" } else { "s" };
-            let may_divide = matches!(mode, ChangeMode::Commit);
-            match submit_change(client, out, mode, set, &format!(", {count} edit{s}")).await {
-                Err(failure) if may_divide && is_too_large(&failure) => {
-                    Box::pin(self.commit_steps(client, out, owner, steps)).await?;
-                }
-                result => result?,
-            }
+            converted.show_after_change(out)?;
             return Ok(ExitCode::SUCCESS);
         }
 
@@ -314,7 +324,7 @@ impl ImportOptions {
         let planned = client.change_plan(api::PlanChangeRequest { change }).await;
         let planned = match planned.map_err(Failure::from) {
             Err(failure) if is_too_large(&failure) => {
-                Box::pin(preview::plan(client, steps, |edits| self.step(owner, edits))).await?
+                Box::pin(preview::plan(client, steps, step)).await?
             }
             planned => planned?,
         };
@@ -326,48 +336,16 @@ impl ImportOptions {
         Ok(ExitCode::SUCCESS)
     }
 
-    /// Writes an import that is too large for one change.
-    async fn commit_steps(
+    /// What the import would do, and its edits in steps.
+    async fn compare(
         &self,
         client: &Client,
-        out: &mut Out,
-        owner: &str,
-        steps: Steps,
-    ) -> Result<(), Failure> {
-        eprintln!(
-            "meridian: this is too large for one change, so it takes several steps; after an interruption, repeat the command"
-        );
-        let (ids, revision) = commit::all(client, steps, |edits| self.step(owner, edits)).await?;
-
-        let json =
-            json!({"id": ids.last(), "revision": revision, "unchanged": false, "steps": ids});
-        out.done(&json, format!("revision {revision} by {} changes", ids.len()))
-    }
-
-    fn step(&self, owner: &str, edits: Vec<api::Edit>) -> api::ChangeSet {
-        self.change.change_set(&format!("{owner}{:08x}", rand::random::<u32>()), edits)
-    }
-
-    /// The edits of the import, for one change and in steps.
-    async fn edits(
-        &self,
-        client: &Client,
-        owner: &str,
+        owner: &Owner,
         converted: &Converted,
-    ) -> Result<(Vec<api::Edit>, Steps), Failure> {
+    ) -> Result<(Outcome, Steps), Failure> {
         let mut desired = converted.tree();
-        let mut current = ClusterState::fetch(client, Some(&desired)).await?;
-        if current.keeps_files {
-            // Imports of earlier versions have stored only the values.
-            for key in desired.originals.keys() {
-                let stamp = current.stamps.get(&ConfigObject::Document(key.clone()));
-                if !current.tree.originals.contains_key(key)
-                    && stamp.is_some_and(|it| current.is_written_by(owner, it))
-                {
-                    current.tree.documents.remove(key);
-                }
-            }
-        } else if !desired.originals.is_empty() {
+        let current = ClusterState::fetch(client, Some(&desired)).await?;
+        if !current.keeps_files && !desired.originals.is_empty() {
             eprintln!(
                 "meridian: this cluster stores only values, without files and comments; import again after its upgrade"
             );
@@ -376,18 +354,26 @@ impl ImportOptions {
         let existing = &current.tree;
         desired.environments.retain(|name, _| !existing.environments.contains_key(name));
         desired.applications.retain(|name, _| !existing.applications.contains_key(name));
-        let options = CompareOptions { owner, prune: false, overwrite: self.overwrite };
-        let found = compare(&desired, &current, options);
-        if found.conflicts.is_empty() {
-            let steps = Steps::new(found.edits.clone(), &desired, &current.tree);
-            return Ok((found.edits, steps));
-        }
-        let all = found.conflicts.join("; ");
-        Err(Failure::general(format!(
-            "the target contains different content that was changed in another way: {all}"
-        ))
-        .hint("--overwrite replaces it; --to imports to another document"))
+        let found = wanted::outcome(client, &desired, current, owner, self.overwrite).await?;
+        let steps = Steps::new(found.difference.edits.clone(), &desired, &found.store);
+        Ok((found, steps))
     }
+}
+
+/// Writes an import that is too large for one change.
+async fn commit_steps(
+    client: &Client,
+    out: &mut Out,
+    steps: Steps,
+    change: impl Fn(Vec<api::Edit>) -> api::ChangeSet,
+) -> Result<(), Failure> {
+    eprintln!(
+        "meridian: this is too large for one change, so it takes several steps; after an interruption, repeat the command"
+    );
+    let (ids, revision) = commit::all(client, steps, change).await?;
+
+    let json = json!({"id": ids.last(), "revision": revision, "unchanged": false, "steps": ids});
+    out.done(&json, format!("revision {revision} by {} changes", ids.len()))
 }
 
 impl Converted {
@@ -434,10 +420,7 @@ impl Converted {
         };
         out.show(&json, |out| {
             for (from, (application, document, place)) in &self.sources {
-                let application = match application.as_str() {
-                    "" => "*",
-                    name => name,
-                };
+                let application = if application.is_empty() { "*" } else { application };
                 out.line(format!("{from} -> {application}/{document} at {place}"))?;
             }
             if let Some(planned) = planned {
@@ -456,5 +439,18 @@ impl Converted {
             }
             Ok(())
         })
+    }
+
+    fn show_after_change(&self, out: &mut Out) -> Result<(), Failure> {
+        if !out.is_json() {
+            return self.show(out, None);
+        }
+        // Standard output contains only the JSON object that every change prints.
+        for (title, remarks) in self.remarks() {
+            for remark in remarks {
+                eprintln!("meridian: {title}: {}: {}", remark.source, remark.reason);
+            }
+        }
+        Ok(())
     }
 }

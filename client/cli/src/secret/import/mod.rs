@@ -19,8 +19,8 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use meridian_client::Client;
 use meridian_client::config::api;
+use meridian_client::{Client, Kind};
 use meridian_domain::secret::{SecretName, VALUE_BYTES_MAX};
 use meridian_domain::text::counted;
 use serde_json::json;
@@ -66,7 +66,7 @@ struct ImportOptions {
     /// Import the values for this environment instead of all environments
     #[arg(long, short, value_name = "NAME")]
     env: Option<String>,
-    /// Store a new version of secrets that exist already
+    /// Store a new version of secrets that exist with another value
     #[arg(long)]
     overwrite: bool,
     /// Write the secrets that the plan shows
@@ -151,6 +151,21 @@ impl SecretImport {
             Self::Env(file) => (file.read()?, &file.options),
         };
         options.submit(client, out, found).await
+    }
+}
+
+/// Keeps the secrets that have their values already, because a new version restarts programs and
+/// displaces the previous one. Without the permission to read them, all are replaced.
+async fn keep_equal(client: &Client, plan: &mut [(SecretName, ExternalSecret, Action)]) {
+    for (name, value, action) in plan {
+        let Action::Replace(version @ 1..) = *action else { continue };
+        match client.secret_get(name.to_string()).await {
+            Ok(found) if found.version() == version && found.value() == value.content => {
+                *action = Action::Keep;
+            }
+            Err(error) if *error.kind() == Kind::Denied => return,
+            _ => {}
+        }
     }
 }
 
@@ -255,7 +270,8 @@ impl ImportOptions {
             };
             (name, value, action)
         });
-        let plan: Vec<_> = plan.collect();
+        let mut plan: Vec<_> = plan.collect();
+        keep_equal(client, &mut plan).await;
 
         if self.apply {
             write(client, &plan).await?;

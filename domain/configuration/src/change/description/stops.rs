@@ -45,14 +45,7 @@ impl Selection<'_> {
         });
         let layers: Vec<_> = layers.collect();
 
-        // A stop can be left from an earlier environment with the same name.
-        let created = self.rows.iter().filter_map(|(key, row, _)| match key {
-            Key::Environment(name) if row.before.is_none() => {
-                Some(Place::Environment(name.clone()))
-            }
-            _ => None,
-        });
-        let created: Vec<Place> = created.collect();
+        let created = self.created_environments();
 
         // The present stops say nothing about a past change, which has no edits.
         let is_concerned = !layers.is_empty()
@@ -104,9 +97,13 @@ impl Selection<'_> {
 
             let is_whole =
                 |side: Option<&Value>| side.is_some_and(|it| it.step("variants").is_some());
+            // A write that changes nothing, such as a repeated import, restates its whole layer.
             let is_replaced = |edit: &Edit| match Rollback::of(edit) {
                 Some(rollback) => is_rolled_back(&resolver, rollback, &stop.switch.layer),
-                None => replaces_all(edit) && edit.flag_layer().is_some_and(|it| is_near(it, stop)),
+                None => {
+                    (replaces_all(edit) || self.rows.is_empty() && is_whole_edit(edit))
+                        && edit.flag_layer().is_some_and(|it| is_near(it, stop))
+                }
             };
             // An edit that names the flag is meant to remove it.
             let is_named = |edit: &Edit| {
@@ -165,6 +162,17 @@ impl Selection<'_> {
             }
         }
         Ok(shortened(found))
+    }
+
+    /// A stop can be left from an earlier environment with the same name.
+    fn created_environments(&self) -> Vec<Place> {
+        let created = self.rows.iter().filter_map(|(key, row, _)| match key {
+            Key::Environment(name) if row.before.is_none() => {
+                Some(Place::Environment(name.clone()))
+            }
+            _ => None,
+        });
+        created.collect()
     }
 
     /// The [earlier switches](earlier_switches) that stay off although the edits overwrite them.

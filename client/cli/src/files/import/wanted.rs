@@ -1,0 +1,160 @@
+//! Compares the state that an import wants with the store, as `apply` compares a directory.
+//!
+//! The cluster remembers what each kind of import wrote last. So a value that was edited since
+//! stays, and is a conflict only if the source has changed it, too. An import removes no layer.
+
+use meridian_client::config::api;
+use meridian_client::{Client, Kind};
+use meridian_domain::config::format::json;
+use meridian_domain::config::source::Source;
+
+use crate::config::{
+    ChangeMode, ChangeOptions, Sources, layer_file, parse_document, plan, submit_files,
+};
+use crate::failure::Failure;
+use crate::files::applied::Owner;
+use crate::files::base::{self, Recorded};
+use crate::files::compare::ClusterState;
+use crate::files::comparison::Comparison;
+use crate::files::export_record::ExportRecord;
+use crate::files::reconcile::{Outcome, report_kept};
+use crate::files::state::ConfigObject;
+use crate::files::tree::{Tree, layer_key};
+use crate::out::Out;
+
+/// What the import would do. Fails if it conflicts with edits of the store.
+pub(super) async fn outcome(
+    client: &Client,
+    wanted: &Tree,
+    mut current: ClusterState,
+    owner: &Owner,
+    overwrite: bool,
+) -> Result<Outcome, Failure> {
+    // Other layers are no concern of an import.
+    current.stamps.retain(|object, _| {
+        matches!(object, ConfigObject::Document(key) if wanted.documents.contains_key(key))
+    });
+    let recorded = Recorded::fetch(client, &owner.name).await?;
+
+    // Imports of earlier versions have stored only the values.
+    for key in wanted.originals.keys().filter(|_| current.keeps_files) {
+        let object = ConfigObject::Document(key.clone());
+        let stamp = current.stamps.get(&object);
+        if !current.tree.originals.contains_key(key)
+            && recorded.of(&object).is_none()
+            && stamp.is_some_and(|it| current.is_written_by(&owner.prefix, it))
+        {
+            current.tree.documents.remove(key);
+        }
+    }
+
+    let (prefix, exported) = (owner.prefix.clone(), ExportRecord::default());
+    let bases = base::find(client, &exported, &prefix, &current, &recorded).await;
+    let comparison = Comparison { files: wanted, current, recorded, exported, bases, prefix };
+    let found = comparison.outcome(client, false, overwrite).await?;
+    if !found.difference.conflicts.is_empty() {
+        return Err(conflict(&found.difference.conflicts));
+    }
+    report_kept(&found.kept);
+    Ok(found)
+}
+
+pub(super) fn conflict(conflicts: &[String]) -> Failure {
+    Failure::general(format!(
+        "nothing was imported, because the target has different content that was changed in another way: {}",
+        conflicts.join("; ")
+    ))
+    .hint("--overwrite replaces it")
+}
+
+/// An import into one layer.
+pub(crate) struct LayerImport<'i> {
+    /// The edit that would replace the layer.
+    pub(crate) edit: api::Edit,
+    pub(crate) overwrite: bool,
+    pub(crate) options: &'i ChangeOptions,
+    pub(crate) sources: &'i Sources,
+}
+
+impl LayerImport<'_> {
+    pub(crate) async fn submit(self, client: &Client, out: &mut Out) -> Result<(), Failure> {
+        let owner = Owner::import("layer");
+        let (found, revision) = match self.compare(client, &owner).await {
+            Ok(found) => found,
+            // A role can write a layer without reading it.
+            Err(failure) if failure.kind() == Some(&Kind::Denied) => {
+                if !self.overwrite {
+                    return Err(failure.add_hint("--overwrite imports without a comparison"));
+                }
+                (self.replacement(), 0)
+            }
+            Err(failure) => return Err(failure),
+        };
+
+        let (mode, edits, digests) = (self.options.mode(), found.difference.edits, found.files);
+        if edits.is_empty() {
+            match mode {
+                ChangeMode::DryRun => return plan(out, &api::PlanChangeResponse::default()),
+                ChangeMode::Commit => owner.record(client, &digests).await,
+                ChangeMode::Propose => {}
+            }
+            let shown =
+                serde_json::json!({"id": "", "revision": revision, "edits": 0, "unchanged": true});
+            return out.done(&shown, format!("nothing changed, revision {revision}"));
+        }
+        let name = self.options.proposal_name().map_or_else(|| owner.generated_name(), Into::into);
+        let change = owner.change(self.options, &name, edits, &digests);
+        submit_files(client, out, mode, change, "", self.sources).await
+    }
+
+    /// The outcome without a comparison.
+    fn replacement(&self) -> Outcome {
+        let mut found = Outcome::default();
+        found.difference.edits.push(self.edit.clone());
+        found
+    }
+
+    /// What the import would do, and the present revision of the layer.
+    async fn compare(&self, client: &Client, owner: &Owner) -> Result<(Outcome, i64), Failure> {
+        let (api::Edit::SetContent(set) | api::Edit::SetFlatContent(set)) = &self.edit else {
+            return Ok((self.replacement(), 0));
+        };
+        let layer = set.layer.clone().unwrap_or_default();
+        let (key, mut wanted) = (layer_key(&layer), Tree::default());
+        let values = parse_document(&set.body, &set.format)?;
+        let file = Source::new(&set.format, set.body.clone())
+            .filter(|_| !Source::is_only_values(&set.format, &set.body));
+        if matches!(self.edit, api::Edit::SetFlatContent(_))
+            || file.as_ref().is_some_and(|file| file.format().has_flat_names())
+        {
+            wanted.flat_names.insert(key.clone());
+        }
+        wanted.documents.insert(key.clone(), json::write_in_order(&values));
+        wanted.originals.extend(file.map(|file| (key.clone(), file)));
+
+        // Only this layer is read, so the import needs no permission for the rest of the tenant.
+        let keeps_files = Recorded::fetch(client, "").await?.is_supported;
+        let mut current = ClusterState { keeps_files, ..ClusterState::default() };
+        match layer_file::request(client, &layer).await {
+            Ok(found) => {
+                // The application and the environment of a stored layer exist.
+                current.tree.applications.entry(layer.application.clone()).or_default();
+                if let Some(name) = layer.place.strip_prefix("environment/") {
+                    current.tree.environments.entry(name.to_owned()).or_default();
+                }
+
+                let content = layer_file::content(&found)?;
+                let stamp = found.stamp.unwrap_or_default();
+                let stamp = api::ConfigStamp { revision: found.revision, ..stamp };
+                current.insert_stamp(ConfigObject::Document(key.clone()), Some(stamp));
+                current.tree.originals.extend(content.source.map(|file| (key.clone(), file)));
+                current.tree.documents.insert(key, json::write_in_order(&content.value));
+            }
+            Err(error) if *error.kind() == Kind::NotFound => {}
+            Err(error) => return Err(error.into()),
+        }
+
+        let revision = current.stamps.values().next().map_or(0, |stamp| stamp.revision);
+        Ok((outcome(client, &wanted, current, owner, self.overwrite).await?, revision))
+    }
+}

@@ -1,0 +1,69 @@
+//! Imports compare like `apply`: the target gets the source, and live edits stay.
+
+use serde_json::{Value, json};
+
+use super::Member;
+
+fn with_checkout() -> Member {
+    let member = Member::start();
+    member.run_ok("ann", "env create prod");
+    member.run_ok("ann", "app create checkout");
+    member
+}
+
+/// A flag of LaunchDarkly that is true for some users.
+fn flags(is_on: bool, users: &[&str]) -> String {
+    let pay = json!({
+        "on": is_on, "variations": [true, false], "offVariation": 1, "fallthrough": {"variation": 1},
+        "targets": [{"values": users, "variation": 0}],
+    });
+    json!({"flags": {"pay": pay}}).to_string()
+}
+
+#[test]
+fn an_environment_evaluates_like_its_source_and_keeps_live_edits() {
+    let member = with_checkout();
+    let import = |text: &str, options: &str| {
+        format!("flag import checkout {} {options}", member.file("flags.json", text))
+    };
+    let gets = |user: &str| {
+        let line = format!("-o json flag evaluate checkout/pay --env prod --targeting-key {user}");
+        serde_json::from_str::<Value>(&member.run_ok("ann", &line)).unwrap()["value"] == true
+    };
+
+    member.run_ok("ann", &import(&flags(false, &["tester"]), ""));
+    for is_on in [true, false, true] {
+        let line = import(&flags(is_on, &["ann"]), "--env prod");
+        member.run_ok("ann", &line);
+        assert_eq!((gets("ann"), gets("tester")), (is_on, false));
+        assert!(member.run_ok("ann", &line).contains("nothing changed"));
+    }
+
+    member.run_ok("bob", "config set checkout/flags /flags/pay/users/bob on --env prod");
+    let shown = member.run_ok("ann", &import(&flags(true, &["ann"]), "--env prod"));
+    assert!(shown.contains("/flags/pay stays as it is") && gets("bob"), "{shown}");
+    let changed = import(&flags(true, &["eve"]), "--env prod");
+    member.assert_rejected("ann", &changed, "--overwrite");
+    member.run_ok("ann", &format!("{changed} --overwrite"));
+    assert_eq!(["ann", "bob", "eve", "tester"].map(gets), [false, false, true, false]);
+}
+
+#[test]
+fn a_file_is_merged_with_the_live_edits_of_its_layer() {
+    let member = with_checkout();
+    let import = |text| format!("import checkout/limits --file {}", member.file("a.yaml", text));
+    let shown = || member.shows("prod").split_whitespace().collect::<String>();
+
+    member.run_ok("ann", &import("max: 1\nwait: 1\nold: 1\n"));
+    member.run_ok("bob", "config set checkout/limits /wait 5");
+    let line = import("max: 2\nwait: 1\n");
+    assert!(member.run_ok("ann", &line).contains("/wait stays as it is (last edited by as:bob"));
+    assert!(member.run_ok("ann", &line).contains("nothing changed"));
+    member.run_ok("ann", &format!("{line} --dry-run"));
+    assert_eq!(shown(), r#"{"max":2,"wait":5}"#);
+
+    let line = import("max: 2\nwait: 7\n");
+    member.assert_rejected("ann", &line, "--overwrite");
+    member.run_ok("ann", &format!("{line} --overwrite"));
+    assert_eq!(shown(), r#"{"max":2,"wait":7}"#);
+}
