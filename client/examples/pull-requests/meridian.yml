@@ -1,5 +1,6 @@
 # A workflow for GitHub Actions: .github/workflows/meridian.yml in the repository with the directory `conf`.
 # It stores no secret: the command line fetches the JWT of the job. See docs/pull-requests.md.
+# A pull request settles a conflict with a live edit by adding the name of that change to conf/.meridian-overwrite.
 # The runners need `meridian`, `git`, `gh` and `jq`, and must reach the members.
 name: Meridian
 on:

@@ -93,7 +93,7 @@ pub mod api {
         ReportInstanceResponse, ReportedDocument, Restore, RestorePart, ReviewExceptionRequest,
         ReviewExceptionResponse, SchemaCompatibility, SearchChangesRequest, SearchConfigRequest,
         SearchConfigResponse, SecretEffect, SetApplication, SetContent, SetEnvironment, SetFreeze,
-        SetLabel, SetPath, SetSecret, UnreachedValue, UnsetPath, WaitingChange,
+        SetLabel, SetPath, SetSecret, SharedObject, UnreachedValue, UnsetPath, WaitingChange,
         WaitingPlansRequest, WatchConfigRequest, WatchConfigResponse, WatchDocumentsRequest,
         WatchDocumentsResponse, WithdrawChangeRequest, WrittenLayer,
     };

@@ -132,3 +132,39 @@ fn below_their_level_files_and_their_order_are_not_stored() {
     let sorted = ChangeSet::new(change.clone(), vec![content(DEFAULTS, r#"{"m":3,"z":1}"#)]);
     assert_eq!(fixture.plan(&change).hash, sorted.hash());
 }
+
+#[test]
+fn a_directory_removes_nothing_that_another_has_applied_and_has_one_waiting_change() {
+    use meridian_domain::change::applied_files::AppliedFile;
+    use meridian_domain::config::key::Key;
+
+    let mut fixture = ConfigFixture::with_sample_data();
+    fixture.tenant.level = level::NEWEST;
+    let of = |owner: &str, id: &str, edits: Vec<Edit>, digest: &'static str| {
+        let object = Key::Content(layer(DEFAULTS)).encode();
+        let files = vec![AppliedFile { object, digest: digest.into() }];
+        ChangeSet { owner: owner.into(), files, ..ChangeSet::new(change_id(id), edits) }
+    };
+    let removal = || vec![Edit::RemoveContent { layer: layer(DEFAULTS), base: None }];
+    let mut send = |operation| fixture.operation("ann", operation);
+
+    send(ChangeOperation::Commit(of("b", "first", vec![yaml("n: 1\n")], "1"))).unwrap();
+    send(ChangeOperation::Commit(of("a", "adopt", vec![], "1"))).unwrap();
+    for operation in [ChangeOperation::Commit, ChangeOperation::Propose] {
+        assert_eq!(code(send(operation(of("a", "prune", removal(), "")))), "CONFIG_IN_USE");
+    }
+
+    // A proposal and a commit each end the change that waited before.
+    for (id, text) in [("two", "n: 2\n"), ("three", "n: 3\n")] {
+        send(ChangeOperation::Propose(of("a", id, vec![yaml(text)], "2"))).unwrap();
+    }
+    assert_eq!(code(send(ChangeOperation::Apply { change: change_id("two") })), "CONFIG_NOT_FOUND");
+    send(ChangeOperation::Commit(of("a", "four", vec![yaml("n: 4\n")], "4"))).unwrap();
+    assert_eq!(
+        code(send(ChangeOperation::Apply { change: change_id("three") })),
+        "CONFIG_NOT_FOUND"
+    );
+
+    // With that write, the document has become its own.
+    send(ChangeOperation::Commit(of("a", "prune", removal(), ""))).unwrap();
+}

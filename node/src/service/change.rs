@@ -536,14 +536,22 @@ impl ChangeService for ChangeApi {
         request: Request<v1::ListAppliedFilesRequest>,
     ) -> Answer<v1::ListAppliedFilesResponse> {
         let query = AppliedFiles { owner: request.get_ref().owner.as_str().into() };
-        let found = self.pipeline.read_for(&request, query).await?.into_iter();
-        let files = found.map(|(AppliedFile { object, digest }, revision)| v1::AppliedFile {
-            object,
-            digest,
-            revision,
+        let found = self.pipeline.read_for(&request, query).await?;
+        let files = found.files.into_iter().map(|(AppliedFile { object, digest }, revision)| {
+            v1::AppliedFile { object, digest, revision }
         });
         let supported = self.pipeline.store.cluster().level() >= level::APPLIED_FILES;
-        Ok(Response::new(v1::ListAppliedFilesResponse { files: files.collect(), supported }))
+        let shared = found.shared.into_iter().map(|it| v1::SharedObject {
+            object: it.object,
+            directory: it.directory.into(),
+            is_owner: it.is_owner,
+        });
+        Ok(Response::new(v1::ListAppliedFilesResponse {
+            files: files.collect(),
+            supported,
+            shared: shared.collect(),
+            waiting: found.waiting.iter().map(ToString::to_string).collect(),
+        }))
     }
 
     async fn read_objects(

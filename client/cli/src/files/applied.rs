@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use meridian_client::config::api;
 use meridian_client::{Client, Kind};
+use meridian_domain::change::directory_owners::IMPORT_PREFIX;
 
 use super::state::ConfigObject;
 use crate::config::ChangeOptions;
@@ -29,7 +30,7 @@ impl Owner {
 
     /// `source` is the kind of import, such as `spring`.
     pub(crate) fn import(source: &str) -> Self {
-        Self { name: format!("import:{source}"), prefix: format!("import-{source}-") }
+        Self { name: format!("{IMPORT_PREFIX}{source}"), prefix: format!("import-{source}-") }
     }
 
     pub(super) fn generated_name(&self) -> String {

@@ -5,21 +5,21 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Args, ValueEnum};
-use meridian_client::Client;
 use meridian_client::config::api;
+use meridian_client::{Client, Kind};
 use meridian_domain::hex::hex;
 use meridian_domain::limits::{CHANGE_EDITS_MAX, REASON_BYTES_MAX};
 use meridian_domain::text::counted;
 use serde_json::json;
 
 use super::applied::{Owner, digests_of_step, split_digests};
+use super::checkout::Checkout;
 use super::comparison::{Comparison, Scope};
 use super::digest::hash;
-use super::markdown;
 use super::reconcile::{Outcome, report_kept};
 use super::steps::{Steps, is_removal, is_too_large, may_fit, preview};
-use super::texts;
 use super::tree::Tree;
+use super::{markdown, settled, texts};
 use crate::config::{ChangeMode, ChangeOptions, SecretFiles, is_incomplete, plan, submit_files};
 use crate::failure::Failure;
 use crate::out::Out;
@@ -84,15 +84,45 @@ impl Files {
         let comparison =
             Comparison::fetch(client, &self.file, files, &self.owner, Scope::Directory).await?;
         let texts = texts::changed(&self.file, files, &comparison.recorded);
-        let keeps_files = comparison.current.keeps_files;
+        let checkout = Checkout::of(&self.file, &comparison.recorded);
+        let is_settled = |commit: &String| self.overwrite || comparison.settled.contains(commit);
+        let missing = checkout.as_ref().and_then(|it| it.missing.clone());
+        let (is_behind, missing) = (missing.is_some(), missing.filter(|it| !is_settled(it)));
+        let reverted = comparison.back_at_export();
+
         let mut found = comparison.outcome(client, self.prune, self.overwrite).await?;
-        found.files.extend(texts.into_iter().filter(|_| keeps_files));
+        let has_edits = !found.difference.edits.is_empty();
+        if let Some(commit) = missing.filter(|_| has_edits) {
+            return Err(Failure::general(format!(
+                "this checkout lacks the commit {commit}, which was applied last, so its files would undo that"
+            ))
+            .hint(format!(
+                "pull and merge it first; if it is meant to be undone, add its hash to {}",
+                self.file.join(settled::NAME).display()
+            )));
+        }
+        if checkout.is_none() && !reverted.is_empty() {
+            eprintln!(
+                "meridian: this undoes a later apply, because the files have their exported values again; if it is no revert, this copy of the directory is outdated: {}",
+                reverted.join(", ")
+            );
+        }
+
+        if found.keeps_files {
+            // A squashed branch has the applied files in another commit.
+            let is_applied = has_edits || is_behind && found.files.is_empty();
+            found.files.extend(checkout.and_then(|it| it.row).filter(|_| is_applied));
+            found.files.extend(texts);
+        }
         if !found.difference.conflicts.is_empty() {
             return Err(Failure::general(format!(
                 "content was changed in another way and differs from this directory: {}",
                 found.difference.conflicts.join("; ")
             ))
-            .hint("give the files the values of the store, which `meridian export --overwrite` writes, or let them win with --overwrite"));
+            .hint(format!(
+                "give the files the values of the store, or let them win: against one change, add its name to {}; against all, use --overwrite",
+                self.file.join(settled::NAME).display()
+            )));
         }
 
         found.difference.edits.extend(self.secrets.edits()?);
@@ -131,6 +161,18 @@ fn ticket_of(urls: &[String]) -> String {
         }
     }
     ticket.trim_end().to_owned()
+}
+
+/// Ends the waiting changes of a directory, which has a newer state now. A member has withdrawn
+/// them already if that state was a change.
+async fn supersede(client: &Client, found: &Outcome, newer: &str) -> Result<(), Failure> {
+    for id in found.waiting.iter().filter(|id| *id != newer) {
+        match client.change_withdraw(api::WithdrawChangeRequest { id: id.clone() }).await {
+            Err(error) if *error.kind() != Kind::NotFound => return Err(error.into()),
+            _ => eprintln!("meridian: change {id} is withdrawn, because it has earlier files"),
+        }
+    }
+    Ok(())
 }
 
 fn report_no_differences(out: &mut Out, files: &Tree, kept: &[String]) -> Result<(), Failure> {
@@ -235,6 +277,7 @@ impl Apply {
             report_no_differences(out, files, &found.kept)?;
             if !matches!(mode, ChangeMode::DryRun) {
                 self.files.owner().record(client, &found.files).await;
+                supersede(client, &found, "").await?;
             }
             return Ok(ExitCode::SUCCESS);
         }
@@ -251,13 +294,14 @@ impl Apply {
         }
 
         if may_fit(edits) {
-            match self.submit(client, out, files, edits.clone(), digests).await {
+            match self.submit(client, out, files, &found, edits.clone(), digests).await {
                 Err(failure) if edits.len() > 1 && is_too_large(&failure) => {}
                 Err(failure) => return Err(failure),
-                Ok(()) => {
+                Ok(name) => {
                     if matches!(mode, ChangeMode::Commit) {
                         self.files.owner().record(client, rest).await;
                     }
+                    supersede(client, &found, &name).await?;
                     return Ok(ExitCode::SUCCESS);
                 }
             }
@@ -277,22 +321,24 @@ impl Apply {
         match mode {
             ChangeMode::Commit => {
                 self.files.owner().clear(client, &found.cleared).await?;
-                Box::pin(self.commit_steps(client, out, files, steps, found.files)).await?;
+                Box::pin(self.commit_steps(client, out, files, steps, found.files.clone())).await?;
+                supersede(client, &found, "").await?;
             }
             _ => Box::pin(self.propose_step(client, out, files, steps, &found)).await?,
         }
         Ok(ExitCode::SUCCESS)
     }
 
-    /// Commits or proposes one change, and prints the result.
+    /// Commits or proposes one change, and prints the result. Returns the name of the change.
     async fn submit(
         &self,
         client: &Client,
         out: &mut Out,
         files: &Tree,
-        edits: Vec<api::Edit>,
+        found: &Outcome,
+        mut edits: Vec<api::Edit>,
         digests: &[api::AppliedFile],
-    ) -> Result<(), Failure> {
+    ) -> Result<String, Failure> {
         let (mode, count) = (self.options.mode(), edits.len());
         let name = match (&mode, self.options.proposal_name()) {
             (_, Some(name)) => name.to_owned(),
@@ -301,15 +347,20 @@ impl Apply {
                 (id, Some(hash)) => {
                     let text = format!("change {id} is waiting already, hash {hash}");
                     out.done(&json!({"id": id, "hash": hash, "edits": count}), text)?;
-                    return Ok(());
+                    return Ok(id);
                 }
             },
             _ => self.files.owner().generated_name(),
         };
 
+        // The member's rules for owners also hold for a change without digests.
+        if found.keeps_files && digests.is_empty() {
+            edits.push(api::Edit::Owner(self.files.owner.clone()));
+        }
         let more = format!(", {}", counted(count, "edit"));
-        submit_files(client, out, mode, self.change(&name, edits, digests), &more, &files.sources)
-            .await
+        let change = self.change(&name, edits, digests);
+        submit_files(client, out, mode, change, &more, &files.sources).await?;
+        Ok(name)
     }
 
     async fn commit_steps(
@@ -373,9 +424,10 @@ impl Apply {
                 .clear(client, &own.split_off(own.len().min(CHANGE_EDITS_MAX)))
                 .await?;
 
-            let proposed = self.submit(client, out, files, edits, &own).await;
+            let proposed = self.submit(client, out, files, found, edits, &own).await;
             if !(proposed.as_ref().is_err_and(is_too_large) && steps.shrink()) {
-                proposed.map_err(|failure| steps.explain(failure))?;
+                let name = proposed.map_err(|failure| steps.explain(failure))?;
+                supersede(client, found, &name).await?;
                 break;
             }
         }

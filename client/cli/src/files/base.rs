@@ -61,12 +61,20 @@ pub(super) struct Recorded {
     pub(super) texts: BTreeMap<Bytes, Bytes>,
     /// Whether the cluster stores digests.
     pub(super) is_supported: bool,
+    shared: BTreeMap<Bytes, api::SharedObject>,
+    /// The waiting changes of the owner.
+    pub(super) waiting: Vec<String>,
 }
 
 impl Recorded {
     pub(super) async fn fetch(client: &Client, owner: &str) -> Result<Self, Failure> {
         let listed = applied_files(client, owner).await?;
-        let mut recorded = Self { is_supported: listed.supported, ..Self::default() };
+        let mut recorded = Self {
+            is_supported: listed.supported,
+            shared: listed.shared.into_iter().map(|it| (it.object.clone(), it)).collect(),
+            waiting: listed.waiting,
+            ..Self::default()
+        };
         for file in listed.files {
             if let Some(digest) = Digest::decode(&file.digest) {
                 recorded.digests.insert(file.object, (digest, file.revision));
@@ -79,6 +87,11 @@ impl Recorded {
 
     pub(super) fn of(&self, object: &ConfigObject) -> Option<&(Digest, i64)> {
         self.digests.get(&object.key()?)
+    }
+
+    /// Another directory that has applied an object.
+    pub(super) fn shared(&self, object: &ConfigObject) -> Option<&api::SharedObject> {
+        self.shared.get(&object.key()?)
     }
 
     pub(super) fn keys(&self) -> impl Iterator<Item = &Bytes> {

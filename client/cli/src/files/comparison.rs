@@ -3,7 +3,7 @@
 //! It holds the three states of each object: its file, its [base](super::base), and the store. The
 //! store includes the layers without a file that override a document of the directory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use meridian_client::Client;
@@ -14,7 +14,9 @@ use meridian_domain::flags::DOCUMENT as FLAGS;
 
 use super::base::{self, Base, Recorded};
 use super::compare::{CompareOptions, compare, removals, values};
+use super::digest::Digest;
 use super::export_record::ExportRecord;
+use super::settled;
 use super::state::{ClusterState, ConfigObject};
 use super::tree::{LayerKey, Tree};
 use crate::failure::Failure;
@@ -37,6 +39,8 @@ pub(super) struct Comparison<'f> {
     pub(super) bases: BTreeMap<ConfigObject, Base>,
     /// The start of the names of this directory's changes.
     pub(super) prefix: String,
+    /// See [`settled`].
+    pub(super) settled: BTreeSet<String>,
 }
 
 impl<'f> Comparison<'f> {
@@ -61,12 +65,41 @@ impl<'f> Comparison<'f> {
 
         let (prefix, exported) = (format!("{APPLY}{owner}-"), ExportRecord::read(folder));
         let bases = base::find(client, &exported, &prefix, &current, &recorded).await;
-        Ok(Self { files, current, recorded, exported, bases, prefix })
+        let settled = settled::read(folder)?;
+        Ok(Self { files, current, recorded, exported, bases, prefix, settled })
     }
 
-    /// Whether this directory has applied an object.
+    /// Whether this directory has applied an object, and no other one has.
     pub(super) fn is_owned(&self, object: &ConfigObject, stamp: &api::ConfigStamp) -> bool {
-        self.recorded.of(object).is_some() || self.current.is_written_by(&self.prefix, stamp)
+        self.recorded.shared(object).is_none()
+            && (self.recorded.of(object).is_some()
+                || self.current.is_written_by(&self.prefix, stamp))
+    }
+
+    /// The objects whose files have their exported values, although others were applied since.
+    pub(super) fn back_at_export(&self) -> Vec<String> {
+        let is_back = |(object, file): &(ConfigObject, Digest)| {
+            self.exported.of(object).is_some_and(|it| it.has_values_of(file))
+                && self.bases.get(object).is_some_and(|it| !it.digest.has_values_of(file))
+        };
+        let found = self.files.digests().into_iter().filter(is_back);
+        found.map(|(object, _)| object.to_string()).collect()
+    }
+
+    /// Forgets the documents and bindings of other owners that have no file here, and counts them.
+    pub(super) fn leave_out_foreign(&mut self) -> usize {
+        let (in_files, before) = (self.files.digests(), self.current.stamps.len());
+        let ClusterState { tree, stamps, .. } = &mut self.current;
+        stamps.retain(|object, _| {
+            let is_foreign = self.recorded.shared(object).is_some_and(|it| it.is_owner)
+                && !in_files.contains_key(object);
+            match object {
+                ConfigObject::Document(key) if is_foreign => tree.documents.remove(key).is_none(),
+                ConfigObject::Binding(key) if is_foreign => tree.bindings.remove(key).is_none(),
+                _ => true,
+            }
+        });
+        before - stamps.len()
     }
 
     /// Whether a layer has no file, and lies above one that has.
@@ -114,7 +147,7 @@ impl<'f> Comparison<'f> {
                 self.is_owned(object, stamp)
                     || !stamp.change.starts_with(APPLY) && self.is_override(key)
             }
-            _ => self.current.is_written_by(&self.prefix, stamp),
+            _ => self.is_owned(object, stamp) && self.current.is_written_by(&self.prefix, stamp),
         };
         edits.extend(removals(self.files, &self.current, &is_surplus));
         edits

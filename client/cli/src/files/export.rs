@@ -12,6 +12,7 @@ use meridian_domain::config::binding::rows::{SchemaRef, URN, parse_urn};
 use meridian_domain::text::counted;
 use serde_json::json;
 
+use super::checkout::Checkout;
 use super::comparison::{Comparison, Scope};
 use super::digest::Digest;
 use super::export_record::{ExportRecord, Fingerprint};
@@ -27,9 +28,9 @@ use crate::out::{Out, plain};
 pub(crate) struct Export {
     /// The directory; created if it does not exist
     directory: PathBuf,
-    /// The --owner with which the directory is applied
-    #[arg(long, value_name = "NAME", default_value = "files")]
-    owner: String,
+    /// The --owner with which the directory is applied; default: files. With this option, the documents of other owners are left out
+    #[arg(long, value_name = "NAME")]
+    owner: Option<String>,
     /// Also replace or remove files that were edited since the last export or apply
     #[arg(long)]
     overwrite: bool,
@@ -38,8 +39,10 @@ pub(crate) struct Export {
 impl Export {
     pub(crate) async fn run(&self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
         let (folder, files) = (&self.directory, self.existing_files()?);
-        let comparison =
-            Comparison::fetch(client, folder, &files, &self.owner, Scope::Tenant).await?;
+        let owner = self.owner.as_deref().unwrap_or("files");
+        let mut comparison =
+            Comparison::fetch(client, folder, &files, owner, Scope::Tenant).await?;
+        let foreign = if self.owner.is_some() { comparison.leave_out_foreign() } else { 0 };
         let store = &comparison.current.tree;
         let stored = store.digests();
 
@@ -53,11 +56,26 @@ impl Export {
             .hint("export to another directory to compare them; --overwrite discards all edits of the files"));
         }
 
+        // Its old values would be kept as edits.
+        if !merged.edited.is_empty()
+            && let Some(commit) =
+                Checkout::of(folder, &comparison.recorded).and_then(|it| it.missing)
+            && !comparison.settled.contains(&commit)
+        {
+            return Err(Failure::general(format!(
+                "nothing was written, because this checkout lacks the commit {commit}, which was applied last"
+            ))
+            .hint("pull and merge it first; --overwrite discards all edits of the files"));
+        }
+
         texts::restore(folder, store, &comparison.recorded)?;
         let written = merged.tree.write(folder)?;
         let outdated = outdated::remove(client, store, &files, &merged.edited).await?;
         record(&comparison, &stored, &merged, &written).write(folder)?;
 
+        if foreign > 0 {
+            eprintln!("meridian: left out {} of other owners", counted(foreign, "object"));
+        }
         for version in later_schema_versions(store) {
             eprintln!(
                 "meridian: the files name the schema version {version}, but an empty tenant gets only the latest text, as version 1; change the number before you validate them or apply them there"

@@ -46,6 +46,10 @@ pub(super) struct Outcome {
     /// Empty digests for the layers of deleted applications and environments. Once a step has
     /// created those again, the recorded digests would make the remaining layers stay deleted.
     pub(super) cleared: Vec<api::AppliedFile>,
+    /// The waiting changes of the owner, which this state supersedes.
+    pub(super) waiting: Vec<String>,
+    /// Whether the cluster stores what owners have applied.
+    pub(super) keeps_files: bool,
 }
 
 impl Comparison<'_> {
@@ -67,7 +71,8 @@ impl Comparison<'_> {
             Outcome { difference, ..Outcome::default() }
         };
         let objects = self.current.stamps.into_keys().collect();
-        Ok(Outcome { store: self.current.tree, objects, ..found })
+        let (waiting, keeps_files) = (self.recorded.waiting, self.current.keeps_files);
+        Ok(Outcome { store: self.current.tree, objects, waiting, keeps_files, ..found })
     }
 }
 
@@ -85,6 +90,8 @@ impl Reconciliation<'_> {
         for (object, digest) in self.states.files.digests() {
             let kept_before = outcome.kept.len();
             match (&object, stored.get(&object)) {
+                (_, Some(found)) if self.leaves_to_owner(&object, &digest, found, &mut outcome) => {
+                }
                 (ConfigObject::Document(key), Some(_)) => {
                     self.merge_layer(key, &digest, &mut wanted, &mut outcome);
                 }
@@ -124,7 +131,8 @@ impl Reconciliation<'_> {
                 &is_pruned,
             ));
             // Their records stay, so that every later plan names them, too.
-            keys.extend(spared.iter().filter_map(ConfigObject::key));
+            let own = spared.iter().filter(|it| self.states.recorded.shared(it).is_none());
+            keys.extend(own.filter_map(ConfigObject::key));
             let gone = self.states.recorded.keys().filter(|key| !keys.contains(*key));
             let gone =
                 gone.map(|key| api::AppliedFile { object: key.clone(), ..Default::default() });
@@ -149,6 +157,42 @@ impl Reconciliation<'_> {
             groups.entry(written(self.authors.of(key, path))).or_default().push(shown);
         }
         groups.into_iter().map(|(by, paths)| (by, listed(paths.into_iter()))).collect()
+    }
+
+    /// Whether the files win a conflict with a write.
+    fn is_settled(&self, write: Option<&api::ConfigStamp>) -> bool {
+        write.is_some_and(|stamp| self.states.settled.contains(&stamp.change))
+    }
+
+    /// Whether an object is not written, because another directory owns it.
+    fn leaves_to_owner(
+        &self,
+        object: &ConfigObject,
+        file: &Digest,
+        stored: &Digest,
+        outcome: &mut Outcome,
+    ) -> bool {
+        let Some(other) = self.states.recorded.shared(object).filter(|it| it.is_owner) else {
+            return false;
+        };
+        let stamp = self.states.current.stamps.get(object);
+        if self.options.overwrite
+            || self.is_settled(stamp)
+            || stamp.is_some_and(|it| self.states.current.is_written_by(self.options.owner, it))
+        {
+            return false;
+        }
+
+        let (owner, write) = (&other.directory, self.last_write(object));
+        let text = format!("{object} belongs to the owner {owner:?} (last written {write})");
+        if !file.has_values_of(stored) {
+            if self.base(object).has_values_of(file) {
+                outcome.kept.push(format!("{text}, and stays as it is"));
+            } else {
+                outcome.difference.conflicts.push(text);
+            }
+        }
+        true
     }
 
     /// Whether somebody has removed a layer whose file is unchanged. With its application, a layer is created again.
@@ -183,6 +227,8 @@ impl Reconciliation<'_> {
         let text = format!("{object} ({})", self.last_write(object));
         if base == *file {
             outcome.kept.push(format!("{text} stays as it is"));
+        } else if self.is_settled(self.states.current.stamps.get(object)) {
+            return true;
         } else {
             outcome.difference.conflicts.push(text);
         }
@@ -204,7 +250,14 @@ impl Reconciliation<'_> {
             (self.base(&object), of(self.states.files), of(&self.states.current.tree));
         let mut merged = file.clone();
         if !self.options.overwrite {
-            let store = without_ended(key, &base, &merged, &store);
+            let mut store = without_ended(key, &base, &merged, &store);
+            let conflicts = merge::three_way(&base, &file, &store).err().unwrap_or_default();
+            for at in conflicts.iter().filter(|at| self.is_settled(self.authors.of(key, at))) {
+                match file.at(at) {
+                    Some(value) => store.set_at(at, value.clone()),
+                    None => store.remove_at(at),
+                };
+            }
             merged = match merge::three_way(&base, &merged, &store) {
                 Ok(merged) => merged,
                 Err(paths) => {
@@ -274,6 +327,19 @@ impl Reconciliation<'_> {
 
         let (in_files, mut spared) = (self.states.files.digests(), BTreeSet::new());
         for (object, stamp) in &self.states.current.stamps {
+            if let Some(other) = self.states.recorded.shared(object) {
+                if self.options.prune
+                    && !in_files.contains_key(object)
+                    && self.states.recorded.of(object).is_some()
+                {
+                    let owner = &other.directory;
+                    outcome.kept.push(format!("{object} is left to the owner {owner:?}"));
+                }
+                // An application is removed with its documents.
+                if let ConfigObject::Document(key) | ConfigObject::Binding(key) = object {
+                    spared.insert(ConfigObject::Application(key.0.clone()));
+                }
+            }
             if self.options.overwrite
                 || in_files.contains_key(object)
                 || !self.states.is_owned(object, stamp)
@@ -293,9 +359,20 @@ impl Reconciliation<'_> {
             spared.insert(object.clone());
             if let ConfigObject::Document(key) = object {
                 spared.insert(ConfigObject::Application(key.0.clone()));
+                spared.extend(self.other_layers(key));
             }
         }
         spared
+    }
+
+    /// The stored layers of the same document, if none has a file. Programs must not get half of it.
+    fn other_layers(&self, key: &LayerKey) -> Vec<ConfigObject> {
+        let is_same = |other: &&LayerKey| other.0 == key.0 && other.1 == key.1;
+        if self.states.files.documents.keys().any(|other| is_same(&other)) {
+            return vec![];
+        }
+        let stored = self.states.current.tree.documents.keys().filter(is_same);
+        stored.cloned().map(ConfigObject::Document).collect()
     }
 }
 

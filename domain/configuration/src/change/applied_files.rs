@@ -17,8 +17,10 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 use meridian_core::{encoding, limits};
 
+use crate::change::directory_owners::{self, SharedObject};
 use crate::change::set::ChangeSet;
 use crate::key::{self, Key};
+use crate::name::ChangeId;
 use crate::paths::any_key;
 use crate::reader::{RowReader, Rows as _};
 use crate::rejection::{ChangeLimit, ConfigRejection};
@@ -126,14 +128,23 @@ pub(super) fn ops(set: &ChangeSet, now: &WriteStamp) -> Vec<Op> {
     each.collect()
 }
 
-/// Reads what an owner has applied last, each with the revision at which it did.
+/// What the cluster knows about an owner.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OwnerState {
+    /// Each with the revision at which it was applied.
+    pub files: Vec<(AppliedFile, Revision)>,
+    pub shared: Vec<SharedObject>,
+    pub waiting: Vec<ChangeId>,
+}
+
+/// Reads what an owner has applied last.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AppliedFiles {
     pub owner: Box<str>,
 }
 
 impl Read for AppliedFiles {
-    type Answer = Vec<(AppliedFile, Revision)>;
+    type Answer = OwnerState;
 
     /// Values could be guessed from a digest, so the answer has only those of objects that the caller may read.
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
@@ -141,13 +152,18 @@ impl Read for AppliedFiles {
     }
 
     fn answer(&self, call: Call<'_>) -> Result<Self::Answer, Rejection> {
-        let rows = RowReader::of(call.view).peek(&key::applied_by(&self.owner), false)?;
+        let reader = RowReader::of(call.view);
+        let rows = reader.peek(&key::applied_by(&self.owner), false)?;
         let each = rows.into_iter().filter_map(|(key, held)| {
             let Key::Applied { object, .. } = key else { return None };
             let file = AppliedFile { object, digest: held.row.state.clone() };
             file.allows(Visibility::of(call.principal), Verb::Read).then_some((file, held.revision))
         });
-        Ok(each.collect())
+        Ok(OwnerState {
+            files: each.collect(),
+            shared: directory_owners::shared(call.view, call.principal, &self.owner)?,
+            waiting: directory_owners::waiting(&reader, call.principal, &self.owner)?,
+        })
     }
 
     fn takes_turn(&self, _: &dyn View) -> bool {

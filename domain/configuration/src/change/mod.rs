@@ -57,6 +57,7 @@
 //! | [`layer_states`] | the earlier states of large layers, as differences |
 //! | `row_history`, `past_rows`, `later_edits` | the records of each row; its state at a revision; its edits since then |
 //! | [`applied_files`] | what directories of files have applied last |
+//! | [`directory_owners`] | the directory that owns an object, and its one waiting change |
 //! | [`recent_activity`] | what has happened since a revision, also without a record |
 //! | [`history_redaction`] | removing secrets from these records |
 //! | [`secret`] | new versions of secrets |
@@ -81,6 +82,7 @@ pub mod credentials;
 pub mod description;
 pub mod diff;
 pub mod diff_lines;
+pub mod directory_owners;
 mod document_effects;
 pub mod draft;
 pub mod earlier_switches;

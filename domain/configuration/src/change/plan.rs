@@ -17,6 +17,7 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use crate::binding::rows::KeyBindingState;
+use crate::change::directory_owners::{self, takeovers};
 use crate::change::guard::approvals::{self, Tally};
 use crate::change::guard::prepared_write::PreparedWrite;
 use crate::change::guard::{self, Claim, exception_uses, scope};
@@ -120,7 +121,10 @@ pub fn plan(call: Call<'_>, intent: &ConfigIntent) -> Result<Txn, Rejection> {
         ChangeOperation::Propose(set) => {
             check_no_rollout(&reader, &set.id)?;
             let set = applied_files::permitted(set, principal, Verb::Propose);
-            propose(&reader, &caller, now_ms, &set, false, &may_see)
+            let ended = supersede(&reader, principal, &set, &caller, now_ms)?;
+            let mut txn = propose(&reader, &caller, now_ms, &set, false, &may_see)?;
+            txn.success.extend(ended);
+            Ok(txn)
         }
         ChangeOperation::Rebase { change } => {
             check_no_rollout(&reader, change)?;
@@ -150,12 +154,33 @@ pub fn withdraw(call: Call<'_>, change: &ChangeId) -> Result<Txn, Rejection> {
     let reader = RowReader::of(view);
     check_no_rollout(&reader, change)?;
     read_waiting(&reader, change)?;
-    let mut ops = vec![delete(&Key::Waiting(change.clone()))];
-    if view.cluster().level() >= level::WITHDRAWAL_MESSAGES {
-        let stamps = vec![stamp(&author(call)?, now_ms, change)];
+    let ops = withdrawals(view, std::slice::from_ref(change), &author(call)?, now_ms);
+    guarded_txn(&reader, ops, &[])
+}
+
+fn withdrawals(view: &dyn View, changes: &[ChangeId], caller: &str, now_ms: u64) -> Vec<Op> {
+    let mut ops: Vec<Op> = changes.iter().map(|it| delete(&Key::Waiting(it.clone()))).collect();
+    if !changes.is_empty() && view.cluster().level() >= level::WITHDRAWAL_MESSAGES {
+        let stamps = changes.iter().take(1).map(|it| stamp(caller, now_ms, it)).collect();
         ops.push(put(&Key::Withdrawal, &Row::new(bytes::Bytes::new(), stamps)));
     }
-    guarded_txn(&reader, ops, &[])
+    ops
+}
+
+/// The operations that withdraw the earlier waiting changes of a directory.
+fn supersede(
+    reader: &RowReader<'_>,
+    principal: &Principal,
+    set: &ChangeSet,
+    caller: &str,
+    now_ms: u64,
+) -> Result<Vec<Op>, Rejection> {
+    if set.edits.is_empty() {
+        return Ok(vec![]);
+    }
+    let mut earlier = directory_owners::waiting(reader, principal, &set.owner)?;
+    earlier.retain(|change| *change != set.id);
+    Ok(withdrawals(reader.view(), &earlier, caller, now_ms))
 }
 
 /// Plans the end of a rollout: applies its change, with the same checks as without a rollout.
@@ -318,6 +343,7 @@ pub fn dry_run(call: Call<'_>, set: &ChangeSet) -> Result<DryRun, Rejection> {
     }
     environments.sort_by_key(|reached| reached.needed == 0 && !reached.is_frozen);
     let (hash, items) = (set.hash(), changed_rows(&draft)?);
+    takeovers(view, set, &items)?;
     Ok(DryRun { hash, items, impact, restrictions, tally, environments })
 }
 
@@ -405,8 +431,7 @@ fn commit(
         None => (key_guards, secret::value_ops(reader, &draft, set)?),
     };
     ops.extend(more_ops);
-    let files =
-        [applied_files::ops(set, &now), ownership::of_change(&draft, set, by.principal)?].concat();
+    let files = owner_ops(&draft, set, &items, by, &now, waiting.is_none())?;
     if waiting.is_some() {
         ops.push(delete(&Key::Waiting(set.id.clone())));
     } else if reader.get(&Key::Waiting(set.id.clone()))?.is_some()
@@ -486,6 +511,26 @@ fn pass_guard(
         _ => {}
     }
     Ok(passage)
+}
+
+/// The operations that have no effect on programs: they say who has applied what. `is_new`: the
+/// change has not waited.
+fn owner_ops(
+    draft: &Draft<'_, '_>,
+    set: &ChangeSet,
+    items: &[ChangedRow],
+    by: &CommitContext<'_>,
+    now: &WriteStamp,
+    is_new: bool,
+) -> Result<Vec<Op>, Rejection> {
+    let reader = draft.stored();
+    let mut ops = applied_files::ops(set, now);
+    ops.extend(ownership::of_change(draft, set, by.principal)?);
+    ops.extend(takeovers(reader.view(), set, items)?);
+    if is_new {
+        ops.extend(supersede(reader, by.principal, set, by.author, by.now_ms)?);
+    }
+    Ok(ops)
 }
 
 /// Whether a change alters which children the roles of an environment cover.
@@ -583,7 +628,9 @@ fn propose(
         return Err(ConfigRejection::Violations { all }.into());
     }
     let mut bases: Vec<(bytes::Bytes, Revision)> = vec![];
-    for item in changed_rows(&draft)? {
+    let items = changed_rows(&draft)?;
+    takeovers(reader.view(), set, &items)?;
+    for item in items {
         let key = Key::decode(&item.key).ok_or(ConfigRejection::Unreadable { what: "a key" })?;
         bases.push((item.key, reader.get(&key)?.map_or(0, |held| held.revision)));
     }

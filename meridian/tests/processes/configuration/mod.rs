@@ -8,6 +8,7 @@ mod imported_files;
 mod imports;
 mod interfaces;
 mod merges;
+mod owners;
 mod releases;
 mod rest;
 mod schemas;

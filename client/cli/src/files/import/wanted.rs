@@ -3,6 +3,8 @@
 //! The cluster remembers what each kind of import wrote last. So a value that was edited since
 //! stays, and is a conflict only if the source has changed it, too. An import removes no layer.
 
+use std::collections::BTreeSet;
+
 use meridian_client::config::api;
 use meridian_client::{Client, Kind};
 use meridian_domain::config::format::json;
@@ -50,7 +52,15 @@ pub(super) async fn outcome(
 
     let (prefix, exported) = (owner.prefix.clone(), ExportRecord::default());
     let bases = base::find(client, &exported, &prefix, &current, &recorded).await;
-    let comparison = Comparison { files: wanted, current, recorded, exported, bases, prefix };
+    let comparison = Comparison {
+        files: wanted,
+        current,
+        recorded,
+        exported,
+        bases,
+        prefix,
+        settled: BTreeSet::new(),
+    };
     let found = comparison.outcome(client, false, overwrite).await?;
     if !found.difference.conflicts.is_empty() {
         return Err(conflict(&found.difference.conflicts));

@@ -1,0 +1,121 @@
+//! Directories as owners: of objects, of one waiting change, and of the commit that was applied.
+
+use std::process::Command;
+
+use super::Member;
+
+const DEFAULTS: &str = "documents/checkout/limits/defaults.yaml";
+
+/// A member, and the path of its folder `conf`.
+fn with_checkout() -> (Member, String) {
+    let member = Member::start();
+    member.run_ok("ann", "env create prod");
+    member.run_ok("ann", "app create checkout");
+    let folder = member.dir.path().join("conf").display().to_string();
+    (member, folder)
+}
+
+fn limits(member: &Member) -> String {
+    member.shows("prod").split_whitespace().collect()
+}
+
+#[test]
+fn only_the_last_directory_with_a_file_removes_its_document() {
+    let (member, folder) = with_checkout();
+    let apply = |owner: &str| format!("apply -f {folder}/{owner} --owner {owner} --prune");
+    let [of_a, of_b] = ["a", "b"].map(|owner| format!("{owner}/{DEFAULTS}"));
+    let remove = |name: &str| std::fs::remove_file(format!("{folder}/{name}")).unwrap();
+    member.conf(&of_b, "max: 1\n");
+    member.run_ok("ci", &apply("b"));
+    member.run_ok("ci", &format!("export {folder}/a --owner a"));
+    assert!(!std::fs::exists(format!("{folder}/{of_a}")).unwrap());
+
+    // The file moves from b to a, which cannot edit it before b has given it up.
+    member.conf(&of_a, "max: 1\n");
+    member.run_ok("ci", &apply("a"));
+    member.conf(&of_a, "max: 2\n");
+    member.assert_rejected("ci", &apply("a"), "belongs to the owner \"b\"");
+    remove(&of_b);
+    assert!(member.run_ok("ci", &apply("b")).contains("is left to the owner \"a\""));
+    member.run_ok("ci", &apply("a"));
+    member.run_ok("ci", &apply("b"));
+    assert_eq!(limits(&member), r#"{"max":2}"#);
+
+    // Writing takes the document over.
+    member.conf(&of_b, "max: 3\n");
+    member.run_ok("ci", &format!("{} --overwrite", apply("b")));
+    member.assert_rejected("ci", &apply("a"), "belongs to the owner \"b\"");
+    remove(&of_b);
+    member.run_ok("ci", &apply("b"));
+    assert!(!member.run("ann", &["config", "get", "checkout/limits"]).0);
+}
+
+#[test]
+fn newer_files_supersede_the_waiting_change_of_their_directory() {
+    let (member, folder) = with_checkout();
+    member.conf(DEFAULTS, "max: 20\n");
+    member.run_ok("ci", &format!("apply -f {folder}"));
+    member.run_ok("ann", "config set checkout/other /a 1 --propose=unrelated");
+    for (max, count) in [(30, 2), (40, 2), (40, 2), (20, 1)] {
+        member.conf(DEFAULTS, &format!("max: {max}\n"));
+        member.run_ok("ci", &format!("apply -f {folder} --propose"));
+        let waiting = member.run_ok("ann", "-o simple change list");
+        assert!(waiting.lines().count() == count && waiting.contains("unrelated"), "{waiting}");
+    }
+}
+
+#[test]
+fn a_file_of_the_directory_settles_one_conflict() {
+    let (member, folder) = with_checkout();
+    let apply = format!("apply -f {folder} --prune");
+    member.conf(DEFAULTS, "max: 4000\nwait: 1\n");
+    member.conf("documents/checkout/limits/environment/prod.yaml", "zone: eu\n");
+    member.run_ok("ci", &apply);
+    member.run_ok("bob", "config set checkout/limits /max 40 --propose=emergency");
+    member.run_ok("bob", "change apply emergency");
+    member.run_ok("bob", "config set checkout/limits /wait 5");
+
+    member.conf(DEFAULTS, "max: 400\nwait: 1\n");
+    member.assert_rejected("ci", &apply, "in change emergency");
+    member.conf(".meridian-overwrite", "emergency # too low\r\n");
+    member.run_ok("ci", &apply);
+    assert_eq!(limits(&member), r#"{"max":400,"wait":5,"zone":"eu"}"#);
+    member.run_ok("bob", "config set checkout/limits /max 41");
+    member.conf(DEFAULTS, "max: 500\nwait: 1\n");
+    member.assert_rejected("ci", &apply, "/max");
+
+    // A document with a live edit stays whole when its folder is renamed.
+    let documents = format!("{folder}/documents/checkout");
+    std::fs::rename(format!("{documents}/limits"), format!("{documents}/rates")).unwrap();
+    member.run_ok("ci", &apply);
+    assert_eq!(limits(&member), r#"{"max":41,"wait":5,"zone":"eu"}"#);
+}
+
+#[test]
+#[ignore = "with tools: git"]
+fn an_outdated_checkout_undoes_no_merge_but_a_revert_does() {
+    let (member, folder) = with_checkout();
+    let git = |line: &str| {
+        let mut git = Command::new("git");
+        git.args(["-C", &folder, "-c", "user.name=ann", "-c", "user.email=ann@example.com"]);
+        assert!(git.args(line.split(' ')).output().unwrap().status.success(), "{line}");
+    };
+    let apply = format!("apply -f {folder}");
+    for max in [1, 2] {
+        member.conf(DEFAULTS, &format!("max: {max}\nwait: 1\n"));
+        for line in ["init -b main", "add .", "commit -m merge"] {
+            git(line);
+        }
+        member.run_ok("ci", &apply);
+    }
+
+    git("checkout HEAD~");
+    member.conf(DEFAULTS, "max: 1\nwait: 2\n");
+    for line in [&apply, &format!("plan -f {folder}"), &format!("export {folder}")] {
+        member.assert_rejected("ann", line, "lacks the commit");
+    }
+    git("checkout --force main");
+    git("revert --no-edit HEAD");
+    member.run_ok("ci", &apply);
+    assert_eq!(limits(&member), r#"{"max":1,"wait":1}"#);
+}
