@@ -72,6 +72,44 @@ struct Source {
     consul: Option<PathBuf>,
 }
 
+/// What an import left out or could not keep. It is printed last, where it is seen.
+#[derive(Default)]
+struct Remarks {
+    lines: Vec<String>,
+    /// The names, contents and formats of the files that were parsed.
+    files: Vec<(String, Vec<u8>, String)>,
+}
+
+impl Remarks {
+    fn binary(&mut self, name: &str) {
+        self.lines.push(format!(
+            "{name:?} is binary and was skipped; `meridian secret put --file` stores such files"
+        ));
+    }
+
+    /// Adds a file that becomes a part of a layer.
+    fn part(&mut self, file: &FilePath, body: Vec<u8>, format: String) {
+        let name = file.display().to_string();
+        let has_comments =
+            |it: Format| !it.comments(&it.decode(&body).unwrap_or_default()).is_empty();
+        if Format::named(&format).is_some_and(has_comments) {
+            self.lines.push(format!(
+                "{name}: its comments are not kept; import the file alone to keep them"
+            ));
+        }
+        self.files.push((name, body, format));
+    }
+
+    fn print(&self) {
+        for (name, body, format) in &self.files {
+            notes::report(name, body, format);
+        }
+        for line in &self.lines {
+            eprintln!("meridian: {line}");
+        }
+    }
+}
+
 impl Import {
     pub(super) async fn run(
         &self,
@@ -89,17 +127,19 @@ impl Import {
             }
         };
         let layer = self.layer.wire(path);
-        let mut sources = Sources::default();
+        let (mut sources, mut remarks) = (Sources::default(), Remarks::default());
         let values = |value: &Value, flat_names| {
             set_json_content(layer.clone(), json::write_in_order(value), flat_names, None)
         };
         let edit = match &self.source {
             Source { file: Some(file), .. } if file.is_dir() => {
-                values(&read_directory(file)?, false)
+                values(&read_directory(file, &mut remarks)?, false)
             }
-            Source { file: Some(file), .. } => self.file(file, &layer, &mut sources)?,
+            Source { file: Some(file), .. } => {
+                self.file(file, &layer, &mut sources, &mut remarks)?
+            }
             Source { etcd: Some(prefix), .. } => {
-                values(&self.etcd(global, client, prefix).await?, true)
+                values(&self.etcd(global, client, prefix, &mut remarks).await?, true)
             }
             Source { consul: Some(file), .. } => values(&consul(file)?, true),
             Source { .. } => return Err(Failure::usage("specify --file, --etcd or --consul")),
@@ -111,8 +151,9 @@ impl Import {
             options: &self.options,
             sources: &sources,
         };
-        Box::pin(import.submit(client, out)).await?;
-        Ok(ExitCode::SUCCESS)
+        let result = Box::pin(import.submit(client, out)).await;
+        remarks.print();
+        result.map(|()| ExitCode::SUCCESS)
     }
 
     /// The edit that stores a file.
@@ -121,14 +162,25 @@ impl Import {
         file: &FilePath,
         layer: &ConfigLayer,
         sources: &mut Sources,
+        remarks: &mut Remarks,
     ) -> Result<Edit, Failure> {
         let (body, format) = read_content(file, self.format.as_deref())?;
-        if let Some(data) = config_map(file, &parse_file(file, &body, &format)?) {
+        let (name, document) = (file.display().to_string(), parse_file(file, &body, &format)?);
+        if let Some(data) = config_map(file, &document, remarks) {
             return Ok(set_json_content(layer.clone(), json::write_in_order(&data), false, None));
         }
-        let body = interpolation::with_references(&body, &format).unwrap_or(body);
+        if layer.place != "defaults" {
+            remarks.lines.extend(lists_of_dotnet(file, &document));
+        }
+
+        let converted = interpolation::with_references(&body, &format);
+        if converted.is_some() {
+            let notes = interpolation::notes_of_references(&body, &format);
+            remarks.lines.extend(notes.iter().map(|note| format!("{name}, {note}")));
+        }
+        let body = converted.unwrap_or(body);
         sources.add(file, &body, &format, layer);
-        notes::report(&file.display().to_string(), &body, &format);
+        remarks.files.push((name, body.clone(), format.clone()));
         Ok(set_content(layer.clone(), body, format, None))
     }
 
@@ -137,6 +189,7 @@ impl Import {
         global: &GlobalOptions,
         client: &Client,
         prefix: &str,
+        remarks: &mut Remarks,
     ) -> Result<Value, Failure> {
         let elsewhere;
         let source = if self.etcd_endpoints.is_empty() {
@@ -151,7 +204,7 @@ impl Import {
         for kv in &found.kvs {
             let key = text(&kv.key, "a key")?;
             if has_folder && key != prefix && !key.starts_with(&folder) {
-                eprintln!("meridian: {key:?} is not below {folder} and was skipped");
+                remarks.lines.push(format!("{key:?} is not below {folder} and was skipped"));
                 continue;
             }
             pairs.push((key.to_owned(), text(&kv.value, key)?.to_owned()));
@@ -181,8 +234,23 @@ fn read_text_file(file: &FilePath) -> Result<Value, Failure> {
     Ok(Value::text(&input::read_text(file, input::FILE_BYTES_MAX)?))
 }
 
+/// The note about the lists in an override for .NET, which merges them element by element.
+fn lists_of_dotnet(file: &FilePath, document: &Value) -> Option<String> {
+    let name = file.file_name()?.to_str()?.to_ascii_lowercase();
+    let mut lists = document.leaves();
+    lists.retain(|(_, value)| matches!(value, Value::List(_)));
+    let paths: Vec<String> = lists.iter().map(|(path, _)| path.to_string()).collect();
+    (name.starts_with("appsettings") && !paths.is_empty()).then(|| {
+        format!(
+            "{}: .NET merges lists by index, but here a list replaces that of the defaults; write these completely: {}",
+            file.display(),
+            paths.join(", ")
+        )
+    })
+}
+
 /// The keys of a ConfigMap of Kubernetes, if a document is its manifest.
-fn config_map(file: &FilePath, document: &Value) -> Option<Value> {
+fn config_map(file: &FilePath, document: &Value, remarks: &mut Remarks) -> Option<Value> {
     let manifest = document.as_object()?;
     let has = |name: &str, text: &str| manifest.get(name) == Some(&Value::text(text));
     if !has("apiVersion", "v1") || !has("kind", "ConfigMap") {
@@ -191,13 +259,13 @@ fn config_map(file: &FilePath, document: &Value) -> Option<Value> {
     eprintln!("meridian: {} is a ConfigMap, so its `data` is imported", file.display());
     let binary = manifest.get("binaryData").and_then(Value::as_object);
     for (name, _) in binary.into_iter().flatten() {
-        note_binary(name);
+        remarks.binary(name);
     }
     Some(manifest.get("data").cloned().unwrap_or_else(Value::empty))
 }
 
 /// Reads a ConfigMap that Kubernetes has mounted. Its keys are the files that do not begin with two dots.
-fn read_mounted(folder: &FilePath) -> Result<Value, Failure> {
+fn read_mounted(folder: &FilePath, remarks: &mut Remarks) -> Result<Value, Failure> {
     let fail = |error| Failure::io(&format!("cannot read {}", folder.display()), &error);
     let mut found = Value::empty();
     for entry in std::fs::read_dir(folder).map_err(fail)? {
@@ -207,11 +275,11 @@ fn read_mounted(folder: &FilePath) -> Result<Value, Failure> {
             continue;
         }
         let value = if path.is_dir() {
-            read_directory(&path)?
+            read_directory(&path, remarks)?
         } else if let Ok(text) = String::from_utf8(input::read(&path, input::FILE_BYTES_MAX)?) {
             Value::text(&text)
         } else {
-            note_binary(&name);
+            remarks.binary(&name);
             continue;
         };
         found.set_at(&Pointer::root().child(&name), value);
@@ -219,29 +287,10 @@ fn read_mounted(folder: &FilePath) -> Result<Value, Failure> {
     Ok(found.sorted())
 }
 
-/// Prints the notes about a file that becomes a part of a layer.
-fn note_losses(file: &FilePath, body: &[u8], format: &str) {
-    let name = file.display().to_string();
-    notes::report(&name, body, format);
-
-    let has_comments = |it: Format| !it.comments(&it.decode(body).unwrap_or_default()).is_empty();
-    if Format::named(format).is_some_and(has_comments) {
-        eprintln!(
-            "meridian: {name}: its comments are not kept; import the file alone to keep them"
-        );
-    }
-}
-
-fn note_binary(name: &str) {
-    eprintln!(
-        "meridian: {name:?} is binary and was skipped; `meridian secret put --file` stores such files"
-    );
-}
-
 /// Reads a directory. The path of each file determines where its content is placed.
-fn read_directory(folder: &FilePath) -> Result<Value, Failure> {
+fn read_directory(folder: &FilePath, remarks: &mut Remarks) -> Result<Value, Failure> {
     if folder.join("..data").is_dir() {
-        return read_mounted(folder);
+        return read_mounted(folder, remarks);
     }
     let mut found = Value::empty();
     let mut open = vec![(folder.to_owned(), Pointer::root())];
@@ -263,10 +312,10 @@ fn read_directory(folder: &FilePath) -> Result<Value, Failure> {
             let name = named(entry.file_name())?;
             if name.starts_with('.') {
                 if Format::of_file(&name).is_some() && !entry.is_dir() {
-                    eprintln!(
-                        "meridian: {} is hidden and was skipped; --file imports it alone",
+                    remarks.lines.push(format!(
+                        "{} is hidden and was skipped; --file imports it alone",
                         entry.display()
-                    );
+                    ));
                 }
                 continue;
             }
@@ -289,8 +338,9 @@ fn read_directory(folder: &FilePath) -> Result<Value, Failure> {
             }
             let (value, name) = if Format::of_file(&name).is_some() {
                 let (body, format) = read_content(&entry, None)?;
-                note_losses(&entry, &body, &format);
-                (parse_file(&entry, &body, &format)?, named(entry.file_stem())?)
+                let value = parse_file(&entry, &body, &format)?;
+                remarks.part(&entry, body, format);
+                (value, named(entry.file_stem())?)
             } else {
                 (read_text_file(&entry)?, name)
             };
@@ -356,6 +406,10 @@ mod tests {
 
     use super::*;
 
+    fn read(folder: &FilePath) -> Result<Value, Failure> {
+        read_directory(folder, &mut Remarks::default())
+    }
+
     fn pairs(all: &[(&str, &str)]) -> Vec<(String, String)> {
         let each = all.iter();
         each.map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
@@ -385,29 +439,32 @@ mod tests {
         };
         put("a.yaml", "x: 1\n");
         put("b/c.properties", "y.z=true\n");
-        let found = read_directory(folder_of.path()).unwrap();
+        let found = read(folder_of.path()).unwrap();
         assert_eq!(json::write(&found), r#"{"a":{"x":1},"b":{"c":{"y":{"z":true}}}}"#);
         let link = folder_of.path().join("b/up");
         std::os::unix::fs::symlink("..", &link).unwrap();
-        let message = read_directory(folder_of.path()).unwrap_err().to_text(false);
+        let message = read(folder_of.path()).unwrap_err().to_text(false);
         assert!(message.contains("b/up is a link"), "{message}");
         std::fs::remove_file(link).unwrap();
         put("a.json", "{}");
-        assert!(read_directory(folder_of.path()).is_err());
+        assert!(read(folder_of.path()).is_err());
     }
 
     #[test]
     fn a_config_map_has_the_same_keys_as_a_manifest_and_mounted() {
         let expected = r#"{"app.properties":"a=1\n"}"#;
         let manifest = b"{apiVersion: v1, kind: ConfigMap, data: {app.properties: \"a=1\\n\"}, binaryData: {x: /w==}}";
-        let data =
-            config_map(FilePath::new("map.yaml"), &parse_document(manifest, "yaml").unwrap());
+        let data = config_map(
+            FilePath::new("map.yaml"),
+            &parse_document(manifest, "yaml").unwrap(),
+            &mut Remarks::default(),
+        );
         assert_eq!(json::write(&data.unwrap()), expected);
         let mounted = tempfile::tempdir().unwrap();
         std::fs::create_dir(mounted.path().join("..data")).unwrap();
         std::fs::write(mounted.path().join("app.properties"), "a=1\n").unwrap();
         std::fs::write(mounted.path().join("x"), [0xff]).unwrap();
-        assert_eq!(json::write(&read_directory(mounted.path()).unwrap()), expected);
+        assert_eq!(json::write(&read(mounted.path()).unwrap()), expected);
     }
 
     #[test]
@@ -425,12 +482,12 @@ mod tests {
         for (name, text) in files {
             std::fs::write(folder_of.path().join(name), text).unwrap();
         }
-        let found = read_directory(folder_of.path()).unwrap();
+        let found = read(folder_of.path()).unwrap();
         let each = found.as_object().unwrap().iter();
         let each: Vec<(&str, Value)> = each.map(|(name, one)| (&**name, one.clone())).collect();
         assert_eq!(each, files.map(|(name, text)| (name, Value::text(text))));
         std::fs::write(folder_of.path().join("store.jks"), [0xfe, 0xed, 0xfe, 0xed]).unwrap();
-        let message = read_directory(folder_of.path()).unwrap_err().to_text(false);
+        let message = read(folder_of.path()).unwrap_err().to_text(false);
         assert!(message.contains("store.jks"), "{message}");
     }
 }

@@ -66,6 +66,7 @@ impl Source {
             (_, Some(Value::Object(flags))) if flags.values().any(launchdarkly::is_flag) => {
                 Self::LaunchDarkly
             }
+            _ if document.contains_key("flagValues") => Self::LaunchDarkly,
             _ => Self::Flagd,
         }
     }
@@ -98,6 +99,11 @@ pub struct Options {
 
 /// Reads definitions.
 pub fn read(text: &str, options: &Options) -> Result<Import, Problem> {
+    if text.trim_start().starts_with('[') {
+        let message = "this is a list, as Flagsmith writes it; only files of flagd, Unleash, \
+                       LaunchDarkly and GrowthBook can be converted";
+        return Err(Problem { pointer: String::new(), position: None, message: message.into() });
+    }
     let document: Map<String, Value> = source::read(text, text, "")?;
     let source = options.source.unwrap_or_else(|| Source::of(&document));
     let mut draft = Draft::new(&options.existing);

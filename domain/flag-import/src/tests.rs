@@ -746,3 +746,14 @@ fn a_page_of_launchdarkly_refers_to_the_segments_and_flags_of_earlier_pages() {
     assert_eq!(value(&set, "pay", json!({"targetingKey": "ann"})), true);
     assert_eq!(value(&set, "pay", json!({"targetingKey": "bob"})), false);
 }
+
+#[test]
+fn short_forms_and_descriptions_are_kept() {
+    let set = compile(&json!({"flagValues": {"colour": "red"}}));
+    assert_eq!(value(&set, "colour", json!({})), "red");
+
+    let flag = json!({"description": "why", "state": "ENABLED", "variants": {"on": true}});
+    let found = import(&json!({"flags": {"pay": flag}}));
+    assert_eq!(found.definitions.flags["pay"].description.as_deref(), Some("why"));
+    assert!(read("[]", &Options::default()).unwrap_err().message.contains("Flagsmith"));
+}

@@ -1,16 +1,30 @@
-//! `${NAME}` in env files, which dotenv for Python, Laravel and Compose replace, and Meridian does not.
+//! `${NAME}` and `$NAME` in env files, which dotenv-expand, Laravel and Compose replace, and
+//! Meridian does not.
 //!
-//! An import converts it to a reference where all of them use the same value. Every other place is named with its line.
+//! An import replaces one if an earlier line sets its variable: a document gets a reference, and a
+//! secret gets the value. Every other place is named with its line.
 
-use meridian_domain::config::format::Format;
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use meridian_domain::config::format::{Format, json};
 use meridian_domain::config::pointer::Pointer;
 use meridian_domain::config::source::Source;
 use meridian_domain::config::value::{Object, Value};
 
+pub(crate) const STAYS: &str = "a variable in its value is not replaced, because it is in single \
+    quotes or a password, or no earlier line sets it once; write its value instead";
+pub(crate) const WITHOUT_BRACES: &str = "$NAME is replaced, as by dotenv-expand and Compose, but \
+    not by Python; single quotes keep it";
+
+/// In variables with these words, a `$` in the middle is more likely a part of a password.
+const PASSWORD_WORDS: [&str; 6] = ["PASS", "PWD", "SECRET", "TOKEN", "KEY", "SALT"];
+
 /// An env file with its variables.
 struct EnvFile {
-    text: String,
     variables: Value,
+    /// The last line that sets each variable.
+    definitions: BTreeMap<String, Definition>,
 }
 
 /// A line that sets a variable.
@@ -22,76 +36,144 @@ struct Definition {
     is_repeated: bool,
 }
 
+struct Placeholder<'t> {
+    place: Range<usize>,
+    name: &'t str,
+    has_default: bool,
+    has_braces: bool,
+}
+
+/// The value of a variable after an import.
+#[derive(Default)]
+pub(crate) struct Replaced {
+    pub(crate) text: String,
+    /// [`STAYS`] or [`WITHOUT_BRACES`].
+    pub(crate) note: Option<&'static str>,
+}
+
 impl EnvFile {
     fn read(body: &[u8], format: &str) -> Option<Self> {
         let format = Format::named(format.trim_start_matches('.'))
             .filter(|format| *format == Format::Env)?;
-        let text = format.decode(body).ok()?;
-        if !text.contains("${") && !text.contains('`') {
-            return None;
-        }
-        Some(Self { variables: format.read(body).ok()?, text: text.into_owned() })
-    }
 
-    /// The last line that sets a variable.
-    fn definition(&self, name: &str) -> Option<Definition> {
-        let mut found: Option<Definition> = None;
-        for (index, line) in self.text.lines().enumerate() {
+        let mut definitions = BTreeMap::new();
+        for (index, line) in format.decode(body).ok()?.lines().enumerate() {
             let line = line.trim_start();
             let line = line.strip_prefix("export ").unwrap_or(line);
-            if let Some((_, value)) = line.split_once('=').filter(|(own, _)| own.trim() == name) {
+            if let Some((name, value)) = line.split_once('=') {
                 let quote = value.trim_start().chars().next().filter(|c| matches!(c, '\'' | '`'));
-                found = Some(Definition { line: index + 1, quote, is_repeated: found.is_some() });
+                let is_repeated = definitions.contains_key(name.trim());
+                let found = Definition { line: index + 1, quote, is_repeated };
+                definitions.insert(name.trim().to_owned(), found);
+            }
+        }
+        Some(Self { variables: format.read(body).ok()?, definitions })
+    }
+
+    /// The variables with placeholders, in the order of their lines.
+    fn with_placeholders(&self) -> Vec<(&str, &str, Definition)> {
+        let members = self.variables.as_object().into_iter().flat_map(Object::in_order);
+        let each = members.filter_map(|(name, value)| match value {
+            Value::Text(text) if !self.placeholders(text).is_empty() => {
+                Some((&**name, &**text, *self.definitions.get(&**name)?))
+            }
+            _ => None,
+        });
+        let mut found: Vec<_> = each.collect();
+        found.sort_by_key(|(.., own)| own.line);
+        found
+    }
+
+    /// Each `${NAME}` and `${NAME:-DEFAULT}`, and each `$NAME` that looks like a variable.
+    fn placeholders<'t>(&self, text: &'t str) -> Vec<Placeholder<'t>> {
+        let (mut found, mut end) = (vec![], 0);
+        for (at, _) in text.match_indices('$') {
+            let Some((before, rest)) = text.get(..at).zip(text.get(at + 1..)) else { continue };
+            if at < end {
+                continue;
+            }
+
+            if let Some(rest) = rest.strip_prefix('{') {
+                let inner = rest.split("${").next().and_then(|it| it.split_once('}'));
+                let Some((inner, _)) = inner else { continue };
+                end = at + inner.len() + 3;
+                let (name, default) = inner.split_once(":-").unwrap_or((inner, ""));
+                let has_default = !default.is_empty();
+                let placeholder =
+                    Placeholder { place: at..end, name, has_default, has_braces: true };
+                found.extend(Some(placeholder).filter(|_| !name.contains(':')));
+            } else if !before.ends_with(['$', '\\']) {
+                let mut words = rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+                let name = words.next().unwrap_or_default();
+                let is_capitals = name.len() > 2
+                    && name.bytes().all(|byte| byte.is_ascii_uppercase() || byte == b'_');
+                if is_capitals || self.definitions.contains_key(name) {
+                    let place = at..at + name.len() + 1;
+                    found.push(Placeholder { place, name, has_default: false, has_braces: false });
+                }
             }
         }
         found
     }
 
-    /// The variables with placeholders, in the order of the file.
-    fn with_placeholders(&self) -> impl Iterator<Item = (&str, &str, Definition)> {
-        let members = self.variables.as_object().into_iter().flat_map(Object::in_order);
-        members.filter_map(|(name, value)| match value {
-            Value::Text(text) if placeholders(text).next().is_some() => {
-                Some((&**name, &**text, self.definition(name)?))
-            }
-            _ => None,
-        })
+    /// Whether an earlier line sets the variable of a placeholder for good.
+    fn is_set(&self, Placeholder { name, has_default, .. }: &Placeholder<'_>, line: usize) -> bool {
+        // Compose uses the default for an empty value, and Python does not.
+        let is_clear = |value: &Value| !has_default || *value != Value::text("");
+        self.variables.step(name).is_some_and(is_clear)
+            && self.definitions.get(*name).is_some_and(|set| set.line < line && !set.is_repeated)
+            && !name.contains('#')
     }
 
-    /// The reference for a placeholder in a line, if an earlier line sets its variable for good.
-    fn reference(&self, placeholder: &str, line: usize) -> Option<String> {
-        let (name, default) = placeholder.split_once(":-").unwrap_or((placeholder, ""));
-        let at = Pointer::root().child(name);
-        // Compose uses the default for an empty value, and Python does not.
-        let is_clear = default.is_empty() || *self.variables.at(&at)? != Value::text("");
-        let set = self.definition(name)?;
-        (is_clear && set.line < line && !set.is_repeated && !name.contains('#'))
-            .then(|| format!("${{ref:#{at}}}"))
+    /// Replaces the placeholders in the value of a variable. It stops soon after `bytes_max`.
+    fn replace(
+        &self,
+        (name, text, own): (&str, &str, Definition),
+        bytes_max: usize,
+        value_of: impl Fn(&str) -> String,
+    ) -> Replaced {
+        // A second dollar sign would make a reference a text.
+        let is_literal = own.quote.is_some() || text.contains("$${");
+        let is_password = PASSWORD_WORDS.iter().any(|it| name.to_ascii_uppercase().contains(it));
+
+        let (mut found, mut end) = (Replaced::default(), 0);
+        for it in self.placeholders(text) {
+            let is_doubtful = is_password && !it.has_braces && it.place.len() < text.len();
+            if is_literal || is_doubtful || !self.is_set(&it, own.line) {
+                found.note = Some(STAYS);
+            } else if found.text.len() <= bytes_max {
+                found.text += text.get(end..it.place.start).unwrap_or_default();
+                found.text += &value_of(it.name);
+                found.note = found.note.or((!it.has_braces).then_some(WITHOUT_BRACES));
+                end = it.place.end;
+            }
+        }
+        found.text += text.get(end..).unwrap_or_default();
+        found
+    }
+
+    fn with_references(&self, variable: (&str, &str, Definition)) -> Replaced {
+        self.replace(variable, usize::MAX, |name| {
+            format!("${{ref:#{}}}", Pointer::root().child(name))
+        })
     }
 }
 
-/// What is between the braces of each `${NAME}` and `${NAME:-DEFAULT}`.
-fn placeholders(text: &str) -> impl Iterator<Item = &str> {
-    let inner = text.split("${").skip(1).filter_map(|rest| Some(rest.split_once('}')?.0));
-    inner.filter(|inner| inner.split_once(':').is_none_or(|(_, rest)| rest.starts_with('-')))
+/// The text that a program gets for a value of an env file. Numbers keep their notation.
+pub(crate) fn text_of(value: &Value) -> String {
+    match value {
+        Value::Text(text) => text.to_string(),
+        other => json::write(other),
+    }
 }
 
 /// An env file with references instead of the placeholders that can be converted. `None` if there are none.
 pub(crate) fn with_references(body: &[u8], format: &str) -> Option<Vec<u8>> {
     let file = EnvFile::read(body, format)?;
     let mut wanted = file.variables.clone();
-    for (name, text, own) in file.with_placeholders() {
-        // A second dollar sign would make the reference a text.
-        if own.quote.is_some() || text.contains("$${") {
-            continue;
-        }
-        let mut converted = text.to_owned();
-        for placeholder in placeholders(text) {
-            if let Some(reference) = file.reference(placeholder, own.line) {
-                converted = converted.replace(&format!("${{{placeholder}}}"), &reference);
-            }
-        }
-        wanted.set_at(&Pointer::root().child(name), Value::text(&converted));
+    for variable in file.with_placeholders() {
+        let converted = Value::text(&file.with_references(variable).text);
+        wanted.set_at(&Pointer::root().child(variable.0), converted);
     }
     if wanted == file.variables {
         return None;
@@ -99,22 +181,50 @@ pub(crate) fn with_references(body: &[u8], format: &str) -> Option<Vec<u8>> {
     Some(Source::new(format, body.to_vec())?.patched(&wanted)?.bytes().to_vec())
 }
 
+/// The notes about the references that [`with_references`] makes from names without braces.
+pub(crate) fn notes_of_references(body: &[u8], format: &str) -> Vec<String> {
+    let Some(file) = EnvFile::read(body, format) else { return vec![] };
+    let mut all = file.with_placeholders();
+    all.retain(|it| file.with_references(*it).note == Some(WITHOUT_BRACES));
+    all.iter()
+        .map(|(name, _, own)| format!("line {}: {name}: {WITHOUT_BRACES}", own.line))
+        .collect()
+}
+
+/// The variables with placeholders, with the values instead. Variables can multiply one another, so
+/// the result is `None` if they have more than `bytes_max` together.
+pub(crate) fn with_values(text: &str, bytes_max: usize) -> Option<BTreeMap<String, Replaced>> {
+    let (file, mut room) = (EnvFile::read(text.as_bytes(), "env")?, bytes_max);
+    let mut found = BTreeMap::<String, Replaced>::new();
+    for variable in file.with_placeholders() {
+        let replaced = file.replace(variable, room, |name| match found.get(name) {
+            Some(earlier) => earlier.text.clone(),
+            None => file.variables.step(name).map(text_of).unwrap_or_default(),
+        });
+        room = room.checked_sub(replaced.text.len())?;
+        found.insert(variable.0.to_owned(), replaced);
+    }
+    Some(found)
+}
+
 /// Names the lines with placeholders, and those with backticks.
 pub(super) fn report(name: &str, body: &[u8], format: &str) {
     let Some(file) = EnvFile::read(body, format) else { return };
     for (variable, _) in file.variables.as_object().into_iter().flatten() {
-        if let Some(own) = file.definition(variable).filter(|own| own.quote == Some('`')) {
+        if let Some(own) = file.definitions.get(&**variable).filter(|own| own.quote == Some('`')) {
             eprintln!(
                 "meridian: {name}, line {}: backticks are quotes here and in dotenv for Node, but not for Python",
                 own.line
             );
         }
     }
-    for (variable, _, own) in file.with_placeholders() {
+    for (variable, text, own) in file.with_placeholders() {
+        let has_braces = file.placeholders(text).iter().any(|it| it.has_braces);
         eprintln!(
-            "meridian: {name}, line {}: programs get the ${{..}} in {variable} as text; write ${{ref:#/NAME}} for a variable of the \
+            "meridian: {name}, line {}: programs get the {} in {variable} as text; write ${{ref:#/NAME}} for a variable of the \
              same document",
-            own.line
+            own.line,
+            if has_braces { "${..}" } else { "$NAME" }
         );
     }
 }
@@ -134,8 +244,28 @@ mod tests {
         let from = file.variables.as_object().unwrap().get("FROM");
         assert_eq!(from, Some(&Value::text("${ref:#/APP} ${ref:#/APP}")));
         let left: Vec<_> =
-            file.with_placeholders().map(|(_, text, own)| (text, own.line)).collect();
+            file.with_placeholders().into_iter().map(|(_, text, own)| (text, own.line)).collect();
         assert_eq!(left, [("//${HOST}/${ref:#/APP}", 4), ("${APP}", 6)]);
         assert_eq!(with_references(b"A=1\nB=${A}\nA=2\n", "env"), None);
+    }
+
+    #[test]
+    fn documents_and_secrets_replace_the_same_placeholders() {
+        let first = "HOST=db\nURL=//${HOST}\n";
+        for (line, value, reference) in [
+            ("A=pg://$HOST/x", "pg://db/x", "pg://${ref:#/HOST}/x"),
+            ("A=$URL/${HOST:-b}", "//db/db", "${ref:#/URL}/${ref:#/HOST}"),
+            ("A=$HOSTS$$HOST\\$HOST$", "$HOSTS$$HOST\\$HOST$", "$HOSTS$$HOST\\$HOST$"),
+            ("A='$HOST'", "$HOST", "$HOST"),
+            ("PASSWORD=x$HOST", "x$HOST", "x$HOST"),
+            ("PASSWORD=$HOST", "db", "${ref:#/HOST}"),
+        ] {
+            let (text, (name, _)) = (format!("{first}{line}\n"), line.split_once('=').unwrap());
+            assert_eq!(with_values(&text, 100).unwrap()[name].text, value);
+            let document = Format::Env.read(&with_references(text.as_bytes(), "env").unwrap());
+            assert_eq!(document.unwrap().step(name), Some(&Value::text(reference)));
+        }
+        assert!(with_values("A=pa$word$2b$10\n", 100).unwrap().is_empty());
+        assert!(with_values("A=1234\nB=$A$A$A\nC=$B$B$B\n", 40).is_none());
     }
 }

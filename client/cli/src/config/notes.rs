@@ -1,6 +1,7 @@
 //! Notes about the new content of a layer: what is stored in another way than it may look.
 //!
 //! - YAML is read as version 1.2, where `no` and `0644` are texts. The program that has read the file so far may follow version 1.1.
+//! - Ruby's templates and symbols in YAML are texts, which get quotes when a document is written.
 //! - In a properties file, every line is a key, also the fence of a block that was copied from Markdown.
 //! - Of a very large file, only the values are stored.
 //! - In properties and env files, `true` is a boolean, while `TRUE` and `"true"` are texts: programs receive a text as it was
@@ -32,6 +33,12 @@ pub(crate) fn report(file: &str, body: &[u8], format: &str) {
             scalars.join(", ")
         );
     }
+    if let Some(line) = line_of_ruby(body, format) {
+        eprintln!(
+            "meridian: {file}: line {line} has a template or symbol of Ruby, which programs get as a text in quotes; use --format text \
+             to keep the file as it is"
+        );
+    }
     if let Some(line) = markdown_fence(body, format) {
         eprintln!(
             "meridian: {file}: line {line} looks like a fence of Markdown, but is stored as a key; remove such lines"
@@ -50,6 +57,22 @@ pub(crate) fn report(file: &str, body: &[u8], format: &str) {
             names.join(", ")
         );
     }
+}
+
+/// The number of the first line of a YAML file with ERB, or with a symbol such as `:warn`.
+fn line_of_ruby(body: &[u8], format: &str) -> Option<usize> {
+    Format::named(format.trim_start_matches('.')).filter(|it| *it == Format::Yaml)?;
+    let is_symbol = |word: &str| {
+        word.strip_prefix(':')
+            .is_some_and(|name| name.starts_with(|c: char| c.is_ascii_lowercase()))
+    };
+    let is_ruby = |line: &str| {
+        let line = line.trim_start().trim_start_matches("- ");
+        let value =
+            line.split_once(": ").map_or("", |(_, value)| value.trim_start_matches([' ', '[']));
+        !line.starts_with('#') && (line.contains("<%") || is_symbol(line) || is_symbol(value))
+    };
+    Some(Format::Yaml.decode(body).ok()?.lines().position(is_ruby)? + 1)
 }
 
 /// The number of the first line of a properties file that begins or ends a block of Markdown.
@@ -110,6 +133,14 @@ fn is_too_large(body: &[u8], format: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn templates_and_symbols_of_ruby_are_named() {
+        for line in ["size: <%= 2 * 3 %>", ":level: 1", "level: :warn", "- :a"] {
+            let text = format!("# <% %>\nlisten: :8080\n{line}\n");
+            assert_eq!(line_of_ruby(text.as_bytes(), "yaml"), Some(3), "{line}");
+        }
+    }
 
     #[test]
     fn a_fence_of_markdown_is_named() {

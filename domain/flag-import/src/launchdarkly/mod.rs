@@ -12,7 +12,7 @@ mod clause;
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use self::clause::{Clause, attribute_path};
 use super::condition::{all, always, any, not, one_of};
@@ -209,6 +209,15 @@ pub(super) fn read(document: &Map<String, Value>, environment: Option<&str>, dra
     for (name, flag) in flags {
         let place = place.member(name);
         let flag = read_flag(name, flag, &known, &place, draft);
+        draft.add(name, &place, flag);
+    }
+
+    // The short form of the file data source: one value for everybody.
+    let place = root.member("flagValues");
+    for (name, value) in members("flagValues") {
+        let place = place.member(name);
+        let flag = json!({"on": true, "variations": [value], "fallthrough": {"variation": 0}});
+        let flag = read_flag(name, &flag, &known, &place, draft);
         draft.add(name, &place, flag);
     }
 }

@@ -129,6 +129,7 @@ impl Reader<'_> {
                 ("defaultVariant", Value::Bool(name)) => {
                     definition.default = Some(Some(name.to_string()));
                 }
+                ("description", Value::String(text)) => definition.description = Some(text.clone()),
                 ("targeting", value) => targeting = value,
                 ("metadata", Value::Object(metadata)) => {
                     let metadata = self.metadata(metadata, &place.member(name)).into_iter();

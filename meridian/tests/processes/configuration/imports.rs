@@ -67,3 +67,21 @@ fn a_file_is_merged_with_the_live_edits_of_its_layer() {
     member.run_ok("ann", &format!("{line} --overwrite"));
     assert_eq!(shown(), r#"{"max":2,"wait":7}"#);
 }
+
+#[test]
+fn an_import_ends_with_what_it_could_not_keep() {
+    let member = with_checkout();
+    for (at, (name, text, note)) in [
+        ("database.yml", "size: <%= 2 * 3 %>\n", "--format text"),
+        ("appsettings.Production.json", r#"{"WriteTo": [{"Args": {}}]}"#, "/WriteTo"),
+        (".env", "HOST=db\nURL=pg://$HOST/x\n", "line 2: URL: $NAME is replaced"),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let line = format!("import checkout/d{at} --env prod --file {}", member.file(name, text));
+        let shown = member.run_ok("ann", &line);
+        assert!(shown.lines().last().unwrap().contains(note), "{shown}");
+    }
+    assert!(member.run_ok("ann", "config get checkout/d2 --env prod").contains("pg://db/x"));
+}

@@ -3,12 +3,16 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use meridian_domain::config::format::{dotenv, json};
-use meridian_domain::config::value::{Object, Value};
+use meridian_domain::config::format::dotenv;
+use meridian_domain::config::value::Object;
 
 use super::{ExternalSecret, ExternalSecrets, ImportOptions, read_file};
+use crate::config::interpolation::{self, Replaced};
 use crate::config::node_dotenv;
 use crate::failure::Failure;
+
+/// The maximum size of the values in which variables are replaced, in bytes.
+const REPLACED_BYTES_MAX: usize = 16 << 20;
 
 #[derive(Debug, Args)]
 #[command(mut_arg("application", |argument| argument.required(true)))]
@@ -30,22 +34,22 @@ fn convert(text: &str) -> Result<ExternalSecrets, Failure> {
     let variables =
         dotenv::read(text.as_bytes()).map_err(|fault| Failure::general(fault.to_string()))?;
     let ambiguous = node_dotenv::differences(text);
+    let mut replaced = interpolation::with_values(text, REPLACED_BYTES_MAX).ok_or_else(|| {
+        Failure::general(format!(
+            "with their variables replaced, the values have more than {REPLACED_BYTES_MAX} bytes"
+        ))
+    })?;
+
     let mut found = ExternalSecrets::default();
     for (name, value) in variables.as_object().into_iter().flat_map(Object::in_order) {
-        let value = match value {
-            Value::Text(text) => text.to_string(),
-            // Numbers keep their notation.
-            other => json::write(other),
-        };
+        let plain = || Replaced { text: interpolation::text_of(value), note: None };
+        let Replaced { text, note } = replaced.remove(&**name).unwrap_or_else(plain);
+        let is_ambiguous = ambiguous.binary_search(&name.to_string()).is_ok();
         found.values.push(ExternalSecret {
             source: name.to_string(),
             name: name.to_string(),
-            note: if ambiguous.binary_search(&name.to_string()).is_ok() {
-                Some(node_dotenv::NOTE)
-            } else {
-                value.contains("${").then_some("${..} in the value is not replaced")
-            },
-            content: value.into_bytes(),
+            note: if is_ambiguous { Some(node_dotenv::NOTE) } else { note },
+            content: text.into_bytes(),
         });
     }
     if found.values.is_empty() {
@@ -62,17 +66,19 @@ mod tests {
 
     #[test]
     fn values_are_the_texts_that_a_program_would_get() {
-        let found = convert("PIN=0012\nRATE=1.10\nexport KEY=\"a\\nb\"\nURL=${HOST}\n").unwrap();
+        let found =
+            convert("PIN=0012\nRATE=1.10\nexport KEY=\"a\\nb\"\nURL=${HOST}\nB=${RATE}\n").unwrap();
         let values: Vec<(&str, &[u8], bool)> = found
             .values
             .iter()
             .map(|one| (&*one.name, &*one.content, one.note.is_some()))
             .collect();
-        let expected: [(&str, &[u8], bool); 4] = [
+        let expected: [(&str, &[u8], bool); 5] = [
             ("PIN", b"0012", false),
             ("RATE", b"1.10", false),
             ("KEY", b"a\nb", false),
             ("URL", b"${HOST}", true),
+            ("B", b"1.10", false),
         ];
         assert_eq!(values, expected);
     }

@@ -306,8 +306,12 @@ impl ImportOptions {
         };
         out.show(&json, |out| {
             for (name, value, action) in plan {
-                let note = value.note.map(|note| format!(" ({note})")).unwrap_or_default();
-                out.line(format!("{} -> {name}: {}{note}", value.source, action.name()))?;
+                out.line(format!("{} -> {name}: {}", value.source, action.name()))?;
+            }
+            let notes = plan.iter().filter_map(|(_, value, _)| Some((&value.source, value.note?)));
+            for (at, (source, note)) in notes.enumerate() {
+                let title = if at == 0 { "\ndifferent:\n" } else { "" };
+                out.line(format!("{title}  {source}: {note}"))?;
             }
             if !skipped.is_empty() {
                 out.line("\nnot converted:")?;
