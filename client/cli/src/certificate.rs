@@ -11,7 +11,7 @@
 //! A certificate that exists is renewed for the same key, so that its two files always belong together while a member reads them.
 //! No certificate is valid for longer than its authority, so its own end is the date to watch.
 
-use std::fs::{self, DirBuilder, Permissions};
+use std::fs::{DirBuilder, Permissions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
@@ -363,7 +363,7 @@ fn read_authority(directory: &Path) -> Result<KeyedCertificate, Failure> {
 }
 
 fn read(path: &Path) -> Result<String, Failure> {
-    fs::read_to_string(path).map_err(|error| {
+    crate::input::read_to_string(path).map_err(|error| {
         let failure = Failure::io(&format!("cannot read {}", path.display()), &error);
         match error.kind() {
             io::ErrorKind::NotFound => failure.hint(
@@ -407,13 +407,13 @@ mod tests {
         create_authority(dir.path(), "Meridian", 1).unwrap();
         let ann = "spiffe://prod.example/ann";
         let (certificate, key) = issue_for_client(dir.path(), ann, 1).unwrap();
-        let before = [&certificate, &key].map(|path| fs::read(path).unwrap());
+        let before = [&certificate, &key].map(|path| std::fs::read(path).unwrap());
         for other in ["spiffe://test.example/ann", "ann"] {
             let error = issue_for_client(dir.path(), other, 1).unwrap_err();
             assert!(error.message().ends_with(&format!("of the client {ann}")), "{error:?}");
         }
         assert!(member(dir.path(), &["ann"]).is_err());
-        assert_eq!([&certificate, &key].map(|path| fs::read(path).unwrap()), before);
+        assert_eq!([&certificate, &key].map(|path| std::fs::read(path).unwrap()), before);
         issue_for_client(dir.path(), ann, 1).unwrap();
         // A certificate has no common name of more than 64 bytes.
         let long = |domain: &str| format!("spiffe://{domain}.example/{}", "a".repeat(64));
@@ -432,11 +432,11 @@ mod tests {
         assert!(create_authority(&directory, "Meridian", 1).is_err(), "it exists");
         let (certificate, key) = member(&directory, &["n0.example", "10.0.0.1"]).unwrap();
         for path in [&key, &directory.join("ca-key.pem")] {
-            assert_eq!(fs::metadata(path).unwrap().permissions().mode() & 0o777, 0o600);
+            assert_eq!(std::fs::metadata(path).unwrap().permissions().mode() & 0o777, 0o600);
         }
-        let first = [&certificate, &key].map(|path| fs::read(path).unwrap());
+        let first = [&certificate, &key].map(|path| std::fs::read(path).unwrap());
         member(&directory, &["n0.example", "10.0.0.2"]).unwrap();
-        let second = [&certificate, &key].map(|path| fs::read(path).unwrap());
+        let second = [&certificate, &key].map(|path| std::fs::read(path).unwrap());
         assert!(first[0] != second[0] && first[1] == second[1]);
     }
 

@@ -387,6 +387,6 @@ fn read_certificates(path: &Path) -> Result<Vec<u8>, Failure> {
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, Failure> {
-    std::fs::read(path)
+    crate::input::read_file(path)
         .map_err(|error| Failure::usage(format!("cannot read {}: {error}", path.display())))
 }

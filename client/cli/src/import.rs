@@ -389,7 +389,8 @@ fn nested(prefix: &str, mut pairs: Vec<(String, String)>) -> Result<Value, Failu
         let steps: Vec<Step> = steps.map(|step| Step::Member(step.into())).collect();
         if steps.is_empty() || steps.len() > meridian_domain::limits::CONFIG_DEPTH_MAX {
             return Err(Failure::general(format!(
-                "{key:?} has no name below the prefix, or too many levels"
+                "{:?} has no name below the prefix, or too many levels",
+                meridian_domain::text::excerpt(&key)
             )));
         }
         names

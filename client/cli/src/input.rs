@@ -6,6 +6,7 @@ use std::io::{self, IsTerminal as _, Read};
 use std::path::Path;
 
 use meridian_domain::config::format::{conflict_markers, encoding};
+use meridian_domain::text::shorten;
 
 use crate::failure::Failure;
 
@@ -50,6 +51,23 @@ pub(crate) fn read_document(path: &Path) -> Result<Vec<u8>, Failure> {
     Ok(bytes)
 }
 
+/// As [`std::fs::read`], up to [`FILE_BYTES_MAX`], for callers with errors of their own.
+pub(crate) fn read_file(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
+    let mut bytes = vec![];
+    File::open(path)?.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > FILE_BYTES_MAX {
+        let text = format!("it is larger than {FILE_BYTES_MAX} bytes");
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, text));
+    }
+    Ok(bytes)
+}
+
+/// The same for UTF-8.
+pub(crate) fn read_to_string(path: impl AsRef<Path>) -> io::Result<String> {
+    String::from_utf8(read_file(path)?)
+        .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.utf8_error()))
+}
+
 fn reject_conflict_markers(path: &Path, bytes: &[u8]) -> Result<(), Failure> {
     conflict_markers::reject(bytes)
         .map_err(|fault| Failure::general(format!("{}: {fault}", path.display())))
@@ -68,6 +86,13 @@ pub(crate) fn read_text(path: &Path, bytes_max: u64) -> Result<String, Failure> 
     let bytes = read(path, bytes_max)?;
     reject_conflict_markers(path, &bytes)?;
     Ok(decode(path, &bytes)?.into_owned())
+}
+
+/// The text of an error of TOML. It quotes a line of the file, which can have any length.
+pub(crate) fn toml_error(error: &toml::de::Error) -> String {
+    const LINE_CHARS_MAX: usize = 1_000;
+    let text = error.to_string();
+    text.split('\n').map(|line| shorten(line, LINE_CHARS_MAX)).collect::<Vec<_>>().join("\n")
 }
 
 /// Decodes a file in UTF-8, or in another encoding that Windows tools write.

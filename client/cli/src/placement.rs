@@ -124,10 +124,10 @@ fn parse(text: &str) -> Result<PlacementPolicy, String> {
     }
     toml::from_str(text).or_else(|error: toml::de::Error| {
         // One region can be written without brackets.
-        let mut table: toml::Table = text.parse().map_err(|_| error.to_string())?;
+        let mut table: toml::Table = text.parse().map_err(|_| crate::input::toml_error(&error))?;
         match table.get_mut("leader") {
             Some(leader @ toml::Value::String(_)) => *leader = vec![leader.clone()].into(),
-            _ => return Err(error.to_string()),
+            _ => return Err(crate::input::toml_error(&error)),
         }
         table.try_into().map_err(|error| error.to_string())
     })

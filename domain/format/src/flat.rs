@@ -13,6 +13,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use meridian_core::limits::CONFIG_DEPTH_MAX;
 use meridian_core::revision::Revision;
 
 use crate::NameTree;
@@ -300,11 +301,24 @@ enum Step<'n> {
     Element(usize),
 }
 
+/// Fails if a name has more parts than a document has levels.
+pub fn check_depth(name: &str) -> Result<(), String> {
+    if steps(name).len() < CONFIG_DEPTH_MAX {
+        return Ok(());
+    }
+    Err(format!("a name has too many parts: a document nests at most {CONFIG_DEPTH_MAX} deep"))
+}
+
 /// Splits a name such as `a.b[0].c`. Brackets without a number are a single member, including dots.
+/// So is everything below the depth of a document, because trees are built by recursion.
 fn steps(name: &str) -> Vec<Step<'_>> {
     let mut found = vec![];
     let mut rest = name;
     loop {
+        if found.len() == CONFIG_DEPTH_MAX {
+            found.push(Step::Member(rest));
+            return found;
+        }
         let bracket = rest.strip_prefix('[').and_then(|rest| rest.split_once(']'));
         let after = match bracket {
             Some((inside, after)) => {
@@ -407,6 +421,16 @@ mod tests {
         let mut sources = [entries(high), entries(low)];
         remove_overridden(sources.iter_mut());
         sources.map(|source| shown(&source)).join(" | ")
+    }
+
+    #[test]
+    fn a_name_with_many_parts_does_not_overflow_the_stack() {
+        let name = vec!["a"; 100_000].join(".");
+        assert!(check_depth(&name).is_err() && check_depth("a.b[0]").is_ok());
+        let properties = Properties::from([(name.clone(), Value::from(1))]);
+        for nested in [document(&properties), nest(&properties)] {
+            assert_eq!(flatten_all(&nested)[0].name, name);
+        }
     }
 
     #[test]

@@ -155,7 +155,7 @@ pub(super) fn parse<T: for<'de> Deserialize<'de>>(text: &str) -> Result<T, Failu
     if text.trim_start().starts_with('{') {
         serde_json::from_str(text).map_err(|error| invalid_file(error.to_string()))
     } else {
-        toml::from_str(text).map_err(|error| invalid_file(error.to_string()))
+        toml::from_str(text).map_err(|error| invalid_file(crate::input::toml_error(&error)))
     }
 }
 

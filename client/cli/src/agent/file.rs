@@ -153,7 +153,7 @@ mod time {
 
 /// The text of an error. For an unknown key, it ends with the name that was probably meant.
 fn with_suggestion(error: &toml::de::Error, file: &str) -> String {
-    let text = error.to_string();
+    let text = crate::input::toml_error(error);
     let document = toml::from_str(file).ok();
     let field_error = document.as_ref().and_then(FieldError::of::<AgentConfig>);
     let Some(FieldError::Unknown { name, known }) = field_error else {

@@ -5,7 +5,6 @@
 //! encodes `/`, and `b64decode`.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::io::{self, Write};
 
 use base64::Engine as _;
@@ -44,7 +43,7 @@ pub(super) fn file(
     let documents: Vec<(String, Value)> = documents.collect();
     match (&item.template, documents.as_slice()) {
         (Some(template), _) => {
-            let source = fs::read_to_string(template)
+            let source = crate::input::read_to_string(template)
                 .map_err(|error| format!("cannot read {}: {error}", template.display()))?;
             self::template(&source, &documents)
                 .map_err(|reason| format!("{}: {reason}", template.display()))

@@ -498,7 +498,7 @@ pub(crate) fn keys(texts: &[String]) -> Result<Vec<VerifierKey>, Failure> {
 /// Reads the checkpoints of a file: consecutive notes, each of which ends with its signatures.
 fn notes(path: &Path) -> Result<Vec<Note>, Failure> {
     let shown = path.display();
-    let text = std::fs::read_to_string(path)
+    let text = crate::input::read_to_string(path)
         .map_err(|error| Failure::usage(format!("cannot read {shown}: {error}")))?;
     let mut notes = vec![];
     let mut note = String::new();

@@ -17,7 +17,7 @@ use meridian_domain::shell;
 
 use crate::config::parse_document;
 use crate::failure::Failure;
-use meridian_domain::config::format::flat::{Entry, flatten_all};
+use meridian_domain::config::format::flat::{Entry, check_depth, flatten_all};
 
 /// Properties that limit a document to profiles.
 const ON_PROFILE: [&str; 2] = ["spring.config.activate.on-profile", "spring.profiles"];
@@ -95,6 +95,7 @@ pub(crate) fn read(body: &[u8], format: &str) -> Result<Vec<Part>, Failure> {
         if format == "properties" {
             entries = entries.into_iter().flat_map(elements).collect();
         }
+        entries.iter().try_for_each(|it| check_depth(&it.name)).map_err(Failure::general)?;
         let profiles = if value.as_object().is_some() {
             profiles(&entries)
         } else {

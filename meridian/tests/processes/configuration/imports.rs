@@ -85,3 +85,21 @@ fn an_import_ends_with_what_it_could_not_keep() {
     }
     assert!(member.run_ok("ann", "config get checkout/d2 --env prod").contains("pg://db/x"));
 }
+
+#[test]
+fn deep_names_and_long_lines_get_a_short_answer() {
+    let member = with_checkout();
+    let parts = vec!["a"; 100_000];
+    let spring = member.file("shop.properties", &format!("{}=1\n", parts.join(".")));
+    let keys = json!([{"key": parts.join("/"), "value": "MQ=="}]).to_string();
+    let consul = member.file("keys.json", &keys);
+    let toml = member.file("agent.toml", &format!("{}\n", parts.join(" ")));
+    for (arguments, reason) in [
+        (["import", "spring", &*spring], "too many parts"),
+        (["import", "consul", &*consul], "too many parts"),
+        (["agent", "--config", &*toml], "line 1"),
+    ] {
+        let (_, shown) = member.run("ann", &arguments);
+        assert!(shown.contains(reason) && shown.len() < 5_000, "{arguments:?}: {}", shown.len());
+    }
+}

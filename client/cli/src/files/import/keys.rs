@@ -213,11 +213,13 @@ fn values(key: &str, text: &str) -> Result<KeyValues, String> {
     };
     let names = parents.iter().chain((!stem.is_empty()).then_some(&stem));
     let name = names.copied().collect::<Vec<&str>>().join(".");
+    flat::check_depth(&name)?;
     let Some(document) = document else {
         return Ok(KeyValues { entries: vec![(name, scalar(text))], losses: vec![] });
     };
     let entries =
         if name.is_empty() { flatten_all(&document) } else { flatten_below(&name, &document) };
+    entries.iter().try_for_each(|entry| flat::check_depth(&entry.name))?;
     let entries = entries.into_iter().map(|entry| (entry.name, entry.value)).collect();
 
     let mut losses = vec![];

@@ -29,7 +29,7 @@ use meridian_client::{Client, Keys};
 use meridian_domain::config::format::json;
 use meridian_domain::config::source::Source;
 use meridian_domain::config::value::Value;
-use meridian_domain::text::counted;
+use meridian_domain::text::{counted, shorten};
 use serde_json::json;
 
 use super::applied::{Owner, digests_of_step, split_digests};
@@ -44,6 +44,9 @@ use crate::out::Out;
 
 /// The default target document.
 const DOCUMENT: &str = "application";
+
+/// Longer names of files and keys are shortened in remarks.
+const SOURCE_CHARS_MAX: usize = 1_000;
 
 /// The source of an import.
 #[derive(Debug, Subcommand)]
@@ -172,7 +175,8 @@ struct Remark {
 
 impl Remark {
     fn new(what: impl Into<String>, reason: impl std::fmt::Display) -> Self {
-        Self { source: what.into(), reason: reason.to_string(), properties: vec![], profiles: None }
+        let source = shorten(&what.into(), SOURCE_CHARS_MAX);
+        Self { source, reason: reason.to_string(), properties: vec![], profiles: None }
     }
 
     fn json(&self) -> serde_json::Value {
