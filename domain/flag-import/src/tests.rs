@@ -757,3 +757,14 @@ fn short_forms_and_descriptions_are_kept() {
     assert_eq!(found.definitions.flags["pay"].description.as_deref(), Some("why"));
     assert!(read("[]", &Options::default()).unwrap_err().message.contains("Flagsmith"));
 }
+
+#[test]
+fn a_variant_of_unleash_can_have_two_overrides_for_one_field() {
+    let overrides = ["ann", "bob"].map(|user| json!({"contextName": "userId", "values": [user]}));
+    let variants =
+        json!([{"name": "a", "weight": 1000}, {"name": "b", "weight": 0, "overrides": overrides}]);
+    let set = compile(&json!({"features": [{"name": "f", "enabled": true, "variants": variants}]}));
+    for (user, variant) in [("ann", "b"), ("bob", "b"), ("eve", "a")] {
+        assert_eq!(value(&set, "f", json!({"targetingKey": user})), variant);
+    }
+}

@@ -18,6 +18,7 @@ use super::kubernetes::settings::{self, ClusterSettings, ObjectEntry};
 use super::owner;
 use super::replace::Access;
 use crate::config::is_text;
+use crate::config::layer_file::text_extension;
 use crate::sdk_variables;
 
 /// Maximum number of files of an agent.
@@ -253,7 +254,14 @@ impl FileEntry {
 
     /// Whether the document is the text of the file, for example a certificate or `nginx.conf`.
     pub(super) fn is_text(&self) -> bool {
-        self.format.as_deref().is_some_and(is_text)
+        match &self.format {
+            Some(name) => is_text(name),
+            None => {
+                self.template.is_none()
+                    && self.format().is_none()
+                    && text_extension(&self.to).is_some()
+            }
+        }
     }
 
     pub(super) fn warn(&self, warning: String) {

@@ -109,6 +109,9 @@ impl<'f> Comparison<'f> {
         }
 
         let content = |tree: &Tree, key| values(tree.documents.get(key)?);
+        if content(&self.current.tree, key) == Some(Value::empty()) {
+            return false;
+        }
         let mut below = self.files.layers_merged_with(key).filter(|it| self.is_above(key, it));
         below.any(|lower| {
             // A shared document and that of an application often have different maintainers, so

@@ -398,7 +398,7 @@ fn written(stamp: Option<&api::ConfigStamp>) -> String {
 /// The first paths, after a colon. Nothing for the path of the whole layer.
 pub(super) fn listed(paths: impl ExactSizeIterator<Item = String>) -> String {
     let more = paths.len().saturating_sub(PATHS_MAX);
-    let text = paths.take(PATHS_MAX).collect::<Vec<_>>().join(", ");
+    let text = paths.take(PATHS_MAX).filter(|it| !it.is_empty()).collect::<Vec<_>>().join(", ");
     match more {
         _ if text.is_empty() => text,
         0 => format!(": {text}"),

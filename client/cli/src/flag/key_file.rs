@@ -46,6 +46,10 @@ const HEADER_WORDS: [&str; 20] = [
 const TOTALS: [&str; 8] =
     ["total", "totals", "grand total", "subtotal", "sum", "summe", "gesamt", "gesamtergebnis"];
 
+/// What spreadsheets and databases write for a cell without a value.
+const MISSING: [&str; 9] =
+    ["#N/A", "#NV", "#REF!", "#VALUE!", "#NAME?", "#DIV/0!", "NULL", "NaN", "\\N"];
+
 /// The number of keys that are shown after a file was read.
 const SHOWN_MAX: usize = 3;
 
@@ -106,6 +110,20 @@ fn key(text: &str) -> Result<Option<String>, &'static str> {
     Ok((!text.is_empty()).then(|| text.to_owned()))
 }
 
+/// The same for a cell of a table. A file with one key per line can have such keys.
+fn key_in_cell(text: &str) -> Result<Option<String>, &'static str> {
+    if MISSING.contains(&text.trim()) {
+        return Err("the cell has a mark for a missing value instead of a key; empty it");
+    }
+    let has_decimals = text.trim().split_once('.').is_some_and(|(whole, fraction)| {
+        whole.parse::<u64>().is_ok() && matches!(fraction, "0" | "00")
+    });
+    if has_decimals {
+        return Err("the key is a whole number with decimals; export the column as text");
+    }
+    key(text)
+}
+
 /// The keys in a column. Without a name, there must be only one, and no header.
 fn column_of(text: &str, column: Option<&str>) -> Result<Vec<String>, String> {
     let (separator, first_line, text) = separator_of(text);
@@ -145,7 +163,7 @@ fn column_of(text: &str, column: Option<&str>) -> Result<Vec<String>, String> {
                 ),
             });
         }
-        let found = key(record.get(at).unwrap_or_default());
+        let found = key_in_cell(record.get(at).unwrap_or_default());
         keys.extend(found.map_err(|why| format!("line {}: {why}", line_of(&record)))?);
         last = Some(record).filter(|record| record.get(at).is_some_and(|it| !it.trim().is_empty()));
     }
@@ -256,7 +274,9 @@ mod tests {
 
     #[test]
     fn problems_say_what_to_do() {
-        let cases: [(&str, &[u8], Option<&str>, &str); 13] = [
+        let cases: [(&str, &[u8], Option<&str>, &str); 15] = [
+            ("a.csv", b"id\n1001.0", Some("id"), "line 2: the key is a whole number"),
+            ("a.csv", b"id\n1\n#N/A", Some("id"), "line 3: the cell has a mark"),
             ("USERS.CSV", b"id,name\n1,a", None, "line 1 has 2 columns"),
             ("u.tsv", b"id\tname\n1\ta", None, "line 1 has 2 columns"),
             ("users", b"ann\n1,a", None, "line 2 has several columns"),

@@ -234,6 +234,14 @@ impl Feature {
             let place = strategies_at.element(at);
             flag.rules.extend(assignment.rules(strategy, &name, &place, draft)?);
         }
+
+        // The names of rules are made of names of the source, which need not be unique.
+        let mut names = BTreeSet::new();
+        for (at, rule) in flag.rules.iter_mut().enumerate() {
+            if !names.insert(rule.name.clone()) {
+                rule.name = format!("{}-{}", rule.name, at + 1);
+            }
+        }
         Ok(flag)
     }
 
