@@ -128,10 +128,11 @@ rejections! {
         #[error("meridian: anonymous callers cannot approve changes")]
         AnonymousApproval => Denied "OWN_APPROVAL",
             "authenticate; in `meridian dev`, name yourself with --as";
-        /// The change or its effect was modified since the caller reviewed it. `found` is its present hash.
-        #[error("meridian: change {id:?} or its effect was modified: its hash is now {found}")]
+        /// The change or its effect was modified since the caller reviewed it, or the hash covers other
+        /// values than the caller sees. `found` is its present hash.
+        #[error("meridian: change {id:?} or its effect was modified, or the hash is from somebody who sees more or less of it: for you, its hash is {found}")]
         ChangeModified { id: String, found: String } => Conflict "CHANGE_MOVED",
-            "review it again with `meridian change plan`";
+            "review it again with `meridian change plan`, and use the hash of your own plan";
         /// Somebody has declined the change. `text` is the reason.
         #[error("meridian: change {id:?} was declined by {who}: {text}")]
         Declined { id: String, who: String, text: String } => Precondition "CHANGE_DECLINED",

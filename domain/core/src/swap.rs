@@ -24,9 +24,13 @@ rejections! {
         TooLarge => LimitReached "TENANT_SWAP_TOO_LARGE",
             "`meridian tenant swap` swaps the keys in parts, after the configuration. If the configuration is too large, let \
              clients use the other tenant by its name";
+        /// A swap of only a part would bring a raw key and a binding together that do not match.
+        #[error("meridian: key {key} of tenant {tenant} violates schema {schema}, to which tenant {other} binds it")]
+        InvalidKey { key: String, tenant: TenantName, schema: String, other: TenantName } => Precondition "TENANT_SWAP_INVALID_KEY",
+            "correct or delete the key, or swap it together with the configuration";
         #[error("meridian: the swap of the tenants {name} and {other} is not finished")]
         Unfinished { name: TenantName, other: TenantName, options: String } => Precondition "TENANT_SWAP_UNFINISHED",
-            "finish it first with `meridian tenant swap {name} {other}{options}`";
+            "finish it first with `meridian tenant swap {name} {other}{options}`; if that is refused, its error says what to change";
         #[error("meridian: the restore of tenant {name} is not finished")]
         Incomplete { name: TenantName } => Precondition "TENANT_INCOMPLETE",
             "wait for `meridian tenant restore`, or repeat it if it was interrupted";

@@ -33,10 +33,10 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 use meridian_secret::destroyed_keys::delete_destroyed_keys;
 
-use crate::protection;
 use crate::record::{self, Deleted, Erased, Erasure};
 use crate::rejection::{SubjectRejection, WAIT_SECONDS_MAX};
 use crate::scheduled::{self, Confirmed, ScheduledShred};
+use crate::{protection, unfinished};
 
 /// The waiting time if the request names none: three days.
 pub const WAIT_SECONDS_DEFAULT: u64 = 72 * 60 * 60;
@@ -127,11 +127,12 @@ impl FeatureWrite for RequestShred {
         if self.wait_seconds > WAIT_SECONDS_MAX {
             return Err(SubjectRejection::WaitTooLong.into());
         }
-        let (present, revision) = scheduled::read(view)?;
-        if let Some(present) = present {
+        if let (Some(present), _) = scheduled::read(view)? {
             let author = present.author;
             return Err(SubjectRejection::ShredRequested { author }.into());
         }
+        unfinished::check_swap_finished(view)?;
+
         let new = ScheduledShred {
             author: author(call)?,
             requested_ms: call.now_ms,
@@ -139,8 +140,7 @@ impl FeatureWrite for RequestShred {
             epoch: view.cluster().epoch().number,
             confirmed: None,
         };
-        let guards = vec![scheduled::unchanged(revision)];
-        Ok(Txn::guarded(guards, vec![scheduled::put(&new)]))
+        Ok(Txn::guarded(unfinished::guards(view)?, vec![scheduled::put(&new)]))
     }
 
     fn is_heavy(&self) -> bool {
@@ -263,6 +263,7 @@ impl LeaderWrite for ShredTenant {
             delete_destroyed_keys(),
             scheduled::delete(),
             protection::remove(),
+            unfinished::remove_position(),
             record::put(&erasure),
         ];
         Ok(Txn::guarded(guards, ops))

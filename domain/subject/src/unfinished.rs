@@ -7,8 +7,12 @@
 //!
 //! The second row stays after the last part, until a caller acknowledges the result. Otherwise the
 //! repetition of a command whose last answer was lost would undo the whole swap.
+//!
+//! A partly swapped tenant cannot be deleted. If it disappears anyway, the other one keeps its row
+//! as a mark, until a new swap replaces it.
 
 use bytes::Bytes;
+use meridian_configuration::change::description::{Hint, HintKind};
 use meridian_configuration::name::ChangeId;
 use meridian_core::codec::StoredRow;
 use meridian_core::encoding;
@@ -21,6 +25,7 @@ use meridian_core::txn::{Compare, Op};
 use meridian_core::view::View;
 
 use crate::rejection::SubjectRejection;
+use crate::scheduled;
 
 const VERSION: u8 = 1;
 const INCOMPLETE: &str = "incomplete";
@@ -40,13 +45,14 @@ pub fn set_incomplete(is_incomplete: bool) -> Op {
     }
 }
 
-/// The comparisons that hold while both rows stay as they are.
+/// The comparisons that hold while both rows and the request for a shredding stay as they are.
 pub fn guards(view: &dyn View) -> Result<Vec<Compare>, Rejection> {
     let each = [INCOMPLETE, SWAP].into_iter().map(Bytes::from).map(|key| {
         let revision = Space::SUBJECT.row(view, key.clone())?.map_or(0, |row| row.mod_revision);
         Ok(Space::SUBJECT.unchanged(key, revision))
     });
-    each.collect()
+    let shred = scheduled::unchanged(scheduled::read(view)?.1);
+    each.chain([Ok(shred)]).collect()
 }
 
 /// What a request swaps. Only a request with the same selection continues a swap.
@@ -81,7 +87,7 @@ pub struct SwapPosition {
     pub next_key: Option<Bytes>,
 }
 
-/// The row of one tenant. The id of the other one ends the swap if that is deleted.
+/// The row of one tenant. The id distinguishes the other one from a successor with its name.
 struct SwapRow {
     other: Box<str>,
     other_id: u32,
@@ -96,17 +102,44 @@ encoding! {
 
 impl StoredRow for SwapRow {}
 
-/// The stored swap of a tenant, with the name of the other one.
-fn stored_swap(view: &dyn View) -> Result<Option<(TenantName, SwapPosition)>, Rejection> {
+fn read(view: &dyn View) -> Result<Option<SwapRow>, Rejection> {
     let Some(row) = Space::SUBJECT.row(view, SWAP.into())? else { return Ok(None) };
-    let row = SwapRow::decode(&row.value).ok_or(SubjectRejection::Unreadable)?;
+    Ok(Some(SwapRow::decode(&row.value).ok_or(SubjectRejection::Unreadable)?))
+}
+
+/// The stored swap of a tenant, with the name of the other one, if that still exists.
+fn stored_swap(view: &dyn View) -> Result<Option<(TenantName, SwapPosition)>, Rejection> {
+    let Some(row) = read(view)? else { return Ok(None) };
     let other = view.cluster().tenant_named(&TenantName::new(&row.other)?);
     Ok(other.filter(|it| it.id.0 == row.other_id).map(|it| (it.name, row.position)))
 }
 
-/// The swap of a tenant that has parts left, with the name of the other tenant.
-pub fn swap_of(view: &dyn View) -> Result<Option<(TenantName, SwapPosition)>, Rejection> {
-    Ok(stored_swap(view)?.filter(|(_, position)| position.next_key.is_some()))
+/// The name of the tenant with which this one is only partly swapped, also if that was deleted.
+pub fn partner(view: &dyn View) -> Result<Option<Box<str>>, Rejection> {
+    Ok(read(view)?.filter(|row| row.position.next_key.is_some()).map(|row| row.other))
+}
+
+/// Says that the restore of the tenant has not finished.
+pub fn restore_hint(view: &dyn View) -> Result<Option<Hint>, Rejection> {
+    let name = &view.tenant().name;
+    let text = format!("the restore of tenant {name} is not finished, so it cannot be swapped");
+    let hint = Hint { kind: HintKind::Unfinished, text, command: String::new() };
+    Ok(is_incomplete(view)?.then_some(hint))
+}
+
+/// Says that the tenant is only partly swapped.
+pub fn swap_hint(view: &dyn View) -> Result<Option<Hint>, Rejection> {
+    let Some(other) = partner(view)? else { return Ok(None) };
+    let name = &view.tenant().name;
+    let next = match stored_swap(view)? {
+        Some((_, SwapPosition { selection, .. })) => {
+            let options = selection.options();
+            format!("; an operator finishes it with `meridian tenant swap {name} {other}{options}`")
+        }
+        None => ", which was deleted; a swap with a restored copy repairs that".into(),
+    };
+    let text = format!("the data is only partly swapped with tenant {other}{next}");
+    Ok(Some(Hint { kind: HintKind::Unfinished, text, command: String::new() }))
 }
 
 /// The swap of these tenants with this selection, unless it was acknowledged.
@@ -123,17 +156,27 @@ pub fn position(
 
 /// Rejects a new swap of a tenant whose restore or last swap is not finished.
 pub fn check_finished(view: &dyn View) -> Result<(), Rejection> {
-    let name = view.tenant().name.clone();
     if is_incomplete(view)? {
-        return Err(SwapRejection::Incomplete { name }.into());
+        return Err(SwapRejection::Incomplete { name: view.tenant().name.clone() }.into());
     }
-    let Some((other, position)) = swap_of(view)? else { return Ok(()) };
+    check_swap_finished(view)
+}
+
+/// Rejects a request for a partly swapped tenant: it has data that the other one still needs.
+pub fn check_swap_finished(view: &dyn View) -> Result<(), Rejection> {
+    let open = stored_swap(view)?.filter(|(_, position)| position.next_key.is_some());
+    let Some((other, position)) = open else { return Ok(()) };
+    let name = view.tenant().name.clone();
     Err(SwapRejection::Unfinished { name, other, options: position.selection.options() }.into())
+}
+
+pub(crate) fn remove_position() -> Op {
+    Space::SUBJECT.delete(SWAP.into())
 }
 
 /// The operation that stores the position of a swap with `other`, or removes it.
 pub fn set_position(other: &dyn View, position: Option<&SwapPosition>) -> Op {
-    let Some(position) = position.cloned() else { return Space::SUBJECT.delete(SWAP.into()) };
+    let Some(position) = position.cloned() else { return remove_position() };
     let (other, other_id) = (other.tenant().name.as_str().into(), other.tenant().id.0);
     Space::SUBJECT.put(SWAP.into(), SwapRow { other, other_id, position }.encode())
 }

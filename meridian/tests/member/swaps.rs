@@ -148,6 +148,10 @@ async fn an_agreement_covers_one_effect_and_its_undo() {
     run(&member, "tenant swap b a").await.ok();
     assert_eq!(owner(&member, "shop/d0").await, "a");
 
+    run_all(&member, &[agree, "tenant swap a b", "--tenant a flag off shop/pay --env prod"]).await;
+    run(&member, "tenant swap a b").await.ok();
+    assert_eq!(owner(&member, "shop/d0").await, "a");
+
     // It is no undo if the tenant without protection has changed.
     run_all(&member, &[agree, "tenant swap a b", "--tenant a config set shop/d0 /more 3"]).await;
     assert_refused(&member, "tenant swap a b", "TENANT_SWAP_NOT_AGREED").await;
@@ -219,6 +223,14 @@ async fn the_same_command_continues_an_interrupted_swap() {
     for other in ["a b --from-key k/11", "a b --configuration", "default b"] {
         assert_refused(&member, &format!("tenant swap {other}"), "TENANT_SWAP_UNFINISHED").await;
     }
+    for removal in ["delete a --yes", "delete b --yes", "shred b"] {
+        assert_refused(&member, &format!("tenant {removal}"), "TENANT_SWAP_UNFINISHED").await;
+    }
+    let again = run(&member, "tenant restore a b --from missing").await;
+    assert!(again.err.contains("partly swapped") && !again.err.contains("delete"), "{again:?}");
+    let plan = run(&member, "tenant allow-swap a default --dry-run").await;
+    assert!(format!("{plan:?}").contains("only partly swapped with tenant b"), "{plan:?}");
+
     assert_eq!(run(&member, "tenant swap b a -o json").await.json()["continued"], true);
     let keys = run(&member, "tenant diff a b").await;
     assert_eq!(keys.ok().matches("- key k/").count(), 17, "{keys:?}");
@@ -254,6 +266,8 @@ async fn rows_are_only_restored_into_an_incomplete_tenant() {
     let listed = run(&member, "tenant list -o table").await;
     assert!(listed.ok().contains("new: incomplete"), "{listed:?}");
     assert_refused(&member, "tenant swap a new", "TENANT_INCOMPLETE").await;
+    let diff = run(&member, "tenant diff a new").await;
+    assert!(diff.err.contains("the restore of tenant new is not finished"), "{diff:?}");
     for row in [
         ("config", "ashop", "no row"),
         // A valid row, whose state is no environment; and a kind of row that is not restored.
@@ -320,5 +334,92 @@ async fn nothing_is_swapped_if_the_record_exceeds_the_quota() {
     assert_eq!(owner(&member, "shop/d0").await, "a");
     assert_eq!(history(&member, "--find swap").await.len(), 0);
 
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_swap_of_a_part_leaves_no_key_that_violates_its_schema() {
+    let member = with_documents(0).await;
+    run_with_input(&member, "--tenant a schema put job -f -", r#"{"type": "object"}"#).await.ok();
+    run_all(
+        &member,
+        &[
+            "--tenant a schema bind job --raw-prefix jobs/",
+            "--tenant b kv put jobs/1 {}",
+            r#"--tenant b kv put jobs/2 "confidential""#,
+        ],
+    )
+    .await;
+    let diff = run(&member, "tenant diff a b").await;
+    assert!(diff.ok().contains("- configuration schema of keys jobs/*\n"), "{diff:?}");
+
+    for part in [
+        "a b --key-prefix jobs/",
+        "b a --from-key j",
+        "a b --configuration",
+        "a b --configuration --key-prefix jobs/1",
+        "a b --configuration --from-key k",
+    ] {
+        let refused = run(&member, &format!("tenant swap {part}")).await;
+        assert!(refused.err.contains("jobs/2 of tenant b violates schema job/1"), "{refused:?}");
+        assert!(!refused.err.contains("confidential"), "{refused:?}");
+    }
+    assert_eq!(run(&member, "tenant diff a b").await.ok(), diff.ok());
+
+    for part in [" --key-prefix jobs/1", " --configuration --key-prefix jobs/2", ""] {
+        run(&member, &format!("tenant swap a b{part}")).await.ok();
+    }
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rollouts_that_stay_and_stops_that_arrive_are_named() {
+    let member = with_documents(0).await;
+    run_all(
+        &member,
+        &[
+            "--tenant a flag create shop/pay --default on",
+            "--tenant b flag create shop/pay --default on",
+            "--tenant b flag off shop/pay",
+            "--tenant a config set shop/limits /max 1 --env prod --propose=slow",
+            "--tenant a rollout start slow --step 100%:1h",
+        ],
+    )
+    .await;
+    let kinds =
+        |hints: &[Value]| -> Vec<Value> { hints.iter().map(|it| it["kind"].clone()).collect() };
+
+    let diff = run(&member, "tenant diff a b -o json").await;
+    let stop = json!({"kind": "configuration", "name": "stop of flag shop/pay at defaults", "difference": "added"});
+    assert_eq!(diff.json(), stop);
+    let hints: Vec<Value> = diff.err.lines().map(|it| serde_json::from_str(it).unwrap()).collect();
+    assert_eq!(kinds(&hints), ["stopped", "rollout-continues"]);
+    assert_eq!(hints[1]["command"], "meridian --tenant a rollout abort slow");
+
+    let swapped = run(&member, "tenant swap a b -o json").await.json();
+    assert_eq!(kinds(swapped["descriptions"][0]["hints"].as_array().unwrap()), kinds(&hints));
+    assert_eq!(run(&member, "tenant diff a b").await.ok(), "no differences\n");
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_plan_says_that_a_deleted_secret_prevents_the_swap() {
+    let member = TestMember::with(&[("encryption", "true")]).await;
+    for tenant in ["a", "b"] {
+        run(&member, &format!("tenant create {tenant}")).await.ok();
+        run(&member, &format!("--tenant {tenant} app create shop")).await.ok();
+        run_with_input(&member, &format!("--tenant {tenant} secret put shop/db"), "x").await.ok();
+    }
+    run(&member, "--tenant b config set shop/db /password ${secret:shop/db}").await.ok();
+    run(&member, "--tenant a secret delete shop/db --yes").await.ok();
+
+    let diff = run(&member, "tenant diff a b").await;
+    assert!(diff.err.contains("in tenant a, the swap will be refused"), "{diff:?}");
+    assert!(diff.err.contains("shop/db; first run") && !diff.err.contains("brings back"));
+    assert_refused(&member, "tenant swap a b", "TENANT_SWAP_LACKS_SECRETS").await;
+
+    run(&member, "--tenant a secret restore shop/db").await.ok();
+    assert!(!run(&member, "tenant diff a b").await.err.contains("refused"));
+    run(&member, "tenant swap a b").await.ok();
     member.stop().await;
 }

@@ -117,8 +117,8 @@ impl Tenants {
         self.pipeline.permit(ctx, &rules, action).await
     }
 
-    /// Rejects the deletion of a protected tenant, and of one whose data will be deleted: everybody has time to notice
-    /// that, and the audit trail and the certificate remain.
+    /// Rejects the deletion of a protected or partly swapped tenant, and of one whose data will be
+    /// deleted: everybody has time to notice that, and the audit trail and the certificate remain.
     async fn check_deletion(&self, ctx: &RequestContext, name: &str) -> Result<(), RequestError> {
         // Another member may have protected it a moment ago.
         self.pipeline.barrier(ctx).await?;
@@ -132,7 +132,7 @@ impl Tenants {
             let tenant = name.into();
             return Err(SubjectRejection::Protected { tenant }.into());
         }
-        Ok(())
+        Ok(unfinished::check_swap_finished(&view)?)
     }
 
     /// Lets the leader store the usage if the tenant is newer than the last collection: only collections store names for bills.
@@ -203,8 +203,8 @@ impl Tenants {
         message.shred = scheduled.as_ref().map(shred);
         message.protected = is_protected(&view).unwrap_or_default();
         message.incomplete = unfinished::is_incomplete(&view).unwrap_or_default();
-        if let Ok(Some((other, _))) = unfinished::swap_of(&view) {
-            message.unfinished_swap = other.to_string();
+        if let Ok(Some(other)) = unfinished::partner(&view) {
+            message.unfinished_swap = other.into();
         }
         message
     }

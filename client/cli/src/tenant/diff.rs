@@ -3,11 +3,12 @@
 //! Only names are shown. Both tenants are read in key order, one page at a time, so their size does not matter.
 
 use std::cmp::Ordering;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use meridian_client::config::api;
 use meridian_client::secret::Secret;
 use meridian_client::{Client, KeyValue, Keys, Pages};
+use meridian_domain::change::description::HintKind;
 use serde_json::json;
 
 use super::swap;
@@ -53,12 +54,16 @@ pub(super) async fn run(
 ) -> Result<(), Failure> {
     let before = read_configuration(first).await?;
     let after = read_configuration(second).await?;
-    warn_of_swap(first, first_name, second_name).await;
-    warn_of_swap(second, second_name, first_name).await;
+    warn_of_swap(first, first_name, second_name, out.is_json()).await;
+    warn_of_swap(second, second_name, first_name, out.is_json()).await;
 
     let mut count = 0;
-    for (object, difference) in configuration(&before, &after) {
-        show(out, "configuration", &object.to_string(), difference)?;
+    let objects = configuration(&before, &after).into_iter();
+    let mut objects: Vec<_> = objects.map(|(object, how)| (object.to_string(), how)).collect();
+    maps(&mut objects, &raw_bindings(first).await?, &raw_bindings(second).await?, |name| name);
+    maps(&mut objects, &stops(&before), &stops(&after), |name| name);
+    for (name, difference) in objects {
+        show(out, "configuration", &name, difference)?;
         count += 1;
     }
     for (name, difference) in secrets(first, second).await? {
@@ -89,7 +94,7 @@ pub(super) async fn run(
 
 /// Prints what the member would tell those who agree to a swap. A failure must not hide the
 /// differences, and nobody must take the lack of warnings for a result.
-async fn warn_of_swap(client: &Client, tenant: &str, other: &str) {
+async fn warn_of_swap(client: &Client, tenant: &str, other: &str, is_json: bool) {
     let agreement =
         ChangeOptions::default().change_set("", vec![api::Edit::AllowExchange(other.into())]);
     let change = Some(api::Planned::Set(agreement));
@@ -97,17 +102,61 @@ async fn warn_of_swap(client: &Client, tenant: &str, other: &str) {
         Ok(plan) => {
             let description = plan.description.unwrap_or_default();
             if description.hints.iter().any(|hint| hint.kind == swap::AGREEMENT) {
-                return swap::warn(tenant, &description);
+                let warn = if is_json { warn_as_json } else { swap::warn };
+                return warn(tenant, &description);
             }
             "the member has an earlier version".into()
         }
         Err(error) => Failure::from(error).short_message(),
     };
-    eprintln!(
-        "meridian: a swap can switch flags on and lower approvals in tenant {tenant}, which was not \
-         checked: {}",
-        plain(&reason)
+    let text = format!(
+        "a swap can switch flags on and lower approvals in tenant {tenant}, which was not checked: \
+         {reason}"
     );
+    if is_json {
+        print_hint(tenant, HintKind::NotCompared.name(), &text, "");
+    } else {
+        eprintln!("meridian: {}", plain(&text));
+    }
+}
+
+fn warn_as_json(tenant: &str, description: &api::EffectDescription) {
+    for hint in description.hints.iter().filter(|hint| hint.kind != swap::AGREEMENT) {
+        print_hint(tenant, &hint.kind, &hint.text, &swap::command_in(tenant, hint));
+    }
+    if description.hidden {
+        let text = "you may not see all that the swap does";
+        print_hint(tenant, HintKind::NotCompared.name(), text, "");
+    }
+}
+
+/// Scripts take each line of standard output for a difference, so hints are on standard error.
+fn print_hint(tenant: &str, kind: &str, text: &str, command: &str) {
+    eprintln!("{}", json!({"tenant": tenant, "kind": kind, "text": text, "command": command}));
+}
+
+/// The schema and the format of each binding of raw keys.
+async fn raw_bindings(client: &Client) -> Result<BTreeMap<String, [String; 2]>, Failure> {
+    let all = client.schema_bindings(api::ListBoundRequest {}).await?.bindings;
+    let each = all.into_iter().filter_map(|binding| {
+        let Some(api::Bound::Keys(keys)) = binding.bound else { return None };
+        let star = if keys.prefix { "*" } else { "" };
+        let name = format!("schema of keys {}{star}", keys.key.escape_ascii());
+        Some((name, [binding.schema, binding.format]))
+    });
+    Ok(each.collect())
+}
+
+/// The stops, with the commands that lift them: only these distinguish the two switches of a flag.
+fn stops(tree: &Tree) -> BTreeMap<String, BTreeSet<&str>> {
+    let mut found: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
+    for api::FlagStop { layer, flag, command } in &tree.stops {
+        let Some(api::ConfigLayer { application, place, .. }) = layer else { continue };
+        let application = if application.is_empty() { "*" } else { application };
+        let name = format!("stop of flag {application}/{flag} at {place}");
+        found.entry(name).or_default().insert(command);
+    }
+    found
 }
 
 /// Operators of the cluster have no access to a tenant, which a denial does not tell them.

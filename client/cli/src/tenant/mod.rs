@@ -318,7 +318,9 @@ async fn warn_if_open(global: &GlobalOptions, client: &Client, name: &str) {
 fn unfinished(tenant: &Record) -> Option<String> {
     let restore = tenant.is_incomplete.then(|| "incomplete: its restore has not finished".into());
     let swap = tenant.unfinished_swap.as_ref();
-    restore.or(swap.map(|other| format!("partly swapped with {other}: the same command continues")))
+    restore.or(swap.map(|other| {
+        format!("partly swapped with {other}: while that exists, the same command continues")
+    }))
 }
 
 fn to_json(tenant: &Record) -> Value {

@@ -8,6 +8,7 @@ use meridian_domain::rejection::Rejection;
 use meridian_domain::rotation::{Alphabet, Policy, Rotator, rows};
 use meridian_domain::shell::quote;
 use meridian_domain::subject::protection::is_protected;
+use meridian_domain::subject::unfinished;
 use meridian_domain::view::View;
 
 const RECORDS: [(Space, &str); 7] = [
@@ -33,6 +34,11 @@ pub(super) fn omissions(view: &dyn View, tenant: &str) -> Result<Vec<String>, Re
     }
     if is_protected(view)? {
         lines.push(format!("the protection against deletion: `meridian tenant protect {tenant}`"));
+    }
+    if let Some(other) = unfinished::partner(view)? {
+        lines.push(format!(
+            "the rest of a swap with tenant {other}, which was running at that time"
+        ));
     }
 
     for (space, records) in RECORDS {

@@ -234,6 +234,9 @@ impl RestoreTenant {
         }
         failure.add_hint(match client.tenant_delete(name).await {
             Ok(()) => format!("the incomplete tenant {name} was deleted"),
+            Err(_) if tenant.is_incomplete => {
+                format!("tenant {name} is not complete: repeat the command, which replaces it")
+            }
             Err(_) => format!("tenant {name} is not complete: `meridian tenant delete` removes it"),
         })
     }
@@ -264,7 +267,12 @@ impl RestoreTenant {
         // Callers who may not list tenants get the error when the tenant is created.
         match client.tenant_show(name).await {
             Ok(tenant) if !tenant.is_incomplete => {
-                let hint = format!("choose another name, or run `meridian tenant delete {name}`");
+                let hint = match tenant.unfinished_swap {
+                    Some(other) => {
+                        format!("choose another name: it is partly swapped with {other}")
+                    }
+                    None => format!("choose another name, or run `meridian tenant delete {name}`"),
+                };
                 Err(Failure::general(format!("tenant {name} already exists")).hint(hint))
             }
             found => Ok(found.is_ok()),

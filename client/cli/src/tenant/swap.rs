@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use clap::Args;
-use meridian_client::config::api::EffectDescription;
+use meridian_client::config::api::{EffectDescription, EffectHint};
 use meridian_client::{Error, SwapStep, Tenant as Record, TenantPart};
 use serde_json::json;
 
@@ -130,10 +130,17 @@ fn advise(error: Error) -> Failure {
     )
 }
 
+/// The command of a hint, for the tenant that it is about.
+pub(super) fn command_in(tenant: &str, hint: &EffectHint) -> String {
+    hint.command.replacen("meridian ", &format!("meridian --tenant {tenant} "), 1)
+}
+
 /// Prints the hints of the member about what a swap does in a tenant.
 pub(super) fn warn(tenant: &str, description: &EffectDescription) {
     for hint in description.hints.iter().filter(|hint| hint.kind != AGREEMENT) {
-        eprintln!("meridian: in tenant {tenant}, {}", plain(&hint.text));
+        let command = command_in(tenant, hint);
+        let advice = if command.is_empty() { command } else { format!("; run `{command}`") };
+        eprintln!("meridian: in tenant {tenant}, {}", plain(&format!("{}{advice}", hint.text)));
     }
     if description.hidden {
         eprintln!(

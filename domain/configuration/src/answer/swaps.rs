@@ -17,14 +17,14 @@ use meridian_core::view::View;
 use super::changes::{preview, reviewer};
 use super::only;
 use crate::change::description::swaps::{self, hint};
-use crate::change::description::{EffectDescription, Hint, HintKind, Selection};
+use crate::change::description::{EffectDescription, Hint, HintKind, Selection, rollouts};
 use crate::change::guard::exchange;
 use crate::change::impact::Impact;
 use crate::change::plan::DryRun;
 use crate::change::set::ChangeSet;
 use crate::change::{history, past_impact, swap};
 use crate::key::RowKind;
-use crate::name::ChangeId;
+use crate::name::{ChangeId, SecretName};
 use crate::paths::everything;
 use crate::query::ChangePreview;
 use crate::reader::{RowReader, Rows as _};
@@ -37,6 +37,8 @@ pub struct OtherTenant<'a> {
     pub name: &'a TenantName,
     /// `None` if it does not exist, or if the caller must learn nothing about it.
     pub view: Option<&'a dyn View>,
+    /// Its secrets that prevent a swap: its documents need them, and they cannot be copied.
+    pub uncopied: &'a [SecretName],
 }
 
 impl fmt::Debug for OtherTenant<'_> {
@@ -193,7 +195,8 @@ fn describe(
         _ => items,
     };
     let selection = Selection::visible(view, items, impact, visibility);
-    let mut hints = swaps::hints(&selection, other.name);
+    let mut hints = swaps::hints(&selection, other.name, other.uncopied);
+    hints.extend(rollouts::hints(&RowReader::of(view), visibility, |_| true, |_| Ok(true))?);
     if let Some(other) = other.view {
         let readers = [view, other].map(RowReader::of);
         hints.extend(swaps::differing_secrets(readers.each_ref(), items, visibility)?);

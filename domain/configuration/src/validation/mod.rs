@@ -5,6 +5,7 @@ pub mod flags;
 pub mod purpose;
 pub mod raw_keys;
 pub mod readers;
+pub mod swapped_keys;
 
 use crate::binding::{BoundSchema, plain_json};
 use crate::layer::Target;

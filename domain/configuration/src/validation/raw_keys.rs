@@ -91,7 +91,7 @@ fn collect_puts<'o>(op: &'o Op, puts: &mut Vec<&'o Put>) {
 
 /// Validates the value of a key. Violations contain values only if `show` is set: only for the caller who puts the
 /// value.
-fn violations(
+pub(super) fn violations(
     compiled: &CompiledSchema,
     state: &KeyBindingState,
     key: &[u8],

@@ -15,8 +15,11 @@ use meridian_domain::secret::{SecretName, SecretRejection, rows, usage};
 use meridian_domain::view::View;
 use meridian_keyring::tenant::TenantCipher;
 use meridian_storage::store::Tenant;
+use meridian_storage::store::view::TenantView;
 
 use super::{Secrets, open};
+use crate::pipeline::LongWork;
+use crate::request::RequestContext;
 use crate::status::RequestError;
 
 /// The maximum number of secrets that a rejection names.
@@ -29,6 +32,35 @@ impl Secrets<'_> {
         source: &dyn View,
         receiver: &Arc<Tenant>,
     ) -> Result<Vec<RestoreSecrets>, RequestError> {
+        let (writes, refused) = self.copy_lacking(source, receiver)?;
+        if refused.is_empty() {
+            return Ok(writes);
+        }
+
+        let more = refused.len().saturating_sub(NAMED_MAX);
+        let mut names: Vec<_> = refused.iter().take(NAMED_MAX).map(ToString::to_string).collect();
+        names.extend((more > 0).then(|| format!("and {more} more")));
+        let tenant = receiver.record().name.to_string();
+        Err(SecretRejection::LackingForExchange { tenant, names: names.join(", ") }.into())
+    }
+
+    /// The secrets because of which [`Self::for_exchange`] would fail.
+    pub async fn uncopied(
+        self,
+        ctx: &RequestContext,
+        source: &TenantView,
+        receiver: &Arc<Tenant>,
+    ) -> Result<Vec<SecretName>, RequestError> {
+        let copy = || self.copy_lacking(source, receiver);
+        Ok(self.pipeline.at_low_priority(ctx, LongWork::Plans, copy).await??.1)
+    }
+
+    /// The writes for the secrets that can be copied, and the names of the others.
+    fn copy_lacking(
+        self,
+        source: &dyn View,
+        receiver: &Arc<Tenant>,
+    ) -> Result<(Vec<RestoreSecrets>, Vec<SecretName>), RequestError> {
         let view = receiver.view();
         let (mut writes, mut refused) = (vec![], vec![]);
         for name in usage::lacking(&RowReader::of(source), &RowReader::of(&view))? {
@@ -39,18 +71,10 @@ impl Secrets<'_> {
             {
                 writes.push(write);
             } else {
-                refused.push(name.to_string());
+                refused.push(name);
             }
         }
-        if refused.is_empty() {
-            return Ok(writes);
-        }
-
-        let more = refused.len().saturating_sub(NAMED_MAX);
-        refused.truncate(NAMED_MAX);
-        refused.extend((more > 0).then(|| format!("and {more} more")));
-        let tenant = receiver.record().name.to_string();
-        Err(SecretRejection::LackingForExchange { tenant, names: refused.join(", ") }.into())
+        Ok((writes, refused))
     }
 }
 

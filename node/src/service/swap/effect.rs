@@ -15,10 +15,12 @@ use meridian_domain::config::row::AgreedEffect;
 use meridian_domain::config::swaps::{AppliedSwap, OtherTenant, PlannedSwap, WholeConfiguration};
 use meridian_domain::level;
 use meridian_domain::name::TenantName;
+use meridian_domain::subject::unfinished;
 use meridian_domain::view::ClusterView as _;
 use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::request::RequestContext;
+use meridian_member::secrets::Secrets;
 use meridian_member::status::RequestError;
 use meridian_proto::api::{change as wire, description, v1};
 use meridian_storage::store::Tenant;
@@ -83,10 +85,22 @@ async fn of_agreement(
     let agreed = effect.or(is_bound.then(AgreedEffect::default));
 
     let name = TenantName::new(tenant)?;
-    let view = visible(pipeline, ctx, &name).await;
-    let other = OtherTenant { name: &name, view: view.as_ref().map(|view| view as _) };
+    let (own, view) = (pipeline.known_tenant(ctx)?, visible(pipeline, ctx, &name).await);
+    let mut states =
+        vec![unfinished::restore_hint(&own.view())?, unfinished::swap_hint(&own.view())?];
+    let mut uncopied = vec![];
+    if let Some(view) = &view {
+        states.push(unfinished::restore_hint(view)?);
+        uncopied = Secrets::new(pipeline).uncopied(ctx, view, &own).await?;
+    }
+
+    let other =
+        OtherTenant { name: &name, view: view.as_ref().map(|view| view as _), uncopied: &uncopied };
     let read = PlannedSwap { other, change: &set.id, agreed, author };
-    Ok(Some(Box::pin(pipeline.read(ctx, &read, Consistency::Serializable)).await?.content))
+    let (mut described, whole) =
+        Box::pin(pipeline.read(ctx, &read, Consistency::Serializable)).await?.content;
+    described.hints = states.into_iter().flatten().chain(described.hints).collect();
+    Ok(Some((described, whole)))
 }
 
 /// What a swap has done in the tenant `own`. It has succeeded, so nothing here may fail it.
@@ -100,7 +114,8 @@ pub async fn of_swap(
     ctx.restart(pipeline.settings.request_timeout());
     let name = other.record().name.clone();
     let view = visible(pipeline, &ctx, &name).await;
-    let other = OtherTenant { name: &name, view: view.as_ref().map(|view| view as _) };
+    let other =
+        OtherTenant { name: &name, view: view.as_ref().map(|view| view as _), uncopied: &[] };
     let read = AppliedSwap { other, change };
 
     // Most operators are unknown in the tenant, whose audit trail should not list them as denied.

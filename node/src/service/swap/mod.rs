@@ -19,6 +19,7 @@ use meridian_domain::change::guard::exchange::is_agreed;
 use meridian_domain::change::swap::{self, Side};
 use meridian_domain::command::AdminCommand;
 use meridian_domain::config::row::WriteStamp;
+use meridian_domain::config::validation::swapped_keys;
 use meridian_domain::intent::{FeatureWrite as _, Intent};
 use meridian_domain::key::{KeyRange, RangeEnd, Space};
 use meridian_domain::level;
@@ -60,6 +61,8 @@ pub struct Swap<'r> {
 /// What one log entry swaps, and the position that it leaves.
 struct Step {
     ranges: Ranges,
+    /// The ranges whose swap must leave raw keys valid. The first step checks the whole swap.
+    validated: Ranges,
     position: Option<SwapPosition>,
 }
 
@@ -138,7 +141,9 @@ impl Swap<'_> {
         views: &[TenantView; 2],
         reason: &str,
     ) -> Result<Option<(Ranges, [Side; 2])>, RequestError> {
-        let Some(Step { ranges, position }) = self.next_step(views)? else { return Ok(None) };
+        let Some(Step { ranges, validated, position }) = self.next_step(views)? else {
+            return Ok(None);
+        };
         let [first, second] = views;
         let pairs = [(first, second), (second, first)];
         if !ranges.is_empty() {
@@ -151,6 +156,11 @@ impl Swap<'_> {
         } else {
             [(); 2].map(|()| Side { txn: Txn::guarded(vec![], vec![]), staging: vec![] })
         };
+
+        let guards = swapped_keys::check([first, second], &validated)?;
+        for (side, guards) in sides.iter_mut().zip(guards) {
+            side.txn.compares.extend(guards);
+        }
 
         for ((Side { txn, .. }, tenant), (own, other)) in
             sides.iter_mut().zip(&self.tenants).zip(pairs)
@@ -177,14 +187,18 @@ impl Swap<'_> {
 
         match (step, stored, next_key) {
             (SwapStep::Begin | SwapStep::Continue, Some(position), Some(start)) => {
-                let keys = wire::swap_ranges(self.request).pop();
-                let Some((Space::RAW, keys)) = keys else { return Ok(None) };
+                let mut selected = wire::swap_ranges(self.request);
+                let Some((Space::RAW, keys)) = selected.pop() else { return Ok(None) };
                 let (ranges, next_key) = first_part(views, KeyRange { start, ..keys });
-                Ok(Some(Step { ranges, position: Some(SwapPosition { next_key, ..position }) }))
+
+                // Keys that follow their bindings need no check.
+                let validated = if selected.is_empty() { ranges.clone() } else { vec![] };
+                let position = Some(SwapPosition { next_key, ..position });
+                Ok(Some(Step { ranges, validated, position }))
             }
             (SwapStep::Acknowledge, Some(_), _) => {
                 unfinished::check_finished(first)?;
-                Ok(Some(Step { ranges: vec![], position: None }))
+                Ok(Some(Step { ranges: vec![], validated: vec![], position: None }))
             }
             (SwapStep::Unspecified, ..) | (SwapStep::Begin, None, _) => {
                 self.first_step(views).map(Some)
@@ -216,7 +230,7 @@ impl Swap<'_> {
 
         let (change, selection) = (self.stamp.change.clone(), wire::swap_selection(self.request));
         let position = has_position.then_some(SwapPosition { change, selection, next_key });
-        Ok(Step { ranges, position })
+        Ok(Step { ranges, validated: wire::swap_ranges(self.request), position })
     }
 }
 

@@ -21,6 +21,7 @@
 //! | `schemas` | keywords that check nothing |
 //! | `terraform` | changes that Terraform's state still includes |
 //! | `rollbacks` | what still differs for readers after a rollback or a revert |
+//! | `rollouts` | the rollouts that outlast a rollback or a swap |
 //! | `labels` | the secrets that pinned programs lack |
 //! | `schedules` | the scheduled changes of a flag that is switched |
 //! | `stops` | the flags that stay stopped |
@@ -48,6 +49,7 @@ mod stops;
 mod terraform;
 mod values;
 
+pub(crate) mod rollouts;
 pub(crate) mod swaps;
 
 use meridian_core::text::counted;
@@ -266,6 +268,8 @@ named! {
         FewerApprovals = "fewer-approvals",
         OtherValidation = "other-validation",
         SecretReturns = "secret-returns",
+        SwapRefused = "swap-refused",
+        Unfinished = "unfinished",
         Note = "note",
     }
 }

@@ -20,15 +20,14 @@ use meridian_core::view::View;
 use meridian_secret_value::Versions;
 
 use super::values::path;
-use super::{Hint, HintKind, Selection, counted, listed};
+use super::{Hint, HintKind, Selection, counted, listed, rollouts};
 use crate::change::affected_documents::{DocumentName, Focus};
 use crate::change::impact::Effect;
 use crate::change::past_state::PastState;
-use crate::change::plan::read_waiting;
 use crate::change::rollback::{Rollback, Selected};
 use crate::change::row_history::RowHistory;
 use crate::change::set::Edit;
-use crate::change::{history, past_difference, recent_activity, secret, waiting};
+use crate::change::{WaitingChange, history, past_difference, recent_activity, secret};
 use crate::key::{self, Key, RowKind};
 use crate::layer::{Layer, Place};
 use crate::links::{self, Linked};
@@ -209,38 +208,15 @@ impl Outcome<'_> {
     }
 
     fn rollouts(&self) -> Result<Vec<Hint>, Rejection> {
-        let mut found = vec![];
-        for (key, _) in self.present.peek(&RowKind::Rollout.prefix(), false)? {
-            let Key::Rollout(change) = key else { continue };
-            let Ok(rolled_out) = read_waiting(self.present, &change) else { continue };
-            // The rollback can be rolled out itself, and a conflict aborts another rollout.
-            let mut rollbacks = rolled_out.set.edits.iter().filter_map(Rollback::of);
-            if rollbacks.any(|it| it.to == self.rollback.to)
-                || !waiting::conflicts(self.present, &rolled_out)?.is_empty()
-            {
-                continue;
-            }
-
-            let mut layers = vec![];
-            for key in rolled_out.bases.iter().filter_map(|(key, _)| Key::decode(key)) {
-                if let Key::Content(layer) = &key
-                    && self.sources.as_ref().is_none_or(|it| it.has_layer(layer))
-                    && self.inherits(environment_of(layer))?
-                    && self.visibility.allows_row(Verb::ReadMeta, &key)
-                {
-                    layers.push(layer.clone());
-                }
-            }
-            if !layers.is_empty() {
-                let text = format!(
-                    "the rollout of {change} goes on, unless this restores the same paths: its instances keep its values of {}",
-                    listed(&layers)
-                );
-                let command = format!("meridian rollout abort {change}");
-                found.push(Hint { kind: HintKind::RolloutContinues, text, command });
-            }
-        }
-        Ok(found)
+        // The rollback can be rolled out itself.
+        let is_other = |rolled_out: &WaitingChange| {
+            rolled_out.set.edits.iter().filter_map(Rollback::of).all(|it| it.to != self.rollback.to)
+        };
+        let is_concerned = |layer: &Layer| {
+            Ok(self.sources.as_ref().is_none_or(|it| it.has_layer(layer))
+                && self.inherits(environment_of(layer))?)
+        };
+        rollouts::hints(self.present, self.visibility, is_other, is_concerned)
     }
 
     /// An old host can meet a new password. Programs also read the secrets of their application

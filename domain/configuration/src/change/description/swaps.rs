@@ -17,6 +17,7 @@ use crate::layer::Target;
 use crate::name::SecretName;
 use crate::reader::{RowReader, Rows as _};
 use crate::row::{ChangedRow, EnvironmentState};
+use crate::stop::is_stop;
 use crate::value::Value;
 use crate::visibility::{Disclosure, Visibility};
 
@@ -27,18 +28,50 @@ pub(crate) fn hint(kind: HintKind, text: String) -> Hint {
     Hint { kind, text, command: String::new() }
 }
 
-/// The hints about the visible rows and effects of a swap with the tenant `other`.
-pub(crate) fn hints(selection: &Selection<'_>, other: &TenantName) -> Vec<Hint> {
+/// The hints about the visible rows and effects of a swap with the tenant `other`. `uncopied` are
+/// the secrets that the documents need, and that the swap cannot copy.
+pub(crate) fn hints(
+    selection: &Selection<'_>,
+    other: &TenantName,
+    uncopied: &[SecretName],
+) -> Vec<Hint> {
     let mut losses = lost_approvals(selection);
     losses.extend(lost_validation(selection));
     losses.extend(lost_switches(selection));
+    losses.extend(arriving_stops(selection));
     if losses.len() > LOSSES_MAX {
         let more = losses.split_off(LOSSES_MAX).len();
         losses.push(hint(HintKind::SwitchedOn, format!("the swap has {more} more such effects")));
     }
 
     let rows = selection.rows.iter().map(|(_, row, _)| *row);
-    returned_secrets(rows, other).into_iter().chain(losses).collect()
+    let (lacking, others): (Vec<_>, Vec<_>) =
+        rows.partition(|row| secret_name(row).is_some_and(|name| uncopied.contains(&name)));
+    let secrets = [refusal(&lacking, other), returned_secrets(others.into_iter(), other)];
+    secrets.into_iter().flatten().chain(losses).collect()
+}
+
+fn refusal(lacking: &[&ChangedRow], other: &TenantName) -> Option<Hint> {
+    let names: Vec<SecretName> = lacking.iter().copied().filter_map(secret_name).collect();
+    let text = format!(
+        "the swap will be refused, because the documents of tenant {other} refer to secrets that \
+         it cannot copy: {}; first run `meridian secret restore` for a deleted one, or `secret put`",
+        listed(&names)
+    );
+    (!names.is_empty()).then(|| hint(HintKind::SwapRefused, text))
+}
+
+fn arriving_stops(selection: &Selection<'_>) -> Vec<Hint> {
+    let each = selection.rows.iter().filter_map(|(key, row, detail)| {
+        let Key::Switch(switch) = key else { return None };
+        let text = format!(
+            "the swap adds a stop of flag {} at {}, which also stays after an undo",
+            switch.full_name(),
+            switch.layer.place
+        );
+        (is_stop(row.after.as_ref()) && detail.is_complete()).then(|| hint(HintKind::Stopped, text))
+    });
+    each.collect()
 }
 
 /// The secrets that arrive with their documents. Somebody may have destroyed them after a leak.

@@ -85,9 +85,16 @@ pub(crate) fn covers(
     own: &RowReader<'_>,
     other: &RowReader<'_>,
 ) -> Result<bool, Rejection> {
-    // Stops and secrets stay after a swap, so its undo brings none.
-    let undo = AgreedEffect { own: agreed.other, other: agreed.own, arrivals: None, ..*agreed };
-    Ok([*agreed, undo].contains(&effect(own, other, agreed.salt)?))
+    let present = effect(own, other, agreed.salt)?;
+    let is_undo = (present.own, present.other) == (agreed.other, agreed.own)
+        && (present.own != present.other || present.arrivals.is_none());
+    Ok(present == *agreed || is_undo && brings_no_secrets(own, other)?)
+}
+
+/// Secrets stay after a swap, so its undo brings none. It may bring the stops that were made in
+/// between, because they only switch flags off.
+fn brings_no_secrets(own: &RowReader<'_>, other: &RowReader<'_>) -> Result<bool, Rejection> {
+    Ok(usage::lacking(other, own)?.is_empty())
 }
 
 /// Whether this undoes the last change of `own`: a swap to which only `other` had to agree. The
@@ -101,8 +108,10 @@ fn returns_protection(
     let agreed = agreement(other, &own.view().tenant().name, now_ms)?;
     let Some(agreed) = agreed.and_then(|it| it.effect) else { return Ok(false) };
     let last = history::before(own.view(), Revision::MAX, None)?.next().transpose()?;
+    let present = effect(own, other, agreed.salt)?;
     Ok(last.is_some_and(|it| it.record.item(mark).is_some() && it.record.bypassed.is_empty())
-        && effect(own, other, agreed.salt)? == AgreedEffect { arrivals: None, ..agreed })
+        && (present.own, present.other) == (agreed.own, agreed.other)
+        && brings_no_secrets(own, other)?)
 }
 
 /// What a swap would now do to the tenant `own`.
