@@ -412,13 +412,7 @@ fn commit(
         return Err(ConfigRejection::Violations { all }.into());
     }
     let passage = match pass_guard(&draft, &impact, set, by, waiting) {
-        // The flag is stopped, so a script that makes sure of this needs no approvals.
-        Err(_)
-            if waiting.is_none()
-                && draft.is_stop
-                && impact.effects.is_empty()
-                && switches::are_repeated(&draft)? =>
-        {
+        Err(_) if waiting.is_none() && repeats_stop(&draft, &impact)? => {
             return Ok(PlannedCommit { txn: Txn::default(), effects: vec![], exception: vec![] });
         }
         passage => passage?,
@@ -469,6 +463,11 @@ fn commit(
     txn.compares.extend(more_guards);
     segment::mark_used(&draft, by.now_ms, &mut txn)?;
     Ok(PlannedCommit { txn, effects: impact.effects, exception })
+}
+
+/// Whether the flags are stopped already. A script that makes sure of this needs no approvals.
+fn repeats_stop(draft: &Draft<'_, '_>, impact: &Impact) -> Result<bool, Rejection> {
+    Ok(draft.is_stop && impact.effects.is_empty() && switches::are_repeated(draft)?)
 }
 
 /// Adds the violations of the written values: credentials and masks. `author_sees` is `None` for a
