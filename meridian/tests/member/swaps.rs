@@ -226,7 +226,7 @@ async fn the_same_command_continues_an_interrupted_swap() {
     for removal in ["delete a --yes", "delete b --yes", "shred b"] {
         assert_refused(&member, &format!("tenant {removal}"), "TENANT_SWAP_UNFINISHED").await;
     }
-    let again = run(&member, "tenant restore a b --from missing").await;
+    let again = run(&member, "tenant restore a b --from missing --identity missing").await;
     assert!(again.err.contains("partly swapped") && !again.err.contains("delete"), "{again:?}");
     let plan = run(&member, "tenant allow-swap a default --dry-run").await;
     assert!(format!("{plan:?}").contains("only partly swapped with tenant b"), "{plan:?}");
