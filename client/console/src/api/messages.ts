@@ -1876,7 +1876,7 @@ export interface components {
         EffectHint: {
             /** @description A command that does what the author probably wants; it may be empty. */
             command: string;
-            /** @description The kind: similar-name, other-type, removed-parent, anchor, secrets-stay, still-off, idle-rule, partial-exclusion, stays-on, stopped, still-differs, rollout-continues, pinned-programs, dotted-name, unknown-application, hidden-rules, spoiled-experiment, empty-content, text-over-values, fixed-text, unchecked-keywords, terraform-state, inherited-secrets, untrusted-subject, scheduled, locked-out or unknown-readers; note for those that a plan also has in `unreached` and `warnings`. */
+            /** @description The kind: similar-name, other-type, removed-parent, anchor, secrets-stay, still-off, idle-rule, partial-exclusion, stays-on, stopped, still-differs, rollout-continues, pinned-programs, dotted-name, unknown-application, hidden-rules, spoiled-experiment, empty-content, text-over-values, fixed-text, unchecked-keywords, terraform-state, inherited-secrets, untrusted-subject, scheduled, locked-out or unknown-readers; note for those that a plan also has in `unreached` and `warnings`. Swaps of tenants also have swap-agreement, not-compared, switched-on, fewer-approvals, other-validation, secret-returns, swap-refused and unfinished. */
             kind: string;
             /** @description The sentence. */
             text: string;
@@ -4875,6 +4875,16 @@ export interface components {
              */
             revision: number;
         };
+        /** @description The response of Restore. */
+        RestoreTenantResponse: {
+            /**
+             * Format: int64
+             * @description The revision of the tenant `default`, which has the settings of the cluster, after the change.
+             */
+            revision: number;
+            /** @description The tenant. */
+            tenant?: components["schemas"]["Tenant"];
+        };
         /** @description The response of Resume. */
         ResumePlacementResponse: {
             /**
@@ -6434,15 +6444,23 @@ export interface components {
             /** @description The name of the subject. */
             name: string;
         };
-        /** @description The tenants were exchanged. */
+        /** @description The tenants were swapped. */
         SwapTenantsResponse: {
+            /** @description Whether an earlier request has begun this swap. */
+            continued: boolean;
+            /** @description What the swap of the configuration has done in the first tenant, as far as the caller may see it there. Absent after CONTINUE and ACKNOWLEDGE. */
+            description?: components["schemas"]["EffectDescription"];
+            /** @description Whether a position is stored, so that the swap has to be acknowledged. */
+            has_position: boolean;
             /**
              * Format: byte
-             * @description With only_compare, if the keys should be exchanged in parts: the first key after the first part.
+             * @description The first key of the next part, after a step or with only_compare; absent if there is no further part.
              */
             next_key?: string;
             /** @description The second tenant. */
             other?: components["schemas"]["Tenant"];
+            /** @description The same for the second tenant. */
+            other_description?: components["schemas"]["EffectDescription"];
             /**
              * Format: int64
              * @description The revision of the tenant `default`, which has the settings of the cluster, after the change.
@@ -6473,6 +6491,8 @@ export interface components {
              * @description The ID; it is never reused.
              */
             id: number;
+            /** @description Whether its restore has not finished. */
+            incomplete: boolean;
             /** @description The name: 1 to 63 characters of a-z 0-9 - _ . starting with a letter or digit. */
             name: string;
             /** @description Whether it is protected against its deletion. */
@@ -6488,6 +6508,8 @@ export interface components {
             revision: number;
             /** @description The requested deletion of its data; absent if there is none. */
             shred?: components["schemas"]["Shred"];
+            /** @description The tenant with which it is only partly swapped; empty if there is none. */
+            unfinished_swap: string;
             /** @description The current usage. */
             usage: components["schemas"]["Usage"];
         };
@@ -6512,6 +6534,21 @@ export interface components {
             total: string;
             /** @description What the tenant has used. */
             usage?: components["schemas"]["TenantUsage"];
+        };
+        /** @description A key of a tenant with its value, as a backup stores them. */
+        TenantRow: {
+            /**
+             * Format: byte
+             * @description The key.
+             */
+            key: string;
+            /** @description The part of the tenant: raw, config, segment or access. */
+            space: string;
+            /**
+             * Format: byte
+             * @description The value.
+             */
+            value: string;
         };
         /** @description The usage of a tenant within a month. */
         TenantUsage: {
