@@ -186,6 +186,15 @@ impl Out {
         self.note(line)
     }
 
+    /// Writes a warning on standard error, as an object in the JSON format.
+    pub(crate) fn warning(&self, json: &Value, text: &str) {
+        if self.is_json() {
+            eprintln!("{json}");
+        } else {
+            eprintln!("meridian: {}", plain(text));
+        }
+    }
+
     /// Further text for a terminal or beside a table. Scripts only get the result of their command.
     pub fn for_people(
         &mut self,

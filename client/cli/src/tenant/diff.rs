@@ -8,14 +8,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use meridian_client::config::api;
 use meridian_client::secret::Secret;
 use meridian_client::{Client, KeyValue, Keys, Pages};
-use meridian_domain::change::description::HintKind;
 use serde_json::json;
 
 use super::swap;
 use crate::config::ChangeOptions;
 use crate::failure::Failure;
 use crate::files::{ConfigObject, Tree, read_configuration};
-use crate::out::{Out, plain};
+use crate::out::Out;
 
 /// How an object differs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,8 +53,8 @@ pub(super) async fn run(
 ) -> Result<(), Failure> {
     let before = read_configuration(first).await?;
     let after = read_configuration(second).await?;
-    warn_of_swap(first, first_name, second_name, out.is_json()).await;
-    warn_of_swap(second, second_name, first_name, out.is_json()).await;
+    warn_of_swap(first, first_name, second_name, out).await;
+    warn_of_swap(second, second_name, first_name, out).await;
 
     let mut count = 0;
     let objects = configuration(&before, &after).into_iter();
@@ -94,7 +93,7 @@ pub(super) async fn run(
 
 /// Prints what the member would tell those who agree to a swap. A failure must not hide the
 /// differences, and nobody must take the lack of warnings for a result.
-async fn warn_of_swap(client: &Client, tenant: &str, other: &str, is_json: bool) {
+async fn warn_of_swap(client: &Client, tenant: &str, other: &str, out: &Out) {
     let agreement =
         ChangeOptions::default().change_set("", vec![api::Edit::AllowExchange(other.into())]);
     let change = Some(api::Planned::Set(agreement));
@@ -102,8 +101,7 @@ async fn warn_of_swap(client: &Client, tenant: &str, other: &str, is_json: bool)
         Ok(plan) => {
             let description = plan.description.unwrap_or_default();
             if description.hints.iter().any(|hint| hint.kind == swap::AGREEMENT) {
-                let warn = if is_json { warn_as_json } else { swap::warn };
-                return warn(tenant, &description);
+                return swap::warn(out, tenant, &description);
             }
             "the member has an earlier version".into()
         }
@@ -113,26 +111,7 @@ async fn warn_of_swap(client: &Client, tenant: &str, other: &str, is_json: bool)
         "a swap can switch flags on and lower approvals in tenant {tenant}, which was not checked: \
          {reason}"
     );
-    if is_json {
-        print_hint(tenant, HintKind::NotCompared.name(), &text, "");
-    } else {
-        eprintln!("meridian: {}", plain(&text));
-    }
-}
-
-fn warn_as_json(tenant: &str, description: &api::EffectDescription) {
-    for hint in description.hints.iter().filter(|hint| hint.kind != swap::AGREEMENT) {
-        print_hint(tenant, &hint.kind, &hint.text, &swap::command_in(tenant, hint));
-    }
-    if description.hidden {
-        let text = "you may not see all that the swap does";
-        print_hint(tenant, HintKind::NotCompared.name(), text, "");
-    }
-}
-
-/// Scripts take each line of standard output for a difference, so hints are on standard error.
-fn print_hint(tenant: &str, kind: &str, text: &str, command: &str) {
-    eprintln!("{}", json!({"tenant": tenant, "kind": kind, "text": text, "command": command}));
+    swap::warn_of_gap(out, tenant, &text);
 }
 
 /// The schema and the format of each binding of raw keys.

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use clap::Args;
 use meridian_client::config::api::{EffectDescription, EffectHint};
 use meridian_client::{Error, SwapStep, Tenant as Record, TenantPart};
+use meridian_domain::change::description::HintKind;
 use serde_json::json;
 
 use super::pace::{PAUSE, announce_parts};
@@ -16,7 +17,7 @@ use super::{before_level_7, to_json};
 use crate::config::description;
 use crate::failure::Failure;
 use crate::global_options::GlobalOptions;
-use crate::out::{Out, plain};
+use crate::out::Out;
 
 /// The code of the error for tenants that differ too much for one step.
 const TOO_LARGE: &str = "TENANT_SWAP_TOO_LARGE";
@@ -98,7 +99,7 @@ impl SwapTenants {
         }
         for (tenant, description) in [first, second].into_iter().zip(descriptions) {
             if let Some(description) = description {
-                warn(tenant, description);
+                warn(out, tenant, description);
             }
         }
         Ok(())
@@ -130,22 +131,28 @@ fn advise(error: Error) -> Failure {
     )
 }
 
-/// The command of a hint, for the tenant that it is about.
-pub(super) fn command_in(tenant: &str, hint: &EffectHint) -> String {
-    hint.command.replacen("meridian ", &format!("meridian --tenant {tenant} "), 1)
-}
-
 /// Prints the hints of the member about what a swap does in a tenant.
-pub(super) fn warn(tenant: &str, description: &EffectDescription) {
-    for hint in description.hints.iter().filter(|hint| hint.kind != AGREEMENT) {
-        let command = command_in(tenant, hint);
-        let advice = if command.is_empty() { command } else { format!("; run `{command}`") };
-        eprintln!("meridian: in tenant {tenant}, {}", plain(&format!("{}{advice}", hint.text)));
+pub(super) fn warn(out: &Out, tenant: &str, description: &EffectDescription) {
+    for EffectHint { kind, text, command } in &description.hints {
+        if kind == AGREEMENT {
+            continue;
+        }
+        let command = command.replacen("meridian ", &format!("meridian --tenant {tenant} "), 1);
+        let advice = if command.is_empty() { String::new() } else { format!("; run `{command}`") };
+        let json = json!({"tenant": tenant, "kind": kind, "text": text, "command": command});
+        out.warning(&json, &format!("in tenant {tenant}, {text}{advice}"));
     }
     if description.hidden {
-        eprintln!(
-            "meridian: you may not see all that the swap does in tenant {tenant}; a reader of both \
-             tenants can run `meridian tenant diff`"
+        let text = format!(
+            "you may not see all that the swap does in tenant {tenant}; a reader of both tenants \
+             can run `meridian tenant diff`"
         );
+        warn_of_gap(out, tenant, &text);
     }
+}
+
+/// Says that the hints about a tenant are not complete.
+pub(super) fn warn_of_gap(out: &Out, tenant: &str, text: &str) {
+    let kind = HintKind::NotCompared.name();
+    out.warning(&json!({"tenant": tenant, "kind": kind, "text": text, "command": ""}), text);
 }

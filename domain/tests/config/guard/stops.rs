@@ -566,6 +566,7 @@ fn pinned_programs_follow_the_switch_of_their_environment_and_its_plan_says_so()
     let mut fixture = ConfigFixture::with_enabled_flags();
     fixture.edit(vec![Edit::SetLabel { name: label("v1"), revision: 0 }]);
     fixture.edit(vec![off(DEFAULTS), path(PROD, "/flags/pay/default", r#""off""#)]);
+    fixture.tenant.compacted = fixture.tenant.revision;
     let pinned = |fixture: &ConfigFixture| fixture.readers_at("pay", &When::Label(label("v1")));
     assert_eq!(pinned(&fixture), "");
 
@@ -582,6 +583,7 @@ fn a_flag_that_only_a_label_has_can_be_stopped() {
     let mut fixture = ConfigFixture::with_enabled_flags();
     fixture.edit(vec![Edit::SetLabel { name: label("v1"), revision: 0 }]);
     fixture.edit(vec![unset(DEFAULTS, "/flags/pay")]);
+    fixture.tenant.compacted = fixture.tenant.revision;
     fixture.edit(vec![off(PROD)]);
     assert_eq!(fixture.readers_at("pay", &When::Label(label("v1"))), "dev");
 }
