@@ -160,6 +160,7 @@ async fn a_directory_changes_everything_but_the_stopped_flag() {
     )
     .await;
     run_all(&secured, &["flag off shop/old"]).await;
+    expect(&secured, &[(root, apply, "ok flag shop/old stays stopped at defaults")]).await;
 
     let prod = flags.join("environment/prod.yaml");
     std::fs::create_dir_all(flags.join("environment")).unwrap();

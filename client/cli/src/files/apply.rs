@@ -22,7 +22,7 @@ use super::tree::Tree;
 use super::{markdown, settled, texts};
 use crate::config::{ChangeMode, ChangeOptions, SecretFiles, is_incomplete, plan, submit_files};
 use crate::failure::Failure;
-use crate::out::Out;
+use crate::out::{Out, plain};
 
 /// How often a directory is compared if somebody edits the store at the same moment.
 const ATTEMPTS_MAX: u32 = 3;
@@ -175,8 +175,18 @@ async fn supersede(client: &Client, found: &Outcome, newer: &str) -> Result<(), 
     Ok(())
 }
 
-fn report_no_differences(out: &mut Out, files: &Tree, kept: &[String]) -> Result<(), Failure> {
-    let secrets = files.secrets().len();
+fn report_no_differences(out: &mut Out, files: &Tree, found: &Outcome) -> Result<(), Failure> {
+    // No member is asked for a plan, but "no differences" must not suggest that these flags are on.
+    for api::FlagStop { layer, flag, command } in &found.store.stops {
+        let Some(api::ConfigLayer { application, document, place }) = layer else { continue };
+        if files.documents.keys().any(|key| key.0 == *application && key.1 == *document) {
+            let application = if application.is_empty() { "*" } else { application };
+            let text = format!("flag {application}/{flag} stays stopped at {place}");
+            eprintln!("meridian: {}", plain(&format!("{text}; `{command}` lifts the stop")));
+        }
+    }
+
+    let (secrets, kept) = (files.secrets().len(), &found.kept);
     let json = json!({"edits": 0, "secrets_not_compared": secrets, "kept": kept});
     out.show(&json, |out| {
         let more = if kept.is_empty() {
@@ -234,12 +244,12 @@ impl Plan {
             api::PlanChangeResponse::default()
         };
 
-        let kept = outcome.kept;
+        let kept = &outcome.kept;
         if let Some(PlanFormat::Markdown) = self.format {
-            out.line(markdown::comment(&self.files.owner, &found, &kept)?.trim_end())?;
+            out.line(markdown::comment(&self.files.owner, &found, kept)?.trim_end())?;
         } else {
-            report_kept(&kept);
-            if differs { plan(out, &found)? } else { report_no_differences(out, &files, &kept)? }
+            report_kept(kept);
+            if differs { plan(out, &found)? } else { report_no_differences(out, &files, &outcome)? }
         }
         if is_incomplete(&found) || !found.violations.is_empty() {
             return Ok(ExitCode::FAILURE);
@@ -274,7 +284,7 @@ impl Apply {
         let (mode, edits) = (self.options.mode(), &found.difference.edits);
         report_kept(&found.kept);
         if edits.is_empty() {
-            report_no_differences(out, files, &found.kept)?;
+            report_no_differences(out, files, &found)?;
             if !matches!(mode, ChangeMode::DryRun) {
                 self.files.owner().record(client, &found.files).await;
                 supersede(client, &found, "").await?;

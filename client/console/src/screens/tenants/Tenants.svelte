@@ -48,7 +48,11 @@
     {/snippet}
     {#snippet row(tenant)}
       {@const share = shareOf(tenant)}
-      <td><a class="strong data" href={router.to('keys', { tenant: tenant.name })}>{tenant.name}</a></td>
+      <td>
+        <a class="strong data" href={router.to('keys', { tenant: tenant.name })}>{tenant.name}</a>
+        {#if tenant.incomplete}<State tone="warning">restore not finished</State>
+        {:else if tenant.unfinished_swap}<State tone="warning">partly swapped with {tenant.unfinished_swap}</State>{/if}
+      </td>
       <td>
         {#if share > 0}
           <span class="bar" class:isHigh={share >= WARNING}><span style:width="{Math.min(100 * share, 100)}%"></span></span>
