@@ -242,6 +242,17 @@ pub(crate) fn describe(point: &Point) -> String {
     format!("log index {} ({})", point.log_id.index, time(point.time_ms))
 }
 
+/// Names the first entry that a restore leaves out, given as its index and time.
+pub(crate) fn next_entry(next: Option<(u64, u64)>) -> String {
+    match next {
+        Some((index, time_ms)) => format!(
+            "The next entry, {index}, was committed by {} and is not included",
+            time(time_ms)
+        ),
+        None => "The next entry is not archived".into(),
+    }
+}
+
 /// Runs asynchronous work on a thread with a runtime of its own, and waits for it.
 pub(crate) fn block_on<T, F>(work: impl FnOnce() -> F + Send) -> Result<T, Failure>
 where

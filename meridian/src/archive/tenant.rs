@@ -6,7 +6,7 @@ use meridian_cli::failure::Failure;
 use meridian_cli::snapshot::spinner;
 use meridian_cli::tenant::{ReadTenant, RestoreTenant};
 
-use super::{ArchiveOptions, Scratch, Target, replay};
+use super::{ArchiveOptions, Scratch, Target, describe, next_entry, replay};
 
 /// Restores the whole state into a temporary directory, and passes on the tenant.
 pub(crate) fn read_tenant(args: &RestoreTenant, read: ReadTenant<'_>) -> Result<(), Failure> {
@@ -17,10 +17,13 @@ pub(crate) fn read_tenant(args: &RestoreTenant, read: ReadTenant<'_>) -> Result<
     let found = find(args, &scratch, read);
     spinner.finish_and_clear();
     scratch.remove()?;
-    found
+    eprintln!("meridian: {}", found?);
+    Ok(())
 }
 
-fn find(args: &RestoreTenant, scratch: &Scratch, read: ReadTenant<'_>) -> Result<(), Failure> {
+/// Returns where the archive was read to. Its times can be later than those of the writes, so
+/// people must learn if an entry is just beyond their point.
+fn find(args: &RestoreTenant, scratch: &Scratch, read: ReadTenant<'_>) -> Result<String, Failure> {
     let options = ArchiveOptions::read(&args.from, &args.access)?;
     let source = options.open(&Target::from(&args.point))?;
     let dir = scratch.directory.path().join("replay");
@@ -29,5 +32,10 @@ fn find(args: &RestoreTenant, scratch: &Scratch, read: ReadTenant<'_>) -> Result
         let text = format!("there was no tenant {} at this point", args.name);
         return Err(Failure::not_found(text).hint("select another point with --at"));
     };
-    (read.0)(&tenant.view())
+    (read.0)(&tenant.view())?;
+    Ok(format!(
+        "read the archive up to {}. {}",
+        describe(&replayed.last),
+        next_entry(replayed.next)
+    ))
 }

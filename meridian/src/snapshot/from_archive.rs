@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 use super::restore::{Restored, create_identity, epoch, next_epoch, raise, write_origin};
-use crate::archive::{Replayed, Source, describe, replay};
+use crate::archive::{Replayed, Source, describe, next_entry, replay};
 use crate::audit_parts::NewParts;
 use crate::new_cluster::{NewCluster, bump};
 use crate::partial::remove;
@@ -103,13 +103,7 @@ impl RestoredPoint {
     }
 
     pub fn to_text(&self) -> String {
-        let next = match self.next {
-            Some((index, time_ms)) => format!(
-                "The next entry, {index}, was committed by {} and is not included",
-                time(time_ms)
-            ),
-            None => "The next entry is not archived".into(),
-        };
+        let next = next_entry(self.next);
         let damage = match &self.damage {
             Some(damage) => format!(", because a newer one cannot be used: {damage}"),
             None => String::new(),

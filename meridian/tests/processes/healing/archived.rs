@@ -386,6 +386,7 @@ async fn a_tenant_is_restored_beside_the_running_one() {
     };
     let without_admin = error(&arguments);
     assert!(without_admin.contains("--admin"), "{without_admin}");
+    assert!(without_admin.contains("read the archive up to log index"), "{without_admin}");
     arguments.push("--without-access-rules");
     let restored: Value = serde_json::from_str(&cluster.meridian(0, &arguments)).unwrap();
     assert_eq!(restored["keys"], 3, "{restored}");
