@@ -82,6 +82,7 @@ pub(super) fn complete(
     draft.at_ms = now.at_ms;
     earlier_switches::keep(draft, edits, now)?;
     switches::remove_remnants(draft, edits)?;
+    switches::end_exceptions(draft, edits, now)?;
     flat_names::remove_unused_marks(draft, now)?;
     consistency::check(draft)
 }

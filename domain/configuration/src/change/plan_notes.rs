@@ -224,7 +224,10 @@ impl Collector {
                 {
                     let stays = new.template.at(&leaf.pointer);
                     let was = old.and_then(|old| old.template.at(&leaf.pointer));
-                    if old.is_some() && stays == was && stays != leaf.after.as_ref() {
+                    let written = leaf.after.as_ref();
+                    // If the higher layer has the written value too, a stop is the cause.
+                    let agrees = written.is_some() && higher.content.at(&leaf.pointer) == written;
+                    if old.is_some() && stays == was && stays != written && !agrees {
                         let value = stays.filter(|value| value.bytes() <= VALUE_BYTES_MAX).cloned();
                         note(
                             &leaf.pointer,
@@ -243,7 +246,13 @@ impl Collector {
             }
             for pointer in edit.nulls().filter(|pointer| new.template.at(pointer).is_none()) {
                 let inherited = lower.iter().filter_map(|lower| lower.content.at(pointer));
-                note(pointer, removal(&edited.layer, inherited.collect()));
+                let kind = removal(&edited.layer, inherited.collect());
+                // An imported flag has `null` for each field that its source lacks.
+                let is_field =
+                    document.as_str() == meridian_flags::DOCUMENT && pointer.steps().len() == 3;
+                if !(is_field && matches!(kind, NoteKind::RemovesNothing { .. })) {
+                    note(pointer, kind);
+                }
             }
         }
     }

@@ -24,7 +24,7 @@ use meridian_core::view::View;
 use crate::change::guard::{exchange, exchange_stops, readable_by_all_members, scope, setting_row};
 use crate::change::history::Record;
 use crate::change::impact::{self, AFFECTED_VALUES_MAX, Impact, Request};
-use crate::change::{draft, history_gaps, layer_states, record};
+use crate::change::{draft, history_gaps, layer_states, record, switches};
 use crate::exchange::MOVED;
 use crate::key::{Key, RowKind};
 use crate::reader::{Draft, RowReader, Rows as _};
@@ -146,6 +146,7 @@ fn draft_of<'s, 'v>(
     }
 
     exchange_stops::add(&mut draft, other, stamp)?;
+    switches::end_exceptions(&mut draft, &[], stamp)?;
     for key in usage::lacking(other, own)?.into_iter().map(Key::Secret) {
         let state = other.get(&key)?.map(|held| held.row.state.clone());
         draft::set(&mut draft, &key, state, stamp)?;

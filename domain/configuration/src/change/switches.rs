@@ -195,6 +195,45 @@ pub(super) fn remove_remnants(draft: &mut Draft<'_, '_>, edits: &[Edit]) -> Resu
     Ok(())
 }
 
+/// Lets stops cover the layers that they have spared, if a file or an earlier state takes the switch
+/// of such a layer away. Otherwise its pinned programs would stay on, and the next file could switch
+/// the flag on for the others.
+pub(super) fn end_exceptions(
+    draft: &mut Draft<'_, '_>,
+    edits: &[Edit],
+    now: &WriteStamp,
+) -> Result<(), Rejection> {
+    let changed = draft.changed().filter_map(|(key, _)| match Key::decode(key)? {
+        Key::Content(layer) if layer.document.as_str() == meridian_flags::DOCUMENT => Some(layer),
+        _ => None,
+    });
+    let changed: BTreeSet<Layer> = changed.collect();
+    let Some(first) = changed.first().filter(|_| draft.level() >= level::FLAG_STOPS) else {
+        return Ok(());
+    };
+
+    // Most changes concern one application, and need not read the stops of all.
+    let is_narrow = changed.iter().all(|layer| layer.application == first.application);
+    let all = SwitchRow::all(&*draft, first.application.as_ref().filter(|_| is_narrow))?;
+    let mut spared = BTreeSet::new();
+    for stop in all.iter().filter(|row| row.state.is_stop()) {
+        let layers = stop.spared(&all).filter(|layer| changed.contains(layer));
+        spared.extend(layers.map(|layer| Switch { layer: layer.clone(), ..stop.switch.clone() }));
+    }
+
+    for switch in spared {
+        let [before, after] = [value_in(draft.stored(), &switch)?, value_in(&*draft, &switch)?];
+        let is_taken =
+            before.is_some() && after != before && after != Some(switch.field.value(true));
+        let is_named = edits.iter().filter_map(named_by).any(|(named, _)| named == switch);
+        let is_stopped = all.iter().any(|row| row.switch == switch && row.state.is_stop());
+        if is_taken && !is_named && !is_stopped {
+            write(draft, &switch, Some(Position::Inherited), &all, now)?;
+        }
+    }
+    Ok(())
+}
+
 /// `flag on` sets a switch and then unsets it. A layer that only this has created must not stay.
 fn remove_new_layer(
     draft: &mut Draft<'_, '_>,

@@ -12,9 +12,9 @@
 //! and exchanges of tenants replace layers, so none of them has to know that a flag is stopped.
 //!
 //! A stop *spares* a higher layer in two cases: an environment had enabled the flag itself before
-//! the stop, or a later request has switched it on there. Readers of that layer are exempt for as
-//! long as it has a value for the switch. The layers of a label can be older than that value, so
-//! pinned programs are exempt without it.
+//! the stop, or a later request has switched it on there. That ends for good when the layer loses
+//! its value for the switch. The layers of a label can be older than that value, so pinned programs
+//! are exempt without it.
 //!
 //! A stop outlives its flag, application and environment, because a rollback can bring them back.
 //! Its `remnant` keeps what programs get while the flag is off.

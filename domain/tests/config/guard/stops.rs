@@ -595,3 +595,31 @@ fn the_plan_of_another_parent_names_the_stop_that_it_leaves() {
     let hints = fixture.stop_hints(vec![environment("prod-eu", "dev", 0)]);
     assert!(hints.contains("at environment/prod no longer holds in prod-eu"), "{hints}");
 }
+
+#[test]
+fn a_child_that_loses_its_own_switch_stays_under_the_stop() {
+    let files = ["{}", r#"{"flags":{"pay":{"enabled":false}}}"#];
+    for (file, is_later) in files.into_iter().flat_map(|it| [(it, false), (it, true)]) {
+        let mut fixture = ConfigFixture::with_enabled_flags();
+        fixture.edit(vec![Edit::SetLabel { name: label("v1"), revision: 0 }]);
+        let mut edits = [on(CHILD), off(PROD)];
+        edits.rotate_left(is_later.into());
+        for edit in edits {
+            fixture.edit(vec![edit]);
+        }
+        fixture.tenant.compacted = fixture.tenant.revision;
+        let pinned = When::Label(label("v1"));
+        assert_eq!(fixture.readers_at("pay", &pinned), "dev child");
+
+        let removal = fixture.edit(vec![content(CHILD, file)]);
+        assert_eq!([fixture.readers(), fixture.readers_at("pay", &pinned)], ["dev", "dev"]);
+        fixture.edit(vec![revert(removal)]);
+        assert_eq!(fixture.readers(), "dev child");
+
+        fixture.edit(vec![content(CHILD, file)]);
+        fixture.edit(vec![content(CHILD, ENABLED)]);
+        assert_eq!(fixture.readers(), "dev", "{file}");
+        fixture.edit(vec![on(CHILD)]);
+        assert_eq!(fixture.readers(), "dev child");
+    }
+}
