@@ -222,17 +222,8 @@ impl Collector {
                 for leaf in
                     edit.changed().iter().filter(|leaf| hides(&higher.content, &leaf.pointer))
                 {
-                    let stays = new.template.at(&leaf.pointer);
-                    let was = old.and_then(|old| old.template.at(&leaf.pointer));
-                    let written = leaf.after.as_ref();
-                    // If the higher layer has the written value too, a stop is the cause.
-                    let agrees = written.is_some() && higher.content.at(&leaf.pointer) == written;
-                    if old.is_some() && stays == was && stays != written && !agrees {
-                        let value = stays.filter(|value| value.bytes() <= VALUE_BYTES_MAX).cloned();
-                        note(
-                            &leaf.pointer,
-                            NoteKind::Overridden { by: higher.layer.clone(), value },
-                        );
+                    if let Some(kind) = old.and_then(|old| overridden(leaf, [old, new], higher)) {
+                        note(&leaf.pointer, kind);
                     }
                 }
             }
@@ -256,6 +247,18 @@ impl Collector {
             }
         }
     }
+}
+
+/// The note for an edited leaf that has no effect, because the layer `higher` hides it.
+fn overridden(leaf: &Difference, sides: [&Effective; 2], higher: &FilledLayer) -> Option<NoteKind> {
+    let [was, stays] = sides.map(|side| side.template.at(&leaf.pointer));
+    let written = leaf.after.as_ref();
+    // If the higher layer has the written value too, a stop is the cause.
+    let agrees = written.is_some() && higher.content.at(&leaf.pointer) == written;
+    (stays == was && stays != written && !agrees).then(|| {
+        let value = stays.filter(|value| value.bytes() <= VALUE_BYTES_MAX).cloned();
+        NoteKind::Overridden { by: higher.layer.clone(), value }
+    })
 }
 
 /// The note for an edited leaf that replaces or overrides a reference. `layers` are the edited one

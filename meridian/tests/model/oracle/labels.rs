@@ -19,6 +19,8 @@ pub struct Pinned {
     leaves: BTreeMap<(&'static str, String), Value>,
     /// The answers for `limits`, of the API and of Spring's endpoint.
     answers: Vec<String>,
+    /// The paths of the flags that are switched off.
+    disabled: BTreeSet<String>,
 }
 
 impl Pinned {
@@ -46,9 +48,21 @@ impl Pinned {
                     self.add(name, format!("{path}/{field}"), member);
                 }
             }
-            _ if path.ends_with("/enabled") || path.ends_with("/killed") => {}
-            leaf => drop(self.leaves.insert((name, path), leaf)),
+            leaf => match path.rsplit_once('/') {
+                Some((flag, field @ ("enabled" | "killed"))) => {
+                    self.disabled.extend((leaf == (field == "killed")).then(|| flag.to_owned()));
+                }
+                _ => drop(self.leaves.insert((name, path), leaf)),
+            },
         }
+    }
+
+    /// Whether a stop can supply this leaf. It keeps the variant that its flag serves while it is off.
+    fn can_be_of_stop(&self, path: &str) -> bool {
+        let mut fields = self.disabled.iter().filter_map(|flag| path.strip_prefix(flag.as_str()));
+        fields.any(|field| {
+            ["/off", "/default", "/description"].contains(&field) || field.starts_with("/variants/")
+        })
     }
 
     fn has(&self, document: &str) -> bool {
@@ -85,11 +99,19 @@ pub fn check(
 
     let (mut found, deleted) = (vec![], Pinned::default());
     for (label, pinned) in &before.pinned {
-        let differences = pinned.differences(after.pinned.get(label).unwrap_or(&deleted), label);
+        let later = after.pinned.get(label).unwrap_or(&deleted);
+        let mut differences = pinned.differences(later, label);
         if before.labels.get(label) != after.labels.get(label) {
             found.extend(differences);
-        } else if let Some(other) = differences.iter().find(|it| !it.is_of_whole_object) {
-            // A whole document comes and goes with its secrets.
+            continue;
+        }
+
+        // A whole document comes and goes with its secrets.
+        differences.retain(|it| {
+            !it.is_of_whole_object
+                && ![pinned, later].iter().any(|side| side.can_be_of_stop(&it.spot.path))
+        });
+        if let Some(other) = differences.first() {
             return Err(Violation::new("a label that has not moved has other values", other));
         }
     }
