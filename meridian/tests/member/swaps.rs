@@ -403,6 +403,27 @@ async fn rollouts_that_stay_and_stops_that_arrive_are_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_swap_and_its_undo_name_the_exceptions_of_stops_that_end() {
+    let member = with_documents(0).await;
+    let before = [
+        "--tenant a flag create shop/pay --default on",
+        "--tenant b flag create shop/pay --default on",
+        "--tenant a flag off shop/pay",
+        "--tenant a flag on shop/pay --env prod",
+    ];
+    run_all(&member, &before).await;
+
+    let remedy = "meridian --tenant a flag on shop/pay --env prod";
+    for text in ["is stopped there, also after an undo", "stays stopped at environment/prod"] {
+        let swapped = run(&member, "tenant swap a b").await;
+        assert!(swapped.err.contains(text) && swapped.err.contains(remedy), "{swapped:?}");
+        let flag = run(&member, "--tenant a config get shop/flags /flags/pay/enabled --env prod");
+        assert_eq!(flag.await.ok(), "false\n");
+    }
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_plan_says_that_a_deleted_secret_prevents_the_swap() {
     let member = TestMember::with(&[("encryption", "true")]).await;
     for tenant in ["a", "b"] {

@@ -196,6 +196,7 @@ fn describe(
     };
     let selection = Selection::visible(view, items, impact, visibility);
     let mut hints = swaps::hints(&selection, other.name, other.uncopied);
+    hints.extend(swaps::ended_exceptions(&selection, &RowReader::of(view))?);
     hints.extend(rollouts::hints(&RowReader::of(view), visibility, |_| true, |_| Ok(true))?);
     if let Some(other) = other.view {
         let readers = [view, other].map(RowReader::of);

@@ -12,12 +12,14 @@ use meridian_secret_value::{Label, Selector, Versions};
 use super::values::{Sides, below, changed_members};
 use super::{Hint, HintKind, Selection, listed, rows};
 use crate::change::impact::Effect;
+use crate::change::switches;
 use crate::key::{Key, RowKind};
 use crate::layer::Target;
 use crate::name::SecretName;
 use crate::reader::{RowReader, Rows as _};
+use crate::resolve::Resolver;
 use crate::row::{ChangedRow, EnvironmentState};
-use crate::stop::is_stop;
+use crate::stop::{Position, Switch, SwitchRow, SwitchState, is_stop};
 use crate::value::Value;
 use crate::visibility::{Disclosure, Visibility};
 
@@ -72,6 +74,56 @@ fn arriving_stops(selection: &Selection<'_>) -> Vec<Hint> {
         (is_stop(row.after.as_ref()) && detail.is_complete()).then(|| hint(HintKind::Stopped, text))
     });
     each.collect()
+}
+
+/// The layers whose exception from a stop the swap ends, and those that its undo leaves covered.
+/// `present` has the rows before or after the swap.
+pub(crate) fn ended_exceptions(
+    selection: &Selection<'_>,
+    present: &RowReader<'_>,
+) -> Result<Vec<Hint>, Rejection> {
+    let visible = selection.rows.iter().filter(|(.., detail)| detail.is_complete());
+    let visible: BTreeMap<_, _> =
+        visible.map(|(key, row, _)| (key.encode(), (key, *row))).collect();
+    let stopped = |switch: &Switch, text| Hint {
+        kind: HintKind::Stopped,
+        text: format!("flag {} {text}", switch.full_name()),
+        command: switch.lifting_command(),
+    };
+
+    let mut found = vec![];
+    for (key, row) in visible.values() {
+        if let Key::Switch(switch) = key
+            && let [_, Some(SwitchState { position: Position::Inherited, .. })] = rows::states(row)
+        {
+            let place = &switch.layer.place;
+            let text = format!(
+                "loses its own switch at {place}, so it is stopped there, also after an undo"
+            );
+            found.push(stopped(switch, text));
+        }
+    }
+
+    let (resolver, all) = (Resolver::new(present), SwitchRow::all(present, None)?);
+    for SwitchRow { switch, .. } in all.iter().filter(|it| it.state.position == Position::Inherited)
+    {
+        let Some((_, row)) = visible.get(&Key::Content(switch.layer.clone()).encode()) else {
+            continue;
+        };
+        let [was_on, is_on] = rows::states::<Value>(row).map(|side| {
+            side.is_some_and(|it| it.at(&switch.pointer()) == Some(&switch.field.value(true)))
+        });
+        let lower = switches::lower_stops(&resolver, &switch.layer, &all);
+        if is_on && !was_on && lower.iter().any(|stop| stop.switch.is_like(switch)) {
+            let place = &switch.layer.place;
+            found.push(stopped(
+                switch,
+                format!("stays stopped at {place}, although that layer enables it"),
+            ));
+        }
+    }
+    found.truncate(LOSSES_MAX);
+    Ok(found)
 }
 
 /// The secrets that arrive with their documents. Somebody may have destroyed them after a leak.
