@@ -10,11 +10,12 @@ import { connect, events, eventually, startMember } from './member.mjs';
  * @param {import('../src/index.js').ClientOptions} [options]
  */
 async function setUp(context, options) {
-  /** @type {{ known: string | undefined, response: import('node:http').ServerResponse }[]} */
+  /** @type {{ known: string | undefined, count: number, response: import('node:http').ServerResponse }[]} */
   const streams = [];
   const member = await startMember(context, ({ path, body }, response) => {
-    if (path === '/v1/config/watch') streams.push({ known: body.documents[0].known, response });
-    else response.setHeader('Meridian-Revision', 1).end(path.startsWith('/v1/config/') ? '1' : '{}');
+    if (path === '/v1/config/watch') {
+      streams.push({ known: body.documents[0].known, count: body.documents.length, response });
+    } else response.setHeader('Meridian-Revision', 1).end(path.startsWith('/v1/config/') ? '1' : '{}');
   });
   const { client, log } = connect(context, { endpoints: member.url, ...options });
   /** @param {number} number */
@@ -75,7 +76,9 @@ test('the documents of a revision wait for an asynchronous check', async (contex
     checkout.document('limits').live(Number, { check }),
     checkout.document('page').live(),
   ]);
-  const { response } = await stream(0);
+  // On a busy machine, the first stream can begin before the second document is open.
+  const first = await stream(0);
+  const { response } = first.count === 2 ? first : await stream(1);
   response.write(events(2, { limits: 2, page: 2 }));
   await eventually(() => waiting.length === 1);
   response.write(events(3, { limits: 3 }) + events(4, { limits: 4 }));
