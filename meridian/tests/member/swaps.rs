@@ -250,17 +250,19 @@ async fn the_same_command_continues_an_interrupted_swap() {
 async fn rows_are_only_restored_into_an_incomplete_tenant() {
     let member = with_documents(0).await;
     let client = client(&member, "default").await;
-    let restore = async |name: &str, id, rows: &[(&str, &'static str, &'static str)], finish| {
-        let rows = rows.iter().map(|(space, key, value)| TenantRow {
-            space: (*space).into(),
-            key: (*key).into(),
-            value: (*value).into(),
-        });
-        let (name, rows) = (name.to_owned(), rows.collect());
-        let request = RestoreTenantRequest { name, id, rows, finish, ..Default::default() };
-        let answer = client.tenant_restore(request).await;
-        answer.map_err(|error| error.code().unwrap().to_owned())
-    };
+    let restore =
+        async |name: &str, id: u32, rows: &[(&str, &'static str, &'static str)], finish| {
+            let rows = rows.iter().map(|(space, key, value)| TenantRow {
+                space: (*space).into(),
+                key: (*key).into(),
+                value: (*value).into(),
+            });
+            let (name, rows) = (name.to_owned(), rows.collect());
+            let id = if id == 0 { String::new() } else { id.to_string() };
+            let request = RestoreTenantRequest { name, id, rows, finish, ..Default::default() };
+            let answer = client.tenant_restore(request).await;
+            answer.map_err(|error| error.code().unwrap().to_owned())
+        };
 
     let id = restore("new", 0, &[], false).await.unwrap().id;
     let listed = run(&member, "tenant list -o table").await;

@@ -347,7 +347,7 @@ impl TenantService for Tenants {
         let ctx = self.context(&request)?;
         let request = request.into_inner();
         let (ctx, name) = (ctx.with_reason(&request.reason), TenantName::new(&request.name)?);
-        let (id, step) = (TenantId(request.id), wire::restore_step(&request)?);
+        let (id, step) = wire::restore_step(&request).map(|(id, step)| (TenantId(id), step))?;
         let change = ChangeId::new(&format!("restore-{}", ctx.generated_change_id()?))?;
         let write =
             RestoreTenant { id, step, change, author: "".into(), reason: ctx.reason.clone() };

@@ -33,6 +33,10 @@ pub struct EffectStatement {
     pub environments: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(string, tag = "10")]
     pub scope: ::prost::alloc::string::String,
+    #[prost(string, tag = "11")]
+    pub role: ::prost::alloc::string::String,
+    #[prost(uint32, tag = "12")]
+    pub version_before: u32,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct EffectHint {
@@ -432,8 +436,8 @@ pub struct TenantRow {
 pub struct RestoreTenantRequest {
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
-    #[prost(uint32, tag = "2")]
-    pub id: u32,
+    #[prost(string, tag = "2")]
+    pub id: ::prost::alloc::string::String,
     #[prost(string, tag = "3")]
     pub administrator: ::prost::alloc::string::String,
     #[prost(message, repeated, tag = "4")]

@@ -39,18 +39,20 @@ pub fn delete(request: &v1::DeleteTenantRequest) -> Result<Intent, Rejection> {
     Ok(Intent::Admin(AdminCommand::TenantDelete { name: TenantName::new(&request.name)? }))
 }
 
-/// The step that a request to restore a tenant asks for.
-pub fn restore_step(request: &v1::RestoreTenantRequest) -> Result<RestoreStep, Rejection> {
+/// The tenant that a request restores, and the step that it asks for. No tenant has the ID zero,
+/// which also stands for a text that is no ID.
+pub fn restore_step(request: &v1::RestoreTenantRequest) -> Result<(u32, RestoreStep), Rejection> {
     let rows = request.rows.iter().zip(1..).map(|(row, number)| {
         let space = Space::named(&row.space).ok_or(SwapRejection::InvalidRow { number })?;
         Ok(TenantRow { space, key: row.key.clone(), value: row.value.clone() })
     });
-    match (request.id, request.finish) {
-        (0, false) if request.rows.is_empty() => Ok(RestoreStep::Begin),
-        (1.., true) if request.rows.is_empty() => Ok(RestoreStep::Finish),
-        (_, false) => rows.collect::<Result<_, Rejection>>().map(RestoreStep::Rows),
-        (_, true) => Err(SwapRejection::InvalidRow { number: 1 }.into()),
-    }
+    let step = match (request.id.is_empty(), request.finish) {
+        (true, false) if request.rows.is_empty() => RestoreStep::Begin,
+        (false, true) if request.rows.is_empty() => RestoreStep::Finish,
+        (_, false) => RestoreStep::Rows(rows.collect::<Result<_, Rejection>>()?),
+        (_, true) => return Err(SwapRejection::InvalidRow { number: 1 }.into()),
+    };
+    Ok((request.id.parse().unwrap_or(0), step))
 }
 
 /// Converts a request to swap two tenants.

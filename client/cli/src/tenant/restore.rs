@@ -209,7 +209,7 @@ impl RestoreTenant {
             client.tenant_delete(name).await?;
         }
 
-        let request = RestoreTenantRequest { administrator: admin.clone(), ..self.request(0) };
+        let request = RestoreTenantRequest { administrator: admin.clone(), ..self.request(None) };
         match client.tenant_restore(request).await {
             Err(error)
                 if *error.kind() == Kind::Unsupported || error.code() == Some("LEVEL_TOO_LOW") =>
@@ -221,7 +221,8 @@ impl RestoreTenant {
         }
     }
 
-    fn request(&self, id: u32) -> RestoreTenantRequest {
+    fn request(&self, id: Option<u32>) -> RestoreTenantRequest {
+        let id = id.map(|id| id.to_string()).unwrap_or_default();
         let reason = format!("restored from tenant {} of a backup", self.name);
         RestoreTenantRequest { name: self.new_name.clone(), id, reason, ..Default::default() }
     }
@@ -324,7 +325,7 @@ impl RestoreTenant {
         for rows in batches(&content.secrets, |row| row.key.len() + row.value.len()) {
             client.secrets_restore(name, rows.to_vec()).await?;
         }
-        let request = self.request(tenant.id);
+        let request = self.request(Some(tenant.id));
         if tenant.is_incomplete {
             write_rows(client, &request, &content.rows).await?;
         } else {
