@@ -165,7 +165,7 @@ pub const TABLE: &[(&str, AllowedCallers, &str)] = &[
         AllowedCallers::Permitted,
         r#"{"name":"made","other":"other"}"#,
     ),
-    ("meridian.v1.TenantService/Restore", AllowedCallers::Permitted, r#"{"name":"made","id":1}"#),
+    ("meridian.v1.TenantService/Restore", AllowedCallers::Permitted, r#"{"name":"made","id":"1"}"#),
     ("meridian.v1.TenantService/Delete", AllowedCallers::Permitted, r#"{"name":"made"}"#),
     ("meridian.v1.ClusterService/Status", AllowedCallers::Permitted, "{}"),
     ("meridian.v1.EncryptionService/Status", AllowedCallers::Permitted, "{}"),
