@@ -42,9 +42,15 @@ pub fn parts(effective: &Effective) -> Vec<Part> {
             }
         }
     }
-    let parts = layers.iter().zip(leaves).map(|(filled, leaves)| Part {
-        layer: filled.layer.clone(),
-        leaves: with_revisions(filled, leaves),
+
+    // The part of a stop has the name of its layer, so the `null` of a higher layer would hide it.
+    let is_of_stop = |at: &Pointer| {
+        layers.iter().any(|filled| filled.has_stops && filled.content.at(at).is_some())
+    };
+    let parts = layers.iter().zip(leaves).map(|(filled, leaves)| {
+        let mut leaves = with_revisions(filled, leaves);
+        leaves.retain(|leaf| leaf.value != Value::Null || !is_of_stop(&leaf.pointer));
+        Part { layer: filled.layer.clone(), leaves }
     });
     parts.collect()
 }
