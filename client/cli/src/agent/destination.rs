@@ -20,7 +20,7 @@ pub(super) trait Destination: Display {
     /// Its documents; at least one.
     fn sources(&self) -> Vec<Source>;
 
-    /// Who is told about new content.
+    /// The programs or workloads that must reload new content.
     fn readers(&self) -> Vec<Self::Reader>;
 
     /// Upper limit of the random delay before a reload.

@@ -59,7 +59,7 @@ impl fmt::Display for LocalFile {
     }
 }
 
-/// How a program is told about a new file.
+/// The action that makes a program read a new file.
 #[derive(PartialEq)]
 pub(super) enum Reload {
     Command(Vec<String>),

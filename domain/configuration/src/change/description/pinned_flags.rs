@@ -62,7 +62,7 @@ impl Selection<'_> {
         Ok(found)
     }
 
-    /// The labels on which a flag is enabled after the write, by what their users get.
+    /// The labels on which a flag is enabled after the write, grouped by the served result.
     fn results<'l>(
         &self,
         view: &dyn View,

@@ -60,7 +60,7 @@ fn of_content(selection: &Selection<'_>, layer: &Layer, content: &Value) -> Opti
         return None;
     }
 
-    // Whoever sees the paths of a layer also sees whether it has values.
+    // A caller who sees the paths of a layer also sees whether it has values.
     let wanted = Key::Content(layer.clone());
     let (_, row, _) = (selection.rows.iter())
         .find(|(key, _, detail)| *key == wanted && !matches!(detail, Detail::Name))?;
