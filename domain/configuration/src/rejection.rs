@@ -269,6 +269,7 @@ rejections! {
                 let path = fault.path().map(|path| (Detail::Path, path.to_owned()));
                 [(Detail::Schema, name.clone())].into_iter().chain(path).collect()
             }
+            Self::Syntax { fault, .. } => vec![(Detail::Line, fault.line.to_string()), (Detail::Column, fault.column.to_string())],
             Self::ChangeTooLarge { what, .. } => vec![(Detail::Limit, what.name().into())],
             Self::InheritedValue { path, from, .. } => origin(from, path).into(),
             Self::Violations { all } => {

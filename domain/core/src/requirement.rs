@@ -65,10 +65,9 @@ impl std::fmt::Display for Requirement {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let verb = self.verb;
         match &self.target {
-            Target::Keys { space, range } => match path_of(*space, range) {
-                Some(path) => write!(f, "{verb} on {space}:{}", path.escape_ascii()),
-                None => write!(f, "{verb} on {space}:{range}"),
-            },
+            Target::Keys { space, range } => {
+                write!(f, "{verb} on {space}:{}", keys_text(*space, range))
+            }
             Target::AnyKey { space } => write!(f, "{verb} on some key of {space}"),
             Target::LeaseKeys { lease } => write!(f, "{verb} on every key of lease {lease:x}"),
             Target::Tenant => write!(f, "{verb}"),
@@ -78,6 +77,11 @@ impl std::fmt::Display for Requirement {
             Target::SystemOnly => f.write_str("the cluster itself"),
         }
     }
+}
+
+/// A range for people: its path if it has one.
+pub(crate) fn keys_text(space: Space, range: &KeyRange) -> String {
+    path_of(space, range).map_or_else(|| range.to_string(), |path| path.escape_ascii().to_string())
 }
 
 /// The path of a range in the configuration that contains everything below this path. Grants are written in the same way.

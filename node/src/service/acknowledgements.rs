@@ -101,6 +101,7 @@ fn refusal() -> Problem {
         code: "WEBHOOK_REFUSED".into(),
         message: "meridian: this webhook does not come from the service of an endpoint".into(),
         missing: None,
+        details: Box::default(),
         hint: Some(
             "compare the name in the URL with the settings of the members, and the secret with `events-secret-file`"
                 .into(),
@@ -114,6 +115,7 @@ fn busy(message: &str) -> Problem {
         code: "UNAVAILABLE".into(),
         message: format!("meridian: {message}"),
         missing: None,
+        details: Box::default(),
         hint: Some("send the webhook again".into()),
     }
 }

@@ -22,12 +22,14 @@ export class Problem extends Error implements ProblemBody {
   readonly status: number;
   readonly code: string;
   readonly hint?: string;
+  readonly details?: Partial<Record<string, string[]>>;
 
   constructor(body: ProblemBody) {
     super(body.message);
     this.status = body.status;
     this.code = body.code;
     if (body.hint) this.hint = body.hint;
+    if (body.details) this.details = body.details;
   }
 
   /** Whether the same request can succeed later. */

@@ -34,5 +34,6 @@ export async function problemOf(response: Response): Promise<ProblemBody> {
   const own = message?.replace(/^(meridian|etcdserver): /, '') ?? `The server answered with status ${response.status}.`;
   const problem: ProblemBody = { status: response.status, code, message: TEXTS.get(body.code) ?? own };
   if (typeof body.hint === 'string') problem.hint = body.hint;
+  if (body.details && typeof body.details === 'object' && !Array.isArray(body.details)) problem.details = body.details as Record<string, string[]>;
   return problem;
 }

@@ -17,6 +17,8 @@ export interface ProblemBody {
   code: string;
   message: string;
   hint?: string;
+  /** Parts of the message as fields, such as `permission`. */
+  details?: Partial<Record<string, string[]>>;
 }
 
 /** What a page may do in its tenant. */

@@ -18,7 +18,7 @@
     if (problem.status === 404) return 'Not found';
     return isTemporary ? 'Not available now' : 'Not possible';
   });
-  const missing = $derived(problem.status === 403 ? forbidden(problem.hint) : undefined);
+  const missing = $derived(problem.status === 403 ? forbidden(problem) : undefined);
   const administrators = new Holders(() => missing && { verbs: ['policy.write'], scope: missing.scope });
   const permitting = $derived(administrators.with('policy.write'));
   /** Some permissions exclude each other, so administrators cannot have all of them. */

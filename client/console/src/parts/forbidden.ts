@@ -2,6 +2,7 @@
 
 import { scopeOf } from '../api/holders.svelte';
 import type { Scope } from '../api/may.svelte';
+import type { ProblemBody } from '../hub/protocol';
 
 export interface Missing {
   text: string;
@@ -48,15 +49,14 @@ function objectOf(path: string): string {
   return rest.length > 0 ? `the ${kind} ${rest.join('/')}` : path;
 }
 
-/** The permission that the hint of a rejected request names; `undefined` if the request was rejected for another reason. */
-export function forbidden(hint = ''): Missing | undefined {
-  const [, verb = '', target = ''] = /^this requires (\S+)(?: on (.+?))?(?:[;,.]|$)/.exec(hint) ?? [];
+/** The permission that a rejected request lacks; `undefined` if it was rejected for another reason. */
+export function forbidden({ details }: ProblemBody): Missing | undefined {
+  const [verb, space, keys] = ['permission', 'space', 'keys'].map((name) => details?.[name]?.[0]);
   if (!verb) return undefined;
   const area = AREAS.find(([pattern]) => pattern.test(verb));
   if (area) return { text: `You may not ${/\.(read|verify|tenants)$/.test(verb) ? 'see' : 'change'} ${area[1]}.` };
   const action = VERBS[verb] ?? verb;
-  const [, path] = /^config:(\S+)$/.exec(target) ?? [];
-  if (path && !path.includes('..')) return { text: `You may not ${action} ${objectOf(path)}.`, scope: scopeOf(path) };
-  const object = target.includes('config') ? 'configuration' : target.includes('raw') ? `keys${/^raw:\S/.test(target) ? ` like ${target.slice(4)}` : ''}` : 'this';
+  if (space === 'config' && keys && !keys.includes('..')) return { text: `You may not ${action} ${objectOf(keys)}.`, scope: scopeOf(keys) };
+  const object = space === 'config' ? 'configuration' : space === 'raw' ? `keys${keys ? ` like ${keys}` : ''}` : 'this';
   return { text: `You may not ${action} ${object}.` };
 }

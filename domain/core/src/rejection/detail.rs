@@ -3,7 +3,7 @@
 //! The text is for people and can be reworded. The names and meanings of details are as stable as the code.
 
 use super::Rejection;
-use crate::requirement::Target;
+use crate::requirement::{Target, keys_text};
 
 /// The name of a field. A rejection can have several values for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,18 +20,30 @@ pub enum Detail {
     Permission,
     /// `cluster` if the permission is needed on the cluster.
     Scope,
+    /// The space of keys, such as `config`, in which the permission is needed.
+    Space,
+    /// The path or the range in that space; absent if any key would be sufficient.
+    Keys,
+    /// The line of a syntax error, from 1.
+    Line,
+    /// Its column in characters, from 1.
+    Column,
     /// The name of the limit that a change exceeds as a whole, such as `change.edits`.
     Limit,
 }
 
 impl Detail {
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 11] = [
         Self::Name,
         Self::Schema,
         Self::Layer,
         Self::Path,
         Self::Permission,
         Self::Scope,
+        Self::Space,
+        Self::Keys,
+        Self::Line,
+        Self::Column,
         Self::Limit,
     ];
 
@@ -44,8 +56,17 @@ impl Detail {
             Self::Path => "meridian-path-bin",
             Self::Permission => "meridian-permission-bin",
             Self::Scope => "meridian-scope-bin",
+            Self::Space => "meridian-space-bin",
+            Self::Keys => "meridian-keys-bin",
+            Self::Line => "meridian-line-bin",
+            Self::Column => "meridian-column-bin",
             Self::Limit => "meridian-limit-bin",
         }
+    }
+
+    /// The name in the body of an HTTP response.
+    pub fn name(self) -> &'static str {
+        self.key().trim_start_matches("meridian-").trim_end_matches("-bin")
     }
 }
 
@@ -56,9 +77,17 @@ impl Rejection {
             Self::Feature(rejection) => rejection.details(),
             Self::Forbidden { needs } => {
                 let permission = (Detail::Permission, needs.verb.to_string());
-                match needs.target {
+                match &needs.target {
                     Target::Authenticated | Target::SystemOnly => vec![],
                     Target::Cluster => vec![permission, (Detail::Scope, "cluster".into())],
+                    Target::AnyKey { space } => {
+                        vec![permission, (Detail::Space, space.to_string())]
+                    }
+                    Target::Keys { space, range } => vec![
+                        permission,
+                        (Detail::Space, space.to_string()),
+                        (Detail::Keys, keys_text(*space, range)),
+                    ],
                     _ => vec![permission],
                 }
             }

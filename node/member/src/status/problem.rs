@@ -9,8 +9,10 @@
 //! distinguished from a malformed request (400).
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use http::StatusCode;
+use meridian_domain::rejection::Detail;
 use tonic::{Code, Status};
 
 use super::{CODE_KEY, HINT_KEY, MISSING_KEY, RequestError, http_status};
@@ -52,6 +54,8 @@ pub struct Problem {
     pub missing: Option<String>,
     /// Advice for the caller.
     pub hint: Option<String>,
+    /// What programs use instead of the message.
+    pub details: Box<[(Detail, String)]>,
 }
 
 impl Problem {
@@ -67,6 +71,14 @@ impl Problem {
             if let (Some(text), Some(body)) = (text, body.as_object_mut()) {
                 body.insert(name.into(), text.as_str().into());
             }
+        }
+
+        let mut details: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        for (detail, value) in &self.details {
+            details.entry(detail.name()).or_default().push(value);
+        }
+        if let Some(body) = body.as_object_mut().filter(|_| !details.is_empty()) {
+            body.insert("details".into(), serde_json::json!(details));
         }
         body
     }
@@ -90,7 +102,8 @@ impl From<HttpError> for Problem {
             }
             _ => None,
         };
-        Self { status, code: code.into(), message: form.to_string(), missing: None, hint }
+        let message = form.to_string();
+        Self { status, code: code.into(), message, missing: None, hint, details: Box::default() }
     }
 }
 
@@ -100,6 +113,11 @@ impl From<&Status> for Problem {
             let value = status.metadata().get(key);
             value.and_then(|value| value.to_str().ok())
         };
+        let details = Detail::ALL.into_iter().flat_map(|detail| {
+            let all = status.metadata().get_all_bin(detail.key()).into_iter();
+            let texts = all.filter_map(|value| value.to_bytes().ok());
+            texts.map(move |text| (detail, String::from_utf8_lossy(&text).into_owned()))
+        });
         let code = metadata_text(CODE_KEY).map(str::to_owned);
         Self {
             status: http_status_of(status.code(), code.as_deref().unwrap_or_default()),
@@ -107,6 +125,7 @@ impl From<&Status> for Problem {
             message: status.message().to_owned(),
             missing: metadata_text(MISSING_KEY).map(str::to_owned),
             hint: metadata_text(HINT_KEY).map(str::to_owned),
+            details: details.collect(),
         }
     }
 }

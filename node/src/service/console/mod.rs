@@ -110,6 +110,7 @@ async fn page(State(console): State<Console>, request: Request) -> Response<Body
             code: "NO_CONSOLE".into(),
             message: "meridian: this program was built without the files of the console".into(),
             missing: None,
+            details: Box::default(),
             hint: Some("build it from a complete checkout, or use --console-dir".into()),
         })
     })

@@ -457,6 +457,7 @@ fn unknown_provider() -> Problem {
         code: "NO_SUCH_PROVIDER".into(),
         message: "meridian: this member has no such identity provider".into(),
         missing: None,
+        details: Box::default(),
         hint: Some("see console.providers in the settings of all members".into()),
     }
 }
@@ -467,6 +468,7 @@ fn unreachable_provider() -> Problem {
         code: "PROVIDER_UNREACHABLE".into(),
         message: "meridian: the identity provider does not answer as expected".into(),
         missing: None,
+        details: Box::default(),
         hint: Some("try again, or see the log of this member".into()),
     }
 }

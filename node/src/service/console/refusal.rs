@@ -15,6 +15,7 @@ pub(super) fn problem() -> Problem {
         code: "FOREIGN_PAGE".into(),
         message: format!("meridian: {MESSAGE}"),
         missing: None,
+        details: Box::default(),
         hint: Some(HINT.into()),
     }
 }

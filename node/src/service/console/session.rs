@@ -278,6 +278,7 @@ pub(super) fn session_ended() -> Problem {
         code: "SESSION_ENDED".into(),
         message: "meridian: this browser is not signed in, or no longer".into(),
         missing: None,
+        details: Box::default(),
         hint: Some("sign in again".into()),
     }
 }
@@ -288,6 +289,7 @@ fn too_many_groups() -> Problem {
         code: "SESSION_TOO_LARGE".into(),
         message: "meridian: this user is in more groups with roles than fit into a cookie".into(),
         missing: None,
+        details: Box::default(),
         hint: Some("bind the roles to fewer groups, or sign out of other tenants".into()),
     }
 }

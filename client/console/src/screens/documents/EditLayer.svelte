@@ -82,7 +82,7 @@
 
   /** The first syntax error of the text. */
   const fault = $derived.by((): Mark | undefined => {
-    const [, line, column = 1] = /line (\d+)(?:,? column (\d+))?/.exec(problem?.message ?? '') ?? [];
+    const [line, column] = ['line', 'column'].map((name) => problem?.details?.[name]?.[0]);
     return line ? { at: { line: Number(line), column: Number(column) }, message: problem?.message ?? '' } : undefined;
   });
   const marks = $derived.by((): Mark[] => {

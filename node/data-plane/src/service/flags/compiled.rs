@@ -342,6 +342,7 @@ fn first(problems: &Problems) -> Problem {
         code: "PARSE_ERROR".into(),
         message: format!("the document `{DOCUMENT}` is invalid at {pointer:?}: {message}"),
         missing: None,
+        details: Box::default(),
         hint: Some("see `meridian flag check`".into()),
     }
 }

@@ -70,6 +70,7 @@ fn refused(flag: &str, error: EvaluationError) -> Problem {
         code: code.into(),
         message: format!("meridian: flag {flag:?}: {error}"),
         missing: None,
+        details: Box::default(),
         hint: Some("see `meridian flag list` and `meridian flag check`".into()),
     }
 }

@@ -326,6 +326,7 @@ pub fn read_context(body: &[u8]) -> Result<Context, Problem> {
         code: "INVALID_CONTEXT".into(),
         message: format!("the evaluation context is invalid: {error}"),
         missing: None,
+        details: Box::default(),
         hint: None,
     })
 }

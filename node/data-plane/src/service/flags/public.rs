@@ -205,6 +205,7 @@ fn forbidden(code: &'static str, message: &str) -> Problem {
         code: code.into(),
         message: format!("meridian: {message}"),
         missing: None,
+        details: Box::default(),
         hint: Some("`meridian access token list` shows what each token is for".into()),
     }
 }
@@ -231,6 +232,7 @@ pub async fn flags_of(
         _ => Err(Problem {
             message: "meridian: the flags of this application cannot be evaluated".into(),
             missing: None,
+            details: Box::default(),
             hint: Some("see `meridian flag check`".into()),
             ..problem
         }),

@@ -48,6 +48,7 @@ fn parse(selector: &str) -> Result<Selector, Problem> {
         code: "INVALID_SELECTOR".into(),
         message: error.to_string(),
         missing: None,
+        details: Box::default(),
         hint: None,
     })
 }
@@ -61,6 +62,7 @@ pub fn complete(selector: Selector, headers: &HeaderMap) -> Result<SetName, Prob
         message: "meridian: the request selects no flags; set the selector of the client to APPLICATION/ENVIRONMENT"
             .into(),
         missing: None,
+        details: Box::default(),
         hint: None,
     })?;
     Ok(SetName { application, environment, placement: Placement::read(None, headers)? })

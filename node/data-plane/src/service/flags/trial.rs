@@ -172,6 +172,7 @@ fn invalid(error: &str) -> Problem {
         code: "INVALID_TEST".into(),
         message: format!("the test is invalid: {error}"),
         missing: None,
+        details: Box::default(),
         hint: Some(r#"send {"contexts": [{"targetingKey": "ann"}]}"#.into()),
     }
 }

@@ -114,6 +114,11 @@ fn problem() -> Value {
                     same for several kinds.",
             },
             "hint": {"type": "string", "description": "Advice for the caller."},
+            "details": {
+                "type": "object",
+                "additionalProperties": {"type": "array", "items": {"type": "string"}},
+                "description": "Parts of the message for programs, such as the missing permission.",
+            },
         },
     })
 }
