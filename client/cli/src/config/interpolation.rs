@@ -18,7 +18,7 @@ pub(crate) const WITHOUT_BRACES: &str = "$NAME is replaced, as by dotenv-expand 
     not by Python; single quotes keep it";
 
 /// In variables with these words, a `$` in the middle is more likely a part of a password.
-const PASSWORD_WORDS: [&str; 6] = ["PASS", "PWD", "SECRET", "TOKEN", "KEY", "SALT"];
+const PASSWORD_WORDS: [&str; 7] = ["PASS", "PW", "SECRET", "TOKEN", "KEY", "SALT", "CREDENTIAL"];
 
 /// An env file with its variables.
 struct EnvFile {
@@ -134,11 +134,12 @@ impl EnvFile {
     ) -> Replaced {
         // A second dollar sign would make a reference a text.
         let is_literal = own.quote.is_some() || text.contains("$${");
-        let is_password = PASSWORD_WORDS.iter().any(|it| name.to_ascii_uppercase().contains(it));
+        let password = password_in(name, text);
 
         let (mut found, mut end) = (Replaced::default(), 0);
         for it in self.placeholders(text) {
-            let is_doubtful = is_password && !it.has_braces && it.place.len() < text.len();
+            let is_doubtful =
+                !it.has_braces && password.contains(&it.place.start) && it.place != password;
             if is_literal || is_doubtful || !self.is_set(&it, own.line) {
                 found.note = Some(STAYS);
             } else if found.text.len() <= bytes_max {
@@ -157,6 +158,20 @@ impl EnvFile {
             format!("${{ref:#{}}}", Pointer::root().child(name))
         })
     }
+}
+
+/// The place of a password in the value of a variable: that of a URL, or the whole value. It is
+/// empty if there is none.
+fn password_in(name: &str, text: &str) -> Range<usize> {
+    if PASSWORD_WORDS.iter().any(|word| name.to_ascii_uppercase().contains(word)) {
+        return 0..text.len();
+    }
+    let in_url = || {
+        let (login, _) = text.rsplit_once('@')?;
+        let (_, password) = login.split_once("://")?.1.split_once(':')?;
+        Some(login.len() - password.len()..login.len())
+    };
+    in_url().unwrap_or_default()
 }
 
 /// The text that a program gets for a value of an env file. Numbers keep their notation.
@@ -258,6 +273,9 @@ mod tests {
             ("A=$HOSTS$$HOST\\$HOST$", "$HOSTS$$HOST\\$HOST$", "$HOSTS$$HOST\\$HOST$"),
             ("A='$HOST'", "$HOST", "$HOST"),
             ("PASSWORD=x$HOST", "x$HOST", "x$HOST"),
+            ("OTHER_PW=x$HOST", "x$HOST", "x$HOST"),
+            ("A=pg://a:x$HOST@$HOST", "pg://a:x$HOST@db", "pg://a:x$HOST@${ref:#/HOST}"),
+            ("A=pg://a:$HOST@b", "pg://a:db@b", "pg://a:${ref:#/HOST}@b"),
             ("PASSWORD=$HOST", "db", "${ref:#/HOST}"),
         ] {
             let (text, (name, _)) = (format!("{first}{line}\n"), line.split_once('=').unwrap());
