@@ -202,18 +202,37 @@ impl Import {
         client: &Client,
         out: &mut Out,
         imported: Definitions,
-        mut known: Definitions,
+        known: Definitions,
         mut parts: Vec<Part>,
     ) -> Result<(), Failure> {
         if imported.flags.is_empty() && imported.segments.is_empty() {
             return Err(Failure::general("no flag could be converted"));
         }
-        let digests = self.merge(client, &imported, &known, &mut parts).await?;
+        let (digests, left) = self.merge(client, &imported, &known, &mut parts).await?;
+        let written = self.submit(client, out, (imported, known), parts, &digests).await;
+        if let Some(left) = left {
+            eprintln!(
+                "meridian: flags of earlier imports keep their state, because this file lacks them or they were left out{}; \
+                 `meridian flag remove` removes one",
+                out::plain(&left)
+            );
+        }
+        written
+    }
+
+    async fn submit(
+        &self,
+        client: &Client,
+        out: &mut Out,
+        (imported, mut known): (Definitions, Definitions),
+        mut parts: Vec<Part>,
+        digests: &[api::AppliedFile],
+    ) -> Result<(), Failure> {
         if parts.iter().all(|part| part.added == 0) {
             if !matches!(self.options.mode(), ChangeMode::Commit) {
                 return Ok(out.line("nothing changed")?);
             }
-            Owner::import("flags").record(client, &digests).await;
+            Owner::import("flags").record(client, digests).await;
 
             // For a layer that is written again, the member names the flags that stay stopped.
             parts.truncate(1);
@@ -235,18 +254,18 @@ impl Import {
                 eprintln!("  {}: {added} flags, segments and groups", layer.place);
             }
         }
-        self.write(client, out, parts, &digests).await
+        self.write(client, out, parts, digests).await
     }
 
     /// Gives the layers the imported definitions, except those that stay as they were edited.
-    /// Returns what the cluster should remember of the import.
+    /// Returns what the cluster should remember of the import, and the flags that it no longer has.
     async fn merge(
         &self,
         client: &Client,
         imported: &Definitions,
         known: &Definitions,
         parts: &mut [Part],
-    ) -> Result<Vec<api::AppliedFile>, Failure> {
+    ) -> Result<(Vec<api::AppliedFile>, Option<String>), Failure> {
         let (all, effective, place) = (ordered(imported), json!(known), self.layer.place());
         let (mut texts, mut present_texts) = (DefinitionTexts::new(), DefinitionTexts::new());
         let mut wanted = vec![];
@@ -264,12 +283,15 @@ impl Import {
 
         let (owner, layer) = (Owner::import("flags"), wire(&self.document(), &place));
         let present = Some(&present_texts).filter(|_| *known != Definitions::default());
+        let others = known.flags.keys().filter(|name| !imported.flags.contains_key(*name));
+        let others: Vec<&str> = others.map(AsRef::as_ref).collect();
         let merged =
-            MergedDefinitions::of(client, &owner, &layer, &texts, present, self.overwrite).await?;
+            MergedDefinitions::of(client, &owner, &layer, &texts, present, &others, self.overwrite)
+                .await?;
         wanted.retain(|(kind, name, _)| !merged.kept.contains(&(*kind, *name)));
 
         match divide(&wanted, parts, self.divide) {
-            0 => Ok(merged.digests),
+            0 => Ok((merged.digests, merged.left)),
             left => Err(self.too_large(left)),
         }
     }

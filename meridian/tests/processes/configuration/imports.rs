@@ -46,6 +46,11 @@ fn an_environment_evaluates_like_its_source_and_keeps_live_edits() {
     member.assert_rejected("ann", &changed, "--overwrite");
     member.run_ok("ann", &format!("{changed} --overwrite"));
     assert_eq!(["ann", "bob", "eve", "tester"].map(gets), [false, false, true, false]);
+
+    member.run_ok("bob", "flag create checkout/own");
+    let shown =
+        member.run_ok("ann", &import(&flags(true, &[]).replace("pay", "ship"), "--env prod"));
+    assert!(shown.lines().last().unwrap().contains("left out: /flags/pay;"), "{shown}");
 }
 
 #[test]

@@ -29,6 +29,8 @@ pub(crate) type DefinitionTexts<'d> = BTreeMap<(&'d str, &'d str), String>;
 pub(crate) struct MergedDefinitions<'d> {
     /// The definitions that stay as the store has them.
     pub(crate) kept: BTreeSet<(&'d str, &'d str)>,
+    /// A list of the flags that only earlier imports had, if there are any.
+    pub(crate) left: Option<String>,
     /// The base of the next import, if the cluster stores it and does not have it yet.
     pub(crate) digests: Vec<api::AppliedFile>,
 }
@@ -36,12 +38,14 @@ pub(crate) struct MergedDefinitions<'d> {
 impl<'d> MergedDefinitions<'d> {
     /// `present` has those of the imported definitions that the target has, in its own form.
     /// It is `None` if the target has no definitions at all, for example in a new application.
+    /// `others` are the names of the flags that only the target has.
     pub(crate) async fn of(
         client: &Client,
         owner: &Owner,
         layer: &api::ConfigLayer,
         imported: &DefinitionTexts<'d>,
         present: Option<&DefinitionTexts<'d>>,
+        others: &[&str],
         overwrite: bool,
     ) -> Result<Self, Failure> {
         let recorded = match Recorded::fetch(client, &owner.name).await {
@@ -55,10 +59,11 @@ impl<'d> MergedDefinitions<'d> {
             found.map(|(digest, _)| digest.clone()).unwrap_or_default()
         });
 
+        // What an import has written to the defaults is no edit for an environment either.
+        let base = inherited.with_values_of(&own);
+
         let mut kept = BTreeSet::new();
         if let Some(present) = present.filter(|_| !overwrite) {
-            // What an import has written to the defaults is no edit for an environment either.
-            let base = inherited.with_values_of(&own);
             let is_known = |key| present.contains_key(key) || own.at(&at(key)).is_some();
             let file = document(&KINDS, imported.iter().filter(|(key, _)| is_known(*key)));
             let merged = merge::three_way(&base, &file, &document(&KINDS, present.iter()))
@@ -72,9 +77,13 @@ impl<'d> MergedDefinitions<'d> {
             )]);
         }
 
+        let mut left: Vec<Pointer> = others.iter().map(|name| at(&("flags", *name))).collect();
+        left.retain(|path| base.at(path).is_some());
+
         let next = own.clone().with_values_of(&Digest::of(&document(&[], imported.iter())));
         let key = object.key().filter(|_| recorded.is_supported && next != own);
-        Ok(Self { kept, digests: key.map(|key| next.of_object(key)).into_iter().collect() })
+        let left = (!left.is_empty()).then(|| listed_paths(&left));
+        Ok(Self { kept, left, digests: key.map(|key| next.of_object(key)).into_iter().collect() })
     }
 }
 
