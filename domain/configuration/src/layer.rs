@@ -185,6 +185,20 @@ pub struct Target {
     pub labels: Labels,
 }
 
+impl Target {
+    /// The most general target to which a place applies. Profiles depend on the application.
+    pub(crate) fn of(place: &Place) -> Self {
+        let mut target = Self::default();
+        match place {
+            Place::Environment(name) => target.environment = Some(name.clone()),
+            Place::Region(name) => target.region = Some(name.clone()),
+            Place::Labels(labels) => target.labels = labels.clone(),
+            Place::Defaults | Place::Profile(_) => {}
+        }
+        target
+    }
+}
+
 impl std::fmt::Display for Target {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match &self.environment {

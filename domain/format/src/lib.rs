@@ -204,6 +204,16 @@ impl Format {
         }
     }
 
+    /// Writes a layer, in which `null` removes an inherited value. A file without it, or with the
+    /// text `null`, would change the layer when it is written back.
+    pub fn write_layer(self, value: &Value) -> Result<String, Box<str>> {
+        let leaves = if self.has_flat_names() { value.leaves() } else { vec![] };
+        match leaves.iter().find(|(_, leaf)| **leaf == Value::Null) {
+            Some((at, _)) => Err(format!("it cannot express null, as at {at}").into()),
+            None => self.write(value),
+        }
+    }
+
     /// Writes an effective document. Members that are `null` are omitted if the format has none.
     pub fn write_effective(self, value: &Value) -> Result<String, Box<str>> {
         match self {

@@ -30,6 +30,7 @@ const FLAGS: &str = r#"flags:
 
 const IN_PLACE_OF_SECRET: &str = "has the mask ******** in place of a secret";
 const IN_PLACE_OF_VALUE: &str = "has the mask ******** in place of a hidden value";
+const COPY: &str = "has the mask ******** where another layer has a secret";
 const AS_SECRET: &str = "is a mask, and would replace the secret";
 
 /// A member with references and secrets, and a folder for files.
@@ -171,6 +172,12 @@ async fn a_mask_replaces_no_secret_and_no_hidden_value_on_any_route() {
     ] {
         shop.refuse(&shop.editor, script, IN_PLACE_OF_SECRET).await;
     }
+    for script in [
+        "m config set shop/copy -f f.yaml",
+        "m config set shop/copy /db/url 'pg://app:********@db2/shop' --env prod",
+    ] {
+        shop.refuse(&shop.editor, script, COPY).await;
+    }
     for (script, why) in [
         ("m export conf; cp f.yaml $(grep -rl Comments conf); m apply -f conf", IN_PLACE_OF_SECRET),
         (
@@ -208,6 +215,7 @@ async fn a_mask_replaces_no_secret_and_no_hidden_value_on_any_route() {
     // Asterisks are a value wherever they replace nothing that is masked.
     let literal = "m config set shop/settings /banner '******** sale ********'
         m config set shop/limits /mode '********'
+        m config set shop/copy /url '****************'
         m config layer shop/settings | sed s/db1/db2/ | m config set shop/settings -f - --format yaml
         m config set shop/limits /max '********' --env prod --propose=late";
     shop.succeed(&shop.editor, literal).await;
@@ -223,6 +231,30 @@ async fn a_mask_replaces_no_secret_and_no_hidden_value_on_any_route() {
     shop.succeed(root, role).await;
     let blind = join(&shop.secured, "bea", &["blind"]).await;
     shop.refuse(&blind, "m config set shop/settings /host '********'", IN_PLACE_OF_VALUE).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_layer_with_null_is_not_printed_in_a_format_without_it() {
+    let shop = Shop::start().await;
+    shop.succeed(&shop.editor, "m config set shop/limits /max null --env prod").await;
+    for format in ["toml", "properties", "env"] {
+        let script = format!("m config layer shop/limits --env prod --format {format}");
+        shop.refuse(&shop.editor, &script, "cannot express null").await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_import_of_secrets_names_those_that_keep_another_value() {
+    let shop = Shop::start().await;
+    for (session, value, remark) in [
+        (&shop.secured.root, "kq8Zr2vL0pXw", "not changed\n"),
+        (&shop.secured.root, "other", "not changed; its value differs"),
+        (&shop.editor, "other", "not changed; its value could not be read"),
+    ] {
+        let script = format!("echo db={value} | m secret import env - --application shop --apply");
+        let output = shop.succeed(session, &script).await;
+        assert!(output.contains(remark) && output.contains("nothing to write"), "{output}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -121,7 +121,7 @@ pub fn write_content(
         Some(source) if source.format() == format && format != Format::Json => {
             Ok(source.text().into_owned())
         }
-        _ => format.write(&found.value),
+        _ => format.write_layer(&found.value),
     };
     Ok(v1::GetContentResponse { body: encoded(format, text)?, ..response })
 }

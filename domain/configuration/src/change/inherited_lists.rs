@@ -14,7 +14,7 @@ use meridian_core::rejection::Rejection;
 
 use crate::change::set::Edit;
 use crate::key::Key;
-use crate::layer::{Labels, Layer, Place, Target};
+use crate::layer::{Layer, Place, Target};
 use crate::merge;
 use crate::pointer::Pointer;
 use crate::reader::{Draft, Rows as _};
@@ -100,13 +100,7 @@ pub(super) fn lower_layers(
         let content = held.map(|held| held.content()).transpose()?;
         return Ok(content.map(|content| (defaults, content)).into_iter().collect());
     };
-    let mut target = Target { environment: None, region: None, labels: Labels::default() };
-    match &layer.place {
-        Place::Environment(name) => target.environment = Some(name.clone()),
-        Place::Region(name) => target.region = Some(name.clone()),
-        Place::Labels(labels) => target.labels = labels.clone(),
-        Place::Defaults | Place::Profile(_) => {}
-    }
+    let target = Target::of(&layer.place);
     let (layers, _) = Resolver::new(draft).layers(application, &layer.document, &target)?;
     let own = layers.iter().position(|filled| filled.layer == *layer);
     let count = own.unwrap_or_else(|| match layer.place {

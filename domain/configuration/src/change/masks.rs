@@ -7,10 +7,12 @@
 //! ```
 //!
 //! Asterisks can also be a value, so a new mask is a violation only if it replaces something that
-//! readers get masked: a secret, or the values that `read_masked` hides. Reverts and restores are
-//! not checked, because their values were stored before.
+//! readers get masked: a secret, or the values that `read_masked` hides. A copy replaces nothing,
+//! so it is recognised by its name: another layer has a secret under the same one. Reverts and
+//! restores are not checked, because their values were stored before.
 
-use std::collections::BTreeSet;
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use meridian_core::limits;
@@ -21,8 +23,8 @@ use meridian_secret_value::reference::{self, Piece};
 use crate::change::diff::diff;
 use crate::change::impact::{Effect, Impact, MaySee, ViolationSource};
 use crate::change::set::Edit;
-use crate::key::Key;
-use crate::layer::Layer;
+use crate::key::{Key, RowKind};
+use crate::layer::{Layer, Place, Target};
 use crate::name::Application;
 use crate::pointer::Pointer;
 use crate::reader::{Draft, Rows};
@@ -34,6 +36,15 @@ const IN_PLACE_OF_SECRET: &str = "has the mask ******** in place of a secret: ke
                                   ${secret:..}, which `meridian config layer` shows";
 const IN_PLACE_OF_VALUE: &str = "has the mask ******** in place of a hidden value: set only the \
                                  values that change, or edit what `meridian config layer` shows";
+
+const COPY_OF_SECRET: &str = "has the mask ******** where another layer has a secret: copy its \
+                              reference ${secret:..}, which `meridian config layer` shows";
+
+/// The maximum number of layers that are remembered for one name of a value.
+const ORIGINALS_MAX: usize = 64;
+
+/// The stored layers that refer to a secret, by the last step of the path of that value.
+type Originals = BTreeMap<Option<Arc<str>>, Vec<Layer>>;
 
 /// A layer or an effective document, before and after the change.
 type Sides = [Arc<Value>; 2];
@@ -52,11 +63,16 @@ pub(super) fn violations(
         _ => None,
     });
 
-    let mut found = vec![];
+    let (mut found, originals) = (vec![], OnceCell::new());
     for layer in layers.collect::<BTreeSet<_>>() {
         let is_file =
             |edit: &Edit| matches!(edit, Edit::SetContent { layer: own, .. } if own == layer);
-        found.extend(of_layer(draft, layer, edits.iter().any(is_file), impact, may_see)?);
+        let is_copy = |at: &Pointer| {
+            let all = originals.get_or_init(|| read_originals(draft.stored()).unwrap_or_default());
+            let same_name = all.get(&at.steps().last().cloned());
+            same_name.into_iter().flatten().any(|other| may_have_read(other, layer, may_see))
+        };
+        found.extend(of_layer(draft, layer, edits.iter().any(is_file), impact, may_see, is_copy)?);
         found.truncate(limits::VIOLATIONS_SHOWN_MAX);
     }
     Ok(found)
@@ -68,6 +84,7 @@ fn of_layer(
     is_file: bool,
     impact: &Impact,
     may_see: MaySee<'_>,
+    is_copy: impl Fn(&Pointer) -> bool,
 ) -> Result<Vec<Violation>, Rejection> {
     let own = [content(draft.stored(), layer)?, content(draft, layer)?];
     let [before, after] = &own;
@@ -86,7 +103,7 @@ fn of_layer(
         may_see(ViolationSource::Document(&effect.application, &effect.document, &effect.target))
     });
     let mut compared = effective_documents(draft, effects);
-    compared.push(own);
+    compared.push(own.clone());
 
     // A file can also move a value to another path.
     let loses_secrets = |[before, after]: &Sides| secrets(after) < secrets(before);
@@ -102,6 +119,8 @@ fn of_layer(
             IN_PLACE_OF_SECRET
         } else if is_hidden && hides(&at) {
             IN_PLACE_OF_VALUE
+        } else if after.at(at).is_some_and(has_exact_mask) && is_copy(at) {
+            COPY_OF_SECRET
         } else {
             return None;
         };
@@ -115,6 +134,37 @@ fn of_layer(
         })
     });
     Ok(each.take(limits::VIOLATIONS_SHOWN_MAX).collect())
+}
+
+/// Reads the whole configuration, which only a new mask without another violation makes necessary.
+fn read_originals(rows: &dyn Rows) -> Result<Originals, Rejection> {
+    let mut found = Originals::new();
+    for (key, held) in rows.peek(&RowKind::Content.prefix(), false)? {
+        let Key::Content(layer) = key else { continue };
+        if !held.has_placeholder() {
+            continue;
+        }
+        for (at, _) in held.content()?.leaves().iter().filter(|(_, value)| secrets(value) > 0) {
+            let layers = found.entry(at.steps().last().cloned()).or_default();
+            if layers.len() < ORIGINALS_MAX && layers.last() != Some(&layer) {
+                layers.push(layer.clone());
+            }
+        }
+    }
+    Ok(found)
+}
+
+/// Whether the author of `copy` can have got it from `original`. A violation must not tell them
+/// anything about other layers.
+fn may_have_read(original: &Layer, copy: &Layer, may_see: MaySee<'_>) -> bool {
+    let application = original.application.as_ref().or(copy.application.as_ref());
+    let places = [&original.place, &copy.place];
+    let count = if matches!(original.place, Place::Defaults) { 2 } else { 1 };
+    application.is_some_and(|application| {
+        places.into_iter().take(count).any(|place| {
+            may_see(ViolationSource::Document(application, &original.document, &Target::of(place)))
+        })
+    })
 }
 
 fn content(rows: &dyn Rows, layer: &Layer) -> Result<Arc<Value>, Rejection> {
@@ -170,6 +220,11 @@ fn is_only_masks(value: &Value) -> bool {
         Value::Object(object) => object.iter().all(|(_, member)| is_only_masks(member)),
         _ => false,
     }
+}
+
+/// Whether a value has exactly the asterisks of a mask in a row. Longer rows are decoration.
+fn has_exact_mask(value: &Value) -> bool {
+    sum_of_texts(value, &|text| text.split(|c| c != '*').filter(|row| *row == MASK).count()) > 0
 }
 
 fn masks(value: &Value) -> usize {

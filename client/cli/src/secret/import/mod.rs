@@ -107,7 +107,12 @@ enum Action {
     Create,
     /// There is a secret with this CURRENT version.
     Replace(u32),
-    Keep,
+    /// The secret exists, and has this value.
+    Equal,
+    /// The secret exists, and keeps another value.
+    Differs,
+    /// The secret exists, and its value could not be read.
+    Unknown,
 }
 
 impl Action {
@@ -115,7 +120,17 @@ impl Action {
         match self {
             Self::Create => "create",
             Self::Replace(_) => "new version",
-            Self::Keep => "exists, not changed",
+            Self::Equal | Self::Differs | Self::Unknown => "exists, not changed",
+        }
+    }
+
+    /// How the value of a secret that is not changed compares with the imported one.
+    fn comparison(self) -> Option<&'static str> {
+        match self {
+            Self::Create | Self::Replace(_) => None,
+            Self::Equal => Some("equal"),
+            Self::Differs => Some("different"),
+            Self::Unknown => Some("not compared"),
         }
     }
 }
@@ -154,18 +169,21 @@ impl SecretImport {
     }
 }
 
-/// Keeps the secrets that have their values already, because a new version restarts programs and
-/// displaces the previous one. Without the permission to read them, all are replaced.
-async fn keep_equal(client: &Client, plan: &mut [(SecretName, ExternalSecret, Action)]) {
-    for (name, value, action) in plan {
-        let Action::Replace(version @ 1..) = *action else { continue };
-        match client.secret_get(name.to_string()).await {
-            Ok(found) if found.version() == version && found.value() == value.content => {
-                *action = Action::Keep;
-            }
+/// Compares the values of the secrets that exist. An equal one gets no new version, which would
+/// restart programs and displace the previous one.
+async fn compare(client: &Client, plan: &mut [(SecretName, ExternalSecret, Action)]) {
+    for (name, value, action) in plan.iter_mut().filter(|(.., action)| *action != Action::Create) {
+        let found = match client.secret_get(name.to_string()).await {
+            Ok(found) => found,
             Err(error) if *error.kind() == Kind::Denied => return,
-            _ => {}
-        }
+            Err(_) => continue,
+        };
+        let is_equal = found.value() == value.content;
+        *action = match *action {
+            Action::Replace(version) if !is_equal || found.version() != version => continue,
+            _ if is_equal => Action::Equal,
+            _ => Action::Differs,
+        };
     }
 }
 
@@ -177,7 +195,7 @@ async fn write(
     let writes = plan.iter().filter_map(|(name, value, action)| match action {
         Action::Create => Some((name.to_string(), value.content.clone(), 0)),
         Action::Replace(current) => Some((name.to_string(), value.content.clone(), *current)),
-        Action::Keep => None,
+        Action::Equal | Action::Differs | Action::Unknown => None,
     });
     let writes: Vec<_> = writes.collect();
 
@@ -266,12 +284,12 @@ impl ImportOptions {
             let action = match existing.get(&name.to_string()) {
                 None => Action::Create,
                 Some(current) if self.overwrite => Action::Replace(*current),
-                Some(_) => Action::Keep,
+                Some(_) => Action::Unknown,
             };
             (name, value, action)
         });
         let mut plan: Vec<_> = plan.collect();
-        keep_equal(client, &mut plan).await;
+        compare(client, &mut plan).await;
 
         if self.apply {
             write(client, &plan).await?;
@@ -294,7 +312,10 @@ impl ImportOptions {
     ) -> Result<(), Failure> {
         let json = {
             let converted = plan.iter().map(|(name, value, action)| {
-                json!({"from": value.source, "secret": name.to_string(), "action": action.name(), "note": value.note})
+                json!({
+                    "from": value.source, "secret": name.to_string(), "action": action.name(),
+                    "comparison": action.comparison(), "note": value.note,
+                })
             });
             let skipped = skipped.iter();
             let skipped = skipped.map(|left| json!({"from": left.source, "reason": left.reason}));
@@ -306,7 +327,12 @@ impl ImportOptions {
         };
         out.show(&json, |out| {
             for (name, value, action) in plan {
-                out.line(format!("{} -> {name}: {}", value.source, action.name()))?;
+                let remark = match action {
+                    Action::Differs => "; its value differs, and --overwrite replaces it",
+                    Action::Unknown => "; its value could not be read for a comparison",
+                    _ => "",
+                };
+                out.line(format!("{} -> {name}: {}{remark}", value.source, action.name()))?;
             }
             let notes = plan.iter().filter_map(|(_, value, _)| Some((&value.source, value.note?)));
             for (at, (source, note)) in notes.enumerate() {
@@ -320,7 +346,7 @@ impl ImportOptions {
                 let text = out.colour(&format!("  {}: {}", left.source, left.reason), false);
                 out.line(text)?;
             }
-            let writes = plan.iter().filter(|(_, _, action)| *action != Action::Keep);
+            let writes = plan.iter().filter(|(_, _, action)| action.comparison().is_none());
             Ok(out.line(match (writes.count(), self.apply) {
                 (0, _) => "\nnothing to write".into(),
                 (1, true) => "\n1 secret was written".into(),
