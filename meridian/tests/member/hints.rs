@@ -191,3 +191,25 @@ async fn an_error_names_the_limit_that_a_change_exceeds() {
     let limit = status.metadata().get_bin("meridian-limit-bin").unwrap().to_bytes().unwrap();
     assert_eq!(limit, "change.edits");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_error_over_http_has_the_missing_permission_and_the_position_as_fields() {
+    let secured = SecuredMember::start().await;
+    run_all(&secured, &["app create shop"]).await;
+    let reader = join(&secured, "rita", &["meridian:reader"]).await;
+    let details = async |session: &str, yaml: &str| {
+        let layer = json!({"application": "shop", "document": "limits", "place": "defaults"});
+        let body = json!({"edits": [{"set_content": {"layer": layer, "yaml": yaml}}]}).to_string();
+        let headers =
+            [&format!("Authorization: Bearer {session}"), "Content-Type: application/json"];
+        let authority = secured.member.authority();
+        let response = send_request(&authority, "POST /v1/changes", &headers, &body).await;
+        serde_json::from_str::<Value>(&response.body).unwrap()["details"].take()
+    };
+
+    let missing =
+        json!({"permission": ["write"], "space": ["config"], "keys": ["defaults/shop/limits"]});
+    assert_eq!(details(&reader, "max: 1\n").await, missing);
+    let position = details(&secured.root, "max: 1\nmax: 2\n").await;
+    assert_eq!(position, json!({"line": ["2"], "column": ["1"]}));
+}

@@ -4309,6 +4309,10 @@ export interface components {
         Problem: {
             /** @description The stable code, the same in all APIs. */
             code: string;
+            /** @description Parts of the message for programs, such as the missing permission. */
+            details?: {
+                [key: string]: string[];
+            };
             /** @description Advice for the caller. */
             hint?: string;
             /** @description The error message. */
