@@ -119,6 +119,9 @@ export function configuration(visit) {
     const marked = await page.locator('.cm-lintRange-error').first().innerText();
     assert.match(marked, /max_items/);
     assert.equal(await page.getByRole('button', { name: 'Apply' }).count(), 0);
+
+    await replaceText(page, 'max_items: 1\ncountries: [IT]\ncountries: [FR]\n');
+    await page.locator('.cm-line', { hasText: '[FR]' }).locator('.cm-lintRange-error, .cm-lintPoint-error').first().waitFor({ state: 'attached' });
     await page.getByRole('button', { name: 'Discard' }).click();
     await visit.close(page);
   });
