@@ -18,6 +18,7 @@ _NAMES = {
     "Logging__LogLevel__Microsoft.AspNetCore": "Warning",
     "_JAVA_OPTIONS": "",
     "2FA_KEY": "true",
+    "NO_MASK": "********",
 }
 
 

@@ -590,9 +590,15 @@ pub(super) fn event(
         return (missing, Duration::ZERO);
     };
     let from_unix_ms = answer.rollout.as_ref().map(|rollout| rollout.from_unix_ms);
+    // Secrets and manifests have no hash either, but all members that send them mark their masks.
+    let masked = if answer.has_secrets && answer.masked_sha256.is_empty() {
+        answer.masked.first().cloned()
+    } else {
+        masks::first(&answer.masked, &answer.sha256, &body)
+    };
     let document = EffectiveDocument {
         digest: Some(digest(&body, &answer)),
-        masked: masks::first(&answer.masked, &answer.sha256, &body),
+        masked,
         // A copy from the disk of an agent has no checksum, and does not say it.
         may_have_secrets: answer.has_secrets || answer.sum == 0,
         body,
