@@ -35,6 +35,7 @@ use crate::config::api;
 use crate::config::difference::Differences;
 use crate::config::document::{Address, Instance};
 use crate::config::live::cache::{CacheEntry, CacheFile};
+use crate::config::live::cache_state::{self, CachedState, StateWriter};
 use crate::config::live::feed::{FEEDS_MAX, REOPEN_TIME, is_unreachable};
 use crate::config::secret::{MANIFESTS, SECRETS, explain_old_version};
 use crate::config::watch::agent_trouble;
@@ -167,6 +168,7 @@ struct Shared {
     heartbeat: Mutex<Option<Heartbeat>>,
     /// Documents that wait to be written to the cache. `None` while no task writes them.
     writes: Mutex<Option<HashMap<Arc<str>, Arc<api::WatchDocumentsResponse>>>>,
+    states: Mutex<StateWriter>,
 }
 
 impl Client {
@@ -204,6 +206,7 @@ impl Client {
             state: watch::Sender::default(),
             heartbeat: Mutex::default(),
             writes: Mutex::default(),
+            states: Mutex::default(),
         });
         let stop = CancellationToken::new();
         let followed = Arc::clone(&shared);
@@ -529,7 +532,9 @@ impl Shared {
                 let written = task::spawn_blocking(move || {
                     let each =
                         waiting.iter().map(|(name, event)| writer.write_file(name, event, cluster));
-                    each.fold(None, |problem, written| written.err().or(problem))
+                    // First, so that after a crash no file is newer than the state.
+                    let problem = writer.write_state(cluster).err();
+                    each.fold(problem, |problem, written| written.err().or(problem))
                 });
                 let problem = written.await.unwrap_or(None);
                 if shared.state.borrow().cache_trouble != problem {
@@ -540,6 +545,49 @@ impl Shared {
                 }
             }
         });
+    }
+
+    /// Writes the committed documents of the last round together. Blocks.
+    fn write_state(&self, cluster: u64) -> Result<(), String> {
+        let current = Arc::clone(&self.state.borrow());
+        let committed = current.documents.iter().filter_map(|(name, known)| {
+            let found = known.event.state.as_ref().filter(|found| found.rollout.is_none())?;
+            let body = found.body.clone().filter(|_| known.source == DocumentSource::Member)?;
+            let entry = CacheEntry::new(body, found.revision, current.read_revision);
+            let key = self.cache_file(name)?.state_key().of(&entry);
+            Some((key, CacheEntry { binary: found.binary.clone().into(), ..entry }))
+        });
+        let state: CachedState = committed.collect();
+        let Some(beside) = self.cache_file("") else {
+            return Ok(());
+        };
+        self.states.lock().unwrap_or_else(PoisonError::into_inner).write(&beside, state, cluster)
+    }
+
+    /// Reads documents from the cache, with the contents that fit each other and those that were
+    /// read before. These stay as they are, because programs have them. Blocks.
+    fn read_cached(&self, names: Vec<Arc<str>>) -> Vec<ReadFile> {
+        let read = |name: Arc<str>| (self.cache_file(&name).map(|file| file.read()), name);
+        let mut read: Vec<ReadFile> = names.into_iter().map(read).collect();
+        let current = Arc::clone(&self.state.borrow());
+        let key = |name: &Arc<str>| self.cache_file(name).map(|file| file.state_key());
+
+        let earlier = current.documents.iter().filter(|(_, it)| it.source == DocumentSource::Disk);
+        let found = read.iter().filter(|(entry, _)| matches!(entry, Some(Ok(Some(_)))));
+        let names = earlier.map(|(name, _)| name).chain(found.map(|(_, name)| name));
+        let keys: Vec<_> = names.filter_map(key).collect();
+        let state = self.cache_file("").and_then(|file| cache_state::newest_with(&file, &keys));
+        let state = state.unwrap_or_default();
+
+        for (entry, name) in &mut read {
+            if let Some(Ok(Some(entry))) = entry
+                && let Some(fitting) = key(name).and_then(|key| key.find(&state))
+                && fitting.body != entry.body
+            {
+                *entry = CacheEntry { written_ms: entry.written_ms, ..fitting.clone() };
+            }
+        }
+        read
     }
 
     fn write_file(
@@ -850,11 +898,7 @@ async fn restore(shared: Arc<Shared>) {
             let names = missing(&tried);
             tried.extend(names.iter().cloned());
             let reader = Arc::clone(&shared);
-            let read = task::spawn_blocking(move || {
-                let read =
-                    |name: Arc<str>| (reader.cache_file(&name).map(|file| file.read()), name);
-                names.into_iter().map(read).collect::<Vec<_>>()
-            });
+            let read = task::spawn_blocking(move || reader.read_cached(names));
             restore_read(&shared, read.await.unwrap_or_default());
         }
         if wanted.changed().await.is_err() {
@@ -964,13 +1008,6 @@ impl PrivateCache {
 
     /// Replaces content. Blocks until it is flushed to disk.
     pub fn write(&self, name: &str, content: bytes::Bytes) -> Result<(), String> {
-        self.file(name).write(&CacheEntry {
-            cluster: 0,
-            revision: 0,
-            read_revision: 0,
-            written_ms: 0,
-            body: content,
-            binary: Arc::default(),
-        })
+        self.file(name).write(&CacheEntry::new(content, 0, 0))
     }
 }

@@ -143,6 +143,7 @@ impl Run {
         // This process may end soon, so the cache must be written before. That takes time, and the
         // command must get the values after it.
         sources.kept().await;
+        sources.forget_changes();
         let read = sources.read(|sources| self.environment(sources, overrides)).await;
         sources.kept().await;
 

@@ -190,6 +190,16 @@ impl<'s> Sources<'s> {
         select_all(manifests.chain(documents).chain([std::future::pending().boxed_local()])).await;
     }
 
+    /// Lets [`Self::changed`] ignore earlier changes, such as those of a start from the cache.
+    pub(super) fn forget_changes(&self) {
+        for live in self.manifests.values() {
+            drop(live.changed().now_or_never());
+        }
+        for (_, live) in &self.documents {
+            drop(live.changed().now_or_never());
+        }
+    }
+
     /// Waits until the cache has all values.
     pub(super) async fn kept(&self) {
         for live in self.manifests.values() {

@@ -34,6 +34,7 @@
 //! Files of version 1 are read and replaced by encrypted ones.
 //!
 //! `<name of the document's file>-<16 hex digits>.keys` has the same format, with stored keys of segments that the document uses.
+//! So have the files of `cache_state.rs`.
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Read as _};
@@ -55,6 +56,8 @@ use crate::config::document::{Address, Instance};
 use crate::config::live::cache_folder::{self, is_open_to_others};
 use crate::config::live::cache_key::CacheKey;
 use crate::config::live::cache_owner::{IN_DOUBT, Owner};
+use crate::config::live::cache_state::{self, STATE_SUFFIX, StateKey};
+use crate::config::live::cached_values::CachedValues;
 use crate::config::live::feed::EffectiveDocument;
 use crate::config::segments::stored_keys;
 use crate::connect::Client;
@@ -81,6 +84,8 @@ const OVERHEAD_BYTES: usize = PREFIX_BYTES + 28;
 const KEYS_SUFFIX: &str = ".keys";
 /// In place of the name of the document, for compiled definitions of flags. The other SDKs use the same file.
 const COMPILED_FLAGS: &str = "flags.flagd";
+/// In place of the application, for states.
+const STATES: &str = "$state";
 /// How long a write waits for the cluster id.
 const CLUSTER_WAIT: Duration = Duration::from_secs(2);
 
@@ -94,6 +99,13 @@ pub(crate) struct CacheEntry {
     pub(crate) body: Bytes,
     /// The JSON pointers of binary secrets.
     pub(crate) binary: Arc<[String]>,
+}
+
+impl CacheEntry {
+    /// An entry of an unknown cluster and time, without binary secrets.
+    pub(crate) fn new(body: Bytes, revision: i64, read_revision: i64) -> Self {
+        Self { cluster: 0, revision, read_revision, written_ms: 0, body, binary: Arc::default() }
+    }
 }
 
 /// An entry, and the stored keys that its document uses.
@@ -206,12 +218,14 @@ pub(crate) struct CacheFile {
     address: Address,
     /// Definitions of flags can arrive in two forms, and each has its own file.
     has_compiled_form: bool,
+    /// The id of the state, if the file has one in place of a document.
+    state: Option<String>,
 }
 
 impl CacheFile {
     pub(crate) fn of(folder: &Path, client: &Client, address: &Address) -> Self {
         let (folder, address) = (cache_folder::resolve(folder), address.clone());
-        Self { folder, client: client.clone(), address, has_compiled_form: false }
+        Self { folder, client: client.clone(), address, has_compiled_form: false, state: None }
     }
 
     /// The file for something else than a document, by the names in place of its application, document and environment.
@@ -225,6 +239,24 @@ impl CacheFile {
     pub(crate) fn of_live_value(folder: &Path, client: &Client, address: &Address) -> Self {
         let has_compiled_form = address.instance.evaluates_flags;
         Self { has_compiled_form, ..Self::of(folder, client, address) }
+    }
+
+    /// The file of a state in the same folder.
+    pub(super) fn of_state(&self, id: &str) -> Self {
+        let (application, document) = (STATES.into(), String::new());
+        let address = Address { application, document, instance: Instance::default() };
+        Self { address, has_compiled_form: false, state: Some(id.into()), ..self.clone() }
+    }
+
+    /// The key of the document in states: the name of its file for no tenant.
+    pub(crate) fn state_key(&self) -> StateKey {
+        let name = |file: &TenantFile| String::from_utf8_lossy(file.name()).into_owned();
+        let file = self.under("");
+        StateKey { plain: name(&file), compiled: file.compiled.as_deref().map(name) }
+    }
+
+    pub(super) fn folder(&self) -> &Path {
+        &self.folder
     }
 
     /// Whether the client has a file, which may be damaged.
@@ -248,14 +280,20 @@ impl CacheFile {
         self.write_own(|file| file.write(entry))
     }
 
-    /// Removes the file if it exists.
+    /// Removes the file if it exists, and the states with its document.
     pub(crate) fn remove(&self) -> Result<(), String> {
+        cache_state::remove_with(self).and(self.remove_file())
+    }
+
+    pub(super) fn remove_file(&self) -> Result<(), String> {
         self.owner()?.replaced().try_for_each(|tenant| self.under(&tenant).remove())
     }
 
     /// Like [`Self::remove`], with the compiled form and the stored keys.
     pub(super) fn remove_with_keys(&self) -> Result<(), String> {
-        self.owner()?.replaced().try_for_each(|tenant| self.under(&tenant).remove_with_keys())
+        let states = cache_state::remove_with(self);
+        self.owner()?.replaced().try_for_each(|tenant| self.under(&tenant).remove_with_keys())?;
+        states
     }
 
     /// A problem of the cache, for people.
@@ -272,7 +310,12 @@ impl CacheFile {
             let address = Address { document: COMPILED_FLAGS.into(), ..self.address.clone() };
             Arc::new(TenantFile::of(&self.folder, tenant, &address))
         });
-        TenantFile { compiled, ..TenantFile::of(&self.folder, tenant, &self.address) }
+        let mut found =
+            TenantFile { compiled, ..TenantFile::of(&self.folder, tenant, &self.address) };
+        if let Some(id) = &self.state {
+            found.file = self.folder.join(format!("{}{id}{STATE_SUFFIX}", found.keys_prefix()));
+        }
+        found
     }
 
     fn find(&self, owner: &Owner) -> Option<TenantFile> {
@@ -503,6 +546,7 @@ impl TenantFile {
 pub(super) struct CacheWriter {
     cache_file: CacheFile,
     client: Client,
+    values: Arc<CachedValues>,
     slot: Arc<Mutex<Slot>>,
     /// Notified when no value is waiting.
     done: Arc<Notify>,
@@ -518,29 +562,41 @@ struct Slot {
 enum Update {
     Write(EffectiveDocument),
     Remove,
+    /// Only the state of all values has changed.
+    State,
 }
 
 impl Update {
-    async fn apply(self, cache_file: CacheFile, client: &Client) -> Result<(), String> {
-        let outcome = match self {
-            Self::Write(document) => {
-                let entry = CacheEntry {
-                    cluster: client.cluster_id(CLUSTER_WAIT).await.unwrap_or(0),
-                    revision: document.revision,
-                    read_revision: document.read_revision,
-                    written_ms: unix_ms(),
-                    body: document.body,
-                    binary: document.binary,
-                };
-                let keys = LoadedKeys::of(client);
-                task::spawn_blocking(move || {
-                    cache_file.write_own(|file| file.write_with_keys(&entry, &keys))
-                })
-                .await
-            }
-            Self::Remove => task::spawn_blocking(move || cache_file.remove_with_keys()).await,
+    async fn apply(
+        self,
+        cache_file: CacheFile,
+        values: Arc<CachedValues>,
+        client: &Client,
+    ) -> Result<(), String> {
+        let cluster = match self {
+            Self::Write(_) => client.cluster_id(CLUSTER_WAIT).await.unwrap_or(0),
+            Self::Remove | Self::State => client.cluster().map_or(0, |(_, id)| id),
         };
-        outcome.unwrap_or_else(|_| Err("writing was cancelled".into()))
+        let keys = LoadedKeys::of(client);
+        let outcome = task::spawn_blocking(move || {
+            match self {
+                Self::Write(document) => {
+                    let entry = CacheEntry {
+                        cluster,
+                        revision: document.revision,
+                        read_revision: document.read_revision,
+                        written_ms: unix_ms(),
+                        body: document.body,
+                        binary: document.binary,
+                    };
+                    cache_file.write_own(|file| file.write_with_keys(&entry, &keys))?;
+                }
+                Self::Remove => values.remove(&cache_file)?,
+                Self::State => {}
+            }
+            values.keep(&cache_file, cluster)
+        });
+        outcome.await.unwrap_or_else(|_| Err("writing was cancelled".into()))
     }
 }
 
@@ -552,6 +608,7 @@ impl CacheWriter {
         on_written: impl Fn(Option<String>) + Send + Sync + 'static,
     ) -> Self {
         Self {
+            values: CachedValues::of(&client, &cache_file),
             cache_file,
             client,
             slot: Arc::default(),
@@ -573,18 +630,26 @@ impl CacheWriter {
         self.start(Update::Remove);
     }
 
+    /// Starts to write the state of all values, because this one has joined it.
+    pub(super) fn write_state(&self) {
+        self.start(Update::State);
+    }
+
     /// Returns immediately. If several updates are waiting, only the last one is made.
     fn start(&self, update: Update) {
         {
             let mut slot = self.slot.lock().unwrap_or_else(PoisonError::into_inner);
-            slot.next = Some(update);
+            // The other updates write the state, too.
+            if slot.next.is_none() || !matches!(update, Update::State) {
+                slot.next = Some(update);
+            }
             if std::mem::replace(&mut slot.is_writing, true) {
                 return;
             }
         }
         let (cache_file, client) = (self.cache_file.clone(), self.client.clone());
         let (slot, on_written) = (Arc::clone(&self.slot), Arc::clone(&self.on_written));
-        let done = Arc::clone(&self.done);
+        let (done, values) = (Arc::clone(&self.done), Arc::clone(&self.values));
         task::spawn(async move {
             loop {
                 let update = {
@@ -596,7 +661,13 @@ impl CacheWriter {
                     };
                     update
                 };
-                on_written(update.apply(cache_file.clone(), &client).await.err());
+                let has_document = !matches!(update, Update::State);
+                let error =
+                    update.apply(cache_file.clone(), Arc::clone(&values), &client).await.err();
+                // A state says nothing about an earlier problem with the document's file.
+                if has_document || error.is_some() {
+                    on_written(error);
+                }
             }
         });
     }

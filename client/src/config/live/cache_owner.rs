@@ -204,7 +204,7 @@ fn read_records(folder: &Path) -> io::Result<Vec<Record>> {
 }
 
 /// The first 16 hex digits of the SHA-256.
-fn hash(text: &str) -> String {
+pub(super) fn hash(text: &str) -> String {
     let mut digits = hex(Sha256::digest(text));
     digits.truncate(16);
     digits

@@ -10,7 +10,8 @@
 //! [`Live::get`] loads a pointer: it takes no lock, allocates nothing and never waits. A new value is parsed and
 //! checked before it replaces the old one. A rejected value is counted, stored in [`Live::status`] and reported to the
 //! callback; the last valid value stays. A value never goes back to an older revision, except after the cluster was
-//! restored from a backup. This is reported, and the value follows the restored document.
+//! restored from a backup. This is reported, and the value follows the restored document. During a
+//! start from the cache, it can go back to the state that fits the values that are opened after it.
 //!
 //! All live values of the same document share one watch, and all watches of a client share its
 //! connections. The documents, flags and secrets of an instance share a stream and change together:
@@ -28,6 +29,8 @@ mod cache_claim;
 mod cache_folder;
 mod cache_key;
 mod cache_owner;
+pub(super) mod cache_state;
+mod cached_values;
 mod callback;
 pub(super) mod feed;
 mod notices;
@@ -56,7 +59,8 @@ pub(super) use report::default_name;
 pub use set::LiveSet;
 pub use status::{Notice, Rejected, State, Status};
 
-use cache::CacheWriter;
+use cache::{CacheEntry, CacheWriter};
+use cached_values::CachedValue;
 use callback::Callback;
 use feed::{EffectiveDocument, Feed, FeedEvent, Follower, locked};
 use notices::Notices;
@@ -181,6 +185,8 @@ struct LastResponse {
     body: Bytes,
     binary: Arc<[String]>,
     rollout: Option<Arc<str>>,
+    /// Whether the content is that of a state in the cache, which must not replace a newer file.
+    is_of_state: bool,
 }
 
 /// How a response differs from the last one.
@@ -190,6 +196,7 @@ enum Difference {
     /// The document has changed.
     Changed,
     /// The document is the same, but the cluster was restored from a backup, or the rollout of its values has begun or ended.
+    /// Or it was from a state, so that its own file in the cache has another content.
     Origin,
 }
 
@@ -201,6 +208,7 @@ impl LastResponse {
             body: document.body.clone(),
             binary: Arc::clone(&document.binary),
             rollout: document.rollout.clone(),
+            is_of_state: false,
         }
     }
 }
@@ -437,7 +445,9 @@ impl<T: Send + Sync + 'static> Shared<T> {
             let before = (last.restores, last.read_revision);
             let is_older = (document.restores, document.read_revision) < before;
             let is_same = document.body == last.body && document.binary == last.binary;
-            let has_origin = document.restores == last.restores && document.rollout == last.rollout;
+            let has_origin = document.restores == last.restores
+                && document.rollout == last.rollout
+                && !last.is_of_state;
             if is_older || is_same && has_origin {
                 if is_same {
                     // Another stream has sent it again: the memory of the first response is free.
@@ -641,6 +651,48 @@ impl<T: Send + Sync + 'static> Follower for Shared<T> {
     }
 }
 
+impl<T: Send + Sync + 'static> CachedValue for Shared<T> {
+    fn committed(&self) -> Option<CacheEntry> {
+        let status = self.status_cell.status();
+        let is_refused =
+            |error: &Error| matches!(error.kind(), Kind::Denied | Kind::Unauthenticated);
+        let is_current = matches!(status.state, State::Connected | State::Stale)
+            && status.rejected.is_none()
+            && status.rollout.is_none()
+            && !status.trouble.as_ref().is_some_and(is_refused);
+        is_current.then(|| {
+            self.with_last_response(|last| CacheEntry {
+                binary: Arc::clone(&last.binary),
+                ..CacheEntry::new(last.body.clone(), status.revision, status.read_revision)
+            })
+        })
+    }
+
+    fn is_from_cache(&self) -> bool {
+        self.status_cell.status().state == State::FromCache
+    }
+
+    fn receive_cached(&self, entry: &CacheEntry) {
+        if self.with_last_response(|last| last.body == entry.body) {
+            return;
+        }
+        let document = open::cached_document(entry.clone());
+        let Ok(value) = parse_document(&self.parse, &document) else {
+            tracing::warn!(
+                document = self.name,
+                "the cached value that fits the others was rejected"
+            );
+            return;
+        };
+
+        // Without a revision, so that the first response of a member replaces it in any case.
+        let cached =
+            LastResponse { read_revision: 0, is_of_state: true, ..LastResponse::at(&document) };
+        self.with_last_response(|last| *last = cached);
+        self.accept(&document, value, false);
+    }
+}
+
 impl<T: Send + Sync + 'static> Shared<T> {
     fn publish_accepted(&self) {
         // Until the end, so that the next value gets the next number, and is written to the cache after this one.
@@ -653,7 +705,7 @@ impl<T: Send + Sync + 'static> Shared<T> {
         if let Some(writer) = &self.cache_writer {
             // Another thread may have received the deletion of the document meanwhile.
             self.with_last_response(|last| {
-                if !last.body.is_empty() {
+                if !last.body.is_empty() && !last.is_of_state {
                     writer.write_committed(&document);
                 }
             });
@@ -681,6 +733,9 @@ impl<T: Send + Sync + 'static> Shared<T> {
         if self.status_cell.connected() {
             self.notices.add(Notice::Connected);
             self.report_stale(false);
+            if let Some(writer) = &self.cache_writer {
+                writer.write_state();
+            }
         }
     }
 

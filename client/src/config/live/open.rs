@@ -15,6 +15,7 @@ use tokio::sync::Notify;
 
 use crate::config::document::{Address, Document};
 use crate::config::live::cache::{CacheEntry, CacheFile, CacheWriter, with_cache_trouble};
+use crate::config::live::cached_values::CachedValues;
 use crate::config::live::callback::{Callback, CallbackFn};
 use crate::config::live::feed::{EffectiveDocument, Feed, FeedEvent, Feeds};
 use crate::config::live::notices::Notices;
@@ -33,6 +34,10 @@ use crate::segment::LoadedKeys;
 const OPERATION: &str = "config live";
 /// How long to wait for the cluster id, to check that the cached value belongs to this cluster.
 const CLUSTER_WAIT: Duration = Duration::from_millis(500);
+/// How long opening waits until the value is in the cache. A short program would end before.
+const WRITE_WAIT: Duration = Duration::from_secs(1);
+/// For how many values of a folder it does so. A program with more would start slowly.
+const AWAITED_WRITES_MAX: usize = 16;
 
 /// A live value that is not open yet. Await it to open it.
 ///
@@ -207,6 +212,7 @@ impl<T: Send + Sync + 'static> LiveBuilder<T> {
         }
         let notify = notify.map(Arc::new);
         let writer = cache_file
+            .clone()
             .map(|cache_file| cache_writer(cache_file, &client, &status_cell, notify.clone()));
         if let (true, Some(writer)) = (start.is_fresh, &writer) {
             writer.write_committed(&document);
@@ -236,8 +242,32 @@ impl<T: Send + Sync + 'static> LiveBuilder<T> {
         shared.report_start(state, error, rejected, cache_trouble);
         client.shared(|_| SharedStreams::default()).add(&client, &address, &feed);
         feed.add_follower(&shared)?;
+        if let Some(cache_file) = cache_file {
+            join_cached_values(&client, cache_file, &feed, &shared).await;
+        }
         let seen_version = shared.version.load(std::sync::atomic::Ordering::Acquire);
         Ok(Live { shared, seen_version: AtomicU64::new(seen_version), feed: Some(feed) })
+    }
+}
+
+/// Fits a value from the cache to the others of its folder, or stores a current one with them.
+async fn join_cached_values<T: Send + Sync + 'static>(
+    client: &Client,
+    cache_file: CacheFile,
+    feed: &Arc<Feed>,
+    shared: &Arc<Shared<T>>,
+) {
+    let (values, value) = (CachedValues::of(client, &cache_file), Arc::downgrade(shared));
+    let count = values.add(feed, value, cache_file.state_key());
+    if feed.generation().is_none() {
+        let keys = LoadedKeys::of(client);
+        // It fails only if the runtime ends.
+        let _ = task::spawn_blocking(move || values.fit(&cache_file, &keys)).await;
+    } else if let Some(writer) = &shared.cache_writer {
+        writer.write_state();
+        if count <= AWAITED_WRITES_MAX {
+            let _ = tokio::time::timeout(WRITE_WAIT, writer.wait_until_written()).await;
+        }
     }
 }
 
@@ -497,22 +527,23 @@ async fn read_cached<T>(
     if cluster.is_some_and(|id| found.cluster != 0 && id != found.cluster) {
         return Err(format!("the cached value belongs to another cluster ({:x})", found.cluster));
     }
-    let CacheEntry { revision, read_revision, body, binary, .. } = found;
-    let document = EffectiveDocument {
+    let document = cached_document(found);
+    match parse_document(read, &document) {
+        Ok(value) => Ok(Some((value, document))),
+        Err(invalid) => Err(format!("the cached value was rejected: {invalid}")),
+    }
+}
+
+pub(super) fn cached_document(entry: CacheEntry) -> EffectiveDocument {
+    let CacheEntry { revision, read_revision, body, binary, .. } = entry;
+    EffectiveDocument {
         digest: Some(ContentDigest::of(&body)),
-        masked: None,
         may_have_secrets: true,
         body,
         binary,
         revision,
         read_revision,
-        restores: 0,
-        generation: 0,
-        rollout: None,
-    };
-    match parse_document(read, &document) {
-        Ok(value) => Ok(Some((value, document))),
-        Err(invalid) => Err(format!("the cached value was rejected: {invalid}")),
+        ..EffectiveDocument::default()
     }
 }
 
