@@ -168,7 +168,7 @@ impl<'d, D: Destination> Group<'d, D> {
         let read = all.read(|| (is_first || !self.lives().any(is_left_behind)).then(current));
         let values = match read.await.map_err(Failure::from) {
             Ok(Some(values)) => values,
-            Ok(None) => return Err("one of the documents cannot be read".into()),
+            Ok(None) => return Err(self.report_left_behind()),
             Err(failure) if is_first && is_outage(&failure) => current(),
             Err(failure) => return Err(failure.message().to_owned()),
         };
@@ -177,6 +177,17 @@ impl<'d, D: Destination> Group<'d, D> {
             part.values = values;
         }
         Ok(())
+    }
+
+    /// Reports that changes wait for a document that was deleted or denied. Returns the message.
+    fn report_left_behind(&self) -> String {
+        let mut names = vec![];
+        for part in &self.parts {
+            part.report(Usage::Failed, &part.to.to_string());
+            let each = std::iter::zip(part.to.sources(), &part.lives);
+            names.extend(each.filter(|(_, live)| is_left_behind(live)).map(|(it, _)| it.path));
+        }
+        format!("{} cannot be read", names.join(", "))
     }
 
     /// Writes all destinations. The errors have the name of each that has failed, and the reason.
