@@ -2,6 +2,7 @@ package meridian
 
 import (
 	"bytes"
+	"context"
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/rand"
@@ -393,32 +394,39 @@ func createKeyFile(path string) error {
 	return syncFolder(filepath.Dir(path))
 }
 
-// cacheWriter writes accepted documents in the background, one after another.
+// cacheWriter writes to the cache in the background, one job after another.
 type cacheWriter struct {
 	client *Client
 
 	mu sync.Mutex
-	// waiting has the last document of each file.
-	waiting   map[string]cacheJob
-	isRunning bool
+	// waiting has the last job for each key.
+	waiting map[string]func()
+	// done is closed when nothing is waiting any more; nil while no job runs.
+	done chan struct{}
 }
 
-type cacheJob struct {
-	file *ownFile
-	// content is nil to remove the file.
-	content *content
-	written func(error)
-}
-
-func (w *cacheWriter) add(job cacheJob) {
+func (w *cacheWriter) add(key string, job func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.waiting == nil {
-		w.waiting = map[string]cacheJob{}
+		w.waiting = map[string]func(){}
 	}
-	w.waiting[job.file.key()] = job
-	if !w.isRunning {
-		w.isRunning = w.client.start(w.run)
+	w.waiting[key] = job
+	if w.done == nil && w.client.start(w.run) {
+		w.done = make(chan struct{})
+	}
+}
+
+// wait returns when all jobs are done, or the context has ended.
+func (w *cacheWriter) wait(ctx context.Context) {
+	w.mu.Lock()
+	done := w.done
+	w.mu.Unlock()
+	if done != nil {
+		select {
+		case <-done:
+		case <-ctx.Done():
+		}
 	}
 }
 
@@ -429,18 +437,14 @@ func (w *cacheWriter) run() {
 		jobs := w.waiting
 		w.waiting = nil
 		if len(jobs) == 0 {
-			w.isRunning = false
+			close(w.done)
+			w.done = nil
 			w.mu.Unlock()
 			return
 		}
 		w.mu.Unlock()
-		_, cluster := w.client.members.epoch.current()
 		for _, job := range jobs {
-			if job.content == nil {
-				job.written(job.file.remove())
-				continue
-			}
-			job.written(job.file.write(&cacheEntry{cluster: cluster, content: job.content}))
+			job()
 		}
 	}
 }

@@ -153,17 +153,32 @@ func (m *members) ownerOf(records []ownerRecord) (*cacheOwner, error) {
 }
 
 // ownFile is the cache file of a document, for the tenant of a client.
-type ownFile struct{ document Document }
+type ownFile struct {
+	document Document
+	// state is the id of a state, if the file has one in place of a document.
+	state string
+}
 
 func (f *ownFile) members() *members { return f.document.config.client.members }
 
-func (f *ownFile) under(tenant string) *cacheFile { return newCacheFile(tenant, f.document) }
+func (f *ownFile) folder() string { return f.document.config.target.Cache }
+
+func (f *ownFile) under(tenant string) *cacheFile {
+	file := newCacheFile(tenant, f.document)
+	if f.state != "" {
+		file.name = strings.TrimSuffix(file.name, ".last") + "-" + f.state + stateSuffix
+	}
+	return file
+}
+
+// stateKey identifies the document in states.
+func (f *ownFile) stateKey() string { return f.under("").name }
 
 // key identifies the file on this client.
 func (f *ownFile) key() string { return f.under("").path() }
 
 func (f *ownFile) fail(err error) error {
-	return fmt.Errorf("%s: %w", f.document.config.target.Cache, err)
+	return fmt.Errorf("%s: %w", f.folder(), err)
 }
 
 func (f *ownFile) owner() (*cacheOwner, error) {
@@ -252,6 +267,12 @@ func (f *ownFile) write(entry *cacheEntry) error {
 		return err
 	}
 	return f.removeExcept(owner, owner.written)
+}
+
+// writeContent writes a content of the cluster that answers.
+func (f *ownFile) writeContent(found *content) error {
+	_, cluster := f.members().epoch.current()
+	return f.write(&cacheEntry{cluster: cluster, content: found})
 }
 
 func (f *ownFile) remove() error {

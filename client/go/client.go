@@ -46,6 +46,7 @@ type Client struct {
 	turn      chan struct{}
 	reports   reporter
 	caches    cacheWriter
+	states    cacheStates
 	registrar registrar
 	requests  atomic.Uint64
 	failures  atomic.Uint64
@@ -89,6 +90,7 @@ func NewClient(options Options) (*Client, error) {
 		return nil, err
 	}
 	client.caches.client, client.reports.client, client.registrar.client = client, client, client
+	client.states = cacheStates{client: client, written: map[string]cachedState{}, fitted: map[string]cachedState{}}
 	client.reports.wake, client.reports.done = make(chan struct{}, 1), make(chan struct{})
 	client.reports.reported = map[string]bool{}
 	client.ctx, client.cancel = context.WithCancel(context.Background())
@@ -165,6 +167,18 @@ func (c *Client) startLocked(task func()) bool {
 	return true
 }
 
+// followers returns all live values that follow a document.
+func (c *Client) followers() (all []*follower) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, feed := range c.feeds {
+		for _, entry := range feed.documents {
+			all = append(all, entry.followers...)
+		}
+	}
+	return all
+}
+
 // show replaces values together by the accepted ones, and then lets their callbacks run.
 func (c *Client) show(changed []*follower) {
 	c.showing.Lock()
@@ -175,6 +189,7 @@ func (c *Client) show(changed []*follower) {
 	for _, each := range changed {
 		each.startCallbacks()
 	}
+	c.states.keep()
 }
 
 // CountRequest counts a request that the program has served. During a staged rollout, instances with new and old values are compared

@@ -16,6 +16,8 @@ type follower struct {
 	client   *Client
 	document Document
 	file     *ownFile
+	// stateKey identifies the document in the states of the cache.
+	stateKey string
 	// parse returns a function that replaces the value.
 	parse func(body []byte) (replace func(revision int64), err error)
 	// next replaces the value by an accepted one that is not shown yet; otherwise nil.
@@ -28,6 +30,8 @@ type follower struct {
 	isReported atomic.Bool
 	// isOpen is false during the search for the first value.
 	isOpen atomic.Bool
+	// isFromDisk says that the value is from the cache, and no member has sent the document. It changes under the lock.
+	isFromDisk atomic.Bool
 	// stream is the pulse of the feed while that follows the document, and read that of the last single read.
 	stream atomic.Pointer[pulse]
 	read   pulse
@@ -43,12 +47,14 @@ type follower struct {
 	used, rejected [sha256.Size]byte
 	// hasContent is false while the value is the default.
 	hasContent bool
-	// isUncached is true from a deletion until the next write to the cache.
+	// isUncached is true from a deletion, or the use of a state, until the next write to the cache.
 	isUncached bool
 	// newest is the last accepted content, and shown that of the value.
 	newest, shown contentID
 	callbacks     callbackState
 	report        documentReport
+	// newestContent and shownContent are the same for the states of the cache; nil without a cache, or if no member has sent them.
+	newestContent, shownContent *content
 	// waiting has those who wait for the next event of the stream.
 	waiting map[chan error]bool
 }
@@ -58,7 +64,8 @@ func newFollower(document Document) *follower {
 	f.isReported.Store(document.kind == plainKind)
 	f.status = Status{State: FromDefault, Since: time.Now()}
 	if document.config.target.Cache != "" {
-		f.file = &ownFile{document}
+		f.file = &ownFile{document: document}
+		f.stateKey = f.file.stateKey()
 	}
 	return f
 }
@@ -116,6 +123,7 @@ func (f *follower) useCached(isConnected bool) bool {
 	}
 	replace(entry.content.revision)
 	f.hasContent, f.cachedRevision = true, entry.content.readRevision
+	f.isFromDisk.Store(!isConnected)
 	f.used = sha256.Sum256(entry.content.body)
 	f.status.Revision = entry.content.revision
 	f.report.use(contentID{revision: entry.content.revision})
@@ -125,6 +133,35 @@ func (f *follower) useCached(isConnected bool) bool {
 		f.setState(FromCache)
 	}
 	return true
+}
+
+// acceptCached is like accept, for the content that fits the other values from the cache.
+func (f *follower) acceptCached(found *content) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	sum := sha256.Sum256(found.body)
+	if !f.isFromDisk.Load() || sum == f.used {
+		return false
+	}
+	replace, err := f.parseSafely(found)
+	if err != nil {
+		f.log().Warn("meridian: the cached value that fits the others was rejected", "document", f.document.String())
+		return false
+	}
+	f.next, f.used, f.newest, f.status.Revision = replace, sum, contentID{revision: found.revision}, found.revision
+	f.isUncached = true
+	return true
+}
+
+// committed returns the content that the program sees, or nil if it is not committed or has stayed behind its document.
+func (f *follower) committed() *content {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	found, isRefused := f.shownContent, f.status.Trouble != nil && asError(f.status.Trouble).isLasting()
+	if found == nil || found.rollout != "" || found.masked || isRefused || f.status.Rejected != nil || f.status.State == FromCache {
+		return nil
+	}
+	return found
 }
 
 // isAheadOf reports whether the value was read at a later revision.
@@ -172,6 +209,7 @@ func (f *follower) accept(found *content, restores uint64) bool {
 		return false
 	}
 	f.restores, f.readRevision, f.cachedRevision = restores, found.readRevision, 0
+	f.isFromDisk.Store(false)
 	sum := sha256.Sum256(found.body)
 	isSame := sum == f.used
 	if !isSame {
@@ -196,10 +234,16 @@ func (f *follower) accept(found *content, restores uint64) bool {
 		f.client.reports.changed()
 	}
 	f.settle()
+	if f.file != nil {
+		f.newestContent = found
+	}
+	if f.next == nil {
+		f.shownContent = f.newestContent
+	}
 	// A program that starts without a member must not use the values of an aborted rollout.
 	if f.file != nil && found.rollout == "" && !found.masked && (!isSame || wasRollout || f.isUncached || !f.file.exists()) {
 		f.isUncached = false
-		f.client.caches.add(cacheJob{file: f.file, content: found, written: f.setCacheTrouble})
+		f.client.caches.add(f.file.key(), func() { f.setCacheTrouble(f.file.writeContent(found)) })
 	}
 	return !isSame
 }
@@ -211,6 +255,7 @@ func (f *follower) show() {
 	if f.next != nil {
 		f.next(f.status.Revision)
 		f.next, f.shown, f.callbacks.isDue = nil, f.newest, true
+		f.shownContent = f.newestContent
 	}
 }
 
@@ -252,7 +297,7 @@ func (f *follower) missing(why *Error, readRevision int64, restores uint64) {
 	f.restores, f.readRevision = restores, readRevision
 	if f.mustUncache(why) {
 		f.isUncached = true
-		f.client.caches.add(cacheJob{file: f.file, written: f.setCacheTrouble})
+		f.client.caches.add(f.file.key(), func() { f.setCacheTrouble(f.file.removeWithStates()) })
 	}
 	if isNew {
 		f.status.Rejected = &Rejected{Revision: readRevision, Reason: why.Message, why: &InvalidDocument{Reason: why.Message, isPublic: true}}

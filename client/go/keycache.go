@@ -29,7 +29,7 @@ type cachedKeys struct {
 func newKeyCache(keys *LiveKeys, watched keyRange, folder string) *keyCache {
 	encoded := base64.StdEncoding.EncodeToString
 	place := Config{client: keys.client, application: "$keys", target: Target{Environment: encoded(watched.End), Cache: folder}}
-	return &keyCache{keys, &ownFile{place.Document(encoded(watched.Key))}, make(chan struct{}, 1)}
+	return &keyCache{keys, &ownFile{document: place.Document(encoded(watched.Key))}, make(chan struct{}, 1)}
 }
 
 // read returns the stored keys and their revision. The map is nil if there are none that can be used.

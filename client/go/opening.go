@@ -10,6 +10,13 @@ import (
 // startPatience is how long opening waits for a member if there is a cached value or a default.
 const startPatience = 2 * time.Second
 
+const (
+	// writePatience is how long opening waits until the value is in the cache, because os.Exit would not.
+	writePatience = time.Second
+	// awaitedWritesMax is the number of values for which it does so. A program with more would start slowly.
+	awaitedWritesMax = 16
+)
+
 // open gets the first value, and follows the document from then on.
 func (f *follower) open(ctx context.Context, hasDefault bool) error {
 	defer f.isOpen.Store(true)
@@ -27,14 +34,30 @@ func (f *follower) open(ctx context.Context, hasDefault bool) error {
 		}
 	}
 	f.client.reports.changed()
+	f.joinOthers(ctx)
 	return nil
+}
+
+// joinOthers fits a value from the cache to the others of its folder, or stores a current one with them.
+func (f *follower) joinOthers(ctx context.Context) {
+	switch {
+	case f.isFromDisk.Load():
+		f.client.states.fit()
+	case f.file != nil:
+		f.client.states.keep()
+		if len(f.client.followers()) <= awaitedWritesMax {
+			ctx, cancel := context.WithTimeout(ctx, writePatience)
+			defer cancel()
+			f.client.caches.wait(ctx)
+		}
+	}
 }
 
 // substitute lets the value start without a valid document. It returns an error if that is not possible.
 func (f *follower) substitute(ctx context.Context, problem *Error, hasDefault, hasCached bool) error {
 	if f.mustUncache(problem) {
 		// Not in the background, because a program without its value is about to end.
-		f.setCacheTrouble(f.file.remove())
+		f.setCacheTrouble(f.file.removeWithStates())
 	}
 
 	isInvalid := problem.Code == CodeInvalidDocument

@@ -6,6 +6,7 @@ const { randomBytes } = require('node:crypto');
 const { Members } = require('./connection/members.js');
 const { MeridianError, closed, unavailable } = require('./errors.js');
 const { forgetAtExit } = require('./exit/hook.js');
+const { CacheStates } = require('./live/cache-states.js');
 const { CacheWriter } = require('./live/cache-writer.js');
 const { Feeds } = require('./live/feeds.js');
 const { awaitStream } = require('./live/opening.js');
@@ -20,6 +21,7 @@ class Session {
   /** Distinguishes the processes of an instance, which all have the same name. */
   process = randomId();
   cacheWriter = new CacheWriter();
+  cacheStates = new CacheStates(this);
   /**
    * The flags of each application, target and cache.
    * @type {Map<string, import('./flags/flags.js').Flags>}

@@ -11,6 +11,7 @@ export class Session {
     /** Distinguishes the processes of an instance, which all have the same name. */
     process: string;
     cacheWriter: CacheWriter;
+    cacheStates: CacheStates;
     /**
      * The flags of each application, target and cache.
      * @type {Map<string, import('./flags/flags.js').Flags>}
@@ -61,6 +62,7 @@ export class Session {
 /** A positive number of 63 bits, as text. */
 export function randomId(): string;
 import { CacheWriter } from "./live/cache-writer.js";
+import { CacheStates } from "./live/cache-states.js";
 import { Members } from "./connection/members.js";
 import { Feeds } from "./live/feeds.js";
 import { Reports } from "./live/reports.js";

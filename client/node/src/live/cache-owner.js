@@ -65,7 +65,7 @@ class Tenancy {
     const { tenant: option, endpoints: all } = this.#settings;
     const claim = this.#claim();
     const addresses = all.map(({ name }) => name).sort();
-    const [claimHash, endpoints] = [hash(claim), hash(addresses.join())];
+    const [claimHash, endpoints] = [shortHash(claim), shortHash(addresses.join())];
     const records = names.flatMap((name) => {
       const [, claim, endpoints, cluster = '', tenant] = RECORD.exec(name) ?? [];
       return tenant ? [{ claim, endpoints, cluster, tenant }] : [];
@@ -125,16 +125,41 @@ class OwnFile {
   #tenancy;
   #folder;
   #place;
+  #state;
 
   /**
    * @param {Tenancy} tenancy
    * @param {string} folder
    * @param {string[]} place what distinguishes the file in the cache of a tenant
+   * @param {string} [state] the id of a state, if the file has one in place of a document
    */
-  constructor(tenancy, folder, place) {
+  constructor(tenancy, folder, place, state) {
     this.#tenancy = tenancy;
     this.#folder = new CacheFolder(folder);
     this.#place = place;
+    this.#state = state;
+    this.folder = folder;
+    /** The key of the document in states. */
+    this.key = this.#under('').name;
+  }
+
+  /**
+   * The file of a state in the same folder.
+   * @param {string} id
+   */
+  ofState(id) {
+    return new OwnFile(this.#tenancy, this.folder, ['$state', '', '', ''], id);
+  }
+
+  /** The files of the states of all tenants. */
+  statePaths() {
+    return this.#folder.statePaths().catch(() => /** @type {string[]} */ ([]));
+  }
+
+  /** The files that the client can have for these states. */
+  async states() {
+    const ids = (await this.statePaths()).flatMap((path) => /-([0-9a-f]+)\.state$/.exec(path)?.[1] ?? []);
+    return [...new Set(ids)].map((id) => this.ofState(id));
   }
 
   /** The entry, if there is one. Fails if the file cannot be used. */
@@ -181,13 +206,13 @@ class OwnFile {
 
   /** @param {string} tenant */
   #under(tenant) {
-    return new CacheFile(this.#folder.given, [tenant, ...this.#place]);
+    return new CacheFile(this.#folder.given, [tenant, ...this.#place], this.#state);
   }
 }
 
 /** @param {string} text */
-function hash(text) {
+function shortHash(text) {
   return sha256(Buffer.from(text)).toString('hex').slice(0, 16);
 }
 
-module.exports = { OwnFile, Tenancy };
+module.exports = { OwnFile, Tenancy, shortHash };

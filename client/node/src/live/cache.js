@@ -58,6 +58,12 @@ class CacheFolder {
     }
   }
 
+  /** The files of the states of all tenants. */
+  async statePaths() {
+    await this.choose(false);
+    return (await readdir(this.path)).filter((name) => name.endsWith('.state')).map((name) => join(this.path, name));
+  }
+
   /** @param {string} name */
   async addRecord(name) {
     await this.choose(true);
@@ -125,11 +131,16 @@ class CacheFile {
   /**
    * @param {string} folder
    * @param {string[]} identity
+   * @param {string} [state] the id of a state, if the file has one in place of a document
    */
-  constructor(folder, identity) {
+  constructor(folder, identity, state) {
     this.#folder = new CacheFolder(folder);
     this.#identity = identityOf(identity);
-    this.#name = `${sha256(this.#identity).toString('hex').slice(0, 32)}.last`;
+    this.#name = `${sha256(this.#identity).toString('hex').slice(0, 32)}${state ? `-${state}.state` : '.last'}`;
+  }
+
+  get name() {
+    return this.#name;
   }
 
   get #path() {

@@ -95,6 +95,8 @@ class Follower {
   hasEnded = false;
   /** The read revision of the cached value, while the opening can still choose it. */
   cachedRevision = 0;
+  /** Whether the value is from the cache, and no member has sent the document. */
+  isFromDisk = false;
   /** @type {Link | undefined} */
   link;
   /** @type {Content | undefined} */
@@ -166,6 +168,14 @@ class Follower {
     return { ...status, state: 'stale', since: new Date(Date.now() - silenceMs), trouble: status.trouble ?? silent() };
   }
 
+  /** The accepted content, unless it is not committed or has stayed behind its document. */
+  get committed() {
+    const { state, rejected, rollout } = this.status;
+    const isRefused = [401, 403].includes(this.link?.trouble?.status ?? 0);
+    const isCurrent = ['connected', 'stale'].includes(state) && !rejected && !isRefused && !this.isFromDisk;
+    return isCurrent && rollout === undefined && this.#isKept ? this.accepted : undefined;
+  }
+
   get #logger() {
     return this.isOpen ? this.binding?.session.logger : undefined;
   }
@@ -202,6 +212,30 @@ class Follower {
    * @returns {Promise<Verdict<T>>}
    */
   async examine(content) {
+    this.isFromDisk = false;
+    return this.#verdictOn(content);
+  }
+
+  /**
+   * Examines the content that fits the other values from the cache, and returns a function that uses it.
+   * @param {Content} content
+   */
+  async examineCached(content) {
+    const { parsed, error } = await this.#verdictOn(content);
+    if (error) this.bound.session.logger.warn(`${this.name}: the cached value that fits the others was rejected`);
+    return () => {
+      if (!parsed || !this.isFromDisk) return;
+      this.replace(parsed.value);
+      this.accepted = content;
+      this.update();
+    };
+  }
+
+  /**
+   * @param {Content} content
+   * @returns {Promise<Verdict<T>>}
+   */
+  async #verdictOn(content) {
     if (content.text === this.accepted?.text || content.text === this.#rejectedText) return {};
     try {
       return { parsed: { value: await this.bound.parse(content) } };
@@ -219,9 +253,13 @@ class Follower {
   begin(content, value, { isFromCache }) {
     this.value = value;
     this.accepted = this.#applied = content;
-    this.#isFromCache = isFromCache;
-    if (!isFromCache) this.link = { state: 'connected' };
-    if (!isFromCache) this.#answeredUntil = performance.now() + ANSWER_MS;
+    this.#isFromCache = this.isFromDisk = isFromCache;
+    if (!isFromCache) {
+      this.link = { state: 'connected' };
+      this.#answeredUntil = performance.now() + ANSWER_MS;
+      // A short program ends before its stream has opened.
+      if (this.#isKept) this.bound.session.cacheWriter.keep(this, content);
+    }
     this.update();
   }
 

@@ -3,6 +3,7 @@
 
 const { ALLOW_STALE, CUT_OFF, isFromCutOffMember, olderCopy } = require('../connection/stale.js');
 const { InvalidDocument, MeridianError, closed, withCacheTrouble } = require('../errors.js');
+const { within } = require('../time.js');
 const { cachePlace, pathOf } = require('./address.js');
 const { OwnFile } = require('./cache-owner.js');
 const { linkOf } = require('./events.js');
@@ -22,6 +23,10 @@ const { Follower } = require('./follower.js');
  */
 
 const PATIENCE_MS = 2_000;
+// How long opening waits until the value is in the cache, because `process.exit` would not.
+const WRITE_MS = 1_000;
+// For how many values it does so. A program with more would start slowly.
+const AWAITED_WRITES_MAX = 16;
 
 /**
  * @template T
@@ -54,6 +59,13 @@ async function open(follower, start) {
   }
   follower.isOpen = true;
   follower.update();
+
+  if (follower.isFromDisk) {
+    await session.cacheStates.fit();
+  } else if (follower.bound.cacheFile) {
+    session.cacheStates.keep();
+    if (session.feeds.followers.length <= AWAITED_WRITES_MAX) await within(WRITE_MS, session.cacheWriter.flush());
+  }
 }
 
 /**
@@ -194,7 +206,7 @@ function contentOf({ headers, text }) {
     readRevision: Number(headers['meridian-read-revision'] ?? 0),
     sha256: String(headers['meridian-sha256'] ?? ''),
     masked: Number(headers['meridian-masked'] ?? 0) > 0 ? [''] : [],
-    binary: [],
+    binary: JSON.parse(String(headers['meridian-binary'] ?? '[]')),
     rollout: undefined,
   };
 }

@@ -63,6 +63,7 @@ async function applyTogether(updates) {
     if (link) follower.setLink(link);
   }
   for (const { follower } of open) void follower.callBack();
+  open[0]?.follower.binding?.session.cacheStates.keep();
 }
 
 module.exports = { Updates };

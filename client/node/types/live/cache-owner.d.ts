@@ -35,8 +35,21 @@ export class OwnFile {
      * @param {Tenancy} tenancy
      * @param {string} folder
      * @param {string[]} place what distinguishes the file in the cache of a tenant
+     * @param {string} [state] the id of a state, if the file has one in place of a document
      */
-    constructor(tenancy: Tenancy, folder: string, place: string[]);
+    constructor(tenancy: Tenancy, folder: string, place: string[], state?: string);
+    folder: string;
+    /** The key of the document in states. */
+    key: string;
+    /**
+     * The file of a state in the same folder.
+     * @param {string} id
+     */
+    ofState(id: string): OwnFile;
+    /** The files of the states of all tenants. */
+    statePaths(): Promise<string[]>;
+    /** The files that the client can have for these states. */
+    states(): Promise<OwnFile[]>;
     /** The entry, if there is one. Fails if the file cannot be used. */
     read(): Promise<import("./cache-format.js").Entry | undefined>;
     /**
@@ -61,3 +74,5 @@ export class Tenancy {
     owner(names: string[]): Owner;
     #private;
 }
+/** @param {string} text */
+export function shortHash(text: string): string;

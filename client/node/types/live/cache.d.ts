@@ -4,8 +4,10 @@ export class CacheFile {
     /**
      * @param {string} folder
      * @param {string[]} identity
+     * @param {string} [state] the id of a state, if the file has one in place of a document
      */
-    constructor(folder: string, identity: string[]);
+    constructor(folder: string, identity: string[], state?: string);
+    get name(): string;
     /**
      * The entry, if there is one. Fails if the file cannot be used.
      * @returns {Promise<Entry | undefined>}
@@ -32,6 +34,8 @@ export class CacheFolder {
     /** @param {boolean} creates */
     choose(creates: boolean): Promise<void>;
     records(): Promise<string[]>;
+    /** The files of the states of all tenants. */
+    statePaths(): Promise<string[]>;
     /** @param {string} name */
     addRecord(name: string): Promise<void>;
     key(): Promise<NonSharedBuffer | undefined>;

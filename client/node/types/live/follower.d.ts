@@ -174,6 +174,8 @@ export class Follower<T> {
     hasEnded: boolean;
     /** The read revision of the cached value, while the opening can still choose it. */
     cachedRevision: number;
+    /** Whether the value is from the cache, and no member has sent the document. */
+    isFromDisk: boolean;
     /** @type {Link | undefined} */
     link: Link | undefined;
     /** @type {Content | undefined} */
@@ -196,6 +198,8 @@ export class Follower<T> {
     get staleness(): import("../errors.js").MeridianError | undefined;
     /** @returns {Status} */
     get presentStatus(): Status;
+    /** The accepted content, unless it is not committed or has stayed behind its document. */
+    get committed(): Content | undefined;
     /** @param {T} value */
     replace(value: T): void;
     end(): void;
@@ -211,6 +215,11 @@ export class Follower<T> {
      * @returns {Promise<Verdict<T>>}
      */
     examine(content: Content): Promise<Verdict<T>>;
+    /**
+     * Examines the content that fits the other values from the cache, and returns a function that uses it.
+     * @param {Content} content
+     */
+    examineCached(content: Content): Promise<() => void>;
     /**
      * Uses the first content, which a request or the cache has delivered.
      * @param {Content} content

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar
 from .address import Address, Content, Kind
 from .cache import CacheError
 from .cache_owner import OwnFile
+from .cache_state import remove_states_with
 from .callback import Callback
 from .errors import InvalidDocument, MeridianError, Unavailable
 from .pulse import ANSWER_SECONDS, Pulse, checked
@@ -89,6 +90,8 @@ class Binding(Generic[T]):
         # Set while the opening waits for a stream. Gets the revision of a member that is cut off.
         self.use_newer_cache: Callable[[int], bool] | None = None
         self.is_closed = False
+        # Whether the value is from the cache, and no member has sent the document.
+        self.is_from_disk = False
         # The signs of life of the feed, and until when the answer that has opened the value counts.
         self.pulse: Pulse | None = None
         self._answered_until = 0.0
@@ -134,7 +137,10 @@ class Binding(Generic[T]):
         with self._changed:
             if self.newest.content is None:
                 self.held = self.used = self.newest = self._called = Held(value, content)
+                self.is_from_disk = state is State.FROM_CACHE
                 if state is State.CONNECTED:
+                    # A short program ends before its stream has opened.
+                    self._keep(content)
                     self._answered_until = time.monotonic() + ANSWER_SECONDS
                 self.set_status(state=state, revision=content.revision, read_revision=content.read_revision)
 
@@ -168,6 +174,13 @@ class Binding(Generic[T]):
         """What the program uses, whether its callbacks have failed on it, and what it has rejected since."""
         with self._changed:
             return self.used, self.failure, self.status.rejected
+
+    def committed(self) -> Content | None:
+        """The content that the program sees, unless it is not committed or has stayed behind its document."""
+        content, status = self.held.content, self.status
+        is_refused = self.trouble is not None and self.trouble.status in (401, 403)
+        is_current = status.state in (State.CONNECTED, State.STALE) and status.rejected is None and not is_refused
+        return content if content and content.rollout is None and is_current and not self.is_from_disk else None
 
     def connected_until(self) -> float:
         """When the last sign of life ends, on the monotonic clock."""
@@ -206,7 +219,8 @@ class Binding(Generic[T]):
     def offer(self, content: Content) -> bool:
         """Accepts a document if it is valid. Returns whether `show` has to replace the value."""
         assert self.source is not None
-        before = self.newest.content
+        with self._changed:
+            before, self.is_from_disk = self.newest.content, False
         is_new = before is None or before.text != content.text
         if is_new and content.text == self._rejected_text:
             return False
@@ -232,6 +246,22 @@ class Binding(Generic[T]):
             self._keep(content)
         return is_new
 
+    def offer_cached(self, content: Content) -> bool:
+        """Like `offer`, for the content that fits the other values from the cache."""
+        assert self.source is not None
+        if self.newest.content is None or self.newest.content.text == content.text:
+            return False
+        try:
+            newest = Held(self.source.value_of(content), content)
+        except InvalidDocument as error:
+            log.warning("%s: %s", self.name, error.of("the cached value that fits the others"))
+            return False
+        with self._changed:
+            if self.is_from_disk:
+                self.newest = newest
+                self.set_status(revision=content.revision, read_revision=content.read_revision)
+            return self.is_from_disk
+
     def _keep(self, content: Content) -> None:
         if self.source is not None:
             self.source.session.keep(self, content)
@@ -242,6 +272,7 @@ class Binding(Generic[T]):
             return
         try:
             self.source.cache_file.remove()
+            remove_states_with(self.source.cache_file)
         except CacheError as problem:
             log.warning("%s: the deleted value stays in the cache: %s", self.name, problem)
             self.set_status(cache_trouble=str(problem))
@@ -271,15 +302,16 @@ class Binding(Generic[T]):
     def missing(self, revision: int, error: MeridianError) -> None:
         """The document does not exist."""
         self._rejected_text = None
-        if self.source is not None and self.source.cache_file is not None and error.code in _DELETED:
-            self._is_cached = False
-            self.source.session.disk.submit(self, partial(self.uncache_if_deleted, error))
         if self.newest.content is None:
             self.set_status(rejected=None)
             self._troubled(error, None)
         elif self.status.rejected is None or self.status.rejected.reason != str(error):
             log.warning("%s: %s; the last valid value stays", self.name, error)
             self.set_status(rejected=Rejected(revision, "", str(error)), rejections=self.status.rejections + 1)
+        # After the status, so that no state that is written later has the document.
+        if self.source is not None and self.source.cache_file is not None and error.code in _DELETED:
+            self._is_cached = False
+            self.source.session.disk.submit(self, partial(self.uncache_if_deleted, error))
         self._report()
 
     def connected(self, origin: Origin = DIRECT) -> None:

@@ -56,6 +56,10 @@ def _cipher(key: bytes) -> Any:
     return AESGCM(key)
 
 
+def can_encrypt() -> bool:
+    return _cipher(bytes(32)) is not None
+
+
 class CacheFolder:
     """The folder of the files, with their key and the records of their owners. Its methods raise `OSError` or `ValueError`."""
 
@@ -85,6 +89,10 @@ class CacheFolder:
             return [path.name for path in (self.path / _RECORDS).iterdir()]
         except FileNotFoundError:
             return []
+
+    def state_paths(self) -> list[Path]:
+        self.choose(creates=False)
+        return list(self.path.glob("*-*.state"))
 
     def add_record(self, name: str) -> None:
         self.choose(creates=True)
@@ -132,23 +140,23 @@ class CacheFolder:
 
 
 class CacheFile:
-    """The file of a document under the name of one tenant."""
+    """The file of a document, or of the state with an id, under the name of one tenant."""
 
-    def __init__(self, folder: str | os.PathLike[str], identity: list[str]) -> None:
+    def __init__(self, folder: str | os.PathLike[str], identity: list[str], state: str = "") -> None:
         self._folder = CacheFolder(folder)
         parts = [part.encode() for part in identity]
         self._identity = b"".join(struct.pack(">I", len(part)) + part for part in parts)
-        self._name = f"{hashlib.sha256(self._identity).hexdigest()[:32]}.last"
+        self.name = hashlib.sha256(self._identity).hexdigest()[:32] + (f"-{state}.state" if state else ".last")
 
     @property
     def _path(self) -> Path:
-        return self._folder.path / self._name
+        return self._folder.path / self.name
 
     def exists(self) -> bool:
         """Also true for a file that is ignored because others can write to its folder, so that reading says why."""
         with contextlib.suppress(FileNotFoundError):
             self._folder.choose(creates=False)
-        return os.path.lexists(self._path) or os.path.lexists(self._folder.given / self._name)
+        return os.path.lexists(self._path) or os.path.lexists(self._folder.given / self.name)
 
     def error(self, reason: object) -> CacheError:
         return CacheError(f"{self._path}: {reason}")
@@ -158,7 +166,7 @@ class CacheFile:
         try:
             return self._read()
         except FileNotFoundError:
-            if (ignored := self._folder.given / self._name) != self._path and os.path.lexists(ignored):
+            if (ignored := self._folder.given / self.name) != self._path and os.path.lexists(ignored):
                 raise CacheError(f"{ignored}: other users can write to its folder") from None
             return None
         except (OSError, ValueError, CacheError) as error:
@@ -211,7 +219,7 @@ class CacheFile:
         if len(content) > _FILE_BYTES_MAX:
             raise CacheError("the document is too large for the cache")
         self._folder.choose(creates=True)
-        if _cipher(bytes(32)) is not None:
+        if can_encrypt():
             cipher = _cipher(self._folder.key() or self._folder.create_key())
             nonce = secrets.token_bytes(12)
             sealed = nonce + cipher.encrypt(nonce, content, self._path.name.encode())

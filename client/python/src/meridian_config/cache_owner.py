@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
+from pathlib import Path
 from typing import NamedTuple
 
 from .cache import CacheError, CacheFile, CacheFolder, Entry
@@ -86,7 +87,7 @@ class Tenancy:
 
     def owner(self, folder: CacheFolder) -> _Owner:
         claim, option = self._claim(), self._settings.tenant
-        claim_hash, endpoints = _hash(claim), _hash(",".join(sorted(map(str, self._settings.endpoints))))
+        claim_hash, endpoints = short_hash(claim), short_hash(",".join(sorted(map(str, self._settings.endpoints))))
         records = [_Record(*found.groups()) for name in folder.records() if (found := _RECORD.fullmatch(name))]
         recorded = {record.tenant for record in records}
 
@@ -140,11 +141,29 @@ class Tenancy:
 class OwnFile:
     """The cache file of a document, for the tenant of a client. Its methods raise `CacheError`."""
 
-    def __init__(self, tenancy: Tenancy, folder: str, place: list[str]) -> None:
+    def __init__(self, tenancy: Tenancy, folder: str, place: list[str], state: str = "") -> None:
         self._tenancy = tenancy
-        self._given = folder
+        self.folder = folder
         self._folder = CacheFolder(folder)
         self._place = place
+        self._state = state
+        self.key = self._under("").name
+        """The key of the document in states."""
+
+    def of_state(self, state: str) -> "OwnFile":
+        """The file of a state in the same folder."""
+        return OwnFile(self._tenancy, self.folder, ["$state", "", "", ""], state)
+
+    def state_paths(self) -> list[Path]:
+        """The files of the states of all tenants."""
+        try:
+            return self._folder.state_paths()
+        except (OSError, ValueError):
+            return []
+
+    def states(self) -> list["OwnFile"]:
+        """The files that the client can have for these states."""
+        return [self.of_state(state) for state in {path.stem.partition("-")[2] for path in self.state_paths()}]
 
     def read(self) -> Entry | None:
         """The entry, or None if there is none."""
@@ -183,11 +202,11 @@ class OwnFile:
         try:
             yield self._tenancy.owner(self._folder)
         except (OSError, ValueError) as error:
-            raise CacheError(f"{self._given}: {error}") from None
+            raise CacheError(f"{self.folder}: {error}") from None
 
     def _under(self, tenant: str) -> CacheFile:
-        return CacheFile(self._given, [tenant, *self._place])
+        return CacheFile(self.folder, [tenant, *self._place], self._state)
 
 
-def _hash(text: str) -> str:
+def short_hash(text: str) -> str:
     return hashlib.sha256(text.encode()).hexdigest()[:16]

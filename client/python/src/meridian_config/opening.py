@@ -1,6 +1,8 @@
 """The first value of a live value: that of the cluster, otherwise the cached one, otherwise the program's default."""
 
 import copy
+import hashlib
+import json
 import logging
 import time
 from collections.abc import Callable
@@ -34,16 +36,20 @@ def read(
     """Reads a document once."""
     session.ensure_open()
     answer = session.request(Request("GET", address.path(), headers=ALLOW_STALE if allows_stale else {}), timeout)
-    headers = answer.headers
+    headers, origin = answer.headers, Origin.of_answer(answer)
+    # Line feeds only occur between values. Events omit them.
+    text, sha256 = answer.body.decode().replace("\n", ""), headers.get("meridian-sha256") or ""
     content = Content(
-        # Line feeds only occur between values. Events omit them.
-        text=answer.body.decode().replace("\n", ""),
+        text=text,
         revision=int(headers.get("meridian-revision") or 0),
         read_revision=int(headers.get("meridian-read-revision") or 0),
-        sha256=headers.get("meridian-sha256") or "",
+        sha256=sha256,
+        # Only a document without secrets has the hash of its text, unless it is from the disk of an agent.
+        has_secrets=sha256 != hashlib.sha256(text.encode()).hexdigest() or origin.state is State.FROM_CACHE,
+        binary=tuple(json.loads(headers.get("meridian-binary") or "[]")),
         masked=("",) if int(headers.get("meridian-masked") or 0) else (),
     )
-    return content, Origin.of_answer(answer)
+    return content, origin
 
 
 class Opening(Generic[T]):
@@ -83,6 +89,7 @@ class Opening(Generic[T]):
             self._fall_back(error)
         self._session.follow(binding)
         self._session.report()
+        self._join_others()
 
     def by_stream(self) -> None:
         """Opens a secret or the definitions of flags, which only streams have in the form that is cached."""
@@ -107,6 +114,14 @@ class Opening(Generic[T]):
             raise
         finally:
             binding.use_newer_cache = None
+        self._join_others()
+
+    def _join_others(self) -> None:
+        """Fits a value from the cache to the others of its folder, or stores a current one with them."""
+        if self._binding.is_from_disk:
+            self._session.states.fit()
+        elif self._source.cache_file is not None:
+            self._session.states.keep()
 
     def _read_first(self) -> tuple[Content, Origin]:
         try:

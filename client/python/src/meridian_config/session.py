@@ -13,6 +13,7 @@ from . import fork
 from .address import Address, Content, Kind, Target
 from .binding import Binding
 from .cache import CacheError, Entry
+from .cache_state import CacheStates
 from .errors import MeridianError, Unavailable, closed
 from .feed import Feed
 from .keys.registrar import Registrar
@@ -75,6 +76,7 @@ class Session:
         self.evaluations = Worker("meridian-flags", _REQUEST_THREADS_MAX)
         self.renewals = Worker("meridian-leases", _REQUEST_THREADS_MAX)
         self.disk = Worker("meridian-cache", 1)
+        self.states = CacheStates(self)
 
     def ensure_open(self) -> None:
         fork.notice()
@@ -181,6 +183,7 @@ class Session:
                 binding.show()
         for binding in changed:
             binding.announce()
+        self.states.keep()
 
     def report(self) -> None:
         self.reports.changed()

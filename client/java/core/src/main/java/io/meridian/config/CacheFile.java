@@ -73,18 +73,27 @@ final class CacheFile {
   private final byte[] identity;
 
   CacheFile(Path folder, String tenant, List<String> place) {
+    this(folder, tenant, place, "");
+  }
+
+  /** {@code state} is the id of a state, if the file has one in place of a document; otherwise empty. */
+  CacheFile(Path folder, String tenant, List<String> place, String state) {
     ByteArrayOutputStream parts = new ByteArrayOutputStream();
     append(parts, tenant);
     place.forEach(part -> append(parts, part));
     named = folder;
     identity = parts.toByteArray();
-    name = HexFormat.of().formatHex(Content.sha256(identity), 0, 16) + ".last";
+    name = HexFormat.of().formatHex(Content.sha256(identity), 0, 16) + (state.isEmpty() ? ".last" : "-" + state + ".state");
   }
 
   private static void append(ByteArrayOutputStream parts, String part) {
     byte[] text = part.getBytes(StandardCharsets.UTF_8);
     parts.writeBytes(ByteBuffer.allocate(4).putInt(text.length).array());
     parts.writeBytes(text);
+  }
+
+  String fileName() {
+    return name;
   }
 
   Path path() {

@@ -3,24 +3,19 @@ package io.meridian.config;
 import java.io.IOException;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 
-/** Writes accepted documents to the cache in the background. Of each document, only the last one waits. */
+/** Writes to the cache in the background. Of the jobs for one file, only the last one waits. */
 final class CacheWriter {
-  private record Job(Supplier<Content> content, Consumer<String> written) {}
-
   private final Worker worker = new Worker("meridian-cache", 1);
-  private final Map<OwnFile, Job> waiting = new HashMap<>();
+  private final Map<Object, Runnable> waiting = new HashMap<>();
 
   /** {@code written} gets the problem, or null after a success. */
   void write(OwnFile file, Supplier<Content> content, Consumer<String> written) {
-    synchronized (waiting) {
-      if (waiting.put(file, new Job(content, written)) != null) {
-        return;
-      }
-    }
-    worker.add(() -> writeNext(file));
+    add(file, () -> writeNow(file, content, written));
   }
 
   /** Removes the file, after a write that is in progress. */
@@ -28,20 +23,42 @@ final class CacheWriter {
     write(file, null, removed);
   }
 
-  private void writeNext(OwnFile file) {
-    Job job;
+  /** Adds a job, in place of one with the same key that waits. */
+  void add(Object key, Runnable job) {
     synchronized (waiting) {
-      job = waiting.remove(file);
-    }
-    try {
-      if (job.content() == null) {
-        file.remove();
-      } else {
-        file.write(job.content().get());
+      if (waiting.put(key, job) == null) {
+        worker.add(() -> take(key).run());
       }
-      job.written().accept(null);
+    }
+  }
+
+  private Runnable take(Object key) {
+    synchronized (waiting) {
+      return waiting.remove(key);
+    }
+  }
+
+  private static void writeNow(OwnFile file, Supplier<Content> content, Consumer<String> written) {
+    try {
+      if (content == null) {
+        CacheStates.remove(file);
+      } else {
+        file.write(content.get());
+      }
+      written.accept(null);
     } catch (IOException | RuntimeException error) {
-      job.written().accept(error.toString());
+      written.accept(error.toString());
+    }
+  }
+
+  /** Waits for the jobs up to now. */
+  void flush(long millis) {
+    CountDownLatch done = new CountDownLatch(1);
+    worker.add(done::countDown);
+    try {
+      done.await(millis, TimeUnit.MILLISECONDS);
+    } catch (InterruptedException interrupted) {
+      Thread.currentThread().interrupt();
     }
   }
 

@@ -57,6 +57,7 @@ final class ExitHook {
 
   private static void run(MeridianClient client) {
     client.flags().flushLast(FLUSH_MILLIS);
+    client.cache().flush(FLUSH_MILLIS);
 
     // An unknown status counts as a failure, because a missed crash would let a harmful rollout continue.
     boolean isZero = STATUS != null && STATUS.isZero();

@@ -322,6 +322,7 @@ final class Feed extends StreamLoop {
     }
     connected(round.source());
     changed.forEach(Follower::notifyCallbacks);
+    client.states().keep();
   }
 
   /** A member that is cut off can lack what another one has sent. That is no restore. */

@@ -2,6 +2,7 @@ package io.meridian.config;
 
 import java.io.IOException;
 import java.util.List;
+import java.util.Optional;
 
 /**
  * Applies the contents of one document to one live value.
@@ -17,6 +18,8 @@ final class Follower<T> {
 
   /** Null without a cache. */
   private final OwnFile file;
+
+  private final String stateKey;
 
   /** That of the last single read. */
   private final Pulse read = new Pulse();
@@ -41,6 +44,14 @@ final class Follower<T> {
   /** The read revision of the cached value in use, until a member replaces it. */
   private long cachedRevision;
 
+  /** Whether the value is from the cache, and no member has sent the document. */
+  private boolean isFromDisk;
+
+  /** The last accepted content, and that of the value. Null without a cache, or if no member has sent them. */
+  private Content newest;
+
+  private Content shown;
+
   /** True from a deletion until the next write to the cache. */
   private boolean isUncached;
 
@@ -60,12 +71,33 @@ final class Follower<T> {
     this.parser = parser;
     this.live = live;
     file = document.cacheFile();
+    stateKey = file == null ? "" : file.stateKey();
     condition = new Condition(document, observer);
     callbacks = client.callbacks().lane(this::runCallbacks);
   }
 
   Document document() {
     return document;
+  }
+
+  OwnFile file() {
+    return file;
+  }
+
+  String stateKey() {
+    return stateKey;
+  }
+
+  synchronized boolean isFromDisk() {
+    return isFromDisk;
+  }
+
+  /** The content that the program sees, unless it is not committed or has stayed behind its document. */
+  synchronized Optional<Content> committed() {
+    Status status = condition.status();
+    boolean isRefused = condition.problem() != null && condition.problem().isLasting();
+    boolean isCurrent = !isRefused && status.rejected().isEmpty() && status.state() != State.FROM_CACHE;
+    return Optional.ofNullable(shown).filter(content -> isCurrent && content.rollout().isEmpty() && !content.isMasked());
   }
 
   Status status() {
@@ -205,9 +237,26 @@ final class Follower<T> {
       live.accept(value, content.revision(), use);
       used = content.sum();
       cachedRevision = content.readRevision();
+      isFromDisk = !hasReceived;
       condition.cached(content);
     }
-    live.show();
+    show();
+  }
+
+  /** Like {@link #accept}, for the content that fits the other values from the cache. */
+  synchronized boolean acceptCached(Content content) {
+    if (!isFromDisk || content.sum().equals(used)) {
+      return false;
+    }
+    try {
+      live.accept(parse(content), content.revision(), report.accept(content, true));
+    } catch (InvalidDocumentException invalid) {
+      setCacheProblem(file.folder() + ": the program cannot use the cached value that fits the others, at \"" + invalid.path() + "\"");
+      return false;
+    }
+    used = content.sum();
+    condition.cached(content);
+    return true;
   }
 
   /** Whether the document was deleted. A start during an outage must not bring it back. */
@@ -219,7 +268,7 @@ final class Follower<T> {
   void uncacheIfDeleted(MeridianException why) {
     try {
       if (mustUncache(why)) {
-        file.remove();
+        CacheStates.remove(file);
       }
     } catch (IOException error) {
       setCacheProblem(error.toString());
@@ -256,6 +305,7 @@ final class Follower<T> {
     cachedRevision = 0;
     boolean isFirst = !hasReceived;
     hasReceived = true;
+    isFromDisk = false;
     String sum = found.sum();
     boolean isSame = sum.equals(used);
     if (isSame) {
@@ -273,6 +323,10 @@ final class Follower<T> {
     }
     boolean wasRollout = status().rollout().isPresent();
     used = sum;
+    // An earlier content may still wait to be shown.
+    boolean isShown = isSame && shown == newest;
+    newest = file == null ? null : found;
+    shown = isShown ? newest : shown;
     condition.accepted(found);
     reportIfChanged();
     // A program that starts without a member must not use the values of an aborted rollout.
@@ -348,6 +402,7 @@ final class Follower<T> {
   /** Replaces the value by the accepted one. */
   synchronized void show() {
     live.show();
+    shown = newest;
   }
 
   /** Lets the callbacks run for the shown value. A slow callback gets only the newest one. */

@@ -44,6 +44,7 @@ public final class MeridianClient implements AutoCloseable {
   private final Feeds feeds = new Feeds(this);
   private final Reporter reports = new Reporter(this);
   private final FlagSets flags = new FlagSets(this);
+  private final CacheStates states = new CacheStates(this);
 
   /** Held while the values of one revision are replaced, so that a callback does not begin with a part of them. */
   private final Object showing = new Object();
@@ -216,6 +217,10 @@ public final class MeridianClient implements AutoCloseable {
     return cache;
   }
 
+  CacheStates states() {
+    return states;
+  }
+
   Feeds feeds() {
     return feeds;
   }
@@ -261,6 +266,13 @@ public final class MeridianClient implements AutoCloseable {
   void show(List<Follower<?>> changed) {
     synchronized (showing) {
       changed.forEach(Follower::show);
+    }
+  }
+
+  /** Runs a function while no value is replaced. */
+  void whileShown(Runnable read) {
+    synchronized (showing) {
+      read.run();
     }
   }
 

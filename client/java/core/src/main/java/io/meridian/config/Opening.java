@@ -31,6 +31,12 @@ final class Opening {
       awaitStream();
     }
     follower.opened();
+
+    if (follower.isFromDisk()) {
+      client.states().fit();
+    } else if (follower.file() != null) {
+      client.states().keep();
+    }
   }
 
   private void readFirst() {

@@ -1,15 +1,54 @@
 package io.meridian.config;
 
 import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
 
-/** The cache file of a document, for the tenant of a client. Equal objects have the same file. */
-record OwnFile(Members members, Path folder, List<String> place) {
+/**
+ * The cache file of a document, for the tenant of a client. Equal objects have the same file.
+ *
+ * @param state the id of a state, if the file has one in place of a document; otherwise empty
+ */
+record OwnFile(Members members, Path folder, List<String> place, String state) {
+  private static final Pattern STATE = Pattern.compile(".*-([0-9a-f]+)\\.state");
   private static final String IN_DOUBT =
       "it may belong to another tenant or cluster: name the program's tenant (MERIDIAN_TENANT), "
           + "give each cluster its own folder, or start once while a member answers";
+
+  OwnFile(Members members, Path folder, List<String> place) {
+    this(members, folder, place, "");
+  }
+
+  /** Identifies the document in states. */
+  String stateKey() {
+    return under("").fileName();
+  }
+
+  /** The file of a state in the same folder. */
+  OwnFile ofState(String id) {
+    return new OwnFile(members, folder, List.of("$state", "", "", ""), id);
+  }
+
+  /** The files of the states of all tenants. */
+  List<Path> statePaths() {
+    try (Stream<Path> all = Files.list(CacheFolder.of(folder).path())) {
+      return all.filter(path -> STATE.matcher(path.toString()).matches()).toList();
+    } catch (IOException | UncheckedIOException unusable) {
+      return List.of();
+    }
+  }
+
+  /** The files that the client can have for these states. */
+  List<OwnFile> states() {
+    Stream<Matcher> names = statePaths().stream().map(path -> STATE.matcher(path.toString())).filter(Matcher::matches);
+    return names.map(name -> ofState(name.group(1))).distinct().toList();
+  }
 
   /** Also true for a file that cannot be used, so that reading says why. */
   boolean exists() {
@@ -74,6 +113,6 @@ record OwnFile(Members members, Path folder, List<String> place) {
   }
 
   private CacheFile under(String tenant) {
-    return new CacheFile(folder, tenant, place);
+    return new CacheFile(folder, tenant, place, state);
   }
 }

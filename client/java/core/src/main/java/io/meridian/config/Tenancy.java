@@ -123,7 +123,7 @@ final class Tenancy {
     return all;
   }
 
-  private static String hash(String text) {
+  static String hash(String text) {
     return HexFormat.of().formatHex(Content.sha256(text.getBytes(StandardCharsets.UTF_8)), 0, 8);
   }
 }
