@@ -67,3 +67,4 @@ def deleted_at_agent(run: Run) -> None:
         if not is_followed:
             expect(run.adapter(agent.url).ask("secret", name=f"{name}@prod").get("code"), "SECRET_NOT_FOUND", "error")
         wait_for_files(folder, 0)
+        eventually(3.0, "the cache has no state", lambda: not list(folder.glob("*.state")))
