@@ -150,3 +150,23 @@ def waiting_files(run: Run) -> None:
     ensure(f"{shop}/y cannot be read" in (run.scratch / "agent.log").read_text(), "the log names the document")
     change(run, store, 3)
     wait_for_report(run, "current", "x")
+
+
+@scenario(178, title="run catches up after a start from a state", seconds=8, needs_sdk=False)
+def catching_up(run: Run) -> None:
+    store, shop, relay = run.open_store(), run.application, run.relay()
+    variables = {"MERIDIAN_CACHE": str(run.folder("states")), "MERIDIAN_ENDPOINTS": relay.url}
+    change(run, store, 1)
+    environment_of(run, variables, f"{shop}/x", f"{shop}/y")
+    change(run, store, 2)
+    environment_of(run, variables, f"{shop}/x")
+
+    relay.block()
+    starts, script = run.scratch / "starts", "echo $X $Y >>starts; exec sleep 600"
+    command = [str(run.clusters.program), "run", f"{shop}/x", f"{shop}/y", "--restart-on-change"]
+    run.process("run", [*command, "--", "sh", "-c", script], run.scratch, variables)
+    eventually(5.0, "the command starts", starts.exists)
+    relay.unblock()
+    eventually(15.0, "the command restarts", lambda: "2 2" in starts.read_text())
+    expect(starts.read_text(), "1 1\n2 2\n", "variables of all starts")
+    ensure("keeps its old" not in (run.scratch / "run.log").read_text(), "`run` reports no problem")
