@@ -123,8 +123,27 @@ impl Client {
         secret: impl Into<String>,
         policy: RotationPolicy,
     ) -> Result<()> {
-        let request =
-            api::SetRotationRequest { secret: secret.into(), policy: Some(write_policy(policy)) };
+        self.set_rotation(secret.into(), policy, false).await
+    }
+
+    /// Like [`Client::rotation_set`], and confirms that the passwords of the target's roles may be
+    /// replaced, although they can log in and Meridian has never set them.
+    pub async fn rotation_take_over(
+        &self,
+        secret: impl Into<String>,
+        policy: RotationPolicy,
+    ) -> Result<()> {
+        self.set_rotation(secret.into(), policy, true).await
+    }
+
+    async fn set_rotation(
+        &self,
+        secret: String,
+        policy: RotationPolicy,
+        take_over: bool,
+    ) -> Result<()> {
+        let policy = Some(write_policy(policy));
+        let request = api::SetRotationRequest { secret, policy, take_over };
         self.change(Call::write("rotation set"), request, rotation_methods::SET).await.map(drop)
     }
 

@@ -276,8 +276,9 @@ impl Client {
                 (done.version, done.revision, done.environments, done.description)
             }
             SecretWrite::Replace(Replacement::Rotate { name, length }) => {
-                let (call, request) =
-                    (Call::write("secret rotate"), api::RotateSecretRequest { name, length });
+                // The member waits for the rotation of the secret, if it has one.
+                let call = Call::patient_write("secret rotate");
+                let request = api::RotateSecretRequest { name, length };
                 let done = self.change(call, request, secret_methods::ROTATE).await?;
                 (done.version, done.revision, done.environments, done.description)
             }
@@ -389,7 +390,8 @@ impl Client {
         Ok(answer.secrets.into_iter().map(secret).collect())
     }
 
-    /// Stores a new random value as CURRENT, with `length` characters; zero: 32.
+    /// Stores a new random value as CURRENT, with `length` characters; zero: 32. If the secret has
+    /// a rotation, runs that instead.
     pub async fn secret_rotate(
         &self,
         name: impl Into<String>,

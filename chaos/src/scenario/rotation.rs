@@ -104,7 +104,8 @@ async fn begin(endpoints: &Endpoints) -> Result<(), ClusterError> {
     };
     let mut is_set = false;
     loop {
-        let set = SetRotationRequest { secret: SECRET.into(), policy: Some(policy.clone()) };
+        let policy = Some(policy.clone());
+        let set = SetRotationRequest { secret: SECRET.into(), policy, take_over: false };
         let show = ShowRotationRequest { secret: SECRET.into() };
         // The cluster may still raise its level or open its keys.
         let ready = if is_set { Ok(()) } else { rotations.set(set).await.map(drop) };

@@ -26,7 +26,7 @@ that must accept the new credential: an operator of the cluster configures them 
 [[rotation.targets]].
 
     meridian rotation set shop/session-key --every 90d
-    meridian rotation set shop/db --target orders-db --every 30d --at 02:00
+    meridian rotation set shop/db --env prod --target orders-db --every 30d --at 02:00
     meridian rotation set shop/tls --target ca --name api.shop.internal --every 60d";
 
 #[derive(Debug, Args)]
@@ -149,6 +149,10 @@ struct Set {
     /// How long a certificate is valid
     #[arg(long, value_name = "DAYS", default_value_t = 90)]
     days: u32,
+    /// Replace the passwords of the target's roles, although they can log in and Meridian has never
+    /// set them; programs that use them outside Meridian lose their login (PostgreSQL)
+    #[arg(long, requires = "target")]
+    take_over: bool,
     #[command(flatten)]
     guard: DirectOptions,
 }
@@ -213,7 +217,11 @@ impl Rotations {
         let text = match &self.verb {
             Verb::Set(set) => {
                 let name = set.name.full();
-                client.rotation_set(&name, set.policy()).await?;
+                if set.take_over {
+                    client.rotation_take_over(&name, set.policy()).await?;
+                } else {
+                    client.rotation_set(&name, set.policy()).await?;
+                }
                 let when =
                     if set.every.is_some() { "" } else { " only on request, without a schedule" };
                 format!("{name} will be rotated{when}; see `meridian rotation show {name}`")

@@ -266,6 +266,10 @@ features! {
     /// A row says when an environment's own value of a secret was removed. Older members would not write it.
     SECRET_REMOVALS = 7, "reads at compacted revisions that notice a secret which was deleted for good";
 
+    /// Rotations store a confirmation, and the beginning of a revocation. Older members cannot read
+    /// such rows.
+    ROTATION_ROLES = 7, "`rotation set --take-over`";
+
     /// A swap contains a transaction for each tenant. Older members cannot read such an entry.
     ATOMIC_SWAPS = 7, "swaps of tenants that are recorded in the same step, can be continued, and are approved for one effect";
 

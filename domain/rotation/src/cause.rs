@@ -1,5 +1,7 @@
 //! Why the steps of rotations fail.
 
+use meridian_core::level;
+
 /// The kinds of failures. Their numbers are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
@@ -25,6 +27,12 @@ pub enum Cause {
     Tls,
     /// The target accepts the new credential, but programs could not use it like the current one.
     LessAccess,
+    /// The step would end a login that the current value of a secret has.
+    InUse,
+    /// A role can log in with a password that Meridian has neither set nor stored.
+    Unconfirmed,
+    /// The revocation waits for instances that have the previous value.
+    OldInstances,
 }
 
 impl Cause {
@@ -33,12 +41,14 @@ impl Cause {
         matches!(self, Self::Refused | Self::Forgotten)
     }
 
-    /// The nearest cause that members before level 6 can read.
-    pub(crate) fn before_level_6(self) -> Self {
-        match self {
-            Self::Tls | Self::LessAccess => Self::NotPermitted,
-            other => other,
-        }
+    /// The nearest cause that all members of a cluster at this level can read.
+    pub(crate) fn at_level(self, present: u32) -> Self {
+        let needed = match self {
+            Self::Tls | Self::LessAccess => level::ROTATION_DETAILS,
+            Self::InUse | Self::Unconfirmed | Self::OldInstances => level::ROTATION_ROLES,
+            _ => level::FIRST,
+        };
+        if present < needed { Self::NotPermitted } else { self }
     }
 
     /// The name in the API and in metrics.
@@ -55,6 +65,9 @@ impl Cause {
             Self::Rejected => "rejected",
             Self::Tls => "tls",
             Self::LessAccess => "less-access",
+            Self::InUse => "in-use",
+            Self::Unconfirmed => "unconfirmed",
+            Self::OldInstances => "old-instances",
         }
     }
 
@@ -85,6 +98,14 @@ impl Cause {
             }
             Self::LessAccess => {
                 "the new credential has less access than the current one; the log of the leader has the difference"
+            }
+            Self::InUse => "another secret or environment has the login; replace its value",
+            Self::Unconfirmed => {
+                "a role may be in use outside Meridian; if it is not, repeat \
+                 `meridian rotation set` with --take-over"
+            }
+            Self::OldInstances => {
+                "instances have the previous value; see `meridian instances list`"
             }
             Self::Locked => "the leader cannot open the secrets of the tenant; unlock its keyring",
             Self::Rejected => {

@@ -22,6 +22,8 @@
 //!   refuses a call of a former leader that arrives late.
 //! - CURRENT changes only after the target has accepted the new credential.
 //! - The grace period begins when a leader sees the new credential as CURRENT, not when it planned the change.
+//! - What a step ends at the target follows from the current values, not from their versions. The
+//!   leader compares them before each such step, because only a member can open them.
 //!
 //! Deliberately absent: I/O, clocks, random numbers and the values of secrets.
 
@@ -39,13 +41,16 @@ pub mod request;
 pub mod rows;
 
 mod orphans;
+mod readers;
 
 pub use cause::Cause;
 pub use orphans::orphans;
 pub use policy::{Alphabet, Policy, Rotator};
+pub use readers::{DocumentUse, UsesWithSecret};
 pub use rejection::RotationRejection;
 pub use request::{
     AdvanceRotation, ChangeRotation, Due, DueRotations, ListRotations, Operation, ReadRotation,
+    RollBack,
 };
 pub use rows::StoredRotation;
 pub use state::{NEVER, OPERATOR_FAILURES, Phase, Problem, Revocation, Rotation, Run};

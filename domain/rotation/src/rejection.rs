@@ -28,11 +28,23 @@ rejections! {
         /// The old credential is still valid on purpose.
         #[error("meridian: the last rotation of {secret} is in its grace period")]
         InGracePeriod { secret: String } => Precondition "ROTATION_IN_GRACE_PERIOD",
-            "wait until it ends, or end it now with `--end-grace`: then the previous credential becomes invalid";
+            "wait until it ends, or end it now with `meridian rotation run {secret} --end-grace`: then the previous credential becomes invalid";
         /// Without the rotation, nobody would make the old credential invalid.
         #[error("meridian: the target of {secret} still accepts the previous credential")]
         PreviousValid { secret: String } => Precondition "ROTATION_PREVIOUS_VALID",
             "`meridian rotation show {secret}` says when the grace period ends, and `meridian rotation set {secret} --target TARGET --grace 0s` ends it now. If the target cannot end it, use `meridian rotation resolve {secret} keep-current` afterwards";
+        /// The rotation would end a login that programs may use.
+        #[error("meridian: {secret} cannot be rotated: {why}")]
+        LoginInUse { secret: String, why: String } => Precondition "ROTATION_LOGIN_IN_USE";
+        /// A rollback would leave programs without a login.
+        #[error("meridian: programs could not rely on version {version} of {secret}: {why}")]
+        Retired { secret: String, version: u32, why: String } => Precondition "ROTATION_VERSION_RETIRED",
+            "nothing was changed. Store a corrected value with `meridian secret put`, or get a \
+             new credential with `meridian rotation run`";
+        /// The rotation was requested, and continues in the background.
+        #[error("meridian: the rotation of {secret} has no new value yet: {why}")]
+        Unfinished { secret: String, why: String } => Precondition "ROTATION_UNFINISHED",
+            "the leader continues; `meridian rotation show {secret}` shows its progress";
         /// There is nothing to resolve.
         #[error("meridian: the rotation of {secret} does not need an operator")]
         NothingToResolve { secret: String } => Precondition "ROTATION_NOTHING_TO_RESOLVE",

@@ -103,10 +103,7 @@ pub(crate) fn count(view: &dyn View) -> Result<usize, Rejection> {
 }
 
 /// The secret that has an exclusive target, with the revision of the row.
-pub(crate) fn owner(
-    view: &dyn View,
-    target: &str,
-) -> Result<Option<(String, Revision)>, Rejection> {
+pub fn owner(view: &dyn View, target: &str) -> Result<Option<(String, Revision)>, Rejection> {
     let found = ROWS.row(view, target_key(target))?;
     Ok(found.map(|row| (String::from_utf8_lossy(&row.value).into_owned(), row.mod_revision)))
 }
@@ -140,7 +137,8 @@ pub(crate) fn delete_owner(target: &str) -> Op {
 encoding! {
     struct Rotation {
         policy, is_paused, phase, fence, next_ms, is_requested, rotated_ms, rotations, failures, refusals, problem,
-        kept_ms as kept, reason as reason, revocation as revocation
+        kept_ms as kept, reason as reason, revocation as revocation,
+        takes_over as takes_over, is_retiring as is_retiring
     }
     struct Revocation { grace_seconds, is_replaced }
     struct Policy { rotator, interval_seconds, at_minute, grace_seconds }
@@ -171,6 +169,9 @@ encoding! {
         8 => Rejected,
         9 => Tls,
         10 => LessAccess,
+        11 => InUse,
+        12 => Unconfirmed,
+        13 => OldInstances,
     }
 }
 
@@ -222,6 +223,32 @@ macro_rules! tagged {
 
 tagged!(reason = 1, revocation = 2);
 
+/// Flags that follow these fields. One that is set is only the zero and its tag.
+macro_rules! flags {
+    ($($field:ident = $tag:literal),+) => {$(
+        #[allow(clippy::trivially_copy_pass_by_ref, reason = "like all encodings")]
+        mod $field {
+            use meridian_core::codec::{Reader, Writer};
+
+            pub fn write(is_set: &bool, row: &mut Writer) {
+                if *is_set {
+                    row.fixed_bytes(&[0, $tag]);
+                }
+            }
+
+            pub fn read(row: &mut Reader<'_>) -> Option<bool> {
+                let is_set = row.clone().fixed_bytes() == Some([0, $tag]);
+                if is_set {
+                    row.fixed_bytes::<2>()?;
+                }
+                Some(is_set)
+            }
+        }
+    )+};
+}
+
+flags!(takes_over = 3, is_retiring = 4);
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
@@ -256,6 +283,8 @@ mod tests {
             kept_ms: 0,
             reason: None,
             revocation: None,
+            takes_over: false,
+            is_retiring: false,
         }
     }
 
@@ -272,13 +301,18 @@ mod tests {
     }
 
     #[test]
-    fn the_fields_of_level_6_follow_the_others() {
+    fn the_fields_of_later_levels_follow_the_others() {
         let revocation = Some(Revocation { grace_seconds: 10, is_replaced: true });
         for (rotation, end) in [
             (Rotation { revocation, ..sample() }, &b"\0\x02\x0a\x01"[..]),
             (
                 Rotation { kept_ms: 3, reason: Some("x".into()), revocation, ..sample() },
                 b"\x03\0\x01\x01x\0\x02\x0a\x01",
+            ),
+            (Rotation { is_retiring: true, ..sample() }, b"\0\x04"),
+            (
+                Rotation { revocation, takes_over: true, is_retiring: true, ..sample() },
+                b"\0\x02\x0a\x01\0\x03\0\x04",
             ),
         ] {
             let frozen = [&sample().encode()[..], end].concat();

@@ -1,5 +1,7 @@
 //! The state of a rotation, which is replicated.
 
+use meridian_core::time::DAY_MS;
+
 use crate::cause::Cause;
 use crate::policy::Policy;
 
@@ -9,6 +11,10 @@ pub const NEVER: u64 = u64::MAX;
 /// From this number of failures in a row on, a rotation needs an operator. With the pauses between them it is reached
 /// after about 20 minutes.
 pub const OPERATOR_FAILURES: u32 = 10;
+
+/// How long a routine revocation waits for instances after the grace period: long enough for
+/// somebody to look at a rotation of the night.
+const POSTPONEMENT_MS_MAX: u64 = DAY_MS;
 
 /// The rotation of a secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,6 +47,11 @@ pub struct Rotation {
     pub reason: Option<Box<str>>,
     /// An unfinished request to end the connections of all earlier credentials. From level 6 on.
     pub revocation: Option<Revocation>,
+    /// Whether the next run may change roles that Meridian has never set. From level 7 on.
+    pub takes_over: bool,
+    /// Whether the leader may be revoking the credential that CURRENT does not have. A rollback to
+    /// that credential is too late then. From level 7 on.
+    pub is_retiring: bool,
 }
 
 /// The response to a leak: a run with a short grace period, after which only the new credential has connections.
@@ -79,6 +90,18 @@ pub enum Phase {
     Grace { run: Run, until_ms: u64 },
 }
 
+impl Phase {
+    /// The run that is not finished.
+    pub fn run(self) -> Option<Run> {
+        match self {
+            Self::Idle => None,
+            Self::Changing(run) | Self::Restoring { run, .. } | Self::Grace { run, .. } => {
+                Some(run)
+            }
+        }
+    }
+}
+
 /// Why a step failed. It contains nothing of the value, and nothing about the network of the operator: the log of the
 /// leader has the details.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -106,6 +129,8 @@ impl Rotation {
             kept_ms: 0,
             reason: None,
             revocation: None,
+            takes_over: false,
+            is_retiring: false,
         }
     }
 
@@ -134,6 +159,24 @@ impl Rotation {
     pub(crate) fn cannot_finish(&self, now_ms: u64) -> bool {
         self.failures > 0
             && matches!(self.phase, Phase::Grace { until_ms, .. } if until_ms <= now_ms)
+    }
+
+    /// Until when the end of the grace period waits for instances that have the previous value.
+    /// `None` if somebody has asked for that end, as after a leak.
+    pub fn postponement_limit_ms(&self) -> Option<u64> {
+        let Phase::Grace { run, until_ms } = self.phase else {
+            return None;
+        };
+        let is_routine =
+            !self.is_requested && self.revocation.is_none() && self.policy.grace_seconds > 0;
+        let limit_ms = until_ms.saturating_add(POSTPONEMENT_MS_MAX);
+        (is_routine && run.former.is_some())
+            .then(|| limit_ms.min(self.scheduled_ms().unwrap_or(NEVER)))
+    }
+
+    /// Whether a credential other than that of CURRENT may end at any moment, or has leaked.
+    pub fn is_ending_others(&self) -> bool {
+        self.is_retiring || self.is_changing() || self.revocation.is_some()
     }
 
     /// Whether it has failed so often that an operator must intervene.
@@ -182,8 +225,6 @@ impl Rotation {
 
 #[cfg(test)]
 mod tests {
-    use meridian_core::time::DAY_MS;
-
     use super::*;
     use crate::policy::{Alphabet, Rotator};
 
@@ -221,6 +262,22 @@ mod tests {
         let requested = Rotation { is_requested: true, ..in_grace(None) };
         assert_eq!(requested.next_rotation_ms(), 5_000);
         assert_eq!(rotation(Some(86_400)).next_rotation_ms(), DAY_MS);
+    }
+
+    #[test]
+    fn only_a_routine_revocation_waits_for_instances_and_never_beyond_the_next_rotation() {
+        let grace = Phase::Grace { run: Run { new: 2, former: Some(1) }, until_ms: 5_000 };
+        let in_grace = |interval| Rotation { phase: grace, ..rotation(interval) };
+        assert_eq!(in_grace(None).postponement_limit_ms(), Some(5_000 + DAY_MS));
+        assert_eq!(in_grace(Some(7_200)).postponement_limit_ms(), Some(7_200_000));
+
+        let requested = Rotation { is_requested: true, ..in_grace(None) };
+        let revocation = Some(Revocation { grace_seconds: 10, is_replaced: true });
+        let mut without_grace = in_grace(None);
+        without_grace.policy.grace_seconds = 0;
+        for urgent in [requested, Rotation { revocation, ..in_grace(None) }, without_grace] {
+            assert_eq!(urgent.postponement_limit_ms(), None, "{urgent:?}");
+        }
     }
 
     #[test]

@@ -18,8 +18,8 @@ pub enum Step {
     Test(u32),
     /// Make the target accept a version.
     Set(u32),
-    /// Make the target refuse a version, and keep accepting `current`.
-    Retire { previous: u32, current: u32 },
+    /// Make the target refuse every credential of the rotation except that of `current`.
+    Retire { current: u32 },
     /// Write this.
     Commit(Transition),
 }
@@ -90,9 +90,7 @@ pub fn next_step(rotation: &Rotation, labels: Labels, progress: Progress, now_ms
         }
         Phase::Restoring { run, version, .. } => restore(rotation, run, version, labels, progress),
         Phase::Grace { .. } if rotation.awaits_grace() => Step::Commit(Transition::BeginGrace),
-        Phase::Grace { run, until_ms } => {
-            check(rotation, run, until_ms <= now_ms, labels, progress)
-        }
+        Phase::Grace { run, until_ms } => check(run, until_ms <= now_ms, labels, progress),
     }
 }
 
@@ -125,7 +123,7 @@ fn restore(
 
 /// During the grace period, the target must keep accepting CURRENT: it may forget it after a failover of its own, and an
 /// operator may have made the old version CURRENT again.
-fn check(rotation: &Rotation, run: Run, is_over: bool, labels: Labels, progress: Progress) -> Step {
+fn check(run: Run, is_over: bool, labels: Labels, progress: Progress) -> Step {
     let Some(current) = labels.current else {
         return Step::Commit(Transition::Finish);
     };
@@ -138,15 +136,7 @@ fn check(rotation: &Rotation, run: Run, is_over: bool, labels: Labels, progress:
         }
         Progress::Invalid => Step::Commit(Transition::Failed(Cause::CurrentInvalid)),
         Progress::Valid if !is_over => Step::Commit(Transition::Checked),
-        Progress::Valid => match labels.previous {
-            Some(previous) if current == run.new => Step::Retire { previous, current },
-            // An edit of the new value does not cancel a revocation. Only a return to the former version does.
-            // It concerns the other role, also if the leaked value was inherited, and so is no version of this secret.
-            previous if rotation.revocation.is_some() && Some(current) != run.former => {
-                Step::Retire { previous: previous.unwrap_or(current), current }
-            }
-            _ => Step::Commit(Transition::Finish),
-        },
+        Progress::Valid => Step::Retire { current },
         Progress::Retired => Step::Commit(Transition::Finish),
     }
 }

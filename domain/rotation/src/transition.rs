@@ -46,6 +46,8 @@ pub enum Transition {
     Restored,
     /// The target still accepts CURRENT.
     Checked,
+    /// Nothing needs the previous credential any more, so the leader is about to revoke it.
+    BeginRetirement,
     /// The grace period is over.
     Finish,
     /// A step failed.
@@ -90,6 +92,10 @@ impl Rotation {
     fn change(&mut self, transition: Transition, labels: Labels, now_ms: u64) -> SecretEdit {
         match (transition, self.phase) {
             (Transition::Stage { new, former }, Phase::Idle) => {
+                // What has kept the run from beginning is gone, and must not lengthen its pauses.
+                if !self.problem.is_some_and(|problem| problem.cause.is_refusal()) {
+                    self.succeed(now_ms);
+                }
                 self.begin(Phase::Changing(Run { new, former }), now_ms);
                 return SecretEdit::Stage;
             }
@@ -126,7 +132,14 @@ impl Rotation {
                 let pause = now_ms.saturating_sub(self.rotated_ms).max(CHECK_MS_MIN);
                 self.succeed(now_ms.saturating_add(pause).min(until_ms));
             }
+            (Transition::BeginRetirement, Phase::Grace { .. }) => {
+                self.is_retiring = true;
+                self.succeed(now_ms);
+            }
             (Transition::Finish, Phase::Grace { .. }) => {
+                // Both roles are Meridian's now. The confirmation must not cover later ones.
+                self.takes_over = false;
+                self.is_retiring = false;
                 self.revocation.take_if(|revocation| revocation.is_replaced);
                 self.phase = Phase::Idle;
                 self.succeed(self.due_ms(now_ms));
@@ -224,6 +237,7 @@ impl Rotation {
         if is_running && policy.rotator != self.policy.rotator {
             return Err(RotationRejection::Running { secret: secret.into() });
         }
+        self.takes_over &= policy.rotator == self.policy.rotator;
         self.policy = policy;
         match self.phase {
             Phase::Idle => {
@@ -424,11 +438,20 @@ mod tests {
 
         let only_new = Labels { current: Some(new), ..labels };
         let last = crate::next_step(&rotation, only_new, crate::Progress::Valid, 15_000);
-        assert_eq!(last, crate::Step::Retire { previous: new, current: new });
+        assert_eq!(last, crate::Step::Retire { current: new });
 
         // An ordinary run that follows at once has the usual grace period.
         rotation.request("shop/db", true, 6_000).unwrap();
         assert_eq!(rotation.after(Transition::Finish, labels, 6_000).0.revocation, None);
+    }
+
+    #[test]
+    fn only_refusals_count_against_the_next_run() {
+        let (labels, stage) = (Labels::default(), Transition::Stage { new: 2, former: Some(1) });
+        for (cause, failures) in [(Cause::InUse, 0), (Cause::Refused, 1)] {
+            let (failed, _) = rotation(None).after(Transition::Failed(cause), labels, 1_000);
+            assert_eq!(failed.after(stage, labels, 5_000).0.failures, failures, "{cause:?}");
+        }
     }
 
     #[test]

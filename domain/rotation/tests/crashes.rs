@@ -293,13 +293,17 @@ impl Simulation {
                 let change = Change { credential: credential(version), is_accepted: true, fence };
                 self.change(change, fault)
             }
-            Step::Retire { previous, current } => {
-                let (previous, current) = (credential(previous), credential(current));
-                if self.target.kind != Kind::Webhook && previous.role == current.role {
+            Step::Retire { current } => {
+                let (run, current) = (read.rotation.phase.run().unwrap(), credential(current));
+                let is_other = |other: &Credential| match self.target.kind {
+                    Kind::Webhook => *other != current,
+                    _ => other.role != current.role,
+                };
+                let own = run.former.into_iter().chain([run.new]);
+                let Some(credential) = own.map(credential).find(is_other) else {
                     return Answer::Yes;
-                }
-                let change = Change { credential: previous, is_accepted: false, fence };
-                self.change(change, fault)
+                };
+                self.change(Change { credential, is_accepted: false, fence }, fault)
             }
             Step::Wait | Step::Prepare | Step::Commit(_) => panic!("{step:?} is no call"),
         }
@@ -445,6 +449,33 @@ fn the_grace_period_begins_when_the_new_credential_is_current() {
         let valid_ms = simulation.now_ms - current_ms;
         let grace_ms = u64::from(grace_seconds) * 1_000;
         assert!((grace_ms..grace_ms + 1_000).contains(&valid_ms), "{valid_ms}");
+    }
+}
+
+#[test]
+fn only_the_credential_of_the_current_value_outlasts_the_grace_period() {
+    // Version 3 is an edit of one of the others.
+    for (kept, current) in [(1, 1), (1, 3), (2, 3)] {
+        for kind in [Kind::TwoRoles, Kind::Webhook] {
+            let mut simulation = Simulation::new(kind, 3_600, 600, 1);
+            let mut leader = Leader::default();
+            while simulation.cluster.rotation.rotations == 0 {
+                if !simulation.step(&mut leader, Fault::None) {
+                    simulation.now_ms += 500;
+                }
+            }
+
+            let cluster = &mut simulation.cluster;
+            cluster.versions.insert(current, cluster.versions[&kept]);
+            cluster.labels = Labels { current: Some(current), previous: Some(2), pending: None };
+            while simulation.cluster.rotation.phase != Phase::Idle {
+                if !simulation.step(&mut leader, Fault::None) {
+                    simulation.now_ms += 500;
+                }
+            }
+            let valid = [1, 2].map(|version| simulation.is_valid(Some(version)));
+            assert_eq!(valid, [kept == 1, kept == 2], "{kind:?} {current}");
+        }
     }
 }
 

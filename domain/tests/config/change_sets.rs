@@ -5,6 +5,7 @@ use meridian_domain::change::set::secret::SecretEdit;
 use meridian_domain::config::key::Key;
 use meridian_domain::config::reader::{RowReader, Rows as _};
 use meridian_domain::intent::FeatureWrite as _;
+use meridian_domain::rotation::{ChangeRotation, Operation, Policy, Rotator};
 use meridian_domain::secret::rows;
 use meridian_domain::secret::write::{KeysChange, SecretOperation, TenantKeysWrite};
 
@@ -69,6 +70,23 @@ fn a_plan_warns_of_a_dotted_name_and_of_a_secret_without_its_application() {
 
 fn revert(change: &ChangeId) -> Vec<Edit> {
     vec![Edit::Revert { change: change.clone(), scope: Scope::Values }]
+}
+
+#[test]
+fn a_revert_brings_back_no_version_that_a_rotation_may_have_revoked() {
+    let mut fixture = ConfigFixture::with_keys();
+    fixture.put_secret("shop/db", 1).unwrap();
+    let rotator = Rotator::Webhook { target: "billing".into() };
+    let policy = Policy { rotator, interval_seconds: None, at_minute: None, grace_seconds: 10 };
+    let secret = "shop/db".parse().unwrap();
+    let set = ChangeRotation { secret, operation: Operation::Set(policy) };
+    assert!(fixture.tenant.write("anonymous", Intent::feature(set)).unwrap());
+
+    let edit = fixture.commit_secret("shop/db", 2).unwrap();
+    fixture.commit("ann", revert(&edit)).unwrap();
+    let edit = fixture.commit_secret("shop/db", 3).unwrap();
+    fixture.secret("shop/db", SecretOperation::ExpirePrevious).unwrap();
+    assert_eq!(code(fixture.commit("ann", revert(&edit))), "SECRET_ROTATED");
 }
 
 #[test]

@@ -32,7 +32,7 @@ async fn value(client: &Client, secret: &str) -> String {
 #[ignore = "with tools: PostgreSQL"]
 async fn the_password_of_a_database_is_rotated() {
     let database = Server::start();
-    database.sql("CREATE ROLE orders_a LOGIN; CREATE ROLE orders_b LOGIN");
+    database.sql("CREATE ROLE orders_a; CREATE ROLE orders_b");
     let dir = tempfile::tempdir().unwrap();
     let config = dir.path().join("meridian.toml");
     let (port, password, ca) =

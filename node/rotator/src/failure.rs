@@ -46,8 +46,13 @@ impl Failure {
     }
 
     /// A failure whose whole text is for tenants.
-    pub(crate) fn explained(cause: Cause, reason: impl AsRef<str>) -> Self {
+    pub fn explained(cause: Cause, reason: impl AsRef<str>) -> Self {
         Self::new(cause, reason.as_ref()).because(reason)
+    }
+
+    /// What happened and what to do, for tenants.
+    pub fn explanation(&self) -> &str {
+        self.reason.as_deref().unwrap_or(self.cause.explanation())
     }
 
     pub(crate) fn because(self, reason: impl AsRef<str>) -> Self {

@@ -56,6 +56,27 @@ pub struct Call {
     pub fence: u64,
     /// Whether `set` and `retire` also end the connections of the password that they replace.
     pub ends_connections: bool,
+    /// Whether roles may be changed that can log in, and that Meridian has never set.
+    pub takes_over: bool,
+}
+
+/// What the leader is about to do at a target.
+#[derive(Clone, Copy)]
+pub enum Change<'a> {
+    /// All that rotations will do.
+    Any,
+    /// [`Rotator::set`] with this value.
+    Set(&'a [u8]),
+    /// [`Rotator::retire`].
+    Retire { current: &'a [u8] },
+}
+
+/// The current value of some secret of the tenant.
+#[derive(Clone, Copy)]
+pub struct OtherValue<'a> {
+    pub value: &'a [u8],
+    /// Whether it belongs to the rotated secret, in any environment.
+    pub has_same_name: bool,
 }
 
 /// A rotator with its target.
@@ -152,6 +173,52 @@ impl Rotator {
         matches!(self.0, Variant::PostgreSql(_))
     }
 
+    /// Whether the target accepts the previous credential beside a new one, until it is retired.
+    pub fn keeps_previous(&self) -> bool {
+        match &self.0 {
+            Variant::PostgreSql(target) => target.has_two_roles(),
+            Variant::Webhook(_) => true,
+            Variant::Random(_) | Variant::Certificate(_) => false,
+        }
+    }
+
+    /// The role that a value names, if the target has roles.
+    pub fn role<'a>(&'a self, value: &'a [u8]) -> Option<&'a str> {
+        let Variant::PostgreSql(target) = &self.0 else { return None };
+        target.role(value)
+    }
+
+    /// Whether a value names the server of the target, with whichever user.
+    pub fn is_named_by(&self, value: &[u8]) -> bool {
+        matches!(&self.0, Variant::PostgreSql(target) if target.is_named_by(value))
+    }
+
+    /// Whether a change can make the target refuse any credential.
+    pub fn can_end_logins(&self, change: Change<'_>) -> bool {
+        match change {
+            Change::Any | Change::Set(_) => matches!(self.0, Variant::PostgreSql(_)),
+            Change::Retire { .. } => self.keeps_previous(),
+        }
+    }
+
+    /// The credential in another value that a change would end, in a form for [`Self::test`]. `own`
+    /// are values of the rotated secret. Connects to nothing.
+    pub fn ended_login(
+        &self,
+        change: Change<'_>,
+        own: &[&[u8]],
+        other: OtherValue<'_>,
+    ) -> Option<Value> {
+        let login = match (&self.0, change) {
+            (Variant::PostgreSql(target), _) => target.ended_login(change, own, other),
+            (Variant::Webhook(_), Change::Retire { current }) => {
+                Some(other.value).filter(|value| *value != current && own.contains(value))
+            }
+            _ => None,
+        };
+        login.map(|login| Zeroizing::new(login.to_vec()))
+    }
+
     /// Checks that programs can do with a new value, which the target accepts, what they can do with the current one.
     pub async fn compare(&self, current: &[u8], new: &[u8]) -> Result<(), Failure> {
         match &self.0 {
@@ -175,7 +242,7 @@ impl Rotator {
                 Variant::Random(random) => {
                     Ok(Prepared { value: random.value()?, is_current_valid: current.is_some() })
                 }
-                Variant::PostgreSql(target) => target.prepare(current).await,
+                Variant::PostgreSql(target) => target.prepare(call, current).await,
                 Variant::Certificate(target) => target.prepare(current),
                 Variant::Webhook(target) => target.prepare(call, current).await,
             }
@@ -208,18 +275,19 @@ impl Rotator {
         .await
     }
 
-    /// Makes the target refuse the previous credential, if it is independent of the current one.
-    pub async fn retire(
-        &self,
-        call: &Call,
-        previous: &[u8],
-        current: &[u8],
-    ) -> Result<(), Failure> {
+    /// Makes the target refuse all credentials of the rotation except `current`. `own` are the
+    /// values of the run.
+    pub async fn retire(&self, call: &Call, own: &[&[u8]], current: &[u8]) -> Result<(), Failure> {
         within_limit(async {
             match &self.0 {
                 Variant::Random(_) | Variant::Certificate(_) => Ok(()),
-                Variant::PostgreSql(target) => target.retire(call, previous, current).await,
-                Variant::Webhook(target) => target.retire(call, previous).await,
+                Variant::PostgreSql(target) => target.retire(call, own, current).await,
+                Variant::Webhook(target) => {
+                    for value in own.iter().filter(|value| **value != current) {
+                        target.retire(call, value).await?;
+                    }
+                    Ok(())
+                }
             }
         })
         .await

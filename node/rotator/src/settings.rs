@@ -57,6 +57,10 @@ pub struct PostgreSql {
     /// One role, whose old password ends at once, or two roles that alternate. Can be empty if there is an `account-role`.
     #[serde(default)]
     pub roles: Vec<String>,
+    /// The role with which the application has logged in so far; empty: none. A value can name it
+    /// until the first rotation. Its password is never changed.
+    #[serde(default)]
+    pub owner: String,
     /// The role whose rights short-lived accounts get; empty: there are no such accounts.
     #[serde(default)]
     pub account_role: String,
@@ -249,6 +253,12 @@ impl PostgreSql {
         self.roles.iter().map(String::as_str).find(|role| names.contains(&Some(role)))
     }
 
+    /// The `owner`, if a user name stands for it.
+    pub(crate) fn owner_of(&self, user: &str) -> Option<&str> {
+        let names = [Some(user), user.strip_suffix(&self.user_suffix)];
+        Some(self.owner.as_str()).filter(|owner| !owner.is_empty() && names.contains(&Some(owner)))
+    }
+
     fn check_tls(&self) -> Result<(), &'static str> {
         let ignores_name = self.sslmode == SslMode::VerifyCa;
         if ignores_name && self.ca_file.is_empty() {
@@ -295,6 +305,9 @@ impl PostgreSql {
         }
         if self.role_of(&self.user).is_some() {
             return Err("the user cannot change its own password this way; use another role".into());
+        }
+        if !self.owner.is_empty() && (self.roles.len() != 2 || self.roles.contains(&self.owner)) {
+            return Err("an owner needs two other `roles`, which log in for it".into());
         }
         let has_one_role = self.roles.len() == 1 && self.account_role.is_empty();
         if self.value == ValueFormat::Password && !has_one_role {

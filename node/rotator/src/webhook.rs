@@ -172,6 +172,7 @@ mod tests {
             secret: "shop/token".into(),
             fence: 7,
             ends_connections: false,
+            takes_over: false,
         };
         for (step, is_same) in
             [("prepare", false), ("set", true), ("test", false), ("retire", true)]

@@ -5,6 +5,7 @@
 mod forms;
 mod managed;
 mod pooler;
+mod roles;
 mod switch;
 
 use std::sync::{Arc, Mutex};
@@ -20,7 +21,8 @@ use self::pooler::Pooler;
 use test_support::postgres::{self, Server};
 
 fn call(fence: u64) -> Call {
-    Call { tenant: "shop".into(), secret: "orders/db".into(), fence, ends_connections: false }
+    let (tenant, secret) = ("shop".into(), "orders/db".into());
+    Call { tenant, secret, fence, ends_connections: false, takes_over: true }
 }
 
 fn postgresql(server: &Server, roles: &[&str]) -> PostgreSql {
@@ -64,6 +66,7 @@ async fn passwords_of_postgresql_roles_are_rotated() {
     Box::pin(problems_are_classified(&server)).await;
     accounts_end_with_their_sessions(&server).await;
     Box::pin(forms::only_user_and_password_change(&server)).await;
+    Box::pin(roles::a_role_that_may_be_in_use_is_left_alone(&server)).await;
     Box::pin(switch::a_role_with_less_access_is_refused(&server)).await;
     Box::pin(switch::a_pooler_that_the_value_names_is_tried(&server)).await;
     Box::pin(managed::a_leaked_value_may_name_an_earlier_address(&server)).await;
@@ -115,9 +118,7 @@ async fn two_roles_alternate(server: &Server) {
     assert!(second.is_current_valid && text(&second.value).starts_with("postgresql://b:"));
     target.set(&call(20), &second.value).await.unwrap();
     assert!(server.accepts(text(&first.value)) && server.accepts(text(&second.value)));
-    let run = call(20);
-    let retired = target.retire(&run, &first.value, &second.value);
-    retired.await.unwrap();
+    target.retire(&call(20), &[], &second.value).await.unwrap();
     assert!(!server.accepts(text(&first.value)) && server.accepts(text(&second.value)));
 
     // A call of a former leader arrives late.
@@ -144,7 +145,7 @@ async fn one_role_gets_another_password(server: &Server) {
     assert!(target.test(&call(1), &new.value).await.unwrap());
     assert!(!target.test(&call(1), b"first").await.unwrap());
     // The same role has no previous credential that could be retired.
-    target.retire(&call(1), b"first", &new.value).await.unwrap();
+    target.retire(&call(1), &[b"first"], &new.value).await.unwrap();
     assert!(target.test(&call(1), &new.value).await.unwrap());
 }
 
@@ -186,6 +187,7 @@ async fn accounts_end_with_their_sessions(server: &Server) {
 
 async fn problems_are_classified(server: &Server) {
     server.sql("CREATE ROLE locked; CREATE ROLE chief SUPERUSER LOGIN");
+    server.sql("COMMENT ON ROLE locked IS '[meridian rotation 1]'");
     server.sql("CREATE ROLE expired LOGIN VALID UNTIL '2020-01-01'");
     let usable = postgresql(server, &["a", "b"]);
     let mut wrong_password = usable.clone();

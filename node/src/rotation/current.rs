@@ -1,16 +1,17 @@
-//! Reads the values of a rotated secret, and checks the one that a rotation would replace.
+//! Opens the values that rotations need.
 
+use meridian_domain::config::name::Application;
 use meridian_domain::name::TenantName;
-use meridian_domain::rotation::{Policy, ReadRotation, RotationRejection};
+use meridian_domain::rotation::Cause;
 use meridian_domain::secret::object::value::ReadKey;
-use meridian_domain::secret::read::ReadValue;
+use meridian_domain::secret::read::{List, ListedSecret, ReadValue};
 use meridian_domain::secret::resolve::AppliedSecret;
-use meridian_domain::secret::{Label, SecretName, Selector, rows};
+use meridian_domain::secret::{Label, SecretName, SecretRejection, Selector, rows};
 use meridian_keyring::tenant::SecretBytes;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::secrets::Secrets;
 use meridian_member::status::RequestError;
-use meridian_rotator::Rotator;
+use meridian_rotator::Failure;
 
 /// The value that programs get, which may be inherited; `None` if they get none.
 pub(super) async fn value(
@@ -45,31 +46,58 @@ pub(super) async fn version(
     Ok(Secrets::new(pipeline).read_key(&ctx, &read).await?.1)
 }
 
-/// Rejects a policy whose rotations would not keep the form of the value. Every run checks this
-/// again, so a value that this member cannot open now is no reason to reject.
-pub async fn check(
+/// Those of some versions of a secret that still exist.
+pub(super) async fn versions(
     pipeline: &Pipeline,
     tenant: &TenantName,
-    secret: &SecretName,
-    policy: &Policy,
-) -> Result<(), RequestError> {
-    let Ok(Some(value)) = value(pipeline, tenant, secret).await else {
-        return Ok(());
-    };
-    let rotator =
-        Rotator::new(&policy.rotator, tenant.as_str(), &pipeline.settings.rotation.targets);
-    let Err(failure) = rotator.and_then(|rotator| rotator.check(value.expose())) else {
-        return Ok(());
-    };
-
-    // Ending a grace period revokes a credential, which must work with any value.
-    if policy.grace_seconds == 0 {
-        let (ctx, read) = (pipeline.system_context(tenant.clone()), ReadRotation(secret.clone()));
-        let stored = pipeline.read(&ctx, &read, Consistency::Linearizable).await;
-        if stored.is_ok_and(|it| it.content.rotation.protects_previous(it.content.labels)) {
-            return Ok(());
+    name: &SecretName,
+    numbers: &[Option<u32>],
+) -> Result<Vec<SecretBytes>, RequestError> {
+    let mut found = vec![];
+    for number in numbers.iter().flatten() {
+        match version(pipeline, tenant, name, *number).await {
+            Ok(value) => found.push(value),
+            Err(RequestError::Rejection(rejection))
+                if matches!(rejection.feature(), Some(SecretRejection::Version { .. })) => {}
+            Err(error) => return Err(error),
         }
     }
-    let reason = failure.reason.as_deref().unwrap_or(failure.cause.explanation());
-    Err(RotationRejection::Invalid { what: format!("{secret} cannot be rotated: {reason}") }.into())
+    Ok(found)
+}
+
+/// Visits the current values of all secrets, or of those of one application, in all environments.
+pub(super) async fn visit_all(
+    pipeline: &Pipeline,
+    tenant: &TenantName,
+    application: Option<Application>,
+    mut visit: impl FnMut(&SecretName, &[u8]) + Send,
+) -> Result<(), RequestError> {
+    let ctx = pipeline.system_context(tenant.clone());
+    let all = pipeline.read(&ctx, &List { application }, Consistency::Linearizable).await?.content;
+    for ListedSecret { name, versions, .. } in all {
+        let Ok(version) = versions.readable(Selector::Label(Label::Current)) else { continue };
+        let environment = name.environment.clone();
+        let read =
+            ReadKey { secret: AppliedSecret { name, version: version.clone() }, environment };
+
+        let ctx = pipeline.system_context(tenant.clone());
+        let opened = match pipeline.read(&ctx, &read, Consistency::Serializable).await {
+            Ok(stored) => Secrets::new(pipeline).reveal_stored(&ctx, stored.content).await,
+            Err(error) => Err(error),
+        };
+        match opened {
+            Ok((secret, value)) => visit(&secret.name, value.expose()),
+            // Programs cannot read it either, for example because it was erased.
+            Err(RequestError::Rejection(_)) => {}
+            Err(error) => return Err(error),
+        }
+        // A tenant can have many secrets, and nothing above has to wait.
+        tokio::task::yield_now().await;
+    }
+    Ok(())
+}
+
+/// The failure of a step that cannot open or seal a value.
+pub(super) fn locked(error: &RequestError) -> Failure {
+    Failure::new(Cause::Locked, error.to_string())
 }

@@ -10,10 +10,14 @@
 //! from its calls is lost with the leadership ([`crate::leader`]). While automation is halted, no rotation begins; one whose target
 //! may accept the new credential already is finished.
 
-pub mod current;
+pub mod policy;
+pub mod replacement;
 
 mod account;
+mod current;
 mod deleted;
+mod instances;
+mod logins;
 mod metrics;
 mod restored;
 mod run;
@@ -25,10 +29,13 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::name::TenantName;
-use meridian_domain::rotation::{Due, DueRotations};
+use meridian_domain::rotation::{Due, DueRotations, StoredRotation, rows};
 use meridian_domain::secret::SecretName;
 use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::Pipeline;
+use meridian_member::request::RequestContext;
+use meridian_member::status::RequestError;
+use tokio::time::Instant;
 use tokio_util::task::JoinMap;
 
 use self::restored::TargetCheck;
@@ -153,6 +160,23 @@ impl Rotations {
             );
         }
     }
+}
+
+/// The present rotation of a secret, whatever the permissions of a caller are.
+async fn stored(
+    pipeline: &Pipeline,
+    tenant: &TenantName,
+    secret: &SecretName,
+) -> Result<Option<StoredRotation>, RequestError> {
+    let ctx = pipeline.system_context(tenant.clone());
+    pipeline.barrier(&ctx).await?;
+    Ok(rows::read(&pipeline.known_tenant(&ctx)?.view(), secret)?)
+}
+
+/// Until when a request waits for a target. The rest of its time is for its write and its answer.
+fn deadline_for_target(ctx: &RequestContext) -> Instant {
+    let now = Instant::now();
+    now + ctx.deadline.saturating_duration_since(now) * 3 / 4
 }
 
 async fn execute(pipeline: Arc<Pipeline>, tenant: TenantName, work: Work, started_ms: u64) {

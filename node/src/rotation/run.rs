@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use meridian_domain::drift::state::REPORT_INTERVAL_MS;
 use meridian_domain::intent::Intent;
+use meridian_domain::level;
 use meridian_domain::name::TenantName;
 use meridian_domain::rotation::{
     AdvanceRotation, Answer, Cause, Phase, Progress, ReadRotation, Step, StoredRotation,
@@ -11,6 +13,8 @@ use meridian_domain::rotation::{
 };
 use meridian_domain::secret::SecretName;
 use meridian_domain::secret::write::SealedWith;
+use meridian_domain::text::counted;
+use meridian_domain::time::rfc3339;
 use meridian_domain::view::ClusterView as _;
 use meridian_keyring::tenant::SecretBytes;
 use meridian_member::authn::unix_ms;
@@ -19,12 +23,16 @@ use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::request::RequestContext;
 use meridian_member::secrets::{Secrets, is_other_keys};
 use meridian_member::status::RequestError;
-use meridian_rotator::{Call, Failure, Rotator};
+use meridian_rotator::{Call, Change, Failure, Rotator};
 
-use super::{current, metrics};
+use super::current::{self, locked};
+use super::logins::Logins;
+use super::{instances, metrics};
 
-/// The maximum number of steps without a pause. A rotation without problems has seven.
+/// The maximum number of steps without a pause. A rotation without problems has about ten.
 const STEPS_MAX: usize = 64;
+/// The maximum number of instances that a problem names.
+const NAMES_MAX: usize = 5;
 
 const RESTORED: &str = "the cluster was restored, and the target may have a newer value; run `meridian rotation resolve SECRET \
     keep-current`, and then `meridian rotation run SECRET`";
@@ -133,6 +141,12 @@ impl Run {
                 Ok((transition, value)) => (transition, Some(value)),
                 Err(failure) => return self.fail(&stored, failure).await,
             },
+            Step::Retire { current } if self.must_announce_retirement(&stored) => {
+                match self.check_unused(&stored, current).await {
+                    Ok(()) => (Transition::BeginRetirement, None),
+                    Err(failure) => return self.fail(&stored, failure).await,
+                }
+            }
             Step::Test(_) | Step::Set(_) | Step::Retire { .. } => {
                 let answer = match self.call(&stored, step).await {
                     Ok(true) => Answer::Yes,
@@ -174,15 +188,17 @@ impl Run {
         Rotator::new(policy, self.tenant.as_str(), targets)
     }
 
-    fn describe(&self, stored: &StoredRotation) -> Call {
-        Call {
-            tenant: self.tenant.to_string(),
-            secret: self.secret.to_string(),
-            fence: stored.rotation.fence,
-            // A restored value is the one that programs use.
-            ends_connections: stored.rotation.revocation.is_some()
-                && !matches!(stored.rotation.phase, Phase::Restoring { .. }),
-        }
+    fn logins<'a>(&'a self, rotator: &'a Rotator, call: &'a Call) -> Logins<'a> {
+        let (tenant, secret) = (&self.tenant, &self.secret);
+        Logins { pipeline: &self.pipeline, tenant, secret, rotator, call }
+    }
+
+    /// The former and the new value.
+    async fn values_of_run(&self, stored: &StoredRotation) -> Result<Vec<SecretBytes>, Failure> {
+        let run = stored.rotation.phase.run();
+        let numbers = [run.and_then(|run| run.former), run.map(|run| run.new)];
+        let opened = current::versions(&self.pipeline, &self.tenant, &self.secret, &numbers).await;
+        opened.map_err(|error| locked(&error))
     }
 
     /// Opens a version of the secret.
@@ -231,9 +247,13 @@ impl Run {
     async fn prepare(&self, stored: &StoredRotation) -> Result<(Transition, SealedWith), Failure> {
         let rotator = self.rotator(stored)?;
         let current = self.current(stored, &rotator).await?;
-        let current = current.as_ref().map(SecretBytes::expose);
-        let call = self.describe(stored);
-        let prepared = rotator.prepare(&call, current).await?;
+        let call = describe(&self.tenant, stored);
+        let prepared = rotator.prepare(&call, current.as_ref().map(SecretBytes::expose)).await?;
+
+        // A run does not begin if it could not finish. After a leak, it goes as far as it can.
+        let change = if call.ends_connections { Change::Set(&prepared.value) } else { Change::Any };
+        self.logins(&rotator, &call).check(change, current.as_slice()).await?;
+
         let ctx = self.context();
         let sealed = Secrets::new(&self.pipeline).seal(&ctx, &self.secret, &prepared.value);
         let sealed = sealed.await.map_err(|error| locked(&error))?;
@@ -244,9 +264,58 @@ impl Run {
         Ok((transition, sealed))
     }
 
+    /// Whether a write must precede the revocation, so that no rollback can overlap with it.
+    /// Older members cannot read that write. Until the upgrade is finished, the leader repairs such
+    /// a rollback by setting the value again.
+    fn must_announce_retirement(&self, stored: &StoredRotation) -> bool {
+        !stored.rotation.is_retiring
+            && stored.rotation.policy.rotator.has_exclusive_target()
+            && self.pipeline.store.cluster().level() >= level::ROTATION_ROLES
+    }
+
+    /// Fails while a current value or an instance needs a credential other than that of `current`.
+    async fn check_unused(&self, stored: &StoredRotation, current: u32) -> Result<(), Failure> {
+        let (rotator, call) = (self.rotator(stored)?, describe(&self.tenant, stored));
+        if !rotator.keeps_previous() {
+            return Ok(());
+        }
+        let (current, own) = (self.value(current).await?, self.values_of_run(stored).await?);
+        let change = Change::Retire { current: current.expose() };
+        self.logins(&rotator, &call).check(change, &own).await?;
+
+        let (rotation, now_ms) = (&stored.rotation, unix_ms());
+        let limit_ms = rotation.postponement_limit_ms();
+        let Some(limit_ms) =
+            limit_ms.filter(|limit_ms| now_ms < *limit_ms && !rotation.is_retiring)
+        else {
+            return Ok(());
+        };
+        let names = instances::with_old_value(&self.pipeline, &self.tenant, stored).await;
+        let names = names.map_err(|error| locked(&error))?;
+        if names.is_empty() {
+            // A member that has just started lacks the reports for which the rotation has waited.
+            let has_waited = rotation.problem.is_some_and(|it| it.cause == Cause::OldInstances);
+            if has_waited && now_ms < self.started_ms + REPORT_INTERVAL_MS {
+                let reason = rotation.reason.as_deref().unwrap_or_default();
+                return Err(Failure::explained(Cause::OldInstances, reason));
+            }
+            return Ok(());
+        }
+
+        let named: Vec<&str> = names.iter().take(NAMES_MAX).map(String::as_str).collect();
+        let reason = format!(
+            "the old value stays valid for {} without the new one ({}), at most until {}; \
+             see `meridian instances list`",
+            counted(names.len(), "instance"),
+            named.join(", "),
+            rfc3339(limit_ms),
+        );
+        Err(Failure::explained(Cause::OldInstances, reason))
+    }
+
     /// Calls the target.
     pub async fn call(&self, stored: &StoredRotation, step: Step) -> Result<bool, Failure> {
-        let (rotator, call) = (self.rotator(stored)?, self.describe(stored));
+        let (rotator, call) = (self.rotator(stored)?, describe(&self.tenant, stored));
         match step {
             Step::Test(number) => {
                 let value = self.value(number).await?;
@@ -259,13 +328,16 @@ impl Run {
             }
             Step::Set(number) => {
                 let value = self.value(number).await?;
+                let own = self.values_of_run(stored).await?;
+                self.logins(&rotator, &call).check(Change::Set(value.expose()), &own).await?;
                 rotator.set(&call, value.expose()).await.map(|()| true)
             }
-            Step::Retire { previous, current } => {
-                let previous = self.value(previous).await?;
-                let current = self.value(current).await?;
-                let retired = rotator.retire(&call, previous.expose(), current.expose());
-                retired.await.map(|()| true)
+            Step::Retire { current } => {
+                self.check_unused(stored, current).await?;
+                let (current, own) =
+                    (self.value(current).await?, self.values_of_run(stored).await?);
+                let own: Vec<&[u8]> = own.iter().map(SecretBytes::expose).collect();
+                rotator.retire(&call, &own, current.expose()).await.map(|()| true)
             }
             Step::Wait | Step::Prepare | Step::Commit(_) => Ok(true),
         }
@@ -303,6 +375,15 @@ impl Run {
     }
 }
 
-fn locked(error: &RequestError) -> Failure {
-    Failure::new(Cause::Locked, error.to_string())
+/// What the target learns about a step.
+pub(super) fn describe(tenant: &TenantName, stored: &StoredRotation) -> Call {
+    Call {
+        tenant: tenant.to_string(),
+        secret: stored.secret.to_string(),
+        fence: stored.rotation.fence,
+        // A restored value is the one that programs use.
+        ends_connections: stored.rotation.revocation.is_some()
+            && !matches!(stored.rotation.phase, Phase::Restoring { .. }),
+        takes_over: stored.rotation.takes_over,
+    }
 }

@@ -34,7 +34,7 @@ use meridian_rotator::settings::Kind;
 use meridian_rotator::{Accounts, Failure, Value, find_target};
 use tonic::{Request, Response};
 
-use crate::rotation::current;
+use crate::rotation;
 
 /// The lifetime of an account if the request contains none.
 const ACCOUNT_TTL_SECONDS: u32 = 60 * 60;
@@ -168,9 +168,12 @@ impl RotationService for Rotations {
         let kind = self.target_kind(ctx.tenant.as_str(), &policy.target)?;
         let policy = wire::policy(policy, kind)
             .map_err(|field| invalid(format!("the field {field} of the policy is not valid")))?;
-        current::check(&self.pipeline, &ctx.tenant, &name(&message.secret)?, &policy).await?;
-        let changed = self.change(&request, &message.secret, Operation::Set(policy));
-        let revision = changed.await?;
+
+        let (secret, takes_over) = (name(&message.secret)?, message.take_over);
+        rotation::policy::check(&self.pipeline, &ctx, &secret, &policy, takes_over).await?;
+        let operation =
+            if takes_over { Operation::TakeOver(policy) } else { Operation::Set(policy) };
+        let revision = self.change(&request, &message.secret, operation).await?;
         Ok(Response::new(SetRotationResponse { revision }))
     }
 

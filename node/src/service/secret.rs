@@ -51,6 +51,7 @@ use rand::Rng as _;
 use tonic::{Request, Response};
 use zeroize::Zeroizing;
 
+use crate::rotation::replacement;
 use crate::service::description::describe_secret;
 use crate::service::subject::origins;
 
@@ -248,9 +249,18 @@ impl SecretService for SecretApi {
         let ctx = self.pipeline.context(&request)?;
         let request = request.get_ref();
         let (name, value) = (name(&request.name)?, random_text(request.length)?);
+        let rotated = replacement::rotate(&self.pipeline, &ctx, &name, request.length).await?;
+        if let Some(rotated) = rotated {
+            return Ok(Response::new(RotateSecretResponse {
+                version: rotated.content,
+                revision: rotated.revision,
+                environments: self.served_environments(&ctx, &name),
+                description: describe_secret(&self.pipeline, &ctx, &name, rotated.revision),
+            }));
+        }
+
         // Only an existing secret is rotated, so that a misspelt name does not create one.
         let tenant = self.pipeline.tenant(&ctx).await?;
-        self.pipeline.barrier(&ctx).await?;
         let versions = rows::versions(&tenant.view(), &name)?.0;
         let current = versions.labelled(Label::Current);
         // A missing secret has no current version; then the write reports what is wrong, with the caller's permissions.
@@ -296,8 +306,7 @@ impl SecretService for SecretApi {
             }
             number => number,
         };
-        let operation = SecretOperation::Rollback { number: version };
-        let written = Secrets::new(&self.pipeline).write_secret(&ctx, &name, operation).await?;
+        let written = replacement::roll_back(&self.pipeline, &ctx, &name, version).await?;
         let (version, revision) = (written.content, written.revision);
         Ok(Response::new(RollbackSecretResponse {
             version,

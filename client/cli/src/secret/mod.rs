@@ -85,15 +85,16 @@ enum Verb {
         #[command(flatten)]
         name: Name,
     },
-    /// Replace the value by a new random one
+    /// Run the rotation of the secret, or replace its value by a new random one
     ///
-    /// The old value stays available as `previous`. This does not change the password in another system.
+    /// The old value stays available as `previous`. Only a rotation changes the password in another
+    /// system. Without one, a value with several parts, such as a URL, is refused.
     Rotate {
         #[command(flatten)]
         name: Name,
-        /// The number of characters
-        #[arg(long, default_value_t = 32, value_parser = clap::value_parser!(u32).range(16..=1024))]
-        length: u32,
+        /// The number of characters; without it, that of the rotation, or 32
+        #[arg(long, value_parser = clap::value_parser!(u32).range(16..=1024))]
+        length: Option<u32>,
         #[command(flatten)]
         guard: DirectOptions,
     },
@@ -249,7 +250,8 @@ impl Secrets {
                 show_versions(out, &client.secret_show(name.full()).await?.secret)?;
             }
             Verb::Rotate { name, length, guard } => {
-                let how = Replacement::Rotate { name: name.full(), length: *length };
+                let length = length.unwrap_or_default();
+                let how = Replacement::Rotate { name: name.full(), length };
                 replace(client, out, name, guard, how).await?;
             }
             Verb::Rollback { name, version, guard } => {

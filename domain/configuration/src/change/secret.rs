@@ -140,6 +140,12 @@ pub(super) fn revert(
             present.restore()
         }
         Some(before) if present.all().iter().any(|known| known.id == before.id) => {
+            // A rotation removes the label PREVIOUS when it has revoked a credential.
+            let is_previous = present.labelled(Label::Previous) == Some(before.number);
+            if !is_previous && rows::is_rotated(draft.stored().view(), name)? {
+                let (name, number) = (name.to_string(), before.number);
+                return Err(SecretRejection::RotatedSince { name, number }.into());
+            }
             present.rollback(before.number)
         }
         Some(before) => Err(VersionRejection::NoSuchVersion(before.number)),

@@ -104,6 +104,10 @@ rejections! {
         #[error("meridian: the secret {name:?} has a rotation")]
         Rotated { name: String } => Precondition "SECRET_ROTATED",
             "remove its rotation first: `meridian rotation remove {name}`";
+        /// The rotation of the secret may have revoked the version that a revert would bring back.
+        #[error("meridian: the rotation of {name:?} may have revoked version {number} since this change")]
+        RotatedSince { name: String, number: u32 } => Precondition "SECRET_ROTATED",
+            (format!("use `meridian secret rollback {} {number}`, which tries that version first", arguments(name)));
         /// Restoring keys would make newer secrets unreadable.
         #[error("meridian: the tenant has new keys, with which secrets were stored since then")]
         NewKeys => Precondition "SECRET_KEYS_REPLACED",

@@ -9,6 +9,7 @@
 //! change of the secret.
 
 mod reach;
+mod rollback;
 
 use std::cell::Cell;
 
@@ -35,8 +36,9 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 use meridian_secret::write::{SealedWith, SecretOperation, SecretWrite};
 
+pub use self::rollback::RollBack;
 use crate::account::{self, Account};
-use crate::policy::Policy;
+use crate::policy::{Policy, Rotator};
 use crate::rejection::RotationRejection;
 use crate::rows::{self, StoredRotation};
 use crate::state::{Phase, Rotation};
@@ -91,6 +93,8 @@ pub struct ChangeRotation {
 pub enum Operation {
     /// Creates the rotation or replaces its policy.
     Set(Policy),
+    /// The same, and confirms that the next run may change roles that Meridian has never set.
+    TakeOver(Policy),
     Remove,
     Run {
         /// Whether to end the grace period of the last rotation.
@@ -233,7 +237,7 @@ impl ChangeRotation {
         let (secret, now_ms) = (&self.secret, call.now_ms);
         let before = rows::read(view, secret)?;
         let (mut guards, mut ops) = (vec![], vec![]);
-        let (rotation, revision) = if let Some(before) = &before {
+        let (mut rotation, revision) = if let Some(before) = &before {
             let mut rotation = before.rotation.clone();
             rotation.set_policy(&secret.to_string(), policy.clone(), now_ms)?;
             (rotation, before.revision)
@@ -247,6 +251,15 @@ impl ChangeRotation {
             }
             (rotation, 0)
         };
+        if matches!(self.operation, Operation::TakeOver(_)) {
+            if !matches!(policy.rotator, Rotator::PostgreSql { .. }) {
+                let what = "only a PostgreSQL target has roles to take over".into();
+                return Err(RotationRejection::Invalid { what }.into());
+            }
+            view.cluster().require_level(level::ROTATION_ROLES)?;
+            rotation.takes_over = true;
+        }
+
         let owner = Work::Rotation(secret).take(view, call.principal)?;
         if before.as_ref().is_some_and(|before| before.rotation == rotation) {
             // A new revision would interrupt the leader, which may be rotating the secret.
@@ -317,7 +330,7 @@ impl ChangeRotation {
                     rotation.kept_ms = 0;
                 }
             }
-            Operation::Set(_) | Operation::Remove => {}
+            Operation::Set(_) | Operation::TakeOver(_) | Operation::Remove => {}
         }
         if edit == SecretEdit::None && rotation == before.rotation {
             // A new revision would interrupt the leader.
@@ -365,6 +378,7 @@ impl FeatureWrite for ChangeRotation {
     fn describe(&self) -> Description {
         let verb = match self.operation {
             Operation::Set(_) => "set",
+            Operation::TakeOver(_) => "take over the roles of its target and set",
             Operation::Remove => "remove",
             Operation::Run { .. } => "run",
             Operation::Revoke { .. } => "end the connections of earlier credentials and run",
@@ -379,7 +393,9 @@ impl FeatureWrite for ChangeRotation {
 
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(match self.operation {
-            Operation::Set(ref policy) => required_to_set(&self.secret, policy.rotator.target()),
+            Operation::Set(ref policy) | Operation::TakeOver(ref policy) => {
+                required_to_set(&self.secret, policy.rotator.target())
+            }
             Operation::Remove => required_to_set(&self.secret, None),
             _ => Requirements::from_iter([on_secret(Verb::RotationRun, &self.secret)]),
         })
@@ -387,7 +403,8 @@ impl FeatureWrite for ChangeRotation {
 
     /// A rotation is the way to revoke a leaked credential.
     fn stop_reserve(&self, _: &dyn View) -> Option<u64> {
-        (!matches!(self.operation, Operation::Set(_))).then_some(reserve::REPAIR_BYTES)
+        let is_setting = matches!(self.operation, Operation::Set(_) | Operation::TakeOver(_));
+        (!is_setting).then_some(reserve::REPAIR_BYTES)
     }
 
     fn reach(&self, view: &dyn View) -> Reach {
@@ -396,7 +413,7 @@ impl FeatureWrite for ChangeRotation {
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         match &self.operation {
-            Operation::Set(policy) => self.set(call, policy),
+            Operation::Set(policy) | Operation::TakeOver(policy) => self.set(call, policy),
             Operation::Remove => self.remove(call.view),
             _ => self.change(call),
         }
@@ -434,6 +451,7 @@ impl LeaderWrite for AdvanceRotation {
             Transition::Restore { .. } => ("restore an earlier value in", ""),
             Transition::Restored => ("record the restored value in", ""),
             Transition::Checked => ("record a check in", ""),
+            Transition::BeginRetirement => ("begin to revoke the previous value in", ""),
             Transition::Finish => ("finish", ""),
             Transition::Failed(cause) => ("record a failure of", cause.name()),
         };
@@ -466,9 +484,9 @@ impl LeaderWrite for AdvanceRotation {
         let transition = self.numbered(call)?;
         let (mut rotation, edit) = before.rotation.after(transition, labels, now_ms);
         if let (Transition::Failed(cause), Some(problem)) = (transition, &mut rotation.problem) {
-            if call.view.cluster().level() < level::ROTATION_DETAILS {
-                problem.cause = cause.before_level_6();
-            } else {
+            let present = call.view.cluster().level();
+            problem.cause = cause.at_level(present);
+            if present >= level::ROTATION_DETAILS {
                 rotation.reason.clone_from(&self.reason);
             }
         }

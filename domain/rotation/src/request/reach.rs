@@ -21,6 +21,11 @@ pub(super) fn of_request(view: &dyn View, request: &ChangeRotation) -> Reach {
             ("set", None, None)
         }
         Operation::Set(policy) => ("set", None, Some((present(), properties(policy)))),
+        Operation::TakeOver(policy) => {
+            let mut after = properties(policy);
+            after.push(("take over", "roles that Meridian has never set".into()));
+            ("set", None, Some((present(), after)))
+        }
         Operation::Remove => ("remove", None, Some((present(), vec![]))),
         Operation::Run { .. } => ("run", replacement, Some((vec![], vec![("run", "now".into())]))),
         Operation::Revoke { grace_seconds } => {

@@ -16,7 +16,7 @@ async fn start() -> SecuredMember {
         "app create shop",
         "config set shop/limits /max 1",
         "config set shop/limits /own 1 --env prod",
-        "secret put shop/own --env prod --file Cargo.toml",
+        &format!("secret put shop/own --env prod --file {}", password.path().display()),
         &format!("secret put shop/rotated --env staging --file {}", password.path().display()),
         "rotation set shop/rotated --env staging --every 30d",
         "flag create shop/pay --rollout 100",

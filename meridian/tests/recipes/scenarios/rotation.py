@@ -36,11 +36,11 @@ def a_table_of_one_role_delays_the_switch(reader: Reader) -> None:
     url = current_url(reader)
     reader.run(psql(url, "SET ROLE NONE; CREATE TABLE own AS SELECT 7"))
     reader.run("meridian rotation run shop/db --end-grace")
-    reader.expect("meridian rotation show shop/db", "... orders_a lacks ownership of table shop.own...")
+    reader.expect("meridian rotation show shop/db", "... orders_b lacks ownership of table shop.own...")
     assert current_url(reader) == url
 
-    reader.run(as_owner(reader, "REASSIGN OWNED BY orders_b TO orders_app"))
-    migrate_as(reader, "orders_a", 3)
+    reader.run(as_owner(reader, "REASSIGN OWNED BY orders_a TO orders"))
+    migrate_as(reader, "orders_b", 3)
     assert reader.output(psql(current_url(reader), "TABLE own")) == "7"
 
 
@@ -61,7 +61,7 @@ def connections_end_after_a_leak(reader: Reader, leaked: list[str]) -> None:
     assert reader.output(sessions) == "0"
     assert all("authentication failed" in reader.output(psql(url, "SELECT 1")) for url in leaked)
     assert "lacks the same setting work_mem" in reader.read("meridian.log")
-    migrate_as(reader, "orders_b", 4)
+    migrate_as(reader, "orders_a", 4)
 
 
 def follow(reader: Reader) -> None:
@@ -89,5 +89,5 @@ def follow(reader: Reader) -> None:
             connections_end_after_a_leak(reader, [previous, current_url(reader)])
         finally:
             is_done.set()
-        assert all(client.result() == {"orders_a", "orders_b"} for client in clients)
+        assert all(client.result() >= {"orders_a", "orders_b"} for client in clients)
     assert "Traceback" not in reader.read("shop.log")

@@ -77,12 +77,14 @@ HAVING bool_or(grantee = 0 OR pg_has_role($3, grantee, 'USAGE')) <> bool_or(gran
     AND bool_or(grantee = 0 OR pg_has_role($3, grantee, 'USAGE')) AND has_table_privilege($3, polrelid, 'SELECT')
     AND has_schema_privilege($3, (SELECT relnamespace FROM pg_class WHERE oid = polrelid), 'USAGE')
 
-UNION ALL SELECT format('the attribute %s', name)
+-- A connection for replication needs the attribute before `SET role` applies.
+UNION ALL SELECT DISTINCT format('the attribute %s', name)
 FROM pg_roles a, pg_roles b, LATERAL (VALUES
   ('SUPERUSER', a.rolsuper > b.rolsuper), ('CREATEDB', a.rolcreatedb > b.rolcreatedb),
   ('CREATEROLE', a.rolcreaterole > b.rolcreaterole), ('REPLICATION', a.rolreplication > b.rolreplication),
   ('BYPASSRLS', a.rolbypassrls > b.rolbypassrls)) attributes (name, is_lost)
-WHERE a.rolname = $3 AND b.rolname = $4 AND is_lost
+WHERE is_lost
+  AND (a.rolname = $3 AND b.rolname = $4 OR name = 'REPLICATION' AND a.rolname = $1 AND b.rolname = $2)
 
 UNION ALL SELECT 'the same CONNECTION LIMIT' FROM logins WHERE has_lower_limit
 

@@ -20,7 +20,7 @@ const ROUTES_MAX: usize = 8;
 const DISTINCT_PASSWORD_BYTES_MIN: usize = 12;
 
 pub struct Credential<'a> {
-    /// One of the roles of the settings.
+    /// One of the `roles` of the settings, or their `owner`.
     pub role: &'a str,
     pub password: Zeroizing<String>,
     text: &'a str,
@@ -79,13 +79,18 @@ impl<'a> Credential<'a> {
             ));
         }
 
-        let role_of = |connection: &Connection| settings.role_of(connection.get(Key::User)?);
+        // Beside a rotated role, the owner is another user, such as the one for migrations.
+        let mut users = connections.iter().filter_map(|it| it.get(Key::User));
+        let has_role = users.any(|user| settings.role_of(user).is_some());
+        let known =
+            |user: &str| settings.role_of(user).or(settings.owner_of(user).filter(|_| !has_role));
+        let role_of = |connection: &Connection| known(connection.get(Key::User)?);
         let has_user = connections.iter().any(|it| it.get(Key::User).is_some());
         let role = match (connections.iter().find_map(role_of), settings.roles.as_slice()) {
             (Some(role), _) => role,
             (None, _) if has_user => {
                 return Err(unusable(
-                    "is for a user that is not among the `roles` of the target; ask an operator to add it, or to set the `user-suffix` of a pooler",
+                    "is for a user that is not among the `roles` of the target; ask an operator to name it as the `owner`, or to set the `user-suffix` of a pooler",
                 ));
             }
             (None, [role]) => role,
@@ -108,7 +113,7 @@ impl<'a> Credential<'a> {
 
         let credential = Self { role, password, text, connections, settings };
         let agrees = |field: &Field| match field.key {
-            Key::User => settings.role_of(&field.text) == Some(role),
+            Key::User => known(&field.text) == Some(role),
             Key::Password => field.text == credential.password,
             _ => true,
         };
@@ -122,13 +127,31 @@ impl<'a> Credential<'a> {
         self.connections.iter().flat_map(|connection| &connection.0)
     }
 
+    pub fn is_of_owner(&self) -> bool {
+        self.role == self.settings.owner
+    }
+
+    pub fn has_user(&self) -> bool {
+        self.fields().any(|field| field.key == Key::User)
+    }
+
+    /// Whether the value has hosts, and the target knows none of them.
+    pub fn names_other_server(&self) -> bool {
+        let named: Vec<Address> = self.connections.iter().flat_map(addresses).collect();
+        !named.is_empty() && !has_target(&named, self.settings)
+    }
+
+    /// Whether a value of an unknown form contains the password.
+    pub fn is_copied_in(&self, value: &[u8]) -> bool {
+        let password = self.password.as_bytes();
+        password.len() >= DISTINCT_PASSWORD_BYTES_MIN
+            && value.windows(password.len()).any(|part| part == password)
+    }
+
     /// Checks that the value keeps its meaning with another user and password.
     pub fn check(&self) -> Result<(), Failure> {
         let settings = self.settings;
-        let named: Vec<Address> = self.connections.iter().flat_map(addresses).collect();
-        let known = [&settings.address, &settings.application_address];
-        let mut known = known.into_iter().chain(&settings.test_addresses);
-        if !named.is_empty() && !known.any(|address| contains(&named, address)) {
+        if self.names_other_server() {
             return Err(unusable(
                 "names another host or port than the target; correct it, or ask an operator to add it as `application-address` or to `test-addresses`",
             ));
@@ -216,6 +239,18 @@ impl<'a> Credential<'a> {
         }
         routes
     }
+}
+
+/// Whether a value has a connection to the server of the target.
+pub fn names_target(value: &[u8], settings: &Settings) -> bool {
+    let connections = std::str::from_utf8(value).map(syntax::connections).unwrap_or_default();
+    let named: Vec<Address> = connections.iter().flat_map(addresses).collect();
+    has_target(&named, settings)
+}
+
+fn has_target(named: &[Address], settings: &Settings) -> bool {
+    let known = [&settings.address, &settings.application_address];
+    known.into_iter().chain(&settings.test_addresses).any(|address| contains(named, address))
 }
 
 /// The hosts of a connection with their ports, except Unix sockets.

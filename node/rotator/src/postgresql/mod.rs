@@ -3,6 +3,7 @@
 //! ```text
 //!   one role     its password is replaced: the old one ends at once
 //!   two roles    the new credential is for the role that CURRENT does not use; the old one stays valid
+//!   the owner    its password never changes; the first rotation replaces it in the value by a role
 //! ```
 //!
 //! By default, the server gets only a verifier (SCRAM-SHA-256), which keeps the password out of its logs. The fence of a role
@@ -18,6 +19,7 @@ mod tls;
 
 mod access;
 mod account;
+mod roles;
 
 use std::time::Duration;
 
@@ -28,7 +30,7 @@ use postgres_protocol::password::scram_sha_256;
 use tokio_postgres::types::{ToSql, Type};
 use zeroize::Zeroizing;
 
-use self::credential::{Credential, first_value};
+use self::credential::{Credential, first_value, names_target};
 use self::session::{Login, Route, Session, login};
 use crate::settings::{PostgreSql as Settings, SendPassword};
 use crate::{Call, Failure, Prepared, random};
@@ -40,16 +42,6 @@ const END_INTERVAL: Duration = Duration::from_millis(100);
 /// The fence in the comment of a role.
 const FENCE_START: &str = "[meridian rotation ";
 const FENCE_END: char = ']';
-
-/// Which of the roles exist, can log in, can be changed by the user, and have expired.
-const ROLES: &str = "\
-    SELECT role.rolname::text, role.rolcanlogin, \
-      me.rolsuper OR (me.rolcreaterole AND NOT role.rolsuper AND ( \
-        current_setting('server_version_num')::int < 160000 \
-        OR pg_has_role(role.oid, 'MEMBER WITH ADMIN OPTION'))), \
-      coalesce(role.rolvaliduntil <= now(), false) \
-    FROM pg_roles role, pg_roles me \
-    WHERE me.rolname = current_user AND role.rolname::text = ANY($1)";
 
 pub struct PostgreSql {
     settings: Settings,
@@ -65,9 +57,23 @@ impl PostgreSql {
         self.credential(value)?.check()
     }
 
+    pub fn has_two_roles(&self) -> bool {
+        self.settings.roles.len() > 1
+    }
+
+    /// See [`crate::Rotator::role`].
+    pub fn role<'a>(&'a self, value: &'a [u8]) -> Option<&'a str> {
+        self.credential(value).ok().map(|credential| credential.role)
+    }
+
+    /// See [`crate::Rotator::is_named_by`].
+    pub fn is_named_by(&self, value: &[u8]) -> bool {
+        names_target(value, &self.settings)
+    }
+
     /// See [`crate::Rotator::prepare`].
-    pub async fn prepare(&self, current: Option<&[u8]>) -> Result<Prepared, Failure> {
-        self.check_roles().await?;
+    pub async fn prepare(&self, call: &Call, current: Option<&[u8]>) -> Result<Prepared, Failure> {
+        let found = self.usable_roles().await?;
         let current = current.map(|value| self.credential(value)).transpose()?;
         let roles = &self.settings.roles;
         let used = current.as_ref().map(|current| current.role);
@@ -79,6 +85,9 @@ impl PostgreSql {
             Some(current) => (current.replaced(role, &password), self.accepts(current).await?),
             None => (first_value(&self.settings, role, &password), false),
         };
+        if !call.takes_over {
+            roles::check_unused(&found, used.filter(|_| is_current_valid))?;
+        }
         Ok(Prepared { value, is_current_valid })
     }
 
@@ -89,7 +98,12 @@ impl PostgreSql {
 
     /// See [`crate::Rotator::set`].
     pub async fn set(&self, call: &Call, value: &[u8]) -> Result<(), Failure> {
-        let Credential { role, password, .. } = self.credential(value)?;
+        let credential = self.credential(value)?;
+        if credential.is_of_owner() {
+            // A first run that is given up returns to this value, which it has left alone.
+            return Ok(());
+        }
+        let Credential { role, password, .. } = credential;
         let replaced = self.replace(call, role, &self.password_literal(&password)).await;
         // A server that refuses a plain password may quote it.
         replaced.map_err(|failure| Failure {
@@ -99,29 +113,48 @@ impl PostgreSql {
     }
 
     /// See [`crate::Rotator::retire`].
-    pub async fn retire(
-        &self,
-        call: &Call,
-        previous: &[u8],
-        current: &[u8],
-    ) -> Result<(), Failure> {
+    pub async fn retire(&self, call: &Call, own: &[&[u8]], current: &[u8]) -> Result<(), Failure> {
         let current = self.credential(current)?.role;
-        let Some(other) = self.settings.roles.iter().find(|role| *role != current) else {
-            return Ok(());
-        };
-        if !call.ends_connections && !self.credential(previous).is_ok_and(|it| it.role == other) {
+        if !self.has_two_roles() {
             return Ok(());
         }
 
+        let own: Vec<_> = own.iter().filter_map(|value| self.credential(value).ok()).collect();
+        let roles = self.roles().await?;
+        for role in roles.iter().filter(|role| role.name != current) {
+            // A run of an earlier version has not checked whether the role is in use elsewhere.
+            let is_handed_over = call.takes_over
+                || call.ends_connections
+                || own.iter().any(|credential| credential.role == role.name);
+            if role.was_set || role.can_log_in && is_handed_over {
+                self.remove_password(call, &role.name).await?;
+            }
+        }
+
+        let leaked = own.iter().find(|credential| credential.is_of_owner());
+        if let Some(owner) = leaked.filter(|_| call.ends_connections)
+            && self.accepts(owner).await?
+        {
+            let reason = format!(
+                "the earlier value logs in as the owner, whose password Meridian never changes; \
+                 run ALTER ROLE {} PASSWORD NULL, and end its connections",
+                owner.role
+            );
+            return Err(Failure::explained(Cause::NotPermitted, reason));
+        }
+        Ok(())
+    }
+
+    async fn remove_password(&self, call: &Call, role: &str) -> Result<(), Failure> {
         let unusable = match self.settings.send_password {
             SendPassword::Verifier => Zeroizing::new("NULL".into()),
             // A service that inspects passwords may require one.
             SendPassword::Plain => self.password_literal(&self.new_password()?),
         };
-        let replaced = self.replace(call, other, &unusable).await;
+        let replaced = self.replace(call, role, &unusable).await;
         if replaced.is_err() && call.ends_connections {
             // A leaked password must end even if its sessions cannot be ended.
-            self.replace(&Call { ends_connections: false, ..call.clone() }, other, &unusable)
+            self.replace(&Call { ends_connections: false, ..call.clone() }, role, &unusable)
                 .await?;
         }
         replaced
@@ -172,40 +205,6 @@ impl PostgreSql {
                 Err(Failure::new(Cause::NotPermitted, what).because(reason))
             }
         }
-    }
-
-    /// Checks that all roles can be changed, so that a run does not fail halfway.
-    async fn check_roles(&self) -> Result<(), Failure> {
-        let mut session = self.session().await?;
-        let transaction = session.begin().await?;
-        let roles = [(&self.settings.roles as &(dyn ToSql + Sync), Type::TEXT_ARRAY)];
-        let found = transaction.query_typed(ROLES, &roles).await?;
-        transaction.commit().await?;
-        session.close().await;
-        for role in &self.settings.roles {
-            let row = found.iter().find(|row| {
-                let name: Result<String, _> = row.try_get(0);
-                name.is_ok_and(|name| name == *role)
-            });
-            let has = |column: usize| {
-                row.is_some_and(|row| matches!(row.try_get::<_, bool>(column), Ok(true)))
-            };
-            let problem = match row {
-                None => "does not exist",
-                Some(_) if !has(1) => "has no right to log in",
-                Some(_) if !has(2) => {
-                    "cannot be changed by the user: it needs CREATEROLE, and since PostgreSQL 16 the admin option on the role"
-                }
-                // A new password does not change the end, and every login would fail like one with a wrong password.
-                Some(_) if has(3) => {
-                    "has expired (VALID UNTIL): extend it with ALTER ROLE .. VALID UNTIL 'infinity'"
-                }
-                Some(_) => continue,
-            };
-            let what = format!("the role {role} {problem}");
-            return Err(Failure::explained(Cause::NotPermitted, what));
-        }
-        Ok(())
     }
 
     /// Replaces the password of a role, and ends its sessions if the call asks for that. `password` is a literal.
@@ -266,8 +265,9 @@ impl PostgreSql {
 
         let quoted = escape_identifier(role);
         let comment = escape_literal(&format!("{text}{FENCE_START}{fence}{FENCE_END}"));
+        let login = if seen == 0 { "LOGIN " } else { "" };
         let change = format!(
-            "ALTER ROLE {quoted} PASSWORD {password}; COMMENT ON ROLE {quoted} IS {comment}"
+            "ALTER ROLE {quoted} {login}PASSWORD {password}; COMMENT ON ROLE {quoted} IS {comment}"
         );
         transaction.batch_execute(&Zeroizing::new(change)).await?;
         Ok(transaction.commit().await?)

@@ -102,7 +102,7 @@ fn a_value_whose_meaning_would_change_is_refused() {
         ("mysql://a:hunter2@localhost:1/x", "known form"),
         ("localhost:1:x:a:hunter2", "known form"),
         ("user: a\npassword: hunter2", "known form"),
-        ("postgresql://postgres:hunter2@localhost:1/x", "`roles`"),
+        ("postgresql://postgres:hunter2@localhost:1/x", "`owner`"),
         ("postgresql://a.project:hunter2@localhost:1/x", "`user-suffix`"),
         ("postgresql://a:hunter2@localhost:2/x", "another host"),
         ("postgresql://a:hunter2@localhost:1", "no database"),

@@ -30,7 +30,7 @@ pub async fn plain_passwords_meet_the_rules_of_a_server(server: &Server) {
 
     server.sql("ALTER ROLE meridian RESET password_encryption");
     target.set(&call(1), &new).await.unwrap();
-    target.retire(&call(1), old.as_bytes(), &new).await.unwrap();
+    target.retire(&call(1), &[old.as_bytes()], &new).await.unwrap();
     assert!(server.accepts(text(&new)) && !server.accepts(&old));
     server.sql("ALTER ROLE meridian RESET ALL");
 }
@@ -57,7 +57,7 @@ pub async fn ending_connections_needs_a_privilege(server: &Server) {
     tokio::spawn(driver);
     let revoke = async |fence| {
         let call = Call { ends_connections: true, ..call(fence) };
-        target.retire(&call, old.as_bytes(), new.as_bytes()).await
+        target.retire(&call, &[old.as_bytes()], new.as_bytes()).await
     };
 
     assert!(revoke(2).await.unwrap_err().reason.unwrap().contains("pg_signal_backend"));

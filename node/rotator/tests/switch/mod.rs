@@ -60,6 +60,11 @@ pub async fn a_role_with_less_access_is_refused(server: &Server) {
     target.compare(before.as_bytes(), after.as_bytes()).await.unwrap();
     server.run(&after, "ALTER TABLE migrated ADD i int");
 
+    // The server checks this attribute before `SET role`.
+    sql("ALTER ROLE blue REPLICATION");
+    let failure = target.compare(before.as_bytes(), after.as_bytes()).await.unwrap_err();
+    assert!(failure.detail.contains("the attribute REPLICATION"), "{failure}");
+
     // The new value would undo an edit of the current one.
     assert_eq!(target.compare(before.as_bytes(), &new).await.unwrap_err().cause, Cause::Refused);
 }

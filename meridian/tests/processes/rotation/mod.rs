@@ -1,5 +1,9 @@
 //! Rotation of a credential while the member is killed at every step, or restored.
 
+mod database;
+mod roles;
+mod sequences;
+
 use std::collections::BTreeSet;
 use std::fs::Permissions;
 use std::io::{Read as _, Write as _};
@@ -193,6 +197,33 @@ fn a_killed_member_leaves_a_valid_credential_at_every_step() {
     });
     let second = current(&member);
     assert!(second != first && service.accepts(&second));
+}
+
+#[test]
+fn secret_rotate_runs_the_rotation_and_replaces_no_url() {
+    let service = Service::start();
+    let member = member_with_target(&service);
+    let url = "postgresql://shop:first@db/orders";
+    wait_until("the secret is stored", || member.run_with_input("secret put shop/db", url).0);
+    assert!(member.run("secret rotate shop/db").1.contains("is a URL"));
+    assert_eq!(member.run_ok("secret get shop/db"), url);
+
+    service.state.lock().unwrap().accepted.insert("first".into());
+    assert!(member.run_with_input("secret put shop/token", "first").0);
+    member.run_ok("rotation set shop/token --target billing");
+    assert!(member.run("secret rotate shop/token --length 64").1.contains("leave out the length"));
+    let rotated: Value =
+        serde_json::from_str(&member.run_ok("secret rotate shop/token -o json")).unwrap();
+    assert_eq!(rotated["version"], 2);
+    let second = current(&member);
+    assert!(second != "first" && service.accepts(&second));
+
+    // After a rollback, the grace period ends the new credential, which then cannot come back.
+    member.run_ok("secret rollback shop/token");
+    member.run_ok("rotation set shop/token --target billing --grace 0s");
+    wait_until("the new credential is retired", || !service.accepts(&second));
+    assert!(member.run("secret rollback shop/token 2").1.contains("does not accept it any more"));
+    assert!(current(&member) == "first" && service.accepts("first"));
 }
 
 #[test]
