@@ -198,7 +198,8 @@ fn parse_subject(text: &str) -> Result<Subject, String> {
 
 /// What `whoami` and `explain-token` say if an issuer has left the groups out of a JWT.
 const GROUPS_OMITTED: &str = "  groups are missing: the issuer has left them out of the JWT, as Entra ID does above 200. Their roles do \
-                              not apply, and the denials of all groups do. Let the issuer send only the groups of this application";
+                              not apply, and the denials of all groups do. Let the issuer send only the groups of this application. \
+                              If its UserInfo endpoint has failed, sign in again";
 
 /// The help text for subjects.
 const SUBJECT_HELP: &str = "The subject: alice, user:alice, spiffe://domain/path, certificate:NAME, \

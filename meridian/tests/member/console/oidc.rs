@@ -42,6 +42,8 @@ struct Provider {
     sign_in: Mutex<HashMap<String, String>>,
     /// Claims that replace those of the ID token.
     forged: Mutex<Value>,
+    /// The response of the UserInfo endpoint.
+    user_info: Mutex<(u16, Value)>,
 }
 
 /// Whether the body of a request has arrived.
@@ -62,6 +64,7 @@ impl Provider {
             keys: Authority::start().await,
             sign_in: Mutex::default(),
             forged: Mutex::new(json!({})),
+            user_info: Mutex::new((200, json!({"sub": "ann"}))),
         });
         let serving = Arc::clone(&provider);
         tokio::spawn(async move {
@@ -89,8 +92,14 @@ impl Provider {
             let document = json!({
                 "issuer": url, "jwks_uri": self.keys.url,
                 "authorization_endpoint": format!("{url}/authorize"), "token_endpoint": format!("{url}/token"),
+                "userinfo_endpoint": format!("{url}/me"),
             });
             return (200, document.to_string());
+        }
+        if request.starts_with("GET /me ") {
+            let (status, claims) = self.user_info.lock().clone();
+            let has_token = request.contains("authorization: Bearer access\r\n");
+            return (if has_token { status } else { 401 }, claims.to_string());
         }
         let form = parameters(request.split("\r\n\r\n").nth(1).unwrap());
         let sign_in = self.sign_in.lock().clone();
@@ -108,7 +117,7 @@ impl Provider {
         });
         let forged = self.forged.lock().clone();
         claims.as_object_mut().unwrap().extend(forged.as_object().unwrap().clone());
-        (200, json!({"id_token": self.keys.sign(&claims)}).to_string())
+        (200, json!({"id_token": self.keys.sign(&claims), "access_token": "access"}).to_string())
     }
 }
 
@@ -161,6 +170,37 @@ async fn many_groups_fit_into_a_sign_in(served: &TestMember, root: &str, provide
     let me =
         send_request(&served.authority(), "POST /v1/access/whoami", &[&bearer], "").await.json();
     assert_eq!((&me["groups"], &me["display_name"]), (&json!([bound]), &session["name"]), "{me}");
+}
+
+/// The provider has only the subject in its ID tokens, or a part of the other claims.
+async fn user_info_completes_the_id_token(served: &TestMember, provider: &Provider) {
+    let ann =
+        json!({"sub": "ann", "email": "ann@example.com", "groups": ["/sales/leads"], "nbf": 4e9});
+    let unverified = json!({"email": "ceo@example.com", "email_verified": false});
+    let (leads, unknown) = (json!(["idp|/sales/leads"]), json!("omitted"));
+    for (signed, user_info, groups, name) in [
+        (json!({}), (200, ann.clone()), &leads, "ann@example.com"),
+        (json!({"groups": []}), (200, ann.clone()), &json!([]), "ann@example.com"),
+        (unverified, (200, ann), &leads, ""),
+        // Without an answer about this user, the denials of all groups apply.
+        (json!({}), (200, json!({"sub": "bob", "groups": ["/leads"]})), &unknown, ""),
+        (json!({}), (503, json!({})), &unknown, ""),
+        (json!({"groups": ["/sales/leads"]}), (503, json!({})), &leads, ""),
+    ] {
+        let case = format!("{signed} {user_info:?}");
+        let mut browser = Browser::open(&served.authority());
+        let state = begin(&mut browser, provider).await;
+        *provider.forged.lock() = signed;
+        *provider.user_info.lock() = user_info;
+        assert_eq!(come_back(&mut browser, &format!("code=good&state={state}")).await, "../");
+
+        let session = first_session(&browser.renew().await);
+        let bearer = format!("Authorization: Bearer {}", session["token"].as_str().unwrap());
+        let me = send_request(&served.authority(), "POST /v1/access/whoami", &[&bearer], "").await;
+        let me = me.json();
+        let found = if me["groups_omitted"] == true { &unknown } else { &me["groups"] };
+        assert_eq!((found, &me["display_name"]), (groups, &json!(name)), "{case}: {me}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -220,6 +260,7 @@ async fn a_sign_in_belongs_to_one_browser_and_one_id_token() {
         assert_eq!(browser.renew().await.status, 401);
     }
     many_groups_fit_into_a_sign_in(&served, &root, &provider).await;
+    user_info_completes_the_id_token(&served, &provider).await;
     for (prefix, status) in [("/tools/meridian", 200), ("@evil.example", 400), ("/a?b", 400)] {
         let begun =
             browser.post("/ui/session/oidc", &json!({"provider": "IdP", "prefix": prefix})).await;

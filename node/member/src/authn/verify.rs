@@ -25,7 +25,7 @@ use meridian_domain::view::View;
 use meridian_raft::log_limit::LogLimit;
 
 use super::credentials::{Credentials, PresentedToken};
-use super::jwt::{Claims, Jwt, JwtError};
+use super::jwt::{Claims, Jwt, JwtError, UserInfo};
 use super::session::{Holder, Session};
 use super::{AuthenticatedCaller, Authn, session, token, unix_ms};
 use crate::settings::naming::NameSource;
@@ -152,7 +152,19 @@ impl Authn {
         text: &[u8],
         now_ms: u64,
     ) -> Result<(TrustedIssuer, Claims, u64), JwtError> {
-        let jwt = Jwt::read(text).ok_or(JwtError::Form)?;
+        self.verify_completed_jwt(view, text, &UserInfo::NotAsked, now_ms)
+    }
+
+    /// The same for an ID token, with the further claims of its provider.
+    pub(crate) fn verify_completed_jwt(
+        &self,
+        view: &dyn View,
+        text: &[u8],
+        user_info: &UserInfo,
+        now_ms: u64,
+    ) -> Result<(TrustedIssuer, Claims, u64), JwtError> {
+        let mut jwt = Jwt::read(text).ok_or(JwtError::Form)?;
+        jwt.complete(user_info);
         let issuers = document::trusted_issuers(view).map_err(|_| JwtError::Issuer)?;
         let policy = document::policy(view).map_err(|_| JwtError::Issuer)?;
         let mut error = JwtError::Issuer;
@@ -182,8 +194,9 @@ impl Authn {
         if claims.groups_omitted || jwt.omits_derived_groups(&issuer.rules) {
             tracing::warn!(
                 issuer = %issuer.settings.issuer, subject = %claims.name,
-                "the token has no groups, because its holder is in too many: roles that are bound to groups do not \
-                 apply, and all their denials do; assign groups to the application at the issuer, or use app roles"
+                "the token has no groups, because its holder is in too many or UserInfo has failed: roles that are \
+                 bound to groups do not apply, and all their denials do; assign groups to the application at the \
+                 issuer, or use app roles"
             );
             claims.groups.push(OMITTED_GROUPS.into());
         }

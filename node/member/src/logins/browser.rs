@@ -21,6 +21,7 @@ use meridian_domain::rejection::Rejection;
 use super::{LoggedIn, Logins};
 use crate::authn::browser::{SignIns, TOTAL_MS};
 use crate::authn::credentials::{Credentials, PresentedToken};
+use crate::authn::jwt::UserInfo;
 use crate::authn::session::{self, Holder, Session};
 use crate::authn::{Authn, Requester, token, unix_ms};
 use crate::request::RequestContext;
@@ -36,7 +37,7 @@ pub enum FormCredentials {
     Token(String),
     /// The ID token of an identity provider of the settings. Unlike other JWTs it only starts the sign-in, and does not
     /// limit its duration.
-    IdToken(String),
+    IdToken(String, UserInfo),
 }
 
 /// A session for a tenant to which the browser is signed in.
@@ -63,16 +64,21 @@ impl Logins<'_> {
         credentials: FormCredentials,
         from: Option<Address>,
     ) -> Result<Session, RequestError> {
-        let is_id_token = matches!(credentials, FormCredentials::IdToken(_));
+        let is_id_token = matches!(credentials, FormCredentials::IdToken(..));
         let (login, is_copy) = match credentials {
             FormCredentials::Password { name, password } => {
                 (self.log_in(ctx, name, password, from).await?, false)
             }
-            FormCredentials::Token(text) | FormCredentials::IdToken(text) => {
+            FormCredentials::IdToken(text, user_info) => {
+                (self.log_in_subject(ctx, text, &user_info, from).await?, false)
+            }
+            FormCredentials::Token(text) => {
                 let presented = PresentedToken::of(text.as_bytes());
                 let is_copy = matches!(presented, PresentedToken::Session(_));
                 let login = match presented {
-                    PresentedToken::Jwt(_) => self.log_in_subject(ctx, text, from).await?,
+                    PresentedToken::Jwt(_) => {
+                        self.log_in_subject(ctx, text, &UserInfo::NotAsked, from).await?
+                    }
                     presented => {
                         let outcome = self.exchange_token(ctx, presented, from).await;
                         self.audit_login(ctx, "", AuthMethod::Token, from, outcome).await?
@@ -196,19 +202,20 @@ impl Logins<'_> {
         self,
         ctx: &RequestContext,
         text: String,
+        user_info: &UserInfo,
         from: Option<Address>,
     ) -> Result<LoggedIn, RequestError> {
         let named = Some(ctx.tenant.as_str());
         self.pipeline.authn.fetch_issuer_keys(text.as_bytes(), named).await;
         let tenant = self.pipeline.store.tenant_named(ctx.tenant.as_str());
         let claims = tenant.and_then(|tenant| {
-            let verified =
-                self.pipeline.authn.verify_jwt(&tenant.view(), text.as_bytes(), unix_ms());
+            let (authn, view) = (&self.pipeline.authn, tenant.view());
+            let verified = authn.verify_completed_jwt(&view, text.as_bytes(), user_info, unix_ms());
             verified.ok().map(|(_, claims, _)| claims)
         });
         // Without a valid subject the login fails, and is recorded as such.
         let name = claims.map(|claims| claims.name.into()).unwrap_or_default();
-        self.log_in(ctx, name, text, from).await
+        self.log_in_with(ctx, name, text, user_info, from).await
     }
 
     /// Exchanges an API token for a session. A session is returned as it is.

@@ -26,6 +26,7 @@ use meridian_storage::store::Tenant;
 
 use super::{LoggedIn, Logins, count};
 use crate::authn::failures::{Attempt, Lock};
+use crate::authn::jwt::UserInfo;
 use crate::authn::password::{BYTES_MAX, Owner, PasswordError, Verified};
 use crate::authn::session::{self, Holder, Session};
 use crate::authn::{jwt, unix_ms};
@@ -48,12 +49,24 @@ impl Logins<'_> {
         password: String,
         from: Option<Address>,
     ) -> Result<LoggedIn, RequestError> {
+        self.log_in_with(ctx, name, password, &UserInfo::NotAsked, from).await
+    }
+
+    /// The same, with the further claims of an ID token.
+    pub(super) async fn log_in_with(
+        self,
+        ctx: &RequestContext,
+        name: String,
+        password: String,
+        user_info: &UserInfo,
+        from: Option<Address>,
+    ) -> Result<LoggedIn, RequestError> {
         let auth_method = if jwt::looks_like_jwt(password.as_bytes()) {
             AuthMethod::Jwt
         } else {
             AuthMethod::Password
         };
-        let outcome = self.try_log_in(ctx, name.clone(), password, from).await;
+        let outcome = self.try_log_in(ctx, name.clone(), password, user_info, from).await;
         count(&outcome);
         self.audit_login(ctx, &name, auth_method, from, outcome).await
     }
@@ -63,6 +76,7 @@ impl Logins<'_> {
         ctx: &RequestContext,
         name: String,
         password: String,
+        user_info: &UserInfo,
         from: Option<Address>,
     ) -> Result<LoggedIn, RequestError> {
         // Under a flood of logins, those that do not fit into the queue are rejected before any other work.
@@ -87,7 +101,7 @@ impl Logins<'_> {
             },
         };
         if let (Some(tenant), true) = (&tenant, jwt::looks_like_jwt(password.as_bytes())) {
-            return self.log_in_with_jwt(tenant, &name, password.as_bytes(), from).await;
+            return self.log_in_with_jwt(tenant, &name, password.as_bytes(), user_info, from).await;
         }
         // If the policy rejects the login anyway, the expensive verification is skipped.
         let in_network = match from {
@@ -133,13 +147,14 @@ impl Logins<'_> {
         tenant: &Arc<Tenant>,
         name: &str,
         text: &[u8],
+        user_info: &UserInfo,
         from: Option<Address>,
     ) -> Result<LoggedIn, RequestError> {
         let failed = RequestError::from(Rejection::AuthFailed);
         let named = tenant.record().name.clone();
         self.pipeline.authn.fetch_issuer_keys(text, Some(named.as_str())).await;
         let view = tenant.view();
-        let proven = self.pipeline.authn.verify_jwt(&view, text, unix_ms());
+        let proven = self.pipeline.authn.verify_completed_jwt(&view, text, user_info, unix_ms());
         let (issuer, subject, until_ms) = proven.map_err(|_| failed.clone())?;
         if *subject.name != *name {
             return Err(failed);

@@ -9,7 +9,8 @@
 //! Everything that must be remembered is in the cookie, because another member may get the callback. State, nonce and verifier
 //! are derived from a random seed and the key of the cluster, so the cookie reveals none of them.
 //!
-//! The ID token is verified like any JWT, by the rules of the tenant for its issuer.
+//! The ID token is verified like any JWT, by the rules of the tenant for its issuer. The provider's
+//! UserInfo endpoint adds the claims that it lacks.
 
 use std::time::Duration;
 
@@ -24,7 +25,7 @@ use meridian_domain::access::key::{self, SecretKey};
 use meridian_member::authn::browser::SignIns;
 use meridian_member::authn::credentials::source;
 use meridian_member::authn::issuers::fetch::{Fetch, FetchError, TIMEOUT};
-use meridian_member::authn::jwt::Jwt;
+use meridian_member::authn::jwt::{Jwt, UserInfo};
 use meridian_member::authn::{signed, unix_ms};
 use meridian_member::host::Origin;
 use meridian_member::logins::Logins;
@@ -128,6 +129,13 @@ struct Callback {
 #[derive(Deserialize)]
 struct TokenResponse {
     id_token: String,
+    access_token: Option<String>,
+}
+
+/// The result of an exchange.
+struct Issued {
+    tokens: TokenResponse,
+    user_info_url: Option<String>,
 }
 
 impl Providers {
@@ -163,7 +171,7 @@ impl Providers {
         pending: &Pending,
         code: &str,
         verifier: &str,
-    ) -> Result<String, ExchangeError> {
+    ) -> Result<Issued, ExchangeError> {
         let secret = client_secret(provider)?;
         let exchanged = async {
             let _permit = self.requests.acquire().await;
@@ -179,12 +187,49 @@ impl Providers {
             let (authorization, fields) =
                 credentials(&provider.client_id, secret.as_deref(), accepts_basic(&document))?;
             form.extend(fields);
-            self.client.post_form(url, authorization, query(&form)).await
+            let body = self.client.post_form(url, authorization, query(&form)).await?;
+            Ok((document, body))
         };
         let exchanged = tokio::time::timeout(TIMEOUT, exchanged).await;
-        let body = exchanged.unwrap_or(Err(FetchError::Timeout))?;
-        let response: Option<TokenResponse> = serde_json::from_slice(&body).ok();
-        Ok(response.ok_or(ExchangeError::NoIdToken)?.id_token)
+        let (document, body) = exchanged.unwrap_or(Err(FetchError::Timeout))?;
+
+        let tokens = serde_json::from_slice(&body).map_err(|_| ExchangeError::NoIdToken)?;
+        let user_info_url = document.get("userinfo_endpoint").and_then(Value::as_str);
+        Ok(Issued { tokens, user_info_url: user_info_url.map(str::to_owned) })
+    }
+
+    /// Asks for the further claims of the user. A failure does not end the sign-in, because most
+    /// ID tokens are complete.
+    async fn user_info(&self, provider: &IdentityProvider, issued: &Issued) -> UserInfo {
+        let TokenResponse { id_token, access_token } = &issued.tokens;
+        let jwt = Jwt::read(id_token.as_bytes());
+        let subject = jwt.as_ref().and_then(|jwt| jwt.text_claim("sub"));
+        let (Some(url), Some(access_token), Some(subject)) =
+            (&issued.user_info_url, access_token, subject)
+        else {
+            return UserInfo::NotAsked;
+        };
+
+        let asked = async {
+            let _permit = self.requests.acquire().await;
+            self.client.user_info(url, access_token, subject).await
+        };
+        match tokio::time::timeout(TIMEOUT, asked).await.unwrap_or(Err(FetchError::Timeout)) {
+            Ok(claims) => UserInfo::Claims(claims),
+            // Entra ID and Google have it on another host, and no groups there.
+            Err(FetchError::Url(url)) => {
+                tracing::info!(
+                    provider = provider.name,
+                    url,
+                    "UserInfo is not asked; if groups or names are missing, add its host to --jwt-key-hosts"
+                );
+                UserInfo::NotAsked
+            }
+            Err(error) => {
+                tracing::warn!(provider = provider.name, %error, "cannot read the UserInfo of a sign-in");
+                UserInfo::Unavailable
+            }
+        }
     }
 }
 
@@ -359,7 +404,7 @@ impl Console {
         }
         let exchanged =
             self.providers.exchange(provider, &pending, &callback.code, &secrets.verifier).await;
-        let id_token = exchanged.map_err(|error| {
+        let issued = exchanged.map_err(|error| {
             tracing::warn!(
                 provider = provider.name,
                 %error,
@@ -367,27 +412,29 @@ impl Console {
             );
             Failure::Failed
         })?;
-        self.sign_in_with(head, provider, id_token, &secrets.nonce, &key).await
+        self.sign_in_with(head, provider, issued, &secrets.nonce, &key).await
     }
 
     async fn sign_in_with(
         &self,
         head: &Parts,
         provider: &IdentityProvider,
-        id_token: String,
+        issued: Issued,
         nonce: &str,
         key: &SecretKey,
     ) -> Result<String, Failure> {
-        if !is_for_this_sign_in(&id_token, provider, nonce) {
+        if !is_for_this_sign_in(&issued.tokens.id_token, provider, nonce) {
             tracing::warn!(
                 provider = provider.name,
                 "an ID token belongs to another client or sign-in"
             );
             return Err(Failure::Rejected);
         }
+
+        let user_info = self.providers.user_info(provider, &issued).await;
         let ctx = self.context(&provider.tenant, "");
         let ctx = ctx.map_err(|_| Failure::Failed)?;
-        let credentials = FormCredentials::IdToken(id_token);
+        let credentials = FormCredentials::IdToken(issued.tokens.id_token, user_info);
         let from = source(&head.extensions);
         let sign_in = Logins::new(&self.pipeline).sign_in(&ctx, credentials, from).await;
         let sign_in = sign_in.map_err(|refusal| {

@@ -92,6 +92,9 @@ pub enum FetchError {
     /// The token for Kubernetes is missing.
     #[error("the member cannot read the token of its service account: {0}")]
     ServiceAccount(std::io::Error),
+    /// The access token or the response of a UserInfo endpoint is invalid.
+    #[error("the response is not plain JSON about the subject of the ID token")]
+    UserInfo,
     /// The key set is invalid.
     #[error("the response is not a valid key set, or has too many keys")]
     Keys,
@@ -231,6 +234,25 @@ impl Fetch {
 
     async fn get(&self, url: &str) -> Result<(HeaderMap, Bytes), FetchError> {
         self.send(Method::GET, url, HeaderMap::new(), Bytes::new()).await
+    }
+
+    /// Asks a UserInfo endpoint for the claims of a subject. The caller limits the time.
+    pub async fn user_info(
+        &self,
+        url: &str,
+        access_token: &str,
+        subject: &str,
+    ) -> Result<Map<String, Value>, FetchError> {
+        let value = HeaderValue::try_from(format!("Bearer {access_token}"));
+        let mut value = value.map_err(|_| FetchError::UserInfo)?;
+        value.set_sensitive(true);
+        let headers = HeaderMap::from_iter([(header::AUTHORIZATION, value)]);
+        let (_, body) = self.send(Method::GET, url, headers, Bytes::new()).await?;
+
+        // The access token could be that of somebody else (OpenID Connect Core 1.0, 5.3.2).
+        let claims = jwt::object(&body);
+        let claims = claims.filter(|claims| claims.get("sub").is_some_and(|sub| sub == subject));
+        claims.ok_or(FetchError::UserInfo)
     }
 
     /// Sends a form and returns the body of the response. The caller limits the time.

@@ -16,6 +16,7 @@ pub mod keys;
 mod names;
 #[cfg(test)]
 mod tests;
+mod user_info;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -26,6 +27,7 @@ use serde_json::{Map, Value};
 use self::keys::{KID_BYTES_MAX, Keys};
 
 pub(super) use self::json::object;
+pub use self::user_info::UserInfo;
 
 /// Prefix of a JWT: `{"` in base64url.
 pub const PREFIX: &[u8] = b"eyJ";
