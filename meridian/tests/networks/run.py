@@ -15,10 +15,12 @@ from pathlib import Path
 
 import buckets
 import emulators
+import identities
 import proxy
 from company import Company
 
-QUICK = [proxy.all_requests_use_the_proxy, proxy.errors_name_the_setting]
+WITHOUT_NETWORK = [identities.only_the_chosen_credentials_are_used]
+QUICK = [proxy.all_requests_use_the_proxy, proxy.errors_name_the_setting, *WITHOUT_NETWORK]
 SLOW = [proxy.a_silent_provider_is_reported, buckets.azure, buckets.google]
 
 
@@ -35,7 +37,9 @@ def main() -> None:
         with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
             program = options.program.resolve()
             os.chdir(folder)
-            scenarios[options.inside](Company(program, stack))
+            scenario = scenarios[options.inside]
+            place = identities.Host if scenario in WITHOUT_NETWORK else Company
+            scenario(place(program, stack))
         return
 
     if options.slow:

@@ -232,6 +232,12 @@ pub(crate) fn is_unsupported(error: &object_store::Error) -> bool {
         || text.contains("501 Not Implemented")
 }
 
+/// Whether the storage wants fewer requests.
+pub(crate) fn is_throttled(error: &object_store::Error) -> bool {
+    let text = innermost(error);
+    element(&text, "Code") == Some("SlowDown") || text.contains("429 Too Many Requests")
+}
+
 fn innermost(error: &object_store::Error) -> String {
     root(error).to_string()
 }

@@ -8,6 +8,8 @@
 //!   AZURE_CLIENT_ID=...
 //!   AZURE_FEDERATED_TOKEN_FILE=/var/run/secrets/azure/tokens/azure-identity-token
 //! ```
+//!
+//! With `AZURE_CREDENTIAL_TYPE=environment`, the variables of the process add what the file lacks.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -17,7 +19,7 @@ use object_store::ObjectStore;
 use object_store::azure::{AzureConfigKey as Key, MicrosoftAzureBuilder};
 use url::Url;
 
-use super::credentials::{self, FileCredentials};
+use super::credentials::{self, FileCredentials, variable};
 use super::transport::{Transport, is_endpoint};
 
 /// The options of the library, with their names in connection strings and as variables.
@@ -66,8 +68,10 @@ fn configure(
 ) -> Result<MicrosoftAzureBuilder, String> {
     let values = values(text);
     let value = |name: &str| values.get(&name.to_ascii_lowercase()).copied();
+    let uses_variables = value("AZURE_CREDENTIAL_TYPE") == Some("environment");
     for (key, names) in NAMES {
-        if let Some(value) = names.iter().find_map(|name| value(name)) {
+        let of_process = names.iter().filter(|_| uses_variables).find_map(|name| variable(name));
+        if let Some(value) = names.iter().find_map(|name| value(name)).or(of_process.as_deref()) {
             let is_url = matches!(key, Key::Endpoint | Key::AuthorityHost);
             builder =
                 builder.with_config(key, if is_url { value.trim_end_matches('/') } else { value });

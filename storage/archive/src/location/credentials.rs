@@ -1,7 +1,8 @@
 //! The file with the credentials for a bucket, which is read again when it changes. Each cloud has its own format.
 //!
-//! Deliberately absent: environment variables, and a search for other credentials. A member must not get access to a bucket
-//! because of the machine on which it happens to run, unless the file says so.
+//! Deliberately absent: a search for other credentials. A member must not get access to a bucket
+//! because of the machine on which it happens to run, or its variables, unless the file says so.
+//! Only the operator of a host can write that file; no request or setting of the cluster can.
 
 use std::fmt;
 use std::os::unix::fs::PermissionsExt as _;
@@ -82,6 +83,11 @@ impl<C> CredentialProvider for FileCredentials<C> {
         })?;
         provider.get_credential().await
     }
+}
+
+/// A variable of this process, for a file that refers to them.
+pub(super) fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
 /// Reads and parses the file once.

@@ -1,7 +1,8 @@
 //! Buckets of Google Cloud Storage.
 //!
-//! The file with the credentials is the JSON key of a service account, or `{"type": "application_default"}` for the identity of the
-//! pod or machine. Either can name another endpoint in `gcs_base_url`.
+//! The file with the credentials is the JSON key of a service account, or
+//! `{"type": "application_default"}` for the file in `GOOGLE_APPLICATION_CREDENTIALS`, or else the
+//! identity of the pod or machine. Either can name another endpoint in `gcs_base_url`.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -10,12 +11,15 @@ use object_store::ObjectStore;
 use object_store::gcp::GoogleCloudStorageBuilder;
 use serde::Deserialize;
 
-use super::credentials::{self, FileCredentials};
+use super::credentials::{self, FileCredentials, variable};
 use super::transport::{Transport, is_endpoint};
 
 /// Errors of the parsers are not shown, because they can repeat parts of the file.
 const EXPECTED: &str =
     r#"expected the JSON key of a service account, or {"type": "application_default"}"#;
+
+const UNUSABLE_VARIABLE: &str = "GOOGLE_APPLICATION_CREDENTIALS must name a readable file with the \
+    key of a service account or a login of gcloud; the type external_account is not supported";
 
 #[derive(Deserialize)]
 struct File {
@@ -60,7 +64,15 @@ fn configure(
 
     match file.kind.as_str() {
         "service_account" => Ok(builder.with_service_account_key(text)),
-        "application_default" => Ok(builder),
+        "application_default" => {
+            let Some(path) = variable("GOOGLE_APPLICATION_CREDENTIALS") else {
+                return Ok(builder);
+            };
+            // The operator has named an identity, so that of the machine must not replace it.
+            let builder = builder.with_application_credentials(path);
+            builder.clone().build().map_err(|_| UNUSABLE_VARIABLE)?;
+            Ok(builder)
+        }
         _ => Err(EXPECTED.into()),
     }
 }

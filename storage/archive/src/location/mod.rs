@@ -17,6 +17,7 @@
 mod azure;
 mod credentials;
 mod google;
+mod machine;
 mod role;
 mod s3;
 mod transport;

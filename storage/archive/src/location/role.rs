@@ -19,8 +19,8 @@ use async_trait::async_trait;
 use object_store::CredentialProvider;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, AwsCredential, AwsCredentialProvider};
 
-use super::Bucket;
 use super::transport::Transport;
+use super::{Bucket, machine};
 use crate::error::{RoleError, cause};
 
 /// The name of sessions in the logs of the cloud.
@@ -39,7 +39,7 @@ pub(super) struct Role {
 pub(super) struct TokenService {
     /// `None` unless the bucket is in Amazon S3.
     default_endpoint: Option<String>,
-    transport: Transport,
+    pub transport: Transport,
 }
 
 impl TokenService {
@@ -54,21 +54,16 @@ impl TokenService {
             endpoint.ok_or("a role needs sts_endpoint if the storage is not Amazon S3")?;
         let url = url::Url::parse(endpoint).ok().filter(|url| url.scheme() == "https");
         let url = url.ok_or("sts_endpoint must be a URL that begins with https://")?;
-        // The library offers the exchange only as part of a client for a bucket. With a token file and a role, it asks no metadata
-        // service.
-        let client = AmazonS3Builder::new()
-            .with_bucket_name("unused")
+        // With a token file and a role, the library asks no metadata service.
+        let builder = AmazonS3Builder::new()
             .with_config(AmazonS3ConfigKey::WebIdentityTokenFile, &role.token_file)
             .with_config(AmazonS3ConfigKey::RoleArn, &role.arn)
             .with_config(
                 AmazonS3ConfigKey::RoleSessionName,
                 role.session.as_deref().unwrap_or(SESSION),
             )
-            .with_config(AmazonS3ConfigKey::StsEndpoint, url.as_str())
-            .with_http_connector(self.transport.clone())
-            .with_retry(self.transport.retry())
-            .build();
-        let exchange = Arc::clone(client.map_err(|error| cause(&error))?.credentials());
+            .with_config(AmazonS3ConfigKey::StsEndpoint, url.as_str());
+        let exchange = machine::credentials(builder, &self.transport)?;
         Ok(Arc::new(RoleCredentials { role, exchange }))
     }
 }

@@ -9,7 +9,8 @@
 //!   aws_session_token = ...          optional
 //! ```
 //!
-//! Instead of keys, the profile can name a [role](super::role).
+//! Instead of keys, the profile can name a [role](super::role), or a `credential_source`: that of
+//! the [machine](super::machine), or `Environment` for keys or a role in Amazon's usual variables.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -18,10 +19,10 @@ use std::sync::Arc;
 use object_store::aws::{AmazonS3Builder, AwsCredential, Checksum};
 use object_store::{ObjectStore, StaticCredentialProvider};
 
-use super::Bucket;
-use super::credentials::FileCredentials;
+use super::credentials::{FileCredentials, variable};
 use super::role::{Role, TokenService, amazon_domain};
 use super::transport::{Transport, is_endpoint};
+use super::{Bucket, machine};
 
 const PROFILE: &str = "default";
 
@@ -29,6 +30,8 @@ const PROFILE: &str = "default";
 enum Profile {
     Keys(AwsCredential),
     Role(Role),
+    Instance { endpoint: Option<String> },
+    Container,
 }
 
 /// Creates the client. Sends no request.
@@ -73,6 +76,8 @@ fn endpoint(bucket: &Bucket) -> String {
 fn file_credentials(file: &Path, service: TokenService) -> FileCredentials<AwsCredential> {
     FileCredentials::new(file, move |text| match parse(text)? {
         Profile::Role(role) => service.credentials(role),
+        Profile::Instance { endpoint } => machine::instance(endpoint, &service.transport),
+        Profile::Container => machine::container(&service.transport),
         Profile::Keys(keys) => Ok(Arc::new(StaticCredentialProvider::new(keys))),
     })
 }
@@ -93,20 +98,49 @@ fn parse(text: &str) -> Result<Profile, &'static str> {
     let value = |name: &str| {
         values.get(name).filter(|value| !value.is_empty()).map(|value| (*value).to_owned())
     };
+    if let Some(profile) = keys_or_role(&value)? {
+        return Ok(profile);
+    }
+
+    match value("credential_source").as_deref() {
+        Some(_) if value("role_arn").is_some() => {
+            Err("role_arn cannot be combined with credential_source: give the source itself access")
+        }
+        Some("Ec2InstanceMetadata") => {
+            Ok(Profile::Instance { endpoint: value("ec2_metadata_service_endpoint") })
+        }
+        Some("EcsContainer") => Ok(Profile::Container),
+        Some("Environment") => {
+            let of_process = |name: &str| match name {
+                "sts_endpoint" => value(name).or_else(|| variable("AWS_ENDPOINT_URL_STS")),
+                _ => variable(&format!("AWS_{}", name.trim_start_matches("aws_").to_uppercase())),
+            };
+            keys_or_role(&of_process)?.ok_or(
+                "Environment needs the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or \
+                 AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE",
+            )
+        }
+        Some(_) => {
+            Err("credential_source must be Ec2InstanceMetadata, EcsContainer or Environment")
+        }
+        None => Err("the profile `default` needs aws_access_key_id and aws_secret_access_key, or \
+             role_arn and web_identity_token_file, or credential_source"),
+    }
+}
+
+fn keys_or_role(value: &dyn Fn(&str) -> Option<String>) -> Result<Option<Profile>, &'static str> {
     let keys = value("aws_access_key_id").zip(value("aws_secret_access_key"));
     match (keys, value("role_arn").zip(value("web_identity_token_file"))) {
         (Some((key_id, secret_key)), None) => {
             let token = value("aws_session_token");
-            Ok(Profile::Keys(AwsCredential { key_id, secret_key, token }))
+            Ok(Some(Profile::Keys(AwsCredential { key_id, secret_key, token })))
         }
         (None, Some((arn, token_file))) => {
             let (session, endpoint) = (value("role_session_name"), value("sts_endpoint"));
-            Ok(Profile::Role(Role { arn, token_file, session, endpoint }))
+            Ok(Some(Profile::Role(Role { arn, token_file, session, endpoint })))
         }
         (Some(_), Some(_)) => Err("the profile `default` has both keys and a role: remove one"),
-        (None, None) => Err(
-            "the profile `default` needs aws_access_key_id and aws_secret_access_key, or role_arn and web_identity_token_file",
-        ),
+        (None, None) => Ok(None),
     }
 }
 

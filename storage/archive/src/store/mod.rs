@@ -33,7 +33,7 @@ use object_store::{Error, ObjectMeta, ObjectStore, ObjectStoreExt as _, PutMode}
 use tokio::time::{sleep, timeout};
 
 use crate::blocking;
-use crate::error::{ArchiveError, cause, is_denial, is_unsupported};
+use crate::error::{ArchiveError, cause, is_denial, is_throttled, is_unsupported};
 use crate::layout::{self, Lineage, PROBE};
 use crate::part::OBJECT_BYTES_MAX;
 
@@ -47,6 +47,9 @@ const CONFLICTS_MAX: u32 = 6;
 
 /// The pause after the first such conflict. It doubles each time.
 const CONFLICT_PAUSE: Duration = Duration::from_millis(50);
+
+/// Google accepts one write of an object per second, and [`Store::probe`] needs two.
+const THROTTLED_PAUSE: Duration = Duration::from_secs(1);
 
 /// The maximum number of objects in one folder of an archive. The log of two days with a file each second has 172,800.
 const OBJECTS_MAX: usize = 2_000_000;
@@ -147,11 +150,15 @@ impl Store {
         }
         let path = self.path(name);
         let mut pause = CONFLICT_PAUSE;
-        for _ in 0..CONFLICTS_MAX {
+        for attempt in 0..CONFLICTS_MAX {
             let put = self.objects.put_opts(&path, bytes.clone().into(), PutMode::Create.into());
             match self.within("create", name, put).await? {
                 Ok(_) => return Ok(Created::New),
                 Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => {}
+                Err(source) if attempt == 0 && is_throttled(&source) => {
+                    sleep(THROTTLED_PAUSE).await;
+                    continue;
+                }
                 Err(source) if is_unsupported(&source) => {
                     return Err(ArchiveError::Unconditional { object: name.to_owned() });
                 }
