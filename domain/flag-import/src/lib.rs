@@ -99,6 +99,24 @@ pub struct Options {
 
 /// Reads definitions.
 pub fn read(text: &str, options: &Options) -> Result<Import, Problem> {
+    let mut import = convert(text, options)?;
+    for (name, flag) in &import.definitions.flags {
+        for (variant, _) in flag.variants.iter().filter(|(_, value)| has_null(value)) {
+            let message = format!(
+                "flag `{name}` differs: programs get its variant `{variant}` without the members that are null"
+            );
+            import.notes.push(|| Problem { pointer: String::new(), position: None, message });
+        }
+    }
+    Ok(import)
+}
+
+/// Whether a member is `null`, which in a layer removes a value instead of being one.
+fn has_null(value: &Value) -> bool {
+    value.as_object().is_some_and(|members| members.values().any(|it| it.is_null() || has_null(it)))
+}
+
+fn convert(text: &str, options: &Options) -> Result<Import, Problem> {
     if text.trim_start().starts_with('[') {
         let message = "this is a list, as Flagsmith writes it; only files of flagd, Unleash, \
                        LaunchDarkly and GrowthBook can be converted";

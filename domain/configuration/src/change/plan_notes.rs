@@ -238,9 +238,9 @@ impl Collector {
             for pointer in edit.nulls().filter(|pointer| new.template.at(pointer).is_none()) {
                 let inherited = lower.iter().filter_map(|lower| lower.content.at(pointer));
                 let kind = removal(&edited.layer, inherited.collect());
-                // An imported flag has `null` for each field that its source lacks.
-                let is_field =
-                    document.as_str() == meridian_flags::DOCUMENT && pointer.steps().len() == 3;
+                // An imported flag has `null` for each field, user and variant that its source lacks.
+                let is_field = document.as_str() == meridian_flags::DOCUMENT
+                    && (3..=4).contains(&pointer.steps().len());
                 if !(is_field && matches!(kind, NoteKind::RemovesNothing { .. })) {
                     note(pointer, kind);
                 }

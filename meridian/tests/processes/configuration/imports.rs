@@ -88,6 +88,10 @@ fn an_import_ends_with_what_it_could_not_keep() {
         let shown = member.run_ok("ann", &line);
         assert!(shown.lines().last().unwrap().contains(note), "{shown}");
     }
+    let flags = flags(true, &[]).replace("[true,false]", r#"[{"a":{"n":null}},{"a":1}]"#);
+    let shown =
+        member.run_ok("ann", &format!("flag import checkout {}", member.file("f.json", &flags)));
+    assert!(shown.lines().last().unwrap().contains("without the members that are null"), "{shown}");
     assert!(member.run_ok("ann", "config get checkout/d2 --env prod").contains("pg://db/x"));
 }
 
