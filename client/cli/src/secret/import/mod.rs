@@ -7,7 +7,7 @@
 //!                                                     '--> what was not converted, with reasons
 //! ```
 //!
-//! Nothing is written without `--apply`. Values are never printed. The exit code is 1 if a value is left behind.
+//! Nothing is written without `--apply`. Values are never printed. The exit code is 1 if a value cannot be converted.
 
 mod env;
 mod http;
@@ -327,14 +327,18 @@ impl ImportOptions {
         };
         out.show(&json, |out| {
             for (name, value, action) in plan {
-                let remark = match action {
-                    Action::Differs => "; its value differs, and --overwrite replaces it",
-                    Action::Unknown => "; its value could not be read for a comparison",
-                    _ => "",
-                };
-                out.line(format!("{} -> {name}: {}{remark}", value.source, action.name()))?;
+                out.line(format!("{} -> {name}: {}", value.source, action.name()))?;
             }
-            let notes = plan.iter().filter_map(|(_, value, _)| Some((&value.source, value.note?)));
+            let notes = plan.iter().flat_map(|(_, value, action)| {
+                let kept = match action {
+                    Action::Differs => {
+                        Some("the secret keeps another value; --overwrite replaces it")
+                    }
+                    Action::Unknown => Some("the secret keeps its value, which you may not read"),
+                    _ => None,
+                };
+                kept.into_iter().chain(value.note).map(|note| (&value.source, note))
+            });
             for (at, (source, note)) in notes.enumerate() {
                 let title = if at == 0 { "\ndifferent:\n" } else { "" };
                 out.line(format!("{title}  {source}: {note}"))?;
