@@ -244,12 +244,42 @@ async fn a_layer_with_null_is_not_printed_in_a_format_without_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_variables_of_a_layer_do_not_replace_its_values() {
+    let shop = Shop::start().await;
+    let read = "m config layer shop/limits --format env | sed s/5/6/ > f.env";
+    shop.succeed(&shop.editor, read).await;
+    shop.refuse(&shop.editor, "m config set shop/limits -f f.env", "MAX would replace").await;
+    shop.succeed(&shop.editor, "m config set shop/new -f f.env; m config set shop/new -f f.env")
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repeated_apply_keeps_the_way_back_to_the_earlier_secret() {
+    let shop = Shop::start().await;
+    let (root, apply) = (&*shop.secured.root, "printf new | m apply -f conf --secret shop/db=-");
+    let edit = |host| format!(r#"sed -i "s/db[0-9]/{host}/" $(grep -rl Comments conf)"#);
+    shop.succeed(root, &format!("m export conf; {}; {apply}", edit("db2"))).await;
+    for options in ["", "--propose"] {
+        let output = shop.succeed(root, &format!("{apply} {options}")).await;
+        assert!(output.contains("no differences"), "{output}");
+    }
+    shop.succeed(root, &format!("{}; {apply}", edit("db3"))).await;
+
+    // Others must not learn whether they have guessed the value.
+    let output = shop.succeed(&shop.editor, &format!("{apply} --dry-run")).await;
+    assert!(output.contains("version 3"), "{output}");
+    let output =
+        shop.succeed(root, "m secret rollback shop/db; m config get shop/settings /url").await;
+    assert!(output.contains("pg://app:kq8Zr2vL0pXw@db3"), "{output}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_import_of_secrets_names_those_that_keep_another_value() {
     let shop = Shop::start().await;
     for (session, value, remark) in [
-        (&shop.secured.root, "kq8Zr2vL0pXw", "not changed\n"),
-        (&shop.secured.root, "other", "not changed; its value differs"),
-        (&shop.editor, "other", "not changed; its value could not be read"),
+        (&shop.secured.root, "kq8Zr2vL0pXw", "not changed\n\nnothing"),
+        (&shop.secured.root, "other", "db: the secret keeps another value"),
+        (&shop.editor, "other", "db: the secret keeps its value"),
     ] {
         let script = format!("echo db={value} | m secret import env - --application shop --apply");
         let output = shop.succeed(session, &script).await;

@@ -283,7 +283,7 @@ impl Apply {
         let found = self.files.outcome(client, files).await?;
         let (mode, edits) = (self.options.mode(), &found.difference.edits);
         report_kept(&found.kept);
-        if edits.is_empty() {
+        if edits.is_empty() || self.repeats_secrets(client, &found).await {
             report_no_differences(out, files, &found)?;
             if !matches!(mode, ChangeMode::DryRun) {
                 self.files.owner().record(client, &found.files).await;
@@ -337,6 +337,18 @@ impl Apply {
             _ => Box::pin(self.propose_step(client, out, files, steps, &found)).await?,
         }
         Ok(ExitCode::SUCCESS)
+    }
+
+    /// Whether only secrets remain, and the member says that they have these values already.
+    async fn repeats_secrets(&self, client: &Client, found: &Outcome) -> bool {
+        let mut edits = found.difference.edits.clone();
+        if !edits.iter().all(|edit| matches!(edit, api::Edit::SetSecret(_))) {
+            return false;
+        }
+        edits.push(api::Edit::Owner(self.files.owner.clone()));
+        let set = self.change(&self.files.owner().generated_name(), edits, &[]);
+        let request = api::PlanChangeRequest { change: Some(api::Planned::Set(set)) };
+        client.change_plan(request).await.is_ok_and(|plan| plan.items.is_empty())
     }
 
     /// Commits or proposes one change, and prints the result. Returns the name of the change.

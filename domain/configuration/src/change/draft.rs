@@ -19,6 +19,8 @@ use crate::change::{
     consistency, earlier_switches, flat_names, history, inherited_lists, kill_switch, revert,
     rollback, schema_edit, secret, switches, waiting,
 };
+use crate::format::Format;
+use crate::format::variables::{self, Case};
 use crate::key::{self, Key};
 use crate::layer::Layer;
 use crate::name::{Application, ChangeId, Environment, Profile, RevisionLabel};
@@ -94,6 +96,10 @@ fn apply_edit(draft: &mut Draft<'_, '_>, edit: &Edit, now: &WriteStamp) -> Resul
     match edit {
         Edit::SetContent { layer, content, source, base } => {
             check_base(draft, &Key::Content(layer.clone()), *base)?;
+            // A directory names its base, and means its files as they are.
+            if base.is_none() && source.as_ref().is_some_and(|it| it.format() == Format::Env) {
+                check_names_stay(draft, layer, content)?;
+            }
             replace_content(draft, layer, content, source.as_ref(), now)
         }
         Edit::SetPath { layer, pointer, value } => set_path(draft, layer, pointer, value, now),
@@ -156,6 +162,22 @@ fn apply_edit(draft: &mut Draft<'_, '_>, edit: &Edit, now: &WriteStamp) -> Resul
         }
         Edit::Prepared(write) => write.edit(draft, now),
     }
+}
+
+/// Rejects the variables of a layer in place of its values. They have other names, so they would no
+/// longer override what the layer inherits.
+fn check_names_stay(draft: &Draft<'_, '_>, layer: &Layer, new: &Value) -> Result<(), Rejection> {
+    let Some(old) = content(draft, layer)? else { return Ok(()) };
+    let variables = variables::from_document(&old, None, Case::Upper).unwrap_or_default();
+    let is_renamed = |name: &str| new.step(name).is_some() && old.step(name).is_none();
+    let Some(name) = variables.keys().find(|name| is_renamed(name)) else {
+        return Ok(());
+    };
+    let why = format!(
+        "{name} would replace the value from which this variable comes; edit the layer in its own \
+         format with `meridian config edit`, or remove it first"
+    );
+    Err(ConfigRejection::NotExpressible { format: Format::Env.name(), why: why.into() }.into())
 }
 
 /// Replaces the values of a layer, and its file if there is a new one.

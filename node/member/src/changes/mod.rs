@@ -14,6 +14,7 @@
 
 mod agreement;
 mod detection;
+mod repeated_secrets;
 mod transfer;
 
 use std::sync::Arc;
@@ -95,7 +96,9 @@ impl<'a> Changes<'a> {
         let mut change = ReceivedChange::read(set.as_ref(), &ctx.generated_change_id()?)?;
         let mut warnings = Vec::from_iter(self.warning_about_files(&change));
 
-        if !transfers.is_empty() {
+        if transfers.is_empty() {
+            Box::pin(self.remove_repeated_secrets(ctx, &mut change)).await?;
+        } else {
             let transfers = ExpandTransfers(transfers);
             warnings.extend(self.expand_transfers(ctx, &mut change, transfers, purpose).await?);
         }

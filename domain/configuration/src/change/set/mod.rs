@@ -319,7 +319,8 @@ impl ChangeSet {
 
     /// Checks the change without the state of the tenant.
     pub fn check(&self) -> Result<(), ConfigRejection> {
-        if self.edits.is_empty() && self.files.is_empty() {
+        // The member may have removed all edits of a directory, because they repeat its secrets.
+        if self.edits.is_empty() && self.files.is_empty() && self.owner.is_empty() {
             return Err(ConfigRejection::Incomplete { what: "edits" });
         }
         applied_files::check(self)?;
