@@ -576,7 +576,7 @@ impl Shared {
         let found = read.iter().filter(|(entry, _)| matches!(entry, Some(Ok(Some(_)))));
         let names = earlier.map(|(name, _)| name).chain(found.map(|(_, name)| name));
         let keys: Vec<_> = names.filter_map(key).collect();
-        let state = self.cache_file("").and_then(|file| cache_state::newest_with(&file, &keys));
+        let state = self.cache_file("").and_then(|file| cache_state::best_for(&file, &keys));
         let state = state.unwrap_or_default();
 
         for (entry, name) in &mut read {

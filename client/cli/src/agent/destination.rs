@@ -30,6 +30,12 @@ pub(super) trait Destination: Display {
     /// be written.
     async fn prepare(&self, documents: Vec<DocumentValue>) -> Result<Self::Prepared, String>;
 
+    /// Whether programs may be using a content, which one from the cache must not spoil.
+    fn exists(&self) -> bool;
+
+    /// Whether publishing would write anything.
+    fn is_change(prepared: &Self::Prepared) -> bool;
+
     /// Makes the content visible, unless the destination has it. The need for a reload must survive
     /// the end of the agent.
     async fn publish(&self, prepared: Self::Prepared) -> Result<Written, String>;

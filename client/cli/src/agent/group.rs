@@ -10,7 +10,7 @@
 use std::time::Duration;
 
 use futures::future::{join_all, try_join_all};
-use meridian_client::config::live::Usage;
+use meridian_client::config::live::{CachedSet, Usage};
 use meridian_client::config::{Live, LiveSet};
 use tokio::time::Instant;
 
@@ -28,6 +28,8 @@ pub(super) struct Group<'d, D> {
     next: Option<(Instant, Step)>,
     /// When the documents are read again, after they were not of one revision.
     read_at: Option<Instant>,
+    /// Whether the values are from the cache, and may never have existed together.
+    is_mixed: bool,
     pub(super) should_look: bool,
     is_reloading: bool,
     reloaded_at: Option<Instant>,
@@ -104,6 +106,7 @@ impl<'d, D: Destination> Group<'d, D> {
             parts: try_join_all(all.iter().map(|to| Part::open(follower, plan, *to))).await?,
             next: None,
             read_at: None,
+            is_mixed: false,
             should_look: false,
             is_reloading: false,
             reloaded_at: None,
@@ -136,8 +139,8 @@ impl<'d, D: Destination> Group<'d, D> {
         let mut delays: Vec<Duration> = is_retry.then_some(Duration::ZERO).into_iter().collect();
 
         self.read_at = None;
-        if self.parts.iter().any(Part::has_news) {
-            let is_first = self.parts.iter().any(|part| part.values.is_empty());
+        if self.is_mixed || self.parts.iter().any(Part::has_news) {
+            let is_first = self.is_mixed || self.parts.iter().any(|part| part.values.is_empty());
             if let Err(reason) = self.read(is_first).await {
                 self.print(vec![format!("{}: {reason}; the old content stays", self.names())]);
                 self.read_at = Some(Instant::now() + RETRY_PAUSE);
@@ -163,6 +166,8 @@ impl<'d, D: Destination> Group<'d, D> {
 
     /// Takes the values of one revision. The first read must also work during an outage.
     async fn read(&mut self, is_first: bool) -> Result<(), String> {
+        let is_mixed =
+            is_first && !self.lives().fold(CachedSet::default(), CachedSet::with).fit().await;
         let current = || self.parts.iter().map(Part::current_values).collect::<Vec<_>>();
         let all = self.lives().fold(LiveSet::default(), LiveSet::with);
         let read = all.read(|| (is_first || !self.lives().any(is_left_behind)).then(current));
@@ -176,6 +181,7 @@ impl<'d, D: Destination> Group<'d, D> {
         for (part, values) in std::iter::zip(&mut self.parts, values) {
             part.values = values;
         }
+        self.is_mixed = is_mixed;
         Ok(())
     }
 
@@ -211,6 +217,14 @@ impl<'d, D: Destination> Group<'d, D> {
         }
         if !failures.is_empty() {
             return Err(failures);
+        }
+        if self.is_mixed
+            && prepared.iter().any(D::is_change)
+            && self.parts.iter().any(|part| part.to.exists())
+        {
+            let reason = "the cache does not have the documents of one revision; the old content \
+                          stays until a member answers";
+            return Err(self.parts.iter().map(|it| (it.to.to_string(), reason.into())).collect());
         }
 
         // At the same time, so that they differ as briefly as possible. After a failure here, the

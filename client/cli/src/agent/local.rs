@@ -109,6 +109,14 @@ impl Destination for LocalFile {
         old_file_stays(self.with_written(prepare).await)
     }
 
+    fn exists(&self) -> bool {
+        self.item.to.exists()
+    }
+
+    fn is_change(prepared: &Prepared) -> bool {
+        matches!(prepared, Prepared::Replace { .. })
+    }
+
     async fn publish(&self, prepared: Prepared) -> Result<Written, String> {
         let publish = move |written: &mut WrittenFile| {
             let outcome = written.publish(prepared)?;

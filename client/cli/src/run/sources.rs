@@ -2,14 +2,15 @@
 //!
 //! An application stands for the documents and secrets in its manifest, which is a live value like
 //! them. So it is cached and relayed in the same way, and new documents and secrets are noticed.
-//! All of them share one stream, and are read at one revision.
+//! All of them share one stream, and are read at one revision. Each complete read is cached for the
+//! next start with the same sources.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures::FutureExt as _;
 use futures::future::{select_all, try_join_all};
 use meridian_client::Kind;
-use meridian_client::config::live::{Content, Usage};
+use meridian_client::config::live::{CachedSet, Content, OwnState, Usage};
 use meridian_client::config::{Live, LiveSet, api};
 use meridian_domain::config::format::Format;
 use meridian_domain::drift::report::EXITED_PLACE;
@@ -69,6 +70,8 @@ pub(super) struct Sources<'s> {
     pub(super) target: &'s Target,
     named: &'s [Source],
     excluded: &'s [DocumentPath],
+    /// `None` without a cache or an application.
+    own_state: Option<OwnState>,
     pub(super) manifests: BTreeMap<&'s str, Live<Manifest>>,
     /// In the order of the arguments.
     pub(super) documents: Vec<(DocumentPath, Live<DocumentValue>)>,
@@ -85,24 +88,38 @@ impl<'s> Sources<'s> {
             Source::Application(name) => Some(name.as_str()),
             Source::Document(_) => None,
         });
+        let first = applications.clone().next().map(|name| follower.manifest(name, target));
+        let own_state = first.transpose()?.and_then(|it| it.own_state(&name_of(named, excluded)));
         let manifests = applications.map(|name| open_manifest(follower, name, target));
         let manifests = try_join_all(manifests).await?.into_iter().collect();
 
-        let mut sources = Self { follower, target, named, excluded, manifests, documents: vec![] };
+        let documents = vec![];
+        let mut sources =
+            Self { follower, target, named, excluded, own_state, manifests, documents };
         sources.update().await?;
         Ok(sources)
     }
 
-    /// Calls a function while all values are those of one revision. Cancel-safe.
-    pub(super) async fn read<R>(&mut self, read: impl Fn(&Self) -> R) -> Result<R, Failure> {
+    /// Calls a function while all values are those of one revision, and caches them if it can use
+    /// them. Cancel-safe.
+    pub(super) async fn read<R>(
+        &mut self,
+        read: impl Fn(&Self) -> Result<R, String>,
+    ) -> Result<Result<R, String>, Failure> {
         for _ in 0..READS_MAX {
             self.update().await?;
             let all = self.manifests.values().fold(LiveSet::default(), LiveSet::with);
             let all = self.documents.iter().fold(all, |all, (_, live)| all.with(live));
             let is_complete = || self.documents.iter().map(|(path, _)| path).eq(&self.paths());
-            if let Some(found) = all.read(|| is_complete().then(|| read(self))).await? {
-                return Ok(found);
+            let cached = self.manifests.values().fold(CachedSet::default(), CachedSet::with);
+            let cached = self.documents.iter().fold(cached, |all, (_, live)| all.with(live));
+            let read_all = || is_complete().then(|| (read(self), cached.committed()));
+            let Some((found, state)) = all.read(read_all).await? else { continue };
+
+            if let (Ok(_), Some(state), Some(own)) = (&found, state, &self.own_state) {
+                own.keep(state).await;
             }
+            return Ok(found);
         }
         Err(Failure::general("documents are being created and deleted all the time"))
     }
@@ -233,6 +250,17 @@ impl<'s> Sources<'s> {
             live.report(Usage::Failed, "");
         }
     }
+}
+
+/// The name of a command's own state.
+fn name_of(named: &[Source], excluded: &[DocumentPath]) -> String {
+    let of_path = |path: &DocumentPath| format!("{}/{}", path.application, path.document);
+    let named = named.iter().map(|source| match source {
+        Source::Application(name) => name.clone(),
+        Source::Document(path) => of_path(path),
+    });
+    let excluded = excluded.iter().map(|path| format!("-{}", of_path(path)));
+    Vec::from_iter(named.chain(excluded).collect::<BTreeSet<_>>()).join(" ")
 }
 
 async fn open_manifest<'a>(

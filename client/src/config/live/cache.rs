@@ -280,9 +280,9 @@ impl CacheFile {
         self.write_own(|file| file.write(entry))
     }
 
-    /// Removes the file if it exists, and the states with its document.
+    /// Removes the file if it exists, and its document from the states.
     pub(crate) fn remove(&self) -> Result<(), String> {
-        cache_state::remove_with(self).and(self.remove_file())
+        cache_state::remove_from_all(self).and(self.remove_file())
     }
 
     pub(super) fn remove_file(&self) -> Result<(), String> {
@@ -291,7 +291,7 @@ impl CacheFile {
 
     /// Like [`Self::remove`], with the compiled form and the stored keys.
     pub(super) fn remove_with_keys(&self) -> Result<(), String> {
-        let states = cache_state::remove_with(self);
+        let states = cache_state::remove_from_all(self);
         self.owner()?.replaced().try_for_each(|tenant| self.under(&tenant).remove_with_keys())?;
         states
     }
@@ -615,6 +615,10 @@ impl CacheWriter {
             done: Arc::default(),
             on_written: Arc::new(on_written),
         }
+    }
+
+    pub(super) fn file(&self) -> &CacheFile {
+        &self.cache_file
     }
 
     /// Starts to write a value, unless it is not committed: a program that starts without a connection must not use the values

@@ -6,7 +6,9 @@
 //!
 //! The files of single documents are replaced one by one, and by different programs, so together
 //! they can be a state that has never existed. A state is one file, and only a program with the
-//! same documents replaces it. `docs/formats.md` has the format, which all SDKs share.
+//! same documents replaces it. A deletion takes one document out of it, and the file keeps its
+//! name, so it cannot replace the state of another program. `docs/formats.md` has the format, which
+//! all SDKs share.
 //!
 //! All functions block. They take any cache file, for its folder and its client.
 
@@ -73,13 +75,7 @@ impl StateWriter {
         if state.is_empty() || state == self.last {
             return Ok(());
         }
-        let read_revision = read_revision(&state);
-        let entry = CacheEntry::new(encode(&state)?.into(), read_revision, read_revision);
-        beside.of_state(&id(&state)).write(&CacheEntry {
-            cluster,
-            written_ms: unix_ms(),
-            ..entry
-        })?;
+        write(&beside.of_state(&id(&state)), &state, cluster)?;
 
         // A state with other documents stays: the next start may need those, too.
         let has_grown = (1..state.len()).contains(&self.last.len())
@@ -90,21 +86,41 @@ impl StateWriter {
     }
 }
 
-/// The state with the highest revision that has all these documents.
-pub(crate) fn newest_with(beside: &CacheFile, keys: &[StateKey]) -> Option<CachedState> {
-    let all = ids(beside).into_iter().filter_map(|id| read(&beside.of_state(&id)).ok()?);
-    all.filter(|state| keys.iter().all(|key| key.find(state).is_some())).max_by_key(read_revision)
+/// The states of the client that can be read.
+pub(super) fn all(beside: &CacheFile) -> impl Iterator<Item = CachedState> {
+    ids(beside).into_iter().filter_map(|id| read(&beside.of_state(&id)))
 }
 
-/// Removes the states that have the document of a file, or may have it.
-pub(super) fn remove_with(document: &CacheFile) -> Result<(), String> {
+/// The newest of the states that have most of these documents. One of several is not enough.
+pub(crate) fn best_for(beside: &CacheFile, keys: &[StateKey]) -> Option<CachedState> {
+    let wanted: BTreeMap<_, _> = keys.iter().map(|key| (&key.plain, key)).collect();
+    let count = |state: &CachedState| wanted.values().filter_map(|key| key.find(state)).count();
+    let useful = all(beside).filter(|state| count(state) >= wanted.len().clamp(1, 2));
+    useful.max_by_key(|state| (count(state), read_revision(state)))
+}
+
+pub(super) fn has_all(state: &CachedState, keys: &[StateKey]) -> bool {
+    keys.iter().all(|key| key.find(state).is_some())
+}
+
+/// Takes the document of a file out of all states. The others still belong together.
+pub(super) fn remove_from_all(document: &CacheFile) -> Result<(), String> {
     let key = document.state_key();
-    let has_it = |file: &CacheFile| match read(file) {
-        Ok(state) => state.is_some_and(|state| key.find(&state).is_some()),
-        Err(_) => true,
+    let remove = |id: String| {
+        let file = document.of_state(&id);
+        let mut state = read(&file).unwrap_or_default();
+        let Some(cluster) = key.find(&state).map(|entry| entry.cluster) else {
+            return Ok(());
+        };
+        state.retain(|other, _| *other != key.plain && Some(other) != key.compiled.as_ref());
+
+        // If the write fails, as on a full disk, the deleted value must still leave.
+        if state.len() > 1 && write(&file, &state, cluster).is_ok() {
+            return Ok(());
+        }
+        file.remove_file()
     };
-    let files = ids(document).into_iter().map(|id| document.of_state(&id));
-    files.filter(has_it).try_for_each(|file| file.remove_file())
+    ids(document).into_iter().try_for_each(remove)
 }
 
 fn id(state: &CachedState) -> String {
@@ -128,18 +144,21 @@ fn encode(state: &CachedState) -> Result<Vec<u8>, String> {
     serde_json::to_vec(&stored.collect::<BTreeMap<_, _>>()).map_err(|error| error.to_string())
 }
 
-fn read(file: &CacheFile) -> Result<Option<CachedState>, String> {
-    let Some(entry) = file.read()? else {
-        return Ok(None);
-    };
-    // The error of the parser can contain a value.
-    let stored: BTreeMap<String, StoredDocument> =
-        serde_json::from_slice(&entry.body).map_err(|_| file.error("a state is damaged"))?;
+pub(super) fn write(file: &CacheFile, state: &CachedState, cluster: u64) -> Result<(), String> {
+    let read_revision = read_revision(state);
+    let entry = CacheEntry::new(encode(state)?.into(), read_revision, read_revision);
+    file.write(&CacheEntry { cluster, written_ms: unix_ms(), ..entry })
+}
+
+/// `None` if the file is missing or cannot be used. Each document has the cluster of the file.
+pub(super) fn read(file: &CacheFile) -> Option<CachedState> {
+    let entry = file.read().ok()??;
+    let stored: BTreeMap<String, StoredDocument> = serde_json::from_slice(&entry.body).ok()?;
     let state = stored.into_iter().map(|(key, it)| {
         let document = CacheEntry::new(it.text.into(), it.revision, it.read_revision);
-        (key, CacheEntry { binary: it.binary.into(), ..document })
+        (key, CacheEntry { cluster: entry.cluster, binary: it.binary.into(), ..document })
     });
-    Ok(Some(state.collect()))
+    Some(state.collect())
 }
 
 /// The files of the states of all tenants.
@@ -170,7 +189,7 @@ mod tests {
     use crate::config::live::feed::tests::silent_client;
 
     #[tokio::test]
-    async fn states_are_limited_and_leave_with_any_of_their_documents() {
+    async fn states_are_limited_and_lose_only_a_deleted_document() {
         let (folder, client) = (tempfile::tempdir().unwrap(), silent_client());
         let file = |name: &str| {
             let names = ["shop".into(), name.into(), String::new()];
@@ -184,7 +203,7 @@ mod tests {
         };
         let newest = |names: &[&str]| {
             let keys: Vec<_> = names.iter().map(|name| file(name).state_key()).collect();
-            newest_with(&any, &keys).as_ref().map(read_revision)
+            best_for(&any, &keys).filter(|it| has_all(it, &keys)).as_ref().map(read_revision)
         };
 
         let mut writer = StateWriter::default();
@@ -196,6 +215,7 @@ mod tests {
 
         file("z").remove().unwrap();
         assert_eq!([newest(&["x", "y"]), newest(&["x", "z"])], [Some(3), None]);
+        assert_eq!(all(&any).map(|state| state.len()).collect::<Vec<_>>(), [2, 2]);
 
         for number in 0..STATES_MAX {
             write(&mut writer, &["x", &number.to_string()], 4);

@@ -3,7 +3,7 @@
 //! ```text
 //!   after a change              the values that are current and committed are written as a state
 //!   a value opens from the      all that no member has sent get their contents from the newest
-//!   cache                       state that has all of them
+//!   cache                       state that has most of them
 //! ```
 //!
 //! The client cannot know which documents a program will open next, so a value can go back to an
@@ -11,7 +11,7 @@
 
 use std::collections::HashMap;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use crate::config::live::cache::{CacheEntry, CacheFile};
 use crate::config::live::cache_state::{self, CachedState, StateKey, StateWriter};
@@ -22,6 +22,8 @@ use crate::segment::LoadedKeys;
 
 /// A live value with a cache.
 pub(super) trait CachedValue: Follower {
+    /// Its last content, with the revisions between which it is known to be valid.
+    fn content(&self) -> CacheEntry;
     /// Its content, unless that is not committed or has stayed behind its document.
     fn committed(&self) -> Option<CacheEntry>;
     fn is_from_cache(&self) -> bool;
@@ -35,6 +37,8 @@ pub(super) struct CachedValues {
     writer: Mutex<StateWriter>,
     /// The state of the values that are from the cache.
     fitted: Mutex<CachedState>,
+    /// The file of the program's [own state](super::OwnState), which has priority.
+    pub(super) own: OnceLock<CacheFile>,
 }
 
 struct Registration {
@@ -44,10 +48,10 @@ struct Registration {
 }
 
 /// A value that is still in use.
-struct Open {
-    feed: Arc<Feed>,
-    value: Arc<dyn CachedValue>,
-    key: StateKey,
+pub(super) struct Open {
+    pub(super) feed: Arc<Feed>,
+    pub(super) value: Arc<dyn CachedValue>,
+    pub(super) key: StateKey,
 }
 
 impl Open {
@@ -104,10 +108,23 @@ impl CachedValues {
         writer.write(beside, state, cluster)
     }
 
+    /// Runs a function while no other one changes states. Blocks.
+    pub(super) fn exclusively<R>(&self, change: impl FnOnce() -> R) -> R {
+        let _writer = locked(&self.writer);
+        change()
+    }
+
     /// Removes a deleted document, after a write that may still have it. Blocks.
     pub(super) fn remove(&self, file: &CacheFile) -> Result<(), String> {
-        let _writer = locked(&self.writer);
-        file.remove_with_keys()
+        self.exclusively(|| {
+            let own = self.own.get().filter(|_| self.own_entry(file).is_some());
+            own.map_or(Ok(()), CacheFile::remove_file).and(file.remove_with_keys())
+        })
+    }
+
+    /// The document of a file as the program's own state has it. Blocks.
+    pub(super) fn own_entry(&self, file: &CacheFile) -> Option<CacheEntry> {
+        file.state_key().find(&cache_state::read(self.own.get()?)?).cloned()
     }
 
     /// Gives the values that are from the disk the contents of one state. Blocks.
@@ -115,38 +132,21 @@ impl CachedValues {
         let mut fitted = locked(&self.fitted);
         let mut open = self.open();
         open.retain(Open::is_from_disk);
-        let feeds = feeds(&open);
-        if feeds.len() < 2 {
+        if feeds(&open).len() < 2 {
             return;
         }
 
-        if open.iter().any(|it| it.key.find(&fitted).is_none()) {
-            let keys: Vec<_> = open.iter().map(|it| it.key.clone()).collect();
-            let Some(state) = cache_state::newest_with(beside, &keys) else {
-                tracing::warn!(
-                    "no program has cached these documents together; each has its last value"
-                );
-                return;
-            };
-            *fitted = state;
+        let keys: Vec<_> = open.iter().map(|it| it.key.clone()).collect();
+        let has_all = |state: &CachedState| cache_state::has_all(state, &keys);
+        if !has_all(&fitted) {
+            let own = self.own.get().and_then(cache_state::read).filter(has_all);
+            *fitted = own.or_else(|| cache_state::best_for(beside, &keys)).unwrap_or_default();
+        }
+        if !has_all(&fitted) {
+            tracing::warn!("no program has cached all these documents together; they may not fit");
         }
 
-        // Only the last definitions of flags have their stored keys on the disk.
-        let has_keys = |entry: &&CacheEntry| {
-            stored_keys(&entry.body).iter().all(|keys| loaded.get(keys).is_some())
-        };
-        while_unchanged(&feeds, || {
-            // A member may have answered meanwhile.
-            for it in open.iter().filter(|it| it.is_from_disk()) {
-                if let Some(entry) = it.key.find(&fitted).filter(has_keys) {
-                    it.value.receive_cached(entry);
-                }
-                it.value.show();
-            }
-            for it in &open {
-                it.value.set_ready();
-            }
-        });
+        receive_state(&open, &fitted, loaded);
         drop(fitted);
         for it in &open {
             it.value.announce();
@@ -162,8 +162,28 @@ impl CachedValues {
     }
 }
 
+/// Replaces the values that are from the disk by their contents in a state. They must be announced.
+pub(super) fn receive_state(open: &[Open], state: &CachedState, loaded: &LoadedKeys) {
+    // Only the last definitions of flags have their stored keys on the disk.
+    let has_keys = |entry: &&CacheEntry| {
+        stored_keys(&entry.body).iter().all(|keys| loaded.get(keys).is_some())
+    };
+    while_unchanged(&feeds(open), || {
+        // A member may have answered meanwhile.
+        for it in open.iter().filter(|it| it.is_from_disk()) {
+            if let Some(entry) = it.key.find(state).filter(has_keys) {
+                it.value.receive_cached(entry);
+            }
+            it.value.show();
+        }
+        for it in open {
+            it.value.set_ready();
+        }
+    });
+}
+
 /// In the order that [`while_unchanged`] needs.
-fn feeds(open: &[Open]) -> Vec<Arc<Feed>> {
+pub(super) fn feeds(open: &[Open]) -> Vec<Arc<Feed>> {
     let mut feeds: Vec<_> = open.iter().map(|it| Arc::clone(&it.feed)).collect();
     feeds.sort_by_key(Arc::as_ptr);
     feeds.dedup_by_key(|feed| Arc::as_ptr(feed));

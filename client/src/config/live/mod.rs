@@ -30,6 +30,7 @@ mod cache_folder;
 mod cache_key;
 mod cache_owner;
 pub(super) mod cache_state;
+mod cached_set;
 mod cached_values;
 mod callback;
 pub(super) mod feed;
@@ -52,6 +53,7 @@ use serde_path_to_error::Segment;
 use tokio::sync::Notify;
 
 pub(crate) use self::report::Reports;
+pub use cached_set::{CachedSet, CompleteState, OwnState};
 pub use feed::{FEEDS_MAX, FOLLOWERS_MAX};
 pub use open::LiveBuilder;
 pub use report::Usage;
@@ -652,6 +654,14 @@ impl<T: Send + Sync + 'static> Follower for Shared<T> {
 }
 
 impl<T: Send + Sync + 'static> CachedValue for Shared<T> {
+    fn content(&self) -> CacheEntry {
+        let Status { revision, read_revision, .. } = self.status_cell.status();
+        // The deletion of a secret need not raise the revision of a manifest.
+        let is_manifest = self.name.starts_with(super::secret::MANIFESTS);
+        let first = if is_manifest { read_revision } else { revision };
+        CacheEntry::new(self.with_last_response(|last| last.body.clone()), first, read_revision)
+    }
+
     fn committed(&self) -> Option<CacheEntry> {
         let status = self.status_cell.status();
         let is_refused =

@@ -183,7 +183,9 @@ impl<T: Send + Sync + 'static> LiveBuilder<T> {
         let cache_file = cache.map(|folder| CacheFile::of_live_value(&folder, &client, &address));
         let feeds = client.shared(|_| Feeds::default());
         let feed = feeds.of(&client, &address, cached_revision(cache_file.clone()).await)?;
+        let values = cache_file.as_ref().map(|file| CachedValues::of(&client, file));
         let search = Search {
+            values: values.as_ref(),
             client: &client,
             address: &address,
             feed: &feed,
@@ -277,6 +279,7 @@ struct Search<'s, T> {
     address: &'s Address,
     feed: &'s Feed,
     cache_file: Option<&'s CacheFile>,
+    values: Option<&'s Arc<CachedValues>>,
     read: &'s ParseFn<T>,
     has_fallback: bool,
     /// See [`LiveBuilder::of_cluster`].
@@ -292,7 +295,8 @@ impl<T: Send + Sync + 'static> Search<'_, T> {
             return self.attempt(patience, false).await;
         }
         let timeout = self.client.inner().options.timeout;
-        if !self.has_fallback && !self.cache_file.is_some_and(CacheFile::exists) {
+        let own = self.values.and_then(|values| values.own.get());
+        if !self.has_fallback && !self.cache_file.into_iter().chain(own).any(CacheFile::exists) {
             return self.attempt(timeout, true).await;
         }
         let is_unreachable = Unreachable::of(self.client).is_known();
@@ -308,11 +312,18 @@ impl<T: Send + Sync + 'static> Search<'_, T> {
 
     /// Waits for the removal, because a program without its value is about to end.
     async fn remove_cached(&self) {
-        if let Some(file) = self.cache_file.cloned()
-            && let Ok(Err(reason)) = task::spawn_blocking(move || file.remove_with_keys()).await
+        if let Some((file, values)) = self.cache_file.cloned().zip(self.values.cloned())
+            && let Ok(Err(reason)) = task::spawn_blocking(move || values.remove(&file)).await
         {
             tracing::warn!(%reason, "cannot remove a deleted value from the cache");
         }
+    }
+
+    /// The document in the program's own state, if it has one.
+    async fn own_entry(&self) -> Option<CacheEntry> {
+        let values = Arc::clone(self.values.filter(|values| values.own.get().is_some())?);
+        let file = self.cache_file?.clone();
+        task::spawn_blocking(move || values.own_entry(&file)).await.ok()?
     }
 
     /// Waits for a member, and then reads the cache. `notes_outage`: whether other documents learn that no member has answered.
@@ -341,7 +352,9 @@ impl<T: Send + Sync + 'static> Search<'_, T> {
                 Some(id) => Some(id),
                 None => self.client.cluster_id(wait).await,
             };
-            let cached = read_cached(self.client, cache_file, cluster, self.read).await;
+            let own = if is_away { self.own_entry().await } else { None };
+            start.last_response.is_of_state = own.is_some();
+            let cached = read_cached(self.client, cache_file, own, cluster, self.read).await;
             value = start.read_cache(cached);
             if value.is_none() {
                 self.feed.ignore_cache();
@@ -505,14 +518,17 @@ async fn cached_revision(cache_file: Option<CacheFile>) -> i64 {
     }
 }
 
-/// Reads the cached value, parses it and runs the checks.
+/// Reads the cached value, unless the program has its `own`, parses it and runs the checks.
 async fn read_cached<T>(
     client: &Client,
     cache_file: &CacheFile,
+    own: Option<CacheEntry>,
     cluster: Option<u64>,
     read: &ParseFn<T>,
 ) -> Result<Option<(T, EffectiveDocument)>, String> {
-    let found = {
+    let found = if let Some(entry) = own {
+        Some((entry, vec![]))
+    } else {
         let cache_file = cache_file.clone();
         let result = task::spawn_blocking(move || cache_file.read_with_keys()).await;
         result.unwrap_or_else(|_| Err("reading the cache was cancelled".into()))?

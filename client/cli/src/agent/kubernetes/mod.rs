@@ -168,6 +168,15 @@ impl Destination for Object {
         self.plan(data).await.map_err(|reason| old_content_stays(&reason))
     }
 
+    fn exists(&self) -> bool {
+        // Only a request could show the opposite.
+        true
+    }
+
+    fn is_change(prepared: &Prepared) -> bool {
+        prepared.is_new
+    }
+
     async fn publish(&self, prepared: Prepared) -> Result<Written, String> {
         let Prepared { manifest, is_new, written } = prepared;
         if is_new {
