@@ -1,6 +1,7 @@
 package meridian
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"maps"
@@ -16,7 +17,7 @@ import (
 // documents are replaced one by one, and by different programs, so together they can be a state that has never existed.
 //
 // A client cannot know which documents a program will open next. So after each start from the cache, all values that no member has
-// sent get their contents from the newest state that has all of them.
+// sent get their contents from the newest state that has most of them.
 const (
 	stateSuffix = ".state"
 	statesMax   = 64
@@ -42,14 +43,17 @@ func (s cachedState) readRevision() (highest int64) {
 	return highest
 }
 
-func (s cachedState) hasAll(other cachedState) bool {
+// count returns how many keys of the other state it has.
+func (s cachedState) count(other cachedState) (found int) {
 	for key := range other {
-		if s[key] == nil {
-			return false
+		if s[key] != nil {
+			found++
 		}
 	}
-	return true
+	return found
 }
+
+func (s cachedState) hasAll(other cachedState) bool { return s.count(other) == len(other) }
 
 func (s cachedState) encode() *content {
 	stored := map[string]storedDocument{}
@@ -60,21 +64,22 @@ func (s cachedState) encode() *content {
 	return &content{body: body, revision: s.readRevision(), readRevision: s.readRevision()}
 }
 
-// readState returns [errNotCached] if there is no file.
-func (f *ownFile) readState() (cachedState, error) {
+// readStored returns the entry of a state and its documents; none if the file cannot be used.
+func (f *ownFile) readStored() (entry *cacheEntry, stored map[string]storedDocument) {
 	entry, err := f.read()
-	if err != nil {
-		return nil, err
+	if err != nil || json.Unmarshal(entry.content.body, &stored) != nil {
+		return nil, nil
 	}
-	var stored map[string]storedDocument
-	if err := json.Unmarshal(entry.content.body, &stored); err != nil {
-		return nil, err
-	}
+	return entry, stored
+}
+
+func (f *ownFile) readState() cachedState {
+	_, stored := f.readStored()
 	state := cachedState{}
 	for key, each := range stored {
 		state[key] = &content{body: compact([]byte(each.Text)), revision: each.Revision, readRevision: each.ReadRevision, binary: each.Binary}
 	}
-	return state, nil
+	return state
 }
 
 // ofState returns the file of a state in the same folder.
@@ -100,11 +105,18 @@ func (f *ownFile) states() map[string]*ownFile {
 	return files
 }
 
-// removeWithStates removes the file, and the states that have its document or may have it.
+// removeWithStates removes the file, and takes its document out of all states. The others still belong together.
 func (f *ownFile) removeWithStates() error {
 	problems, key := f.remove(), f.stateKey()
 	for _, file := range f.states() {
-		if state, err := file.readState(); err != nil && err != errNotCached || state[key] != nil {
+		entry, stored := file.readStored()
+		if _, hasIt := stored[key]; !hasIt {
+			continue
+		}
+		delete(stored, key)
+		entry.content.body, _ = json.Marshal(stored)
+		// If the write fails, as on a full disk, the deleted value must still leave.
+		if len(stored) < 2 || file.write(entry) != nil {
 			problems = errors.Join(problems, file.remove())
 		}
 	}
@@ -200,7 +212,7 @@ func (s *cacheStates) fit() {
 		followers = slices.DeleteFunc(followers, func(each *follower) bool { return !each.isFromDisk.Load() })
 		state := s.fittingState(followers)
 		for _, each := range followers {
-			if state != nil && each.acceptCached(state[each.stateKey]) {
+			if found := state[each.stateKey]; found != nil && each.acceptCached(found) {
 				changed = append(changed, each)
 			}
 		}
@@ -208,8 +220,8 @@ func (s *cacheStates) fit() {
 	s.client.show(changed)
 }
 
-// fittingState returns the newest state that has all these documents, or nil.
-func (s *cacheStates) fittingState(followers []*follower) (newest cachedState) {
+// fittingState returns the newest of the states that have most of these documents; nil if none has two.
+func (s *cacheStates) fittingState(followers []*follower) (best cachedState) {
 	wanted := cachedState{}
 	for _, each := range followers {
 		wanted[each.stateKey] = nil
@@ -223,13 +235,15 @@ func (s *cacheStates) fittingState(followers []*follower) (newest cachedState) {
 	}
 
 	for _, file := range beside.states() {
-		if state, _ := file.readState(); state.hasAll(wanted) && state.readRevision() >= newest.readRevision() {
-			newest = state
+		state := file.readState()
+		lead := cmp.Or(cmp.Compare(state.count(wanted), best.count(wanted)), cmp.Compare(state.readRevision(), best.readRevision()))
+		if state.count(wanted) > 1 && lead > 0 {
+			best = state
 		}
 	}
-	if newest == nil {
-		s.client.log().Warn("meridian: no program has cached these documents together; each has its last value")
+	if !best.hasAll(wanted) {
+		s.client.log().Warn("meridian: no program has cached all these documents together; they may not fit")
 	}
-	s.fitted[beside.folder()] = newest
-	return newest
+	s.fitted[beside.folder()] = best
+	return best
 }

@@ -3,7 +3,7 @@
  *
  * The files of single documents are replaced one by one, and by different programs, so together they can be a state
  * that has never existed. A client cannot know which documents a program will open next. So after each start from the
- * cache, all values that no member has sent get their contents from the newest state that has all of them.
+ * cache, all values that no member has sent get their contents from the newest state that has most of them.
  */
 'use strict';
 
@@ -74,16 +74,16 @@ class CacheStates {
     const beside = cached[0]?.file;
     if (!beside || keys.length < 2) return;
 
-    let state = this.#fitted.get(beside.folder);
-    if (!keys.every((key) => state?.has(key))) state = await newestWith(beside, keys);
-    if (!state) {
-      this.#session.logger.warn('no program has cached these documents together; each has its last value');
-      return;
-    }
+    let state = this.#fitted.get(beside.folder) ?? new Map();
+    if (countIn(state, keys) < keys.length) state = await bestFor(beside, keys);
     this.#fitted.set(beside.folder, state);
+    if (countIn(state, keys) < keys.length) {
+      this.#session.logger.warn('no program has cached all these documents together; they may not fit');
+    }
 
+    const fitting = cached.filter(({ file }) => state.has(file.key));
     const replacements = await Promise.all(
-      cached.map(({ follower, file }) => follower.examineCached(/** @type {Content} */ (state.get(file.key)))),
+      fitting.map(({ follower, file }) => follower.examineCached(/** @type {Content} */ (state.get(file.key)))),
     );
     for (const replace of replacements) replace();
     for (const { follower } of cached) void follower.callBack();
@@ -117,28 +117,42 @@ class CacheStates {
 }
 
 /**
- * Removes the states that have a document, or may have it.
+ * Takes a document out of all states. The others still belong together.
  * @param {OwnFile} document
  */
-async function removeStatesWith(document) {
+async function removeFromStates(document) {
   for (const file of await document.states()) {
-    if ((await read(file))?.has(document.key) ?? true) await file.remove();
+    const { entry, stored } = await readStored(file);
+    if (!entry || !(document.key in stored)) continue;
+    delete stored[document.key];
+    if (Object.keys(stored).length < 2) await file.remove();
+    // If the write fails, as on a full disk, the deleted value must still leave.
+    else await file.write({ ...entry, text: JSON.stringify(stored) }).catch(() => file.remove());
   }
 }
 
 /**
+ * The newest of the states that have most of these documents; empty if none has two.
  * @param {OwnFile} beside
  * @param {string[]} keys
  */
-async function newestWith(beside, keys) {
-  /** @type {State | undefined} */
-  let newest;
+async function bestFor(beside, keys) {
+  /** @type {State} */
+  let best = new Map();
   for (const file of await beside.states()) {
     const state = await read(file);
-    if (!state || !keys.every((key) => state.has(key))) continue;
-    if (!newest || readRevisionOf(state) > readRevisionOf(newest)) newest = state;
+    const lead = countIn(state, keys) - countIn(best, keys) || readRevisionOf(state) - readRevisionOf(best);
+    if (countIn(state, keys) > 1 && lead > 0) best = state;
   }
-  return newest;
+  return best;
+}
+
+/**
+ * @param {State} state
+ * @param {string[]} keys
+ */
+function countIn(state, keys) {
+  return keys.filter((key) => state.has(key)).length;
 }
 
 /** @param {string[]} paths */
@@ -168,12 +182,25 @@ function encode(state) {
 }
 
 /**
+ * The file's entry and its documents as JSON; none if it cannot be used.
  * @param {OwnFile} file
- * @returns {Promise<State | undefined>} undefined if it cannot be used
+ */
+async function readStored(file) {
+  try {
+    const entry = await file.read();
+    return { entry, stored: JSON.parse(entry?.text ?? '{}') };
+  } catch {
+    return { entry: undefined, stored: {} };
+  }
+}
+
+/**
+ * @param {OwnFile} file
+ * @returns {Promise<State>} empty if it cannot be used
  */
 async function read(file) {
   try {
-    const documents = Object.entries(JSON.parse((await file.read())?.text ?? '{}'));
+    const documents = Object.entries((await readStored(file)).stored);
     return new Map(
       documents.map(([key, { text, revision, read_revision: readRevision, binary }]) => [
         key,
@@ -182,8 +209,8 @@ async function read(file) {
       ]),
     );
   } catch {
-    return undefined;
+    return new Map();
   }
 }
 
-module.exports = { CacheStates, removeStatesWith };
+module.exports = { CacheStates, removeFromStates };

@@ -1,7 +1,7 @@
 /** Writes cache files in the background, one after another. */
 'use strict';
 
-const { removeStatesWith } = require('./cache-states.js');
+const { removeFromStates } = require('./cache-states.js');
 
 /** @typedef {import('./follower.js').Content} Content */
 /** @typedef {import('./follower.js').Follower<any>} AnyFollower */
@@ -22,7 +22,7 @@ class CacheWriter {
     this.add(follower, async () => {
       try {
         if (content) await cacheFile.write({ ...content, cluster: session.members.cluster.id });
-        else await cacheFile.remove().then(() => removeStatesWith(cacheFile));
+        else await cacheFile.remove().then(() => removeFromStates(cacheFile));
         follower.update({ cacheTrouble: undefined });
       } catch (error) {
         const { message } = /** @type {Error} */ (error);

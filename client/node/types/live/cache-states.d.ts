@@ -20,7 +20,7 @@ export class CacheStates {
     #private;
 }
 /**
- * Removes the states that have a document, or may have it.
+ * Takes a document out of all states. The others still belong together.
  * @param {OwnFile} document
  */
-export function removeStatesWith(document: OwnFile): Promise<void>;
+export function removeFromStates(document: OwnFile): Promise<void>;

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar
 from .address import Address, Content, Kind
 from .cache import CacheError
 from .cache_owner import OwnFile
-from .cache_state import remove_states_with
+from .cache_state import remove_from_states
 from .callback import Callback
 from .errors import InvalidDocument, MeridianError, Unavailable
 from .pulse import ANSWER_SECONDS, Pulse, checked
@@ -272,7 +272,7 @@ class Binding(Generic[T]):
             return
         try:
             self.source.cache_file.remove()
-            remove_states_with(self.source.cache_file)
+            remove_from_states(self.source.cache_file)
         except CacheError as problem:
             log.warning("%s: the deleted value stays in the cache: %s", self.name, problem)
             self.set_status(cache_trouble=str(problem))

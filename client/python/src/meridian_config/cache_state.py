@@ -2,10 +2,11 @@
 
 The files of single documents are replaced one by one, and by different programs, so together they can be a state that has never
 existed. A client cannot know which documents a program will open next. So after each start from the cache, all values that no member
-has sent get their contents from the newest state that has all of them.
+has sent get their contents from the newest state that has most of them.
 """
 
 import contextlib
+import dataclasses
 import json
 import logging
 import threading
@@ -55,8 +56,8 @@ class CacheStates:
             changed = []
             for cached in self._by_folder().values():
                 from_disk = [(binding, file) for binding, file in cached if binding.is_from_disk]
-                if state := self._fitting_state([file for _, file in from_disk]):
-                    changed += [binding for binding, file in from_disk if binding.offer_cached(state[file.key])]
+                state = self._fitting_state([file for _, file in from_disk])
+                changed += [one for one, file in from_disk if file.key in state and one.offer_cached(state[file.key])]
             self._session.show(changed)
 
     def _by_folder(self) -> dict[str, _Cached]:
@@ -66,18 +67,20 @@ class CacheStates:
                 folders.setdefault(file.folder, []).append((binding, file))
         return folders
 
-    def _fitting_state(self, files: list[OwnFile]) -> _State | None:
+    def _fitting_state(self, files: list[OwnFile]) -> _State:
+        """The newest of the states that have most of these documents; empty if none has two."""
         keys = {file.key for file in files}
         if len(keys) < 2:
-            return None
+            return {}
         folder = files[0].folder
-        if not keys <= self._fitted.get(folder, {}).keys():
-            states = (state for file in files[0].states() if (state := _read(file)) and keys <= state.keys())
-            if (newest := max(states, key=_read_revision, default=None)) is None:
-                log.warning("no program has cached these documents together; each has its last value")
-                return None
-            self._fitted[folder] = newest
-        return self._fitted.get(folder)
+        best = self._fitted.get(folder, {})
+        if not keys <= best.keys():
+            states = (state for state in map(_read, files[0].states()) if len(keys & state.keys()) > 1)
+            best = max(states, key=lambda state: (len(keys & state.keys()), _read_revision(state)), default={})
+            self._fitted[folder] = best
+        if not keys <= best.keys():
+            log.warning("no program has cached all these documents together; they may not fit")
+        return best
 
     def _write(self, current: list[tuple["Binding[Any]", OwnFile, Content]]) -> None:
         # A document may have been deleted meanwhile.
@@ -105,11 +108,18 @@ class CacheStates:
                 path.unlink()
 
 
-def remove_states_with(document: OwnFile) -> None:
-    """Removes the states that have a document, or may have it. Raises `CacheError`."""
+def remove_from_states(document: OwnFile) -> None:
+    """Takes a document out of all states. The others still belong together. Raises `CacheError`."""
     for file in document.states():
-        if (state := _read(file)) is None or document.key in state:
-            file.remove()
+        entry, stored = _read_stored(file)
+        if entry is None or stored.pop(document.key, None) is None:
+            continue
+        # If the write fails, as on a full disk, the deleted value must still leave.
+        with contextlib.suppress(CacheError):
+            if len(stored) > 1:
+                file.write(dataclasses.replace(entry, text=json.dumps(stored)), has_secrets=False)
+                continue
+        file.remove()
 
 
 def _id(state: _State) -> str:
@@ -125,16 +135,24 @@ def _encode(state: _State) -> str:
     return json.dumps({key: {name: getattr(content, name) for name in fields} for key, content in state.items()})
 
 
-def _read(file: OwnFile) -> _State | None:
-    """None if it cannot be used."""
+def _read_stored(file: OwnFile) -> tuple[Entry | None, dict[str, Any]]:
+    """The file's entry and its documents as JSON; none if it cannot be used."""
     try:
         entry = file.read()
+        return entry, json.loads(entry.text) if entry else {}
+    except (CacheError, ValueError):
+        return None, {}
+
+
+def _read(file: OwnFile) -> _State:
+    """Empty if it cannot be used."""
+    try:
         return {
             # Other clients may have kept line feeds between values.
             key: Content(
                 one["text"].replace("\n", ""), one["revision"], one["read_revision"], binary=tuple(one["binary"])
             )
-            for key, one in (json.loads(entry.text) if entry else {}).items()
+            for key, one in _read_stored(file)[1].items()
         }
-    except (CacheError, ValueError, KeyError):
-        return None
+    except KeyError:
+        return {}

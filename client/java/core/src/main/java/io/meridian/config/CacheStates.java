@@ -13,6 +13,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.function.ToLongFunction;
 import java.util.stream.Collectors;
 
 /**
@@ -20,7 +21,7 @@ import java.util.stream.Collectors;
  *
  * <p>The files of single documents are replaced one by one, and by different programs, so together they can be a state that has never
  * existed. A client cannot know which documents a program will open next. So after each start from the cache, all values that no member
- * has sent get their contents from the newest state that has all of them.
+ * has sent get their contents from the newest state that has most of them.
  */
 final class CacheStates {
   private static final int STATES_MAX = 64;
@@ -59,7 +60,7 @@ final class CacheStates {
       followers.removeIf(follower -> !follower.isFromDisk());
       Map<String, Content> state = fittingState(followers);
       for (Follower<?> follower : followers) {
-        if (!state.isEmpty() && follower.acceptCached(state.get(follower.stateKey()))) {
+        if (state.containsKey(follower.stateKey()) && follower.acceptCached(state.get(follower.stateKey()))) {
           changed.add(follower);
         }
       }
@@ -68,14 +69,24 @@ final class CacheStates {
     changed.forEach(Follower::notifyCallbacks);
   }
 
-  /** Removes a file, and the states that have its document or may have it. */
+  /** Removes a file, and takes its document out of all states. The others still belong together. */
   static void remove(OwnFile document) throws IOException {
     document.remove();
     for (OwnFile file : document.states()) {
-      Map<String, Content> state = read(file);
-      if (state.isEmpty() || state.containsKey(document.stateKey())) {
+      Map<String, Content> state = new HashMap<>(read(file));
+      if (state.remove(document.stateKey()) != null && (state.size() < 2 || !replace(file, state))) {
         file.remove();
       }
+    }
+  }
+
+  /** False if the write fails, as on a full disk. */
+  private static boolean replace(OwnFile file, Map<String, Content> state) {
+    try {
+      file.write(encode(state));
+      return true;
+    } catch (IOException failed) {
+      return false;
     }
   }
 
@@ -89,7 +100,7 @@ final class CacheStates {
     return folders;
   }
 
-  /** The newest state that has all these documents; empty if there is none. */
+  /** The newest of the states that have most of these documents; empty if none has two. */
   private Map<String, Content> fittingState(List<Follower<?>> followers) {
     Set<String> keys = followers.stream().map(Follower::stateKey).collect(Collectors.toSet());
     if (keys.size() < 2) {
@@ -98,16 +109,17 @@ final class CacheStates {
     OwnFile beside = followers.get(0).file();
     Map<String, Content> state = fitted.getOrDefault(beside.folder(), Map.of());
     if (!state.keySet().containsAll(keys)) {
+      ToLongFunction<Map<String, Content>> count = found -> keys.stream().filter(found::containsKey).count();
       state =
           beside.states().stream()
               .map(CacheStates::read)
-              .filter(found -> found.keySet().containsAll(keys))
-              .max(Comparator.comparingLong(CacheStates::readRevision))
+              .filter(found -> count.applyAsLong(found) > 1)
+              .max(Comparator.comparingLong(count).thenComparingLong(CacheStates::readRevision))
               .orElse(Map.of());
       fitted.put(beside.folder(), state);
     }
-    if (state.isEmpty()) {
-      Log.write(Level.WARNING, "no program has cached these documents together; each has its last value");
+    if (!state.keySet().containsAll(keys)) {
+      Log.write(Level.WARNING, "no program has cached all these documents together; they may not fit");
     }
     return state;
   }
