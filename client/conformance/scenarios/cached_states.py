@@ -4,7 +4,7 @@ from pathlib import Path
 
 from adapter import Adapter, ensure, eventually, expect
 from cluster import Store
-from delivery.commands import environment_of, meridian
+from delivery.commands import Answer, environment_of, meridian
 from scenario import Run, scenario
 from scenarios.access import allow, token_file
 from scenarios.live_secrets import open_secret
@@ -80,8 +80,7 @@ def deleted_secret(run: Run) -> None:
 @scenario(174, title="run and the agent start with one revision", seconds=20, is_costly=True)
 def commands(run: Run) -> None:
     store, folder, shop = run.open_store(), run.folder("states"), run.application
-    online = {"MERIDIAN_CACHE": str(folder), "MERIDIAN_ENVIRONMENT": "prod"}
-    offline = online | {"MERIDIAN_ENDPOINTS": run.nobody()}
+    online, offline = cached_variables(run, folder)
     files = "".join(f'[[file]]\nto = "{name}.env"\ndocument = "{shop}/{name}"\n' for name in "xy")
     (run.scratch / "agent.toml").write_text(files)
     change(run, store, 1)
@@ -170,3 +169,128 @@ def catching_up(run: Run) -> None:
     eventually(15.0, "the command restarts", lambda: "2 2" in starts.read_text())
     expect(starts.read_text(), "1 1\n2 2\n", "variables of all starts")
     ensure("keeps its old" not in (run.scratch / "run.log").read_text(), "`run` reports no problem")
+
+
+def cached_variables(run: Run, folder: Path) -> tuple[dict[str, str], dict[str, str]]:
+    """The variables of commands with a cache: with a member, and without."""
+    online = {"MERIDIAN_CACHE": str(folder), "MERIDIAN_ENVIRONMENT": "prod"}
+    return online, online | {"MERIDIAN_ENDPOINTS": run.nobody()}
+
+
+def agent_once(run: Run, variables: dict[str, str], others: str = "") -> tuple[Answer, str]:
+    """Writes x and y with one reload, and other documents without. Returns the contents of the two files, too."""
+    entry = '[[file]]\nto = "{0}.env"\ndocument = "{1}/{0}"\n'
+    files = [entry.format(name, run.application) + 'reload = ["true"]\n' for name in "xy"]
+    (run.scratch / "agent.toml").write_text("".join(files + [entry.format(name, run.application) for name in others]))
+    answer = meridian(run, variables, "agent", "--config=agent.toml", "--once")
+    return answer, " ".join((run.scratch / f"{name}.env").read_text().strip() for name in "xy")
+
+
+def learn_of_deletion(run: Run, folder: Path, names: str, deleted: str, endpoints: str | None = None) -> None:
+    adapter = start(run, folder, names, endpoints)
+    expect(adapter.open(f"{run.application}/{deleted}", "any", id=deleted).get("code"), "CONFIG_NOT_FOUND", "error")
+    adapter.end()
+
+
+@scenario(179, title="a deletion takes only its document out of a state", seconds=8)
+def shrunk_state(run: Run) -> None:
+    store, folder, relay = run.open_store(), run.folder("states"), run.relay()
+    change(run, store, 1)
+    store.put(f"{run.application}/z", {"z": 1})
+    start(run, folder, "xyz", relay.url).end()
+    store.delete(f"{run.application}/z")
+    change(run, store, 2)
+    learn_of_deletion(run, folder, "x", "z", relay.url)
+    expect(values(start(run, folder, "xy", run.nobody()), "xy"), [1, 1], "values after the deletion")
+
+    # The document returns, and another program caches it. The state must not have its old value.
+    store.put(f"{run.application}/z", {"z": 2})
+    start(run, folder, "z", relay.url).end()
+    expect(values(start(run, folder, "zxy", run.nobody()), "xyz"), [1, 1, 2], "values with a further document")
+
+
+@scenario(180, title="a deletion leaves the newer state of the other documents", seconds=6)
+def newer_state(run: Run) -> None:
+    store, folder = run.open_store(), run.folder("states")
+    change(run, store, 1)
+    store.put(f"{run.application}/z", {"z": 1})
+    start(run, folder, "zxy").end()
+    change(run, store, 2)
+    start(run, folder, "xy").end()
+    store.delete(f"{run.application}/z")
+    learn_of_deletion(run, folder, "", "z")
+    expect(values(start(run, folder, "xy", run.nobody()), "xy"), [2, 2], "values")
+
+
+@scenario(181, title="run of an application keeps its state until it learns better", seconds=12, is_costly=True)
+def own_state(run: Run) -> None:
+    store, folder, shop = run.open_store(), run.folder("states"), run.application
+    online, offline = cached_variables(run, folder)
+    change(run, store, 1)
+    store.put(f"{shop}/z", {"z": 1})
+    store.put_secret(f"{shop}/db", "old")
+    before = environment_of(run, online, shop)[0]
+    expect((before["Z"], before["DB"]), ("1", "old"), "variables")
+
+    store.delete(f"{shop}/z")
+    store.run("secret", "delete", f"{shop}/db", "--permanently", "--yes")
+    change(run, store, 2)
+    learn_of_deletion(run, folder, "x", "z")
+    expect(open_secret(run, run.adapter(cache=folder)).get("code"), "SECRET_NOT_FOUND", "error")
+    for file in folder.glob("*.state"):
+        file.unlink()
+    expect(environment_of(run, offline, shop)[0], before, "variables after others have learnt of deletions")
+
+    after = {"X": "2", "Y": "2", "MAX_ITEMS": "1"}
+    expect(environment_of(run, online, shop)[0], after, "variables from a member")
+    expect(environment_of(run, offline, shop)[0], after, "variables after `run` has learnt of them")
+
+
+@scenario(182, title="the agent starts with one revision after a deletion", seconds=10, is_costly=True)
+def agent_after_deletion(run: Run) -> None:
+    store, folder = run.open_store(), run.folder("states")
+    online, offline = cached_variables(run, folder)
+    change(run, store, 1)
+    store.put(f"{run.application}/z", {"z": 1})
+    ensure(agent_once(run, online, "z")[0].is_success, "the agent fails")
+    store.delete(f"{run.application}/z")
+    change(run, store, 2)
+    learn_of_deletion(run, folder, "x", "z")
+
+    answer, files = agent_once(run, offline)
+    expect((answer.is_success, files), (True, 'X="1" Y="1"'), f"result of the agent, which says {answer.told}")
+
+
+@scenario(183, title="the agent replaces no files by a mixture", seconds=10, needs_sdk=False)
+def no_mixture(run: Run) -> None:
+    store, folder, shop = run.open_store(), run.folder("states"), run.application
+    online, offline = cached_variables(run, folder)
+    change(run, store, 1)
+    ensure(agent_once(run, online)[0].is_success, "the agent fails")
+    for file in folder.glob("*.state"):
+        file.write_bytes(b"damaged")
+    change(run, store, 2)
+    environment_of(run, online, f"{shop}/x")
+
+    answer, files = agent_once(run, offline)
+    expect((answer.is_success, files), (False, 'X="1" Y="1"'), "result with a mixture")
+    ensure("the old content stays" in answer.told, f"the agent gives no reason: {answer.told}")
+
+    # Now the revisions of the single files prove that they fit.
+    environment_of(run, online, f"{shop}/y")
+    answer, files = agent_once(run, offline)
+    expect((answer.is_success, files), (True, 'X="2" Y="2"'), f"result of the agent, which says {answer.told}")
+
+
+@scenario(184, title="a running command caches the deletions that it sees", seconds=10, needs_sdk=False)
+def own_deletions(run: Run) -> None:
+    store, shop = run.open_store(), run.application
+    online, offline = cached_variables(run, run.folder("states"))
+    store.put(f"{shop}/z", {"z": 1})
+    starts, script = run.scratch / "starts", 'echo "z=$Z." >>starts; exec sleep 600'
+    command = [str(run.clusters.program), "run", shop, "--restart-on-change", "--", "sh", "-c", script]
+    run.process("run", command, run.scratch, online | {"MERIDIAN_ENDPOINTS": run.clusters.open().endpoints})
+    eventually(5.0, "the command starts", starts.exists)
+    store.delete(f"{shop}/z")
+    eventually(15.0, "the command restarts", lambda: "z=." in starts.read_text())
+    expect(environment_of(run, offline, shop)[0], {"MAX_ITEMS": "1"}, "cached variables")
