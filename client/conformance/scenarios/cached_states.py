@@ -222,7 +222,7 @@ def newer_state(run: Run) -> None:
     expect(values(start(run, folder, "xy", run.nobody()), "xy"), [2, 2], "values")
 
 
-@scenario(181, title="run of an application keeps its state until it learns better", seconds=12, is_costly=True)
+@scenario(181, title="run of an application keeps its state until it learns better", seconds=20, is_costly=True)
 def own_state(run: Run) -> None:
     store, folder, shop = run.open_store(), run.folder("states"), run.application
     online, offline = cached_variables(run, folder)
@@ -230,20 +230,28 @@ def own_state(run: Run) -> None:
     store.put(f"{shop}/z", {"z": 1})
     store.put_secret(f"{shop}/db", "old")
     before = environment_of(run, online, shop)[0]
-    expect((before["Z"], before["DB"]), ("1", "old"), "variables")
+    expect((before["Z"], before["db"]), ("1", "old"), "variables")
 
     store.delete(f"{shop}/z")
     store.run("secret", "delete", f"{shop}/db", "--permanently", "--yes")
     change(run, store, 2)
     learn_of_deletion(run, folder, "x", "z")
     expect(open_secret(run, run.adapter(cache=folder)).get("code"), "SECRET_NOT_FOUND", "error")
+    expect(environment_of(run, offline, shop)[0], before, "variables after others have learnt of deletions")
     for file in folder.glob("*.state"):
         file.unlink()
-    expect(environment_of(run, offline, shop)[0], before, "variables after others have learnt of deletions")
+    expect(environment_of(run, offline, shop)[0], before, "variables without shared states")
 
     after = {"X": "2", "Y": "2", "MAX_ITEMS": "1"}
     expect(environment_of(run, online, shop)[0], after, "variables from a member")
     expect(environment_of(run, offline, shop)[0], after, "variables after `run` has learnt of them")
+
+    # Here the deletion ends the start, so no new state replaces the old one.
+    environment_of(run, online, shop, f"{shop}/x")
+    store.delete(f"{shop}/x")
+    for variables in (online, offline):
+        answer = meridian(run, variables, "run", shop, f"{shop}/x", "--", "true")
+        ensure(not answer.is_success, "`run` starts with a document that it has found deleted")
 
 
 @scenario(182, title="the agent starts with one revision after a deletion", seconds=10, is_costly=True)
