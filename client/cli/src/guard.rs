@@ -1,4 +1,4 @@
-//! The options with which commands for secrets, rotations and forecasts pass approvals and freeze windows.
+//! The options with which commands for secrets, rotations, forecasts and experiments pass approvals and freeze windows.
 
 use clap::Args;
 use meridian_client::config::api;

@@ -26,7 +26,7 @@ pub(crate) use events::EventQueues;
 pub use events::EventSender;
 pub use meridian_api::v1::{
     Experiment, ExperimentComparison, ExperimentDefinition, ExperimentMetric,
-    ExperimentMetricReport, ExperimentReport, ExperimentUnits, ExperimentVariant,
+    ExperimentMetricReport, ExperimentReport, ExperimentUnits, ExperimentVariant, FlagRuleChange,
     TrackEventsRequest, TrackEventsResponse, TrackedEvent,
 };
 
@@ -52,12 +52,27 @@ impl Client {
         self.change(call, request, experiment_methods::CREATE).await.map(drop)
     }
 
-    /// Enables the rule of an experiment and begins to count events.
+    /// Enables the rule of an experiment, begins to count events, and permits its guardrails to serve
+    /// the control.
     pub async fn experiment_start(&self, name: impl Into<String>) -> Result<()> {
         let experiment = name.into();
-        let request = api::StartExperimentRequest { experiment };
+        let request = api::StartExperimentRequest { experiment, definition: None, rule: None };
         let call = Call::write("experiment start");
         self.change(call, request, experiment_methods::START).await.map(drop)
+    }
+
+    /// Creates and starts an experiment in one change, which can also add or change its rule. Returns
+    /// warnings about that rule. To propose the change, use [`Client::with_guard`].
+    pub async fn experiment_launch(
+        &self,
+        name: impl Into<String>,
+        definition: ExperimentDefinition,
+        rule: Option<FlagRuleChange>,
+    ) -> Result<Vec<String>> {
+        let (experiment, definition) = (name.into(), Some(definition));
+        let request = api::StartExperimentRequest { experiment, definition, rule };
+        let call = Call::write("experiment start");
+        Ok(self.change(call, request, experiment_methods::START).await?.warnings)
     }
 
     /// Ends an experiment, and disables its rule unless `keep_rule` is set.

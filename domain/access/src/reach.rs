@@ -80,7 +80,7 @@ pub enum Exception {
     SecretRestore,
     /// The configuration is exchanged with that of another tenant, to which a change of this tenant has agreed.
     TenantExchange,
-    /// The leader disables the rule of an experiment that harms users. Somebody with `bypass` has allowed that when creating it.
+    /// The leader serves the control of an experiment that harms users. Its start has permitted that.
     ExperimentGuardrail,
     /// A program that the environment has declared applies what people have reviewed elsewhere, such as a merged pull request.
     ReviewedElsewhere,
@@ -179,7 +179,7 @@ impl Exception {
             Self::Erasure => ("erasure", Verb::KeysShred, false),
             Self::SecretRestore => ("secret-restore", Verb::BackupRestore, false),
             Self::TenantExchange => ("tenant-exchange", Verb::BackupRestore, false),
-            Self::ExperimentGuardrail => ("experiment-guardrail", Verb::Bypass, false),
+            Self::ExperimentGuardrail => ("experiment-guardrail", Verb::Write, false),
             Self::ReviewedElsewhere => ("reviewed-elsewhere", Verb::Write, false),
             Self::ForecastScaling => ("forecast-scaling", Verb::Write, false),
         };

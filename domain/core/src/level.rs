@@ -272,6 +272,10 @@ features! {
     /// A tenant is incomplete until its restore ends. Older members would swap it.
     RESTORED_ROWS = 7, "`tenant restore` with the versions of schemas and the bindings of raw keys";
 
+    /// A waiting change can have edits and the rows of an experiment. Older members would apply only
+    /// the edits, and would misread the sums of users who joined after a change of the split.
+    EXPERIMENT_CHANGES = 7, "`--propose` for experiments, guardrails that need no --break-glass, and guardrails for new users after a change of the split";
+
     /// Stops of flags are rows of their own. Older members would serve a stopped flag.
     FLAG_STOPS = 7, "stops of flags that hold against rollouts, rollbacks, imports and labels: until then, `flag off` edits a layer";
 }

@@ -69,7 +69,8 @@ pub struct Definition {
     /// The number of units for which the intervals are optimised.
     pub tuning: f64,
     pub correction: Correction,
-    /// Whether a guardrail may disable the rule without approvals and during a freeze.
+    /// Whether guardrails may serve the control whatever the start has permitted, also after an
+    /// environment has raised its approvals.
     pub bypasses_approval: bool,
 }
 
@@ -133,6 +134,10 @@ fn check_text(what: &str, text: &str) -> Result<(), ExperimentRejection> {
 }
 
 impl Definition {
+    pub fn has_guardrails(&self) -> bool {
+        self.metrics.iter().any(|metric| metric.is_guardrail)
+    }
+
     /// Checks the definition without the state of the tenant.
     pub fn check(&self) -> Result<(), ExperimentRejection> {
         if self.hypothesis.len() > HYPOTHESIS_BYTES_MAX {

@@ -1,24 +1,24 @@
-//! The rule of an experiment: reading its split, and changing the rule as a change of configuration.
+//! The rule of an experiment: reading its split, and the edits that change the rule.
 //!
 //! Rules are a list, which a layer replaces as a whole. A change therefore writes all rules of the flag to the layer of the
 //! environment, as they are in effect there. Other environments keep theirs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use meridian_access::request::Call;
-use meridian_access::request::FeatureWrite as _;
-use meridian_configuration::change::set::{ChangeSet, Edit};
-use meridian_configuration::change::{ChangeOperation, ConfigIntent};
+use meridian_configuration::change::draft::apply_edits;
+use meridian_configuration::change::set::Edit;
 use meridian_configuration::format::json;
 use meridian_configuration::layer::{Layer, Place, Target};
-use meridian_configuration::name::{Application, ChangeId, Document};
+use meridian_configuration::name::{Application, Document};
 use meridian_configuration::outcome::Outcome;
 use meridian_configuration::pointer::Pointer;
+use meridian_configuration::reader::{Draft, RowReader};
 use meridian_configuration::rejection::ConfigRejection;
-use meridian_configuration::value::Value;
+use meridian_configuration::resolve::Resolver;
+use meridian_configuration::row::WriteStamp;
+use meridian_configuration::value::{Number, Value};
 use meridian_core::rejection::Rejection;
 use meridian_core::text::excerpt;
-use meridian_core::txn::Txn;
 use meridian_core::view::View;
 use meridian_flags::DOCUMENT;
 use meridian_flags::context::TARGETING_KEY;
@@ -33,6 +33,7 @@ use crate::warning::Warning;
 
 /// The maximum number of variants of an experiment.
 const ARMS_MAX: usize = 8;
+const NO_RULE: &str = "the flag has no such rule in the environment";
 
 /// What an experiment does with its rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,27 +42,9 @@ pub enum RuleChange<'a> {
     Disable,
     /// All units of the rule get this variant.
     Serve(&'a str),
-}
-
-impl RuleChange<'_> {
-    /// The command that makes the same change, and has the options for approvals and emergencies.
-    pub(crate) fn command(self, application: &Application, definition: &Definition) -> String {
-        let Definition { flag, rule, environment, .. } = definition;
-        let options = match self {
-            Self::Enable => "--enable".into(),
-            Self::Disable => "--disable".into(),
-            Self::Serve(variant) => format!("--enable --serve {variant}"),
-        };
-        format!("meridian flag rule {application}/{flag} {rule} --env {environment} {options}")
-    }
-}
-
-/// The id, reason and urgency of a change of configuration.
-#[derive(Clone, Copy, Debug)]
-pub struct ChangeContext<'a> {
-    pub id: &'a ChangeId,
-    pub reason: &'a str,
-    pub bypasses_approval: bool,
+    /// Each part of the split names the control. Disabling the rule would leave its units to later
+    /// rules and the default. `serve` or a single part would also apply to contexts without a unit.
+    SplitToControl,
 }
 
 /// The rule with which an experiment works.
@@ -80,7 +63,18 @@ pub fn document() -> Result<Document, Rejection> {
     Ok(Document::new(DOCUMENT)?)
 }
 
-fn pointer(definition: &Definition) -> Pointer {
+/// The layer to which an experiment writes.
+pub fn layer(application: &Application, definition: &Definition) -> Result<Layer, Rejection> {
+    let place = Place::Environment(definition.environment.clone());
+    Ok(Layer { application: Some(application.clone()), document: document()?, place })
+}
+
+fn target(definition: &Definition) -> Target {
+    Target { environment: Some(definition.environment.clone()), ..Target::default() }
+}
+
+/// The path of the flag's rules.
+pub fn pointer(definition: &Definition) -> Pointer {
     let flag = Pointer::root().child("flags").child(&definition.flag);
     flag.child("rules")
 }
@@ -92,12 +86,15 @@ fn rules(flags: &Value, definition: &Definition) -> Vec<Value> {
     }
 }
 
-/// How the rule of a running experiment differs from its start. Each difference prevents a verdict.
+/// How the rule of a running experiment differs from its start.
 pub fn differences(
     rule: Option<&FlagRule<'_>>,
     experiment: &Experiment,
     start: Option<Assignment>,
 ) -> Vec<Warning> {
+    if rule.is_some_and(|rule| rule.variants().len() == 1) {
+        return vec![Warning::OneVariant];
+    }
     let Some(rule) = rule.filter(|rule| rule.has_split(experiment)) else {
         return vec![Warning::ChangedSplit];
     };
@@ -117,12 +114,10 @@ impl<'a> FlagRule<'a> {
         application: &'a Application,
         definition: &'a Definition,
     ) -> Result<Self, Rejection> {
-        let target =
-            Target { environment: Some(definition.environment.clone()), ..Target::default() };
-        let outcome = Outcome::of(view, application, &document()?, &target);
+        let outcome = Outcome::of(view, application, &document()?, &target(definition));
         let (flags, _) = outcome.value().map_err(Clone::clone)?;
         let mut found = Self::in_document(flags, application, definition)
-            .ok_or_else(|| rejected(definition, "the flag has no such rule in the environment"))?;
+            .ok_or_else(|| rejected(definition, NO_RULE))?;
 
         // If the lengths differ, the whole list is a reference.
         let written = outcome.written().as_ref().map(|flags| rules(flags, definition));
@@ -136,6 +131,24 @@ impl<'a> FlagRule<'a> {
             found.rules = written;
         }
         Ok(found)
+    }
+
+    /// The rule as it will be after edits.
+    pub fn after(
+        view: &dyn View,
+        application: &'a Application,
+        definition: &'a Definition,
+        edits: &[Edit],
+        stamp: &WriteStamp,
+    ) -> Result<Self, Rejection> {
+        let reader = RowReader::of(view);
+        let mut draft = Draft::over(&reader);
+        apply_edits(&mut draft, edits, stamp)?;
+
+        let flags =
+            Resolver::new(&draft).effective(application, &document()?, &target(definition))?;
+        let found = flags.and_then(|it| Self::in_document(&it.value, application, definition));
+        Ok(found.ok_or_else(|| rejected(definition, NO_RULE))?)
     }
 
     /// The rule in an effective document of flags, if that has it.
@@ -171,17 +184,18 @@ impl<'a> FlagRule<'a> {
         self.flag.rules.get(self.at)
     }
 
-    /// Disables the rule. Nothing changes if it does not exist any more.
-    pub fn disable(
-        call: Call<'_>,
-        application: &'a Application,
-        definition: &'a Definition,
-        by: ChangeContext<'_>,
-    ) -> Result<Txn, Rejection> {
-        match Self::find(call.view, application, definition)? {
-            Some(rule) => rule.change(call, RuleChange::Disable, by),
-            None => Ok(Txn::guarded(vec![], vec![])),
-        }
+    /// The variants that units of the rule can get.
+    fn variants(&self) -> BTreeSet<&str> {
+        let Some(rule) = self.rule() else { return BTreeSet::new() };
+        let parts = rule.split.iter().flatten().filter(|part| part.weight > 0);
+        parts.map(|part| part.name.as_str()).chain(rule.serve.as_deref()).collect()
+    }
+
+    /// Whether the rule splits its units between this variant and others. Otherwise a person has
+    /// removed the variant or chosen it for everybody, and guardrails leave the rule alone.
+    pub fn is_testing(&self, variant: &str) -> bool {
+        let variants = self.variants();
+        variants.len() > 1 && variants.contains(variant)
     }
 
     /// Whether the variants have the same shares as at the start.
@@ -244,13 +258,13 @@ impl<'a> FlagRule<'a> {
 
     /// The warning if the rule is enabled, and does not serve only the chosen variant.
     pub fn unserved(&self, chosen: &str) -> Option<Warning> {
-        let rule = self.rule().filter(|rule| rule.enabled != Some(false))?;
-        let is_served = match &rule.split {
-            Some(parts) => parts.iter().all(|part| part.weight == 0 || part.name == chosen),
-            None => rule.serve.as_deref() == Some(chosen),
-        };
-        let command = RuleChange::Serve(chosen).command(self.application, self.definition);
-        (!is_served).then_some(Warning::Unserved { command })
+        self.rule().filter(|rule| rule.enabled != Some(false))?;
+        let Definition { flag, rule, environment, .. } = self.definition;
+        let command = format!(
+            "meridian flag rule {}/{flag} {rule} --env {environment} --enable --serve {chosen}",
+            self.application
+        );
+        (self.variants() != BTreeSet::from([chosen])).then_some(Warning::Unserved { command })
     }
 
     /// The variants of the split with their weights, the control first, and the attribute that identifies a unit.
@@ -283,16 +297,9 @@ impl<'a> FlagRule<'a> {
         }
     }
 
-    /// Plans the change of the rule. Without a difference, the transaction is empty.
-    pub fn change(
-        mut self,
-        call: Call<'_>,
-        change: RuleChange<'_>,
-        by: ChangeContext<'_>,
-    ) -> Result<Txn, Rejection> {
-        let Some(Value::Object(rule)) = self.rules.get_mut(self.at) else {
-            return Ok(Txn::guarded(vec![], vec![]));
-        };
+    /// The edits that change the rule; none without a difference.
+    pub fn edits(mut self, change: RuleChange<'_>) -> Result<Vec<Edit>, Rejection> {
+        let Some(Value::Object(rule)) = self.rules.get_mut(self.at) else { return Ok(vec![]) };
         let before = rule.clone();
         match change {
             RuleChange::Enable => {
@@ -306,51 +313,26 @@ impl<'a> FlagRule<'a> {
                 rule.remove("split");
                 rule.set("serve", Value::text(variant));
             }
+            RuleChange::SplitToControl => {
+                let control = Value::text(&self.definition.control);
+                let parts = self.flag.rules.get(self.at).and_then(|it| it.split.as_deref());
+                let parts = parts.unwrap_or_default().iter().map(|part| {
+                    let weight = Value::Number(Number::from(i64::from(part.weight)));
+                    Value::List(vec![control.clone(), weight])
+                });
+                rule.set("split", Value::List(parts.collect()));
+            }
         }
         if *rule == before {
-            return Ok(Txn::guarded(vec![], vec![]));
+            return Ok(vec![]);
         }
-        let layer = Layer {
-            application: Some(self.application.clone()),
-            document: document()?,
-            place: Place::Environment(self.definition.environment.clone()),
-        };
-        let edit = Edit::SetPath {
-            layer,
+
+        Ok(vec![Edit::SetPath {
+            layer: layer(self.application, self.definition)?,
             pointer: pointer(self.definition),
             value: Value::List(self.rules),
-        };
-        let set =
-            ChangeSet { reason: by.reason.into(), ..ChangeSet::new(by.id.clone(), vec![edit]) };
-        let planned = if by.bypasses_approval {
-            meridian_configuration::change::plan::stop_experiment(call.view, call.now_ms, &set)?
-        } else {
-            let command = change.command(self.application, self.definition);
-            let commit = ConfigIntent { operation: ChangeOperation::Commit(set) };
-            commit.plan(call).map_err(|rejection| with_command(rejection, &command))?
-        };
-        if planned == Txn::default() {
-            return Ok(Txn::guarded(vec![], vec![]));
-        }
-        Ok(planned)
+        }])
     }
-}
-
-/// Names the command to which the guard's advice applies. The commands that change an experiment
-/// can neither propose a change nor break the glass.
-fn with_command(rejection: Rejection, command: &str) -> Rejection {
-    let Some(mut refusal) = rejection.feature::<ConfigRejection>().cloned() else {
-        return rejection;
-    };
-    if let ConfigRejection::ApprovalNeeded { next, .. } | ConfigRejection::Frozen { next, .. } =
-        &mut refusal
-    {
-        let advice = rejection.hint().unwrap_or_default();
-        *next = Some(format!(
-            "change the rule with `{command}`, then repeat this command. For that change: {advice}"
-        ));
-    }
-    refusal.into()
 }
 
 /// The share of the units to which a rule applies, after the last step of its ramp.

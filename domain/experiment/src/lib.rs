@@ -12,11 +12,11 @@
 //! |---|---|---|
 //! | draft | as it is | are not counted |
 //! | running | is enabled | are counted |
-//! | stopped | is disabled | are not counted |
+//! | stopped | is disabled; after a guardrail, it serves the control | are not counted |
 //! | decided | serves one variant | are not counted |
 //!
-//! Starting, stopping and deciding change the rule in the same transaction as the experiment, with the checks of every other
-//! change of configuration.
+//! Starting, stopping and deciding are each one change of the rule and the experiment, which passes the
+//! guard like every other change. The start includes the permission of guardrails to serve the control.
 //!
 //! Deliberately absent: I/O, clocks, random numbers, and the contexts of events, which can be personal data.
 
@@ -36,6 +36,7 @@ pub mod warning;
 
 mod flag_rule;
 pub mod ledger;
+mod permission;
 pub mod requests;
 pub mod rows;
 

@@ -22,7 +22,7 @@ rejections! {
         /// The flag has no rule that can be an experiment.
         #[error("meridian: the rule {rule:?} of the flag {flag:?} cannot be an experiment: {what}")]
         Rule { flag: String, rule: String, what: &'static str } => Precondition "EXPERIMENT_RULE",
-            "an experiment needs a rule with a `split` between the control and other variants";
+            "an experiment needs a rule with a `split` between the control and other variants; `meridian experiment start` creates one with --split";
         /// Another experiment counts events for the rule.
         #[error("meridian: the experiment {name} already uses this rule")]
         RuleInUse { name: String } => Precondition "EXPERIMENT_RULE_IN_USE",

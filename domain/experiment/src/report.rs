@@ -114,12 +114,6 @@ impl Report {
             report.warnings.extend(metric_warnings(experiment, sums, at, metric));
         }
         report.correct(experiment);
-
-        // Guardrails act despite all other warnings, but must not undo somebody's change of the split.
-        if report.warnings.contains(&Warning::ChangedSplit) {
-            let comparisons = report.metrics.iter_mut().flat_map(|metric| &mut metric.comparisons);
-            comparisons.for_each(|comparison| comparison.verdict = Verdict::Undecided);
-        }
         report
     }
 
@@ -128,16 +122,17 @@ impl Report {
         self.warnings.iter().any(Warning::prevents_verdict)
     }
 
-    /// The first guardrail in which a variant is worse than the control: metric and variant.
-    pub fn violation(&self, experiment: &Experiment) -> Option<(Box<str>, Box<str>)> {
+    /// The guardrails in which a variant is worse than the control: metric and variant. No warning
+    /// hides them.
+    pub fn violations(&self, experiment: &Experiment) -> Vec<(Box<str>, Box<str>)> {
         let metrics = experiment.definition.metrics.iter().zip(&self.metrics);
         let guardrails = metrics.filter(|(metric, _)| metric.is_guardrail);
-        let mut found = guardrails.flat_map(|(metric, report)| {
+        let found = guardrails.flat_map(|(metric, report)| {
             let worse = report.comparisons.iter();
             let worse = worse.filter(|comparison| comparison.verdict == Verdict::Worse);
             worse.map(move |comparison| (metric.name.clone(), comparison.variant.clone()))
         });
-        found.next()
+        found.collect()
     }
 
     /// Adjusts the p-values of all comparisons that are not guardrails, and decides about them. With a mismatch nothing is decided.

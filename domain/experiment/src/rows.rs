@@ -73,9 +73,12 @@ impl StoredExperiment {
 #[repr(u8)]
 pub(crate) enum Table {
     Assignment = b'a',
+    /// The hashes of the later splits, each with a [cohort](crate::sums::Sums::cohorts).
+    Cohorts = b'c',
     Held = b'h',
     Ids = b'i',
     Journal = b'j',
+    Permission = b'p',
     Tally = b't',
     Units = b'u',
 }

@@ -17,6 +17,9 @@ use crate::statistics::quantile::Histogram;
 /// first.
 pub const SENDERS_MAX: usize = 1_024;
 
+/// The maximum number of variants in all [cohorts](Sums::cohorts) together.
+pub const COHORT_ARMS_MAX: usize = 16;
+
 /// One sum for each group of units. Empty if all of them are zero.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GroupSums(pub(crate) Vec<f64>);
@@ -66,7 +69,7 @@ pub struct ArmSums {
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Sums {
-    /// In the order of the experiment.
+    /// In the order of the experiment, and again for each later [cohort](Self::cohorts).
     pub arms: Vec<ArmSums>,
     /// The last batch of each sender. The sender that was silent for the longest time is first.
     pub senders: Vec<BatchId>,
@@ -118,6 +121,13 @@ impl Sums {
         Self { arms: vec![arm; arms], senders: vec![] }
     }
 
+    /// The sums of the units that joined with the split of the start, and then of those that joined
+    /// with each later split. Only units of one cohort are comparable: if the share of a variant
+    /// grows, its users have had less time for events than those of the control.
+    pub fn cohorts(&self, variants: usize) -> impl Iterator<Item = Self> {
+        self.arms.chunks(variants.max(1)).map(|arms| Self { arms: arms.to_vec(), senders: vec![] })
+    }
+
     /// Whether this batch, or a later one of its sender, was added.
     pub fn contains(&self, id: BatchId) -> bool {
         self.senders.iter().any(|last| last.sender == id.sender && last.number >= id.number)
@@ -144,6 +154,10 @@ impl Sums {
 
     fn observe(&mut self, observation: &Observation) {
         let Observation { arm, group, part, value } = *observation;
+        if (self.arms.len()..COHORT_ARMS_MAX).contains(&usize::from(arm)) {
+            let metrics = self.arms.first().map_or(0, |first| first.metrics.len());
+            self.arms.extend(Self::new(usize::from(arm) + 1 - self.arms.len(), metrics).arms);
+        }
         let (Some(arm), group) = (self.arms.get_mut(usize::from(arm)), usize::from(group)) else {
             return;
         };

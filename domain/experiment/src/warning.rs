@@ -17,10 +17,15 @@ pub enum Warning {
     Shares,
     #[error(
         "The split of the rule differs from that at the start. Until that change is reverted, \
-         events are not counted and nothing is decided. To measure with the new split, stop this \
-         experiment with --keep-rule and create another one."
+         only guardrails count events, and there is no verdict. To measure with the new split, stop \
+         this experiment with --keep-rule and create another one."
     )]
     ChangedSplit,
+    #[error(
+        "The rule serves only one variant, so events are no longer counted. The results are those \
+         from before; `meridian experiment decide` ends the experiment."
+    )]
+    OneVariant,
     #[error(
         "A change of the rule has given users other variants than at the start, although the \
          shares are the same, so there is no verdict. {}",
@@ -91,12 +96,12 @@ pub enum Warning {
     RisingQuantile { metric: Box<str> },
     #[error(
         "Guardrails cannot stop this experiment while a change of its rule needs approvals or is \
-         frozen. To allow that, create the experiment with --break-glass."
+         frozen. To permit that, run `meridian experiment start` again with --propose."
     )]
     BlockedGuardrails,
     #[error(
         "The variant {variant} violates the guardrail {metric}, but the experiment has not been \
-         stopped yet; `{command}` disables its rule."
+         stopped yet; `{command}` serves the control."
     )]
     NotStopped { metric: Box<str>, variant: Box<str>, command: String },
 

@@ -4,34 +4,16 @@
 //! long as they demand no more. So a range that was granted before an environment became protected is not approved for it.
 
 use meridian_access::reach::Setting;
+use meridian_configuration::change::protection::{Approvals, covers};
 use meridian_configuration::paths::layer_path;
-use meridian_configuration::reader::RowReader;
-use meridian_configuration::resolve::Resolver;
-use meridian_core::rejection::Rejection;
 
-use crate::documents::{ForecastName, Scaling};
-use crate::state::{Approvals, Grant};
-
-/// The approvals that protect the environments which can get the value of a forecast.
-pub(crate) fn demanded(
-    reader: &RowReader<'_>,
-    name: &ForecastName,
-) -> Result<Approvals, Rejection> {
-    let resolver = Resolver::new(reader);
-    let mut found = resolver.environments()?;
-    if let Some(own) = &name.environment {
-        let related = [resolver.lineage(Some(own))?, resolver.with_descendants(own)?].concat();
-        found.retain(|(name, _)| related.contains(name));
-    }
-    let each = found.into_iter().map(|(name, state)| (name, state.approvals));
-    Ok(each.filter(|(_, approvals)| *approvals > 0).collect())
-}
+use crate::documents::Scaling;
+use crate::state::Grant;
 
 impl Grant {
     /// Whether its steps need no further approval.
     pub(crate) fn is_approved(&self, demanded: &Approvals) -> bool {
-        let has = |(name, needed)| self.approvals.get(name) >= Some(needed);
-        !self.proposes && demanded.iter().all(has)
+        !self.proposes && covers(&self.approvals, demanded)
     }
 
     /// What approvers decide about.

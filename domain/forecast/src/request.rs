@@ -15,6 +15,7 @@ use meridian_access::request::{Call, FeatureWrite, KeyRanges, LeaderWrite, Read,
 use meridian_configuration::change::plan::{
     author, commit_for, propose_for, read_waiting, scale_for,
 };
+use meridian_configuration::change::protection::{Approvals, demanded};
 use meridian_configuration::change::set::{ChangeSet, Edit};
 use meridian_configuration::change::{ChangeOperation, reauthorization::Mandate};
 use meridian_configuration::layer::Target;
@@ -41,7 +42,7 @@ use crate::decision::KnownForecast;
 use crate::documents::{ForecastName, KnownForecasts, Scaling};
 use crate::present::{Present, change_id};
 use crate::rejection::ForecastRejection;
-use crate::state::{Approvals, ForecastState, Grant, ROWS, grant_key, read, state_key};
+use crate::state::{ForecastState, Grant, ROWS, grant_key, read, state_key};
 
 /// A forecast as a caller sees it.
 #[derive(Clone, Debug, PartialEq)]
@@ -309,7 +310,7 @@ impl ChangeGrant {
             return Ok((None, Approvals::new()));
         };
         let all = KnownForecasts::read(view)?;
-        let demanded = approval::demanded(&RowReader::of(view), &self.name)?;
+        let demanded = demanded(&RowReader::of(view), self.name.environment.as_ref())?;
         let (before, _) = read::<Grant>(view, grant_key(&self.name))?;
         let before = before.filter(|grant| grant.is_approved(&demanded));
         let setting = approval::setting(all.find(&self.name)?, before.as_ref(), min, max);
@@ -478,7 +479,7 @@ impl FollowForecast {
             propose_for(view, mandate, call.now_ms, &set)?
         } else {
             state.seen = self.value;
-            let demanded = approval::demanded(&reader, &self.name)?;
+            let demanded = demanded(&reader, self.name.environment.as_ref())?;
             let is_approved = !demanded.is_empty() && grant.is_approved(&demanded);
             let commit = if is_approved { scale_for } else { commit_for };
             commit(view, mandate, call.now_ms, &set)?

@@ -5,10 +5,8 @@
 //!   g <forecast>     what a user allows the cluster to change
 //! ```
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
-use meridian_configuration::name::Environment;
+use meridian_configuration::change::protection::Approvals;
 use meridian_core::codec::{StoredRow, big_endian};
 use meridian_core::encoding;
 use meridian_core::key::Space;
@@ -85,9 +83,6 @@ pub struct Grant {
     pub approvals: Approvals,
 }
 
-/// Environments that demand approvals themselves, with their numbers.
-pub type Approvals = BTreeMap<Environment, u32>;
-
 /// Earlier versions cannot read this last field, so an empty one is omitted.
 mod last_approvals {
     use meridian_core::codec::{Encoding, Reader, Writer};
@@ -141,6 +136,8 @@ pub(crate) fn read<R: StoredRow>(
 
 #[cfg(test)]
 mod tests {
+    use meridian_configuration::name::Environment;
+
     use super::*;
 
     /// Rows of these formats exist in clusters: the samples must never change.

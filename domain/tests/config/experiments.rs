@@ -2,16 +2,27 @@
 
 #![allow(clippy::float_cmp, reason = "whole numbers")]
 
-use meridian_domain::experiment::collect::{Action, BatchId, Delivery, Entry, Fact, Outcome};
+use std::ops::Range;
+
+use meridian_domain::access::Principal;
+use meridian_domain::access::reach::GuardOptions;
+use meridian_domain::change::ChangeOperation;
+use meridian_domain::change::guard::enforce;
+use meridian_domain::change::set::{Edit, Scope};
+use meridian_domain::experiment::collect::{
+    Action, BatchId, Delivery, Entry, Event, EventKind, Fact, Measured, Outcome,
+};
 use meridian_domain::experiment::report::Report;
 use meridian_domain::experiment::warning::Warning;
 use meridian_domain::experiment::{
     ChangeExperiment, Correction, CountEvents, Definition, ExperimentName, Goal, HaltExperiment,
-    Metric, MetricKind, Operation, Phase, ReadExperiment,
+    Metric, MetricKind, Operation, Phase, ReadExperiment, Violations, rows,
 };
+use meridian_domain::flags::{Context, Definitions, FlagSet};
 use meridian_domain::intent::{FeatureWrite, Intent};
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::level;
+use meridian_domain::query::{Call, Read as _};
 use meridian_domain::rejection::Rejection;
 use meridian_domain::txn::{Op, Txn};
 
@@ -52,9 +63,40 @@ fn definition() -> Definition {
     }
 }
 
+const HALVES: &str = r#"{"name":"test","split":[["off",50],["on",50]]}"#;
+
+fn rules_in_prod(rules: &str) -> Edit {
+    path("shop/flags@environment/prod", "/flags/basket/rules", &format!("[{rules}]"))
+}
+
+/// Creates these rules and an experiment with the guardrail `errors`.
+fn launch(rules: &str) -> Operation {
+    let mut definition = definition();
+    definition.metrics[0].is_guardrail = false;
+    definition.metrics.push(Metric {
+        name: "errors".into(),
+        event: "error".into(),
+        kind: MetricKind::Sum,
+        goal: Goal::Decrease,
+        is_guardrail: true,
+        covariate: None,
+    });
+    Operation::Launch { definition, edits: vec![rules_in_prod(rules)] }
+}
+
+fn user(number: u32) -> Context {
+    Context::new(&format!("user-{number}"))
+}
+
 fn exposed(user: u64, arm: u8) -> Entry {
     let fact = Fact::Exposed { earlier: vec![] };
-    Entry::Identified { unit: (user << 46) | user, arm: Some(arm), at_s: 1_000, fact }
+    Entry::Identified {
+        unit: (user << 46) | user,
+        arm: Some(arm),
+        later_split: None,
+        at_s: 1_000,
+        fact,
+    }
 }
 
 /// A purchase for 10, whose context has nothing but the user.
@@ -63,6 +105,7 @@ fn bought(user: u64, id: u64, at_s: u32) -> Entry {
     Entry::Identified {
         unit: (user << 46) | user,
         arm: None,
+        later_split: None,
         at_s,
         fact: Fact::Acted { id: Some(id), action },
     }
@@ -94,8 +137,77 @@ impl ConfigFixture {
     }
 
     fn started_ms(&self) -> u64 {
-        let read = self.read(&ReadExperiment(name())).unwrap();
-        read.stored.experiment.started_ms
+        let stored = rows::read(self.tenant.call(&Principal::System).view, &name());
+        stored.unwrap().unwrap().experiment.started_ms
+    }
+
+    /// Proposes an operation as the change `id`.
+    fn propose_experiment(&mut self, id: &str, operation: Operation) {
+        self.tenant.now_ms += 1_000;
+        let write = ChangeExperiment { name: name(), operation, change: change_id("unused") };
+        let guard = GuardOptions { propose: Some(id), ..GuardOptions::default() };
+        let call = Call { claimed_name: "ann", guard, ..self.tenant.call(&Principal::Anonymous) };
+        let txn = enforce(call, write.reach(call.view), write.plan(call).unwrap()).unwrap();
+        assert!(self.tenant.apply(&txn));
+    }
+
+    fn pass(&mut self, id: &str) -> Result<(), Rejection> {
+        let change = change_id(id);
+        let hash = self.plan(&change).effect_hash.into();
+        self.operation("bob", ChangeOperation::Approve { change: change.clone(), hash })?;
+        self.operation("ann", ChangeOperation::Apply { change })
+    }
+
+    fn set_rules(&mut self, rules: &str) {
+        self.break_glass("ann", vec![rules_in_prod(rules)]).unwrap();
+    }
+
+    /// Starts an experiment on these rules whose guardrail counts errors.
+    fn with_guarded_rules(default: &str, rules: &str) -> Self {
+        let mut fixture = Self::with_flags();
+        fixture.tenant.level = level::NEWEST;
+        let default = path("shop/flags@defaults", "/flags/basket/default", &format!("{default:?}"));
+        fixture.commit("ann", vec![default]).unwrap();
+        fixture.experiment(launch(rules)).unwrap();
+        fixture
+    }
+
+    fn flag_set(&self) -> FlagSet {
+        let definitions = Definitions::parse(&self.get("shop/flags", "prod").unwrap()).unwrap();
+        FlagSet::compile(&definitions).unwrap()
+    }
+
+    /// For 1,000 users and one without a key: whether the flag is on, and whether the rule decides that.
+    fn served(&self) -> Vec<(bool, bool)> {
+        let flags = self.flag_set();
+        let each = (0..1_000).map(user).chain([Context::default()]).map(|context| {
+            let found = flags.evaluate("basket", &context, 0).unwrap();
+            (found.value() == Some(&true.into()), found.rule == Some("test"))
+        });
+        each.collect()
+    }
+
+    /// Exposes users. Every tenth has an error, and if `on` is harmful, 60 % more of its users.
+    fn visit(&mut self, users: Range<u32>, is_harmful: bool) {
+        let (flags, now_ms, mut events) = (self.flag_set(), self.tenant.now_ms, vec![]);
+        for number in users {
+            let event = |kind| Event { id: "".into(), kind, at_ms: 0, context: user(number) };
+            events.push(event(EventKind::Exposure { flag: "basket".into(), variant: None }));
+            let is_on =
+                flags.evaluate("basket", &user(number), 0).unwrap().value() == Some(&true.into());
+            if number % 10 < if is_harmful && is_on { 7 } else { 1 } {
+                events.push(event(EventKind::Tracked { name: "error".into(), value: 1.0 }));
+            }
+        }
+
+        let stored =
+            rows::read(self.tenant.call(&Principal::System).view, &name()).unwrap().unwrap();
+        let measured = Measured::new(&stored.name, &stored.experiment, &flags);
+        self.deliver(events.iter().filter_map(|it| it.observe(&measured, now_ms).ok()).collect());
+    }
+
+    fn is_violated(&self) -> bool {
+        !Violations.answer(self.tenant.call(&Principal::System)).unwrap().is_empty()
     }
 
     /// Starts an experiment with the share of buyers and their revenue.
@@ -131,6 +243,11 @@ impl ConfigFixture {
             change: change_id("halt"),
         };
         self.apply("system", halt)
+    }
+
+    fn serves_control(&self) -> bool {
+        let flags = self.get("shop/flags", "prod").unwrap();
+        flags.contains(r#"["off","#) && !flags.contains(r#"["on","#)
     }
 
     /// Whether the rule of the experiment is enabled.
@@ -194,7 +311,7 @@ fn references_in_rules_stay_references() {
 }
 
 #[test]
-fn a_guardrail_needs_the_bypass_in_a_protected_environment() {
+fn a_guardrail_of_an_earlier_version_needs_the_bypass_in_a_protected_environment() {
     for bypasses_approval in [false, true] {
         let mut fixture = ConfigFixture::with_flags();
         let definition = Definition { bypasses_approval, ..definition() };
@@ -206,12 +323,122 @@ fn a_guardrail_needs_the_bypass_in_a_protected_environment() {
         let phase = read.stored.experiment.phase;
         if bypasses_approval {
             assert_eq!((halted, phase), ("accepted", Phase::Stopped));
-            assert!(!fixture.is_enabled("prod"));
         } else {
             assert_eq!((halted, phase), ("APPROVAL_NEEDED", Phase::Running));
-            assert!(fixture.is_enabled("prod"));
         }
+        assert_eq!(fixture.serves_control(), bypasses_approval);
     }
+}
+
+#[test]
+fn a_guardrail_gives_the_control_to_exactly_the_users_of_its_rule() {
+    let launched =
+        |percent| format!(r#"{HALVES},{{"name":"rollout","percent":{percent},"serve":"on"}}"#);
+    for (default, rules) in [
+        ("off", launched(100)),
+        ("off", launched(80)),
+        ("on", r#"{"name":"test","split":[["off",90],["on",10]]}"#.into()),
+        ("on", r#"{"name":"test","percent":70,"split":[["off",1],["on",1]]}"#.into()),
+    ] {
+        let mut fixture = ConfigFixture::with_guarded_rules(default, &rules);
+        fixture.visit(0..1_500, true);
+        let before = fixture.served();
+        assert!(fixture.is_violated() && before.contains(&(true, true)), "{rules}");
+
+        fixture.halt().unwrap();
+        let expected: Vec<_> = before.iter().map(|(on, own)| (*on && !own, *own)).collect();
+        assert_eq!(fixture.served(), expected, "{rules}");
+    }
+}
+
+#[test]
+fn a_guardrail_enables_neither_a_stopped_flag_nor_a_disabled_rule() {
+    let stop = path("shop/flags@environment/prod", "/flags/basket/enabled", "false");
+    let disabled = rules_in_prod(r#"{"name":"test","enabled":false,"split":[["off",1],["on",1]]}"#);
+    for edit in [stop, disabled] {
+        let mut fixture = ConfigFixture::with_guarded_rules("on", HALVES);
+        fixture.commit("ann", vec![edit]).unwrap();
+        let before = fixture.served();
+        fixture.halt().unwrap();
+        assert!(fixture.serves_control() && !fixture.is_enabled("prod"));
+        assert_eq!(fixture.served(), before);
+    }
+}
+
+#[test]
+fn a_guardrail_judges_earlier_and_new_users_after_the_split_has_changed() {
+    // Earlier users of the control who now get `on` hide a part of the harm, so it takes more of them.
+    for users in [0..4_000, 4_000..5_000] {
+        let mut fixture = ConfigFixture::with_guarded_rules("off", HALVES);
+        fixture.visit(0..4_000, false);
+        fixture.set_rules(r#"{"name":"test","split":[["off",20],["on",80]]}"#);
+        let counted = fixture.results().arms;
+
+        // New users have had less time for errors, which must not count against either variant.
+        fixture.visit(0..5_000, false);
+        assert!(!fixture.is_violated());
+        fixture.visit(users.clone(), true);
+        assert!(fixture.is_violated(), "{users:?}");
+
+        fixture.halt().unwrap();
+        assert!(fixture.served().iter().all(|(is_on, _)| !is_on));
+        let report = fixture.results();
+        assert!(report.arms == counted && !report.has_mismatch(), "{report:?}");
+    }
+}
+
+#[test]
+fn an_approved_start_includes_the_rule_and_the_way_back() {
+    let mut fixture = ConfigFixture::with_flags();
+    fixture.tenant.level = level::NEWEST;
+    fixture.protect(1);
+    assert_eq!(code(fixture.experiment(launch(HALVES))), "APPROVAL_NEEDED");
+    fixture.propose_experiment("start", launch(HALVES));
+    assert_eq!(code(fixture.read(&ReadExperiment(name()))), "EXPERIMENT_NOT_FOUND");
+    let shown = fixture.plan(&change_id("start")).description.sentences(20).join("\n");
+    for part in ["rule test", "metrics purchase", "errors=sum(error):decrease", "may serve off"] {
+        assert!(shown.contains(part), "{part}: {shown}");
+    }
+
+    // Another edit of the same layer is no conflict.
+    let other = path("shop/flags@environment/prod", "/flags/basket/description", r#""new""#);
+    fixture.break_glass("ann", vec![other]).unwrap();
+    fixture.pass("start").unwrap();
+    let read = fixture.read(&ReadExperiment(name())).unwrap();
+    assert_eq!(read.stored.experiment.started_ms, fixture.tenant.now_ms);
+    assert!(!read.report.warnings.contains(&Warning::BlockedGuardrails));
+
+    // A decision that waits does not undo the guardrail unseen.
+    let decide = || Operation::Decide { variant: "on".into(), keeps_rule: false };
+    fixture.propose_experiment("ship", decide());
+    fixture.halt().unwrap();
+    assert!(fixture.serves_control());
+    let apply = ChangeOperation::Apply { change: change_id("ship") };
+    assert_eq!(code(fixture.operation("ann", apply)), "CHANGE_MOVED");
+
+    fixture.propose_experiment("ship", decide());
+    fixture.pass("ship").unwrap();
+    assert!(fixture.served().iter().all(|(is_on, _)| *is_on));
+    let revert = Edit::Revert { change: change_id("ship"), scope: Scope::Values };
+    fixture.break_glass("ann", vec![revert]).unwrap();
+    assert!(fixture.serves_control());
+}
+
+#[test]
+fn only_approvers_permit_guardrails_to_change_a_protected_environment() {
+    let mut fixture = ConfigFixture::with_flags();
+    fixture.tenant.level = level::NEWEST;
+    fixture.set_rules(HALVES);
+    fixture.protect(1);
+    fixture.experiment(Operation::Create(definition())).unwrap();
+    fixture.experiment(Operation::Start).unwrap();
+    assert!(fixture.results().warnings.contains(&Warning::BlockedGuardrails));
+    assert_eq!(code(fixture.halt()), "APPROVAL_NEEDED");
+    assert_eq!(code(fixture.experiment(Operation::Start)), "APPROVAL_NEEDED");
+
+    fixture.propose_experiment("permit", Operation::Start);
+    fixture.pass("permit").unwrap();
+    fixture.halt().unwrap();
 }
 
 #[test]
@@ -264,10 +491,12 @@ fn nothing_is_decided_while_the_split_differs_from_that_at_the_start() {
     assert!(has_changed(r#""split":[["off",10],["on",90]]"#));
     assert!(!has_changed(r#""split":[["on",1],["off",1]]"#));
     assert!(has_changed(r#""split":[["on",1],["off",1]],"by":"company""#));
-    // An emergency: everybody gets one variant.
-    assert!(has_changed(r#""serve":"off""#));
-    assert_eq!(code(fixture.halt()), "EXPERIMENT_PHASE");
-    assert!(fixture.is_enabled("prod"), "a guardrail must not undo it");
+
+    // A person ships the winner, which spoils nothing.
+    fixture.set_rules(r#"{"name":"test","serve":"on"}"#);
+    assert_eq!(fixture.results().warnings, [Warning::OneVariant]);
+    assert!(!fixture.results().has_mismatch());
+    assert_eq!(code(fixture.halt()), "EXPERIMENT_PHASE", "a guardrail must not undo it");
     fixture.experiment(Operation::Stop { keeps_rule: true }).unwrap();
     let read = fixture.read(&ReadExperiment(name())).unwrap();
     assert!(!read.report.has_mismatch(), "the results are those of the time before");
@@ -408,6 +637,7 @@ fn the_same_shares_of_other_users_prevent_a_verdict_for_good() {
 fn an_experiment_does_not_decide_the_rule_of_its_successor() {
     let mut fixture = ConfigFixture::with_running_experiment();
     fixture.halt().unwrap();
+    fixture.set_rules(&format!(r#"{{"name":"staff","serve":"on"}},{HALVES}"#));
     let decide = |keeps_rule| Operation::Decide { variant: "on".into(), keeps_rule };
     let next = |operation, id| ChangeExperiment {
         name: "shop/next".parse().unwrap(),

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use crate::access::SecuredMember;
 use crate::access::configuration::{run, run_all};
+use crate::access::team::{expect, join};
 use crate::command_line;
 use crate::rest::send_request;
 use crate::test_member::TestMember;
@@ -208,40 +209,78 @@ async fn the_status_names_metrics_without_data_and_changed_values() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restricted_environment_shows_blocked_guardrails_and_commands_that_work() {
-    for restriction in
-        ["env change prod --approvals 1", "freeze set sale --env prod --for 1h -m sale"]
-    {
-        let (member, client) = start().await;
-        let run = async |line: &str| command_line::run(&member, line).await;
-        let status = async || run("experiment status checkout/basket").await.ok().to_owned();
-        let follow = async |advice: &str| {
-            let command = advice.split('`').find_map(|it| it.strip_prefix("meridian flag rule "));
-            run(&format!("flag rule {} --break-glass -m harm", command.expect(advice))).await.ok();
-        };
-        assert!(!status().await.contains("cannot stop"));
-        run(restriction).await.ok();
-        assert!(status().await.contains("Guardrails cannot stop"), "{restriction}");
+async fn a_protected_environment_ships_a_winner_with_seven_commands_and_two_approvals() {
+    let secured = SecuredMember::start().await;
+    let in_use = [
+        "env create prod",
+        "app create shop",
+        "flag create shop/x",
+        "flag rollout shop/x 80 --env prod",
+        "env change prod --approvals 1",
+    ];
+    run_all(&secured, &in_use).await;
+    let editor = &*join(&secured, "ed", &["meridian:editor"]).await;
+    let approver = &*join(&secured, "ap", &["meridian:approver"]).await;
 
-        let flags = client.config("checkout").environment("prod").flags();
-        let flags = flags.or_default().await.unwrap();
-        let events = client.events("checkout", "prod");
-        for number in 0..600 {
-            let user = Context::new(&format!("user-{number}"));
-            events.exposure("basket", &user);
-            if flags.boolean("basket", &user, false) || number % 10 == 0 {
-                events.track("error", &user, 1.0);
-            }
-        }
-        events.flush().await;
-        assert!(status().await.contains("on violates the guardrail error"));
-
-        follow(&run("experiment stop checkout/basket").await.err).await;
-        follow(&run("experiment decide checkout/basket off").await.err).await;
-        run("experiment decide checkout/basket off").await.ok();
-        assert!(!status().await.contains("does not serve"));
-        member.stop().await;
+    let start = "experiment start shop/x --env prod --split off=50,on=50 --before rollout \
+                 --control off --metric purchase --guardrail errors=sum(error):decrease";
+    let steps = [
+        (editor, &*format!("{start} --propose=trial"), "change trial is waiting"),
+        (approver, "change approve trial --yes", "may serve off to all users of the rule"),
+        (editor, "change apply trial", "revision"),
+        (editor, "experiment status shop/x", "shop/x: running"),
+        (editor, "experiment decide shop/x on --propose=ship", "change ship is waiting"),
+        (approver, "change approve ship --yes", "decided for on"),
+        (editor, "change apply ship", "revision"),
+    ];
+    let refused = [
+        (editor, start, "no propose it (--propose)"),
+        (editor, &*format!("{start} --break-glass -m now"), "no permission denied"),
+    ];
+    expect(&secured, &refused).await;
+    for (session, line, expected) in steps {
+        let (succeeded, output) = run(&secured, session, line).await;
+        assert!(succeeded && output.contains(expected), "{line}: {output}");
+        assert!(!output.contains("cannot stop") && !output.contains("spoils"), "{line}: {output}");
     }
+
+    let shipped = [
+        (editor, "experiment list -o simple", "ok shop/x, decided: on"),
+        (editor, "flag explain shop/x --env prod --targeting-key ann", "ok true (variant on)"),
+    ];
+    expect(&secured, &shipped).await;
+    secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_guardrail_that_nobody_has_approved_is_reported_with_a_command_that_works() {
+    let (member, client) = start().await;
+    let run = async |line: &str| command_line::run(&member, line).await;
+    let status = async || run("experiment status checkout/basket").await.ok().to_owned();
+    run("freeze set sale --env prod --for 1h -m sale").await.ok();
+    assert!(!status().await.contains("cannot stop"));
+    run("env change prod --approvals 1").await.ok();
+    assert!(status().await.contains("Guardrails cannot stop"));
+
+    let flags = client.config("checkout").environment("prod").flags();
+    let flags = flags.or_default().await.unwrap();
+    let events = client.events("checkout", "prod");
+    for number in 0..600 {
+        let user = Context::new(&format!("user-{number}"));
+        events.exposure("basket", &user);
+        if flags.boolean("basket", &user, false) || number % 10 == 0 {
+            events.track("error", &user, 1.0);
+        }
+    }
+    events.flush().await;
+    let advice = status().await;
+    assert!(advice.contains("on violates the guardrail error"), "{advice}");
+
+    let command = "experiment decide checkout/basket off";
+    assert!(advice.contains(command), "{advice}");
+    run(&format!("{command} --break-glass -m harm")).await.ok();
+    assert!(!status().await.contains("does not serve"));
+    member.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -354,7 +393,7 @@ async fn a_batch_counts_once_even_after_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_violated_guardrail_disables_the_rule() {
+async fn a_violated_guardrail_serves_the_control() {
     let (member, client) = start().await;
     let flags = client.config("checkout").environment("prod").flags();
     let flags = flags.or_default().await.unwrap();
@@ -399,13 +438,13 @@ async fn a_violated_guardrail_disables_the_rule() {
     assert_eq!(stopped.violated_metric, "error");
     assert_eq!(stopped.violating_variant, "on");
     // The program gets the change through its stream, maybe after the response above.
-    let disabled = async {
+    let served = async {
         while users[..100].iter().any(|user| flags.boolean("basket", user, false)) {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    let disabled = tokio::time::timeout(Duration::from_secs(30), disabled).await;
-    disabled.expect("the rule is still enabled in the program");
+    let served = tokio::time::timeout(Duration::from_secs(30), served).await;
+    served.expect("the program still has the split");
     member.stop().await;
 }
 

@@ -384,7 +384,7 @@ groups:
           severity: warning
         annotations:
           summary: "An experiment of {{ $labels.job }} violates a guardrail and cannot be stopped"
-          description: "Its environment needs approvals or is frozen. The log of the leader names it: disable the rule with an approved change, then run `meridian experiment stop --keep-rule`."
+          description: "Its start has not permitted guardrails to pass approvals or a freeze. The log of the leader names it, and `meridian experiment status` has the command that serves the control."
       - alert: MeridianRotationOverdue
         expr: max by (job) (meridian_rotation_overdue) > 0
         for: 15m

@@ -5,7 +5,7 @@
 //!   meridian-request-id    1 to 128 bytes; a write with this id is applied at most once
 //!   meridian-reason        reason for the audit trail; the first 1,024 bytes
 //!   meridian-ticket        ticket for the audit trail; the first 1,024 bytes
-//!   meridian-propose       a write of a secret or rotation becomes the waiting change with this name
+//!   meridian-propose       a write of a secret, rotation or experiment becomes the waiting change with this name
 //!   meridian-break-glass: true  such a write is an emergency change
 //!   hasleader: true        reject the request if there is no leader
 //!   client-api-version     must be text

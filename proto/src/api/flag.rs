@@ -51,7 +51,8 @@ pub fn edits(request: v1::FlagEditsRequest) -> Result<FlagEdits, ConfigRejection
     })
 }
 
-fn rule_change(rule: v1::FlagRuleChange) -> RuleChange {
+/// Converts the change of a rule from its message.
+pub fn rule_change(rule: v1::FlagRuleChange) -> RuleChange {
     RuleChange {
         rule: rule.rule,
         serve: rule.serve,

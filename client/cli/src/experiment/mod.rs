@@ -2,12 +2,14 @@
 //!
 //! | file | content |
 //! |---|---|
+//! | `options` | what an experiment measures, and its rule |
 //! | `metric` | the text of a metric on the command line |
 //! | `show` | lists and results |
 //! | `svg` | results as a picture |
 //! | `plan` | how many users are needed, and the comparison of two rates; both without a cluster |
 
 mod metric;
+mod options;
 mod plan;
 mod show;
 mod svg;
@@ -17,9 +19,10 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use meridian_client::Client;
-use meridian_client::experiment::{ExperimentDefinition, ExperimentMetric};
 
+use self::options::{Measurement, Start};
 use super::failure::Failure;
+use super::guard::DirectOptions;
 use super::out::{Out, plain};
 
 /// The description of `experiment create`.
@@ -36,10 +39,21 @@ Metrics measure the events that the application reports:
     clicks=ratio(click, view)           the sum of the values of `click` in relation to `view`
     p95=quantile(load, 0.95):decrease   the value below which 95 % of the events are
 
-More is better, or less with `:decrease`. A guardrail stops the experiment as soon as a variant is worse than the control:
+More is better, or less with `:decrease`. As soon as a variant is worse than the control in a guardrail, the experiment stops and the users of its rule get the control:
 
     meridian experiment create checkout/new-basket --env prod --rule test --control off \\
         --metric purchase --metric 'revenue=sum(purchase)' --guardrail 'errors=sum(error):decrease'";
+
+/// The description of `experiment start`.
+const START: &str = "\
+Start an experiment
+
+This is one change: it enables the rule, begins to count events, and permits guardrails to serve the control without further approvals. With --env, it also creates the experiment, and with --split its rule:
+
+    meridian experiment start checkout/new-basket --env prod --split off=50,on=50 --control off \\
+        --metric purchase --guardrail 'errors=sum(error):decrease' --propose=basket
+
+`meridian experiment create --help` explains the metrics.";
 
 #[derive(Debug, Args)]
 pub(super) struct Experiments {
@@ -57,11 +71,9 @@ enum Verb {
         /// Only those of this application
         application: Option<String>,
     },
-    /// Enable the rule and begin to count events
-    Start {
-        #[command(flatten)]
-        name: Name,
-    },
+    /// Start an experiment, or create and start it with its rule
+    #[command(long_about = START)]
+    Start(Box<Start>),
     /// Show the results, which are valid at any time
     Status {
         #[command(flatten)]
@@ -77,6 +89,8 @@ enum Verb {
         /// Let the rule continue to split the users
         #[arg(long)]
         keep_rule: bool,
+        #[command(flatten)]
+        guard: DirectOptions,
     },
     /// Choose a variant, which the rule then serves to all of its users
     Decide {
@@ -87,6 +101,8 @@ enum Verb {
         /// Record the decision without changing the rule
         #[arg(long)]
         keep_rule: bool,
+        #[command(flatten)]
+        guard: DirectOptions,
     },
     /// Remove an experiment with its results; the rule stays as it is
     Remove {
@@ -114,59 +130,17 @@ struct Create {
     /// The environment whose users take part
     #[arg(long, short, value_name = "NAME")]
     env: String,
-    /// The flag; default: the name of the experiment
-    #[arg(long, value_name = "NAME")]
-    flag: Option<String>,
     /// The rule of the flag that splits the users
     #[arg(long, value_name = "NAME")]
     rule: String,
     /// The variant with which all others are compared
     #[arg(long, value_name = "VARIANT")]
     control: String,
-    /// A number to compare; can be repeated
-    #[arg(long = "metric", value_name = "METRIC", value_parser = metric::parse)]
-    metrics: Vec<ExperimentMetric>,
-    /// A metric that stops the experiment if a variant is worse than the control; can be repeated
-    #[arg(long = "guardrail", value_name = "METRIC", value_parser = metric::parse)]
-    guardrails: Vec<ExperimentMetric>,
-    /// What you expect and why
-    #[arg(long, value_name = "TEXT", default_value = "")]
-    hypothesis: String,
-    /// The accepted chance of a false alarm
-    #[arg(long, value_name = "CHANCE", default_value_t = 0.05)]
-    alpha: f64,
-    /// The expected number of users, for which the results become most precise
-    #[arg(long, alias = "expected-users", value_name = "NUMBER", default_value_t = 5_000.0)]
-    expected_units: f64,
-    /// How p-values are adjusted for several comparisons
-    #[arg(long, value_parser = ["holm", "benjamini-hochberg", "none"], default_value = "holm")]
-    correction: String,
-    /// Let guardrails disable the rule without approvals and during a freeze; needs the permission `bypass`
+    #[command(flatten)]
+    measurement: Measurement,
+    /// Let guardrails serve the control also if the start has not permitted that; needs the permission `bypass`
     #[arg(long)]
     break_glass: bool,
-}
-
-impl Create {
-    fn definition(&self) -> ExperimentDefinition {
-        let (_, own_name) = self.name.name.split_once('/').unwrap_or_default();
-        let guardrails = self
-            .guardrails
-            .iter()
-            .cloned()
-            .map(|metric| ExperimentMetric { guardrail: true, ..metric });
-        ExperimentDefinition {
-            environment: self.env.clone(),
-            flag: self.flag.clone().unwrap_or_else(|| own_name.to_owned()),
-            rule: self.rule.clone(),
-            control: self.control.clone(),
-            hypothesis: self.hypothesis.clone(),
-            metrics: self.metrics.iter().cloned().chain(guardrails).collect(),
-            alpha: self.alpha,
-            expected_units: self.expected_units,
-            correction: self.correction.clone(),
-            bypass_approval: self.break_glass,
-        }
-    }
 }
 
 impl Experiments {
@@ -185,35 +159,31 @@ impl Experiments {
     }
 
     pub(super) async fn run(&self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
-        let done = match &self.verb {
+        let (done, guard) = match &self.verb {
             Verb::Create(create) => {
-                let name = &create.name.name;
-                client.experiment_create(name, create.definition()).await?;
-                for guardrail in create.guardrails.iter().filter(|metric| !metric.decrease) {
-                    eprintln!(
-                        "meridian: the guardrail {} stops variants with lower values; if less is \
-                         better, remove the experiment and create it with `:decrease`",
-                        guardrail.name
-                    );
-                }
-                format!("{name} was created; `meridian experiment start {name}` starts it")
+                let Create { name: Name { name }, env, rule, control, measurement, .. } = &**create;
+                let mut definition = measurement.definition(name, env, rule, control);
+                definition.bypass_approval = create.break_glass;
+                client.experiment_create(name, definition).await?;
+                measurement.warn_of_directions();
+                (format!("{name} was created; `meridian experiment start {name}` starts it"), None)
             }
-            Verb::Start { name } => {
-                client.experiment_start(&name.name).await?;
-                format!("{} is running", name.name)
+            Verb::Start(start) => {
+                start.send(&start.guard.client(client).await?).await?;
+                (format!("{} is running", start.name.name), Some(&start.guard))
             }
-            Verb::Stop { name, keep_rule } => {
-                client.experiment_stop(&name.name, *keep_rule).await?;
-                format!("{} is stopped", name.name)
+            Verb::Stop { name, keep_rule, guard } => {
+                guard.client(client).await?.experiment_stop(&name.name, *keep_rule).await?;
+                (format!("{} is stopped", name.name), Some(guard))
             }
-            Verb::Decide { name, variant, keep_rule } => {
-                let decided = client.experiment_decide(&name.name, variant, *keep_rule);
-                decided.await?;
-                format!("{} is decided: {variant}", name.name)
+            Verb::Decide { name, variant, keep_rule, guard } => {
+                let client = guard.client(client).await?;
+                client.experiment_decide(&name.name, variant, *keep_rule).await?;
+                (format!("{} is decided: {variant}", name.name), Some(guard))
             }
             Verb::Remove { name } => {
                 client.experiment_remove(&name.name).await?;
-                format!("{} was removed", name.name)
+                (format!("{} was removed", name.name), None)
             }
             Verb::List { application } => {
                 let application = application.as_deref().unwrap_or_default();
@@ -233,10 +203,20 @@ impl Experiments {
             }
             Verb::Power(_) | Verb::Compare(_) => return self.run_offline(out),
         };
+        if let Some(guard) = guard
+            && guard.show_proposal(client, out).await?
+        {
+            return Ok(ExitCode::SUCCESS);
+        }
         show::print_success(out, &done)?;
 
         // The change has succeeded, even if its author may not read the results.
-        if let Verb::Start { name } | Verb::Decide { name, .. } = &self.verb
+        let reported = match &self.verb {
+            Verb::Start(start) => Some(&start.name),
+            Verb::Decide { name, .. } => Some(name),
+            _ => None,
+        };
+        if let Some(name) = reported
             && let Ok((_, report)) = client.experiment(&name.name).await
         {
             for warning in &report.warnings {

@@ -181,6 +181,12 @@ pub fn after(
     records.map(|found| found.and_then(|(key, held)| decode_entry(&key, &held))).collect()
 }
 
+/// When the change with exactly this revision took effect, if it has a record.
+pub fn time_of(rows: &impl Rows, revision: Revision) -> Result<Option<u64>, Rejection> {
+    let next = HistoryIndex::of(rows)?.after(revision - 1, 1).into_iter().next();
+    Ok(next.filter(|position| position.revision == revision).map(|position| position.at_ms))
+}
+
 /// The keys of all rows that were changed after a time, in milliseconds since 1970-01-01T00:00:00Z.
 pub fn changed_after(
     rows: &impl Rows,

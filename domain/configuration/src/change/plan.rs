@@ -278,7 +278,8 @@ pub fn end_fault_for(
     commit_by_system(view, author, None, Exception::ChaosRollback, now_ms, &set)
 }
 
-/// Plans the change with which the leader stops a harmful experiment that may bypass approvals.
+/// Plans the change with which the leader stops a harmful experiment. The caller has checked that
+/// its start has permitted this.
 pub fn stop_experiment(view: &dyn View, now_ms: u64, set: &ChangeSet) -> Result<Txn, Rejection> {
     let (leader, set) = (Principal::System.name(), ChangeSet { break_glass: true, ..set.clone() });
     commit_by_system(view, leader, None, Exception::ExperimentGuardrail, now_ms, &set)
@@ -420,11 +421,13 @@ fn commit(
     let mut items = changed_rows(&draft)?;
     let mut ops =
         [row_ops(reader, &draft)?, layer_states::store(&draft, &mut items, &now)?].concat();
-    let (more_guards, more_ops) = match set.prepared() {
-        Some(writes) => PreparedWrite::rest(&writes),
-        None => (key_guards, secret::value_ops(reader, &draft, set)?),
-    };
+    let (mut more_guards, more_ops) =
+        PreparedWrite::rest(&set.prepared_parts().collect::<Vec<_>>());
     ops.extend(more_ops);
+    if set.prepared().is_none() {
+        more_guards.extend(key_guards);
+        ops.extend(secret::value_ops(reader, &draft, set)?);
+    }
     let files = owner_ops(&draft, set, &items, by, &now, waiting.is_none())?;
     if waiting.is_some() {
         ops.push(delete(&Key::Waiting(set.id.clone())));

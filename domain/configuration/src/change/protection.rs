@@ -45,6 +45,30 @@ pub struct Freeze {
     pub reason: Box<str>,
 }
 
+/// Environments that demand approvals themselves, with their numbers.
+pub type Approvals = BTreeMap<Environment, u32>;
+
+/// The approvals that protect the environments which can get a layer of `environment`, or of the
+/// defaults. Automation stores them with its permission, which counts until they are raised.
+pub fn demanded(
+    reader: &RowReader<'_>,
+    environment: Option<&Environment>,
+) -> Result<Approvals, Rejection> {
+    let resolver = Resolver::new(reader);
+    let mut found = resolver.environments()?;
+    if let Some(own) = environment {
+        let related = [resolver.lineage(Some(own))?, resolver.with_descendants(own)?].concat();
+        found.retain(|(name, _)| related.contains(name));
+    }
+    let each = found.into_iter().map(|(name, state)| (name, state.approvals));
+    Ok(each.filter(|(_, approvals)| *approvals > 0).collect())
+}
+
+/// Whether no environment demands more approvals than it did.
+pub fn covers(earlier: &Approvals, demanded: &Approvals) -> bool {
+    demanded.iter().all(|(name, needed)| earlier.get(name) >= Some(needed))
+}
+
 /// Finds the required approvals and open freeze windows of a change.
 pub fn restrictions(
     draft: &Draft<'_, '_>,

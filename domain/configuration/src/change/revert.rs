@@ -66,6 +66,10 @@ pub(super) fn revert(
         before.insert(key.clone(), item.before);
         after.insert(key, item.after);
     }
+    // The rule of an experiment can return to its earlier state, but the experiment cannot.
+    if before.keys().any(|key| matches!(key, Key::Content(_))) {
+        before.retain(|key, _| !matches!(key, Key::Setting { .. }));
+    }
     if before.keys().any(|key| matches!(key, Key::Setting { .. })) {
         let state = "no change of configuration: undo it with the command that made it";
         return Err(ConfigRejection::ChangeState { id: change.to_string(), state }.into());

@@ -106,6 +106,9 @@ fn repeat_edits(
     for (key, bytes) in secrets.into_iter().chain(others) {
         repetition.row(draft, &key, bytes, same_path, now)?;
     }
+    for write in waiting.set.prepared_parts() {
+        write.edit(draft, now)?;
+    }
     complete(draft, &waiting.set.edits, now)
 }
 
@@ -169,10 +172,12 @@ pub(crate) fn conflicts(
     reader: &RowReader<'_>,
     waiting: &WaitingChange,
 ) -> Result<Vec<String>, Rejection> {
-    if let Some(writes) = waiting.set.prepared() {
-        let moved = writes.iter().filter_map(|write| write.check(reader.view()).err());
-        return Ok(moved.map(|why| why.to_string()).collect());
+    let outdated = waiting.set.prepared_parts().filter_map(|it| it.check(reader.view()).err());
+    let outdated: Vec<String> = outdated.map(|why| why.to_string()).collect();
+    if !outdated.is_empty() || waiting.set.prepared().is_some() {
+        return Ok(outdated);
     }
+
     let moved = MovedRows::of(reader, waiting)?;
     let (now, mut found) = (waiting.stamp(), vec![]);
     let has_moved = !moved.rows.is_empty() && !still_reverts(reader, waiting);

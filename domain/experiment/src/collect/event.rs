@@ -6,13 +6,14 @@
 //!
 //! Events count only while the rule divides the units as at the start of the experiment. A user who was exposed to one variant and
 //! gets another one after a change of the split would count as a user of the first and as a buyer of the second.
+//! That only hides a part of a difference, so guardrails continue to count.
 
 use std::borrow::Cow;
 
 use meridian_core::time::{DAY_MS, MINUTE_MS};
 use meridian_flags::context::TARGETING_KEY;
 use meridian_flags::{Context, FlagSet, Reason};
-use serde_json::Value;
+use serde_json::{Value, json};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use crate::definition::{ExperimentName, Metric, MetricKind, TEXT_BYTES_MAX};
@@ -101,6 +102,8 @@ pub enum Entry {
         unit: u64,
         /// The variant that the rule gives this context now, if it applies.
         arm: Option<u8>,
+        /// The hash of the rule's split, if that differs from the one at the start.
+        later_split: Option<u64>,
         at_s: u32,
         fact: Fact,
     },
@@ -118,7 +121,8 @@ pub enum Fact {
     Exposed { earlier: Vec<(u8, f64)> },
     /// With the hash of the event's id.
     Acted { id: Option<u64>, action: Action },
-    /// An event while the split differs from that at the start. It can only show a moved unit.
+    /// An event that no guardrail needs, while the split differs from that at the start. It can only
+    /// show a moved unit.
     Paused,
 }
 
@@ -150,6 +154,8 @@ pub struct Measured<'e> {
     flags: &'e FlagSet,
     /// Whether the rule divides the units as at the start.
     has_split: bool,
+    /// Otherwise, for guardrails: the attribute that identifies a unit now, and the hash of the split.
+    later_split: Option<(&'e str, u64)>,
     /// The seed for the hashes of its units, the same on all members.
     seed: u64,
 }
@@ -158,10 +164,17 @@ impl<'e> Measured<'e> {
     pub fn new(name: &ExperimentName, experiment: &'e Experiment, flags: &'e FlagSet) -> Self {
         let definition = &experiment.definition;
         let split = flags.split_of(&definition.flag, &definition.rule);
+        let has_split = split.as_ref().is_some_and(|(unit, weights)| {
+            experiment.has_split(unit, weights.iter().map(|(variant, weight)| (*variant, *weight)))
+        });
+        let later_split = split
+            .filter(|(_, weights)| !has_split && weights.len() > 1 && definition.has_guardrails())
+            .map(|(unit, weights)| (unit, xxh3_64(json!([unit, weights]).to_string().as_bytes())));
         Self {
             experiment,
             flags,
-            has_split: split.is_some_and(|(unit, weights)| experiment.has_split(unit, weights)),
+            has_split,
+            later_split,
             seed: xxh3_64(name.to_string().as_bytes()) ^ experiment.started_ms,
         }
     }
@@ -230,7 +243,7 @@ impl Event {
 
     /// The entry for the ledger of an experiment, or the reason why there is none.
     pub fn observe(&self, measured: &Measured<'_>, now_ms: u64) -> Result<Entry, Outcome> {
-        let Measured { experiment, flags, has_split, seed } = *measured;
+        let Measured { experiment, flags, has_split, later_split, seed } = *measured;
         if !self.concerns(experiment) {
             return Err(Outcome::Unassigned);
         }
@@ -262,13 +275,17 @@ impl Event {
         let served = evaluation.and_then(|found| found.variant).map(|variant| &*variant.name);
         let arm = served.and_then(|name| experiment.arm(name)).map(|arm| arm as u8);
 
+        let is_guarded = |event: &str| {
+            let mut guardrails = definition.metrics.iter().filter(|metric| metric.is_guardrail);
+            later_split.is_some() && guardrails.any(|metric| metric.uses(event))
+        };
         let fact = match &self.kind {
-            EventKind::Tracked { name, value } if has_split => Fact::Acted {
+            EventKind::Tracked { name, value } if has_split || is_guarded(name) => Fact::Acted {
                 id: (!self.id.is_empty()).then(|| xxh3_64_with_seed(self.id.as_bytes(), seed)),
                 action: Action::new(&definition.metrics, name, *value),
             },
             _ if arm.is_none() => return Err(Outcome::Unassigned),
-            EventKind::Exposure { variant, .. } if has_split => {
+            EventKind::Exposure { variant, .. } if has_split || later_split.is_some() => {
                 if variant.is_some() && variant.as_deref() != served {
                     return Ok(Entry::Contradicted);
                 }
@@ -277,13 +294,14 @@ impl Event {
             _ => Fact::Paused,
         };
 
-        let unit = match self.context.find(&experiment.unit) {
+        let (attribute, later_split) = later_split.unzip();
+        let unit = match self.context.find(attribute.unwrap_or(&experiment.unit)) {
             None | Some(Value::Null) => return Ok(Entry::Anonymous),
             Some(Value::String(text)) => Cow::Borrowed(text.as_str()),
             Some(other) => Cow::Owned(other.to_string()),
         };
         let unit = xxh3_64_with_seed(unit.as_bytes(), seed);
-        Ok(Entry::Identified { unit, arm, at_s: (at_ms / 1_000) as u32, fact })
+        Ok(Entry::Identified { unit, arm, later_split, at_s: (at_ms / 1_000) as u32, fact })
     }
 
     fn earlier_values(&self, metrics: &[Metric]) -> Vec<(u8, f64)> {

@@ -11,6 +11,9 @@
 //! An event can overtake its exposure if different programs report them, so recent events of
 //! unknown units are held. A unit is new only once, so no event is released twice.
 //!
+//! While the split differs from that at the start, only guardrails count. Known units keep their first
+//! variant, and new ones join the [cohort](crate::sums::Sums::cohorts) of that split.
+//!
 //! Earlier versions have counted exposures without a ledger. In their experiments, the event of an
 //! unknown unit counts for the variant of its context, because its exposure may never be repeated.
 
@@ -20,10 +23,10 @@ mod units;
 use std::collections::{BTreeMap, BTreeSet};
 
 use meridian_core::codec::little_endian;
-use meridian_core::encoding;
 use meridian_core::rejection::Rejection;
 use meridian_core::txn::Txn;
 use meridian_core::view::View;
+use meridian_core::{encoding, level};
 
 use self::ring::Ring;
 use self::units::{Unit, Units};
@@ -31,6 +34,7 @@ use crate::collect::{Action, Batch, Delivery, Entry, Fact, Observation, Outcome,
 use crate::definition::MetricKind;
 use crate::rows::{self, Counts, Page, StoredExperiment, Table};
 use crate::statistics::groups::GROUPS;
+use crate::sums::COHORT_ARMS_MAX;
 
 const IDS: Ring = Ring { table: Table::Ids, rows: 4_096, records_per_row: 64 };
 const HELD: Ring = Ring { table: Table::Held, rows: 2_048, records_per_row: 32 };
@@ -70,6 +74,10 @@ struct Ledger<'a> {
     releasable: BTreeMap<u64, Vec<Held>>,
     new_ids: Vec<[u8; 8]>,
     new_held: Vec<Held>,
+    /// The hashes of the splits of later cohorts, if this write has added one.
+    new_cohorts: Option<Vec<u64>>,
+    /// That of the current entry.
+    later_split: Option<u64>,
     /// Those of the current delivery.
     observations: Vec<Observation>,
     batches: Vec<Batch>,
@@ -92,6 +100,8 @@ pub(crate) fn count(
         releasable: BTreeMap::new(),
         new_ids: vec![],
         new_held: vec![],
+        new_cohorts: None,
+        later_split: None,
         observations: vec![],
         batches: vec![],
     };
@@ -175,13 +185,14 @@ impl Ledger<'_> {
     }
 
     fn enter(&mut self, entry: &Entry) -> Result<Outcome, Rejection> {
-        let tally = &mut self.counts.tally;
-        let &Entry::Identified { unit: hash, arm, at_s, ref fact } = entry else {
+        let (variants, tally) = (self.variants(), &mut self.counts.tally);
+        let &Entry::Identified { unit: hash, arm, later_split, at_s, ref fact } = entry else {
             tally.anonymous += u64::from(*entry == Entry::Anonymous);
             tally.contradicted += u64::from(*entry == Entry::Contradicted);
             tally.invalid += u64::from(*entry == Entry::Invalid);
             return Ok(Outcome::Unassigned);
         };
+        self.later_split = later_split;
         if let Fact::Acted { id: Some(id), .. } = fact {
             if !self.unseen_ids.remove(id) {
                 return Ok(Outcome::Duplicate);
@@ -193,7 +204,7 @@ impl Ledger<'_> {
         let Some(mut unit) = self.units.get(hash)? else {
             return self.enter_unknown(hash, arm, at_s, fact);
         };
-        if !unit.is_moved && arm.is_some_and(|arm| arm != unit.arm) {
+        if !unit.is_moved && unit.arm < variants && arm.is_some_and(|arm| arm != unit.arm) {
             unit.is_moved = true;
             tally.moved += 1;
         }
@@ -228,7 +239,9 @@ impl Ledger<'_> {
             return Ok(Outcome::Unassigned);
         }
         if let Fact::Acted { action, .. } = *fact {
-            if let Some(arm) = arm.filter(|_| self.has_unrecorded_units) {
+            if let Some(arm) =
+                arm.filter(|_| self.has_unrecorded_units && self.later_split.is_none())
+            {
                 let mut unit = Unit { arm, exposed_s: 0, conversions: 0, is_moved: false };
                 let outcome = self.act(hash, &mut unit, at_s, action);
                 self.counts.tally.assumed += 1;
@@ -244,6 +257,9 @@ impl Ledger<'_> {
         let (Fact::Exposed { earlier }, Some(arm)) = (fact, arm) else {
             return Ok(Outcome::Unassigned);
         };
+        let Some(arm) = self.cohort()?.map(|cohort| cohort * self.variants() + arm) else {
+            return Ok(Outcome::Unassigned);
+        };
 
         self.expose(hash, arm, earlier);
         let mut unit = Unit { arm, exposed_s: at_s, conversions: 0, is_moved: false };
@@ -253,6 +269,39 @@ impl Ledger<'_> {
         }
         self.units.set(hash, unit)?;
         Ok(Outcome::Counted)
+    }
+
+    fn variants(&self) -> u8 {
+        self.stored.experiment.arms.len() as u8
+    }
+
+    /// The number of the cohort that a new unit joins; none if there is no room for another one.
+    fn cohort(&mut self) -> Result<Option<u8>, Rejection> {
+        let Some(split) = self.later_split else { return Ok(Some(0)) };
+        let mut splits = match &self.new_cohorts {
+            Some(splits) => splits.clone(),
+            None => {
+                let stored = Table::Cohorts.get::<Page<u64>>(self.view, self.stored.run(), 0)?;
+                stored.map(|page| page.0).unwrap_or_default()
+            }
+        };
+        if let Some(at) = splits.iter().position(|known| *known == split) {
+            return Ok(Some(at as u8 + 1));
+        }
+
+        splits.push(split);
+        let cohort = splits.len();
+        let has_room = (cohort + 1) * usize::from(self.variants()) <= COHORT_ARMS_MAX;
+        if !has_room || self.view.cluster().level() < level::EXPERIMENT_CHANGES {
+            return Ok(None);
+        }
+        self.new_cohorts = Some(splits);
+        Ok(Some(cohort as u8))
+    }
+
+    /// Whether the present entry of a unit with this variant counts for guardrails alone.
+    fn is_only_guarded(&self, arm: u8) -> bool {
+        self.later_split.is_some() || arm >= self.variants()
     }
 
     fn expose(&mut self, hash: u64, arm: u8, earlier: &[(u8, f64)]) {
@@ -271,6 +320,9 @@ impl Ledger<'_> {
 
         let before = self.observations.len();
         for (metric, at) in self.stored.experiment.definition.metrics.iter().zip(0_u8..) {
+            if !metric.is_guardrail && self.is_only_guarded(unit.arm) {
+                continue;
+            }
             let bit = 1_u32 << at;
             if action.denominators & bit != 0 {
                 self.observe(hash, unit.arm, Part::Denominator(at), action.value);
@@ -294,7 +346,9 @@ impl Ledger<'_> {
     fn observe(&mut self, hash: u64, arm: u8, part: Part, value: f64) {
         let group = (hash % GROUPS as u64) as u8;
         self.observations.push(Observation { arm, group, part, value });
-        self.counts.tally.moved_in_sums = self.counts.tally.moved;
+        if !self.is_only_guarded(arm) {
+            self.counts.tally.moved_in_sums = self.counts.tally.moved;
+        }
     }
 
     fn into_txn(self) -> Result<Txn, Rejection> {
@@ -304,6 +358,7 @@ impl Ledger<'_> {
         if ops.is_empty() && self.batches.is_empty() {
             return Ok(Txn::default());
         }
+        ops.extend(self.new_cohorts.map(|splits| Table::Cohorts.put(run, 0, &Page(splits))));
         ops.extend(IDS.append(view, run, self.new_ids, tally.ids)?);
         ops.extend(HELD.append(view, run, self.new_held, tally.held)?);
 

@@ -194,7 +194,7 @@ fn an_effect_is_found_in_the_direction_of_the_goal() {
     assert_eq!(latency.verdict, Verdict::Undecided, "{latency:?}");
     let ninety = report.metrics[2].values[0].unwrap();
     assert!((ninety - 90.0).abs() < 2.5, "{ninety}");
-    assert_eq!(report.violation(&experiment), None, "there is no guardrail");
+    assert_eq!(report.violations(&experiment).pop(), None, "there is no guardrail");
 }
 
 #[test]
@@ -218,7 +218,7 @@ fn a_guardrail_is_violated_by_harm_only() {
             has_error.then_some((Part::Total(0), 1.0))
         });
         let report = Report::new(&experiment, &users.sums);
-        let found = report.violation(&experiment);
+        let found = report.violations(&experiment).pop();
         let found = found.as_ref().map(|(metric, variant)| (&**metric, &**variant));
         assert_eq!(found, expected, "{report:?}");
     }

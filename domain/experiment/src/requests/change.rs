@@ -1,24 +1,32 @@
-//! Changes of experiments by users, and by the leader if a guardrail is violated.
+//! Changes of experiments by users. Each can be proposed, with the edit of its rule.
 
 use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
-use meridian_access::request::{Call, FeatureWrite, LeaderWrite, Required};
+use meridian_access::request::{Call, FeatureWrite, Required};
+use meridian_configuration::change::guard::feature_change::FeatureChange;
 use meridian_configuration::change::ownership::{Orphan, Work};
+use meridian_configuration::change::set::{ChangeSet, Edit};
+use meridian_configuration::change::{ChangeOperation, permissions};
 use meridian_configuration::name::ChangeId;
 use meridian_configuration::reader::RowReader;
+use meridian_configuration::rejection::ConfigRejection;
 use meridian_configuration::resolve::Resolver;
+use meridian_configuration::row::WriteStamp;
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
 use meridian_core::reserve;
+use meridian_core::revision::Revision;
 use meridian_core::txn::{Op, Txn};
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
-use super::{EXPERIMENTS_MAX, RUNNING_MAX, existing, on_experiment, on_flags};
+use super::guardrail::is_guarded;
+use super::{EXPERIMENTS_MAX, RUNNING_MAX, existing, on_experiment, on_flags, setting};
 use crate::definition::{Definition, ExperimentName};
-use crate::flag_rule::{ChangeContext, FlagRule, RuleChange};
+use crate::flag_rule::{FlagRule, RuleChange};
+use crate::permission;
 use crate::rejection::ExperimentRejection;
 use crate::rows::{self, Run, StoredExperiment, Table};
 use crate::state::{Assignment, Cause, Experiment, Phase};
@@ -36,8 +44,15 @@ pub struct ChangeExperiment {
 #[derive(Clone, Debug, PartialEq)]
 pub enum Operation {
     Create(Definition),
-    /// Enables the rule and begins to count events. If it is running already, the caller becomes the owner of its guardrails.
+    /// Enables the rule, begins to count events, and permits guardrails to serve the control. If it is
+    /// running already, the caller becomes the owner of its guardrails, and renews that permission.
     Start,
+    /// Creates and starts an experiment.
+    Launch {
+        definition: Definition,
+        /// They give the flag an enabled rule with a split; empty if it has the rule.
+        edits: Vec<Edit>,
+    },
     Stop {
         /// Whether the rule continues to split the users.
         keeps_rule: bool,
@@ -51,27 +66,25 @@ pub enum Operation {
     Remove,
 }
 
-/// Ends an experiment because a guardrail is violated. Only for the cluster itself.
-#[derive(Clone, Debug, PartialEq)]
-pub struct HaltExperiment {
-    pub name: ExperimentName,
-    /// Distinguishes the experiment from earlier ones with its name.
-    pub started_ms: u64,
-    pub metric: Box<str>,
-    pub variant: Box<str>,
-    pub change: ChangeId,
+/// The transaction that stores an experiment whose row has this revision.
+fn rows_of(name: &ExperimentName, revision: Revision, experiment: &Experiment) -> Txn {
+    let unchanged = rows::experiment_unchanged(name, revision);
+    Txn::guarded(vec![unchanged], vec![rows::put_experiment(name, experiment)])
 }
 
-/// Adds the new state of an experiment to a transaction.
-fn with_experiment(
-    mut txn: Txn,
-    name: &ExperimentName,
-    revision: i64,
-    experiment: &Experiment,
-) -> Txn {
-    txn.compares.push(rows::experiment_unchanged(name, revision));
-    txn.success.push(rows::put_experiment(name, experiment));
+/// The transaction that stores an experiment which has ended.
+pub(super) fn ended_rows(view: &dyn View, before: &StoredExperiment, ended: &Experiment) -> Txn {
+    let mut txn = rows_of(&before.name, before.revision, ended);
+    txn.success.extend(note_reassignment(view, before));
     txn
+}
+
+/// Whether the guard has refused a change because of approvals or a freeze.
+pub(super) fn is_refusal(rejection: &Rejection) -> bool {
+    matches!(
+        rejection.feature(),
+        Some(ConfigRejection::ApprovalNeeded { .. } | ConfigRejection::Frozen { .. })
+    )
 }
 
 /// Records at the end of a running experiment that it has counted events with another assignment
@@ -99,10 +112,9 @@ fn guardrails<'w>(name: &'w ExperimentName, definition: &'w Definition) -> Work<
 pub fn orphans(view: &dyn View) -> Result<Vec<Orphan>, Rejection> {
     let mut found = vec![];
     for StoredExperiment { name, experiment, .. } in rows::read_all(view, None)? {
-        let Experiment { definition, phase, .. } = &experiment;
-        if *phase == Phase::Running && definition.metrics.iter().any(|metric| metric.is_guardrail) {
+        if is_guarded(&experiment) {
             let takeover = format!("meridian experiment start {name}");
-            found.extend(guardrails(&name, definition).orphan(view, takeover)?);
+            found.extend(guardrails(&name, &experiment.definition).orphan(view, takeover)?);
         }
     }
     Ok(found)
@@ -122,11 +134,13 @@ fn check_running(view: &dyn View) -> Result<(), Rejection> {
 }
 
 impl ChangeExperiment {
-    fn context<'a>(&'a self, reason: &'a str) -> ChangeContext<'a> {
-        ChangeContext { id: &self.change, reason, bypasses_approval: false }
-    }
-
-    fn create(&self, call: Call<'_>, definition: &Definition) -> Result<Txn, Rejection> {
+    /// A new experiment with the rule that the flag has after `edits`.
+    fn draft(
+        &self,
+        call: Call<'_>,
+        definition: &Definition,
+        edits: &[Edit],
+    ) -> Result<Experiment, Rejection> {
         let view = call.view;
         view.cluster().require_level(level::CONFIGURATION)?;
         definition.check()?;
@@ -142,8 +156,9 @@ impl ChangeExperiment {
             }
             .into());
         }
-        let (arms, unit) = FlagRule::read(view, &name.application, definition)?.arms()?;
-        let experiment = Experiment {
+
+        let (arms, unit) = self.rule(call, definition, edits)?.arms()?;
+        Ok(Experiment {
             definition: definition.clone(),
             arms,
             unit,
@@ -153,42 +168,146 @@ impl ChangeExperiment {
             ended_ms: 0,
             cause: None,
             decision: None,
-        };
-        let mut txn = with_experiment(Txn::guarded(vec![], vec![]), name, 0, &experiment);
-        txn.success.extend(guardrails(name, definition).take(view, call.principal)?);
+        })
+    }
+
+    fn rule<'a>(
+        &'a self,
+        call: Call<'_>,
+        definition: &'a Definition,
+        edits: &[Edit],
+    ) -> Result<FlagRule<'a>, Rejection> {
+        let application = &self.name.application;
+        if edits.is_empty() {
+            return FlagRule::read(call.view, application, definition);
+        }
+        let (at_ms, change) = (call.now_ms, self.change.clone());
+        let stamp = WriteStamp { revision: 0, author: "".into(), at_ms, change };
+        FlagRule::after(call.view, application, definition, edits, &stamp)
+    }
+
+    fn create(&self, call: Call<'_>, definition: &Definition) -> Result<Txn, Rejection> {
+        let mut txn = rows_of(&self.name, 0, &self.draft(call, definition, &[])?);
+        txn.success.extend(guardrails(&self.name, definition).take(call.view, call.principal)?);
         Ok(txn)
     }
 
-    fn start(&self, call: Call<'_>) -> Result<Txn, Rejection> {
-        let view = call.view;
-        let (name, before) = (&self.name, existing(view, &self.name)?);
-        let mut experiment = before.experiment;
-        if experiment.phase == Phase::Running
-            && let Some(owner) =
-                guardrails(name, &experiment.definition).take(view, call.principal)?
-        {
-            return Ok(Txn::guarded(
-                vec![rows::experiment_unchanged(name, before.revision)],
-                vec![owner],
-            ));
-        }
+    /// Starts a draft whose row has this revision; zero if it is new.
+    fn start(
+        &self,
+        call: Call<'_>,
+        mut experiment: Experiment,
+        revision: Revision,
+        edits: &[Edit],
+    ) -> Result<Txn, Rejection> {
+        let (view, name) = (call.view, &self.name);
         experiment.start(name, call.now_ms)?;
         check_running(view)?;
         self.check_rule_is_free(view, &experiment)?;
-        let definition = experiment.definition.clone();
-        let rule = FlagRule::read(view, &name.application, &definition)?;
+
         // The split may have changed since the experiment was created.
+        let definition = experiment.definition.clone();
+        let rule = self.rule(call, &definition, edits)?;
         (experiment.arms, experiment.unit) = rule.arms()?;
-        let reason = format!("start of the experiment {name}");
         let assignment = Assignment {
             fingerprint: rule.fingerprint(),
             has_ended_reassigned: false,
             values: rule.values(&experiment),
             has_ended_with_other_values: false,
         };
-        let mut txn = rule.change(call, RuleChange::Enable, self.context(&reason))?;
-        txn.success.push(Table::Assignment.put(Run::new(name, &experiment), 0, &assignment));
-        Ok(with_experiment(txn, name, before.revision, &experiment))
+        let edits = if edits.is_empty() { rule.edits(RuleChange::Enable)? } else { edits.to_vec() };
+
+        let mut rows = rows_of(name, revision, &experiment);
+        rows.success.push(Table::Assignment.put(Run::new(name, &experiment), 0, &assignment));
+        if revision == 0 {
+            rows.success.extend(guardrails(name, &definition).take(view, call.principal)?);
+        }
+        // None of them may start while this change waits for approvals.
+        for other in rows::read_others_of_rule(view, name, &definition)? {
+            if other.experiment.phase == Phase::Draft {
+                rows.compares.push(rows::experiment_unchanged(&other.name, other.revision));
+            }
+        }
+
+        let has_no_edits = edits.is_empty();
+        match self.run(call, &experiment, edits, rows.clone()) {
+            // The rule was approved by itself. It is measured, and `status` warns of the guardrails.
+            Err(rejection) if has_no_edits && is_refusal(&rejection) => Ok(rows),
+            planned => planned,
+        }
+    }
+
+    /// Makes the caller the owner of a running experiment, and renews the permission of its guardrails.
+    fn take_over(&self, call: Call<'_>, stored: &StoredExperiment) -> Result<Txn, Rejection> {
+        let StoredExperiment { name, experiment, revision } = stored;
+        let owner = guardrails(name, &experiment.definition).take(call.view, call.principal)?;
+        let is_new_owner = owner.is_some();
+        let unchanged = rows::experiment_unchanged(name, *revision);
+        let rows = Txn::guarded(vec![unchanged], owner.into_iter().collect());
+
+        if self.lacks_permission(call.view, experiment)? {
+            return match self.run(call, experiment, vec![], rows.clone()) {
+                // A takeover needs no approvals.
+                Err(rejection) if is_new_owner && is_refusal(&rejection) => Ok(rows),
+                planned => planned,
+            };
+        }
+        if is_new_owner {
+            return Ok(rows);
+        }
+        Err(ExperimentRejection::Phase { name: name.to_string(), phase: "running" }.into())
+    }
+
+    fn lacks_permission(&self, view: &dyn View, running: &Experiment) -> Result<bool, Rejection> {
+        Ok(running.definition.has_guardrails()
+            && view.cluster().level() >= level::EXPERIMENT_CHANGES
+            && !permission::is_granted(view, &self.name, running)?)
+    }
+
+    /// The change after which an experiment runs, with the permission of its guardrails.
+    fn run(
+        &self,
+        call: Call<'_>,
+        running: &Experiment,
+        edits: Vec<Edit>,
+        mut rows: Txn,
+    ) -> Result<Txn, Rejection> {
+        let (view, name) = (call.view, &self.name);
+        let is_permission = self.lacks_permission(view, running)?;
+        if is_permission {
+            rows.success.push(permission::grant(view, name, running)?);
+        }
+
+        let permits = running.definition.has_guardrails();
+        let change = FeatureChange {
+            id: self.change.clone(),
+            summary: format!("start of the experiment {name}"),
+            edits,
+            rows,
+            setting: setting::of(name, Phase::Draft, running, permits)?,
+            is_permission,
+        };
+        change.plan(call)
+    }
+
+    /// The change after which an experiment is stopped or decided.
+    fn end(
+        &self,
+        call: Call<'_>,
+        before: &StoredExperiment,
+        ended: &Experiment,
+        edits: Vec<Edit>,
+    ) -> Result<Txn, Rejection> {
+        let what = if ended.decision.is_some() { "decision" } else { "end" };
+        let change = FeatureChange {
+            id: self.change.clone(),
+            summary: format!("{what} of the experiment {}", self.name),
+            edits,
+            rows: ended_rows(call.view, before, ended),
+            setting: setting::of(&self.name, before.experiment.phase, ended, false)?,
+            is_permission: false,
+        };
+        change.plan(call)
     }
 
     /// Checks that no other experiment runs with the rule, and that no later one has decided it.
@@ -210,16 +329,14 @@ impl ChangeExperiment {
         let (name, before) = (&self.name, existing(call.view, &self.name)?);
         let mut experiment = before.experiment.clone();
         experiment.stop(name, Cause::User, call.now_ms)?;
-        let mut txn = if keeps_rule {
-            Txn::guarded(vec![], vec![])
+
+        let rule = if keeps_rule {
+            None
         } else {
-            let (application, definition) = (&name.application, &experiment.definition);
-            let reason = format!("end of the experiment {name}");
-            let by = self.context(&reason);
-            FlagRule::disable(call, application, definition, by)?
+            FlagRule::find(call.view, &name.application, &experiment.definition)?
         };
-        txn.success.extend(note_reassignment(call.view, &before));
-        Ok(with_experiment(txn, name, before.revision, &experiment))
+        let edits = rule.map(|rule| rule.edits(RuleChange::Disable)).transpose()?;
+        self.end(call, &before, &experiment, edits.unwrap_or_default())
     }
 
     fn decide(&self, call: Call<'_>, variant: &str, keeps_rule: bool) -> Result<Txn, Rejection> {
@@ -227,17 +344,15 @@ impl ChangeExperiment {
         let (name, before) = (&self.name, existing(view, &self.name)?);
         let mut experiment = before.experiment.clone();
         experiment.decide(name, variant, call.now_ms)?;
-        let mut txn = if keeps_rule {
-            Txn::guarded(vec![], vec![])
+
+        let edits = if keeps_rule {
+            vec![]
         } else {
             self.check_rule_is_free(view, &experiment)?;
-            let reason = format!("decision of the experiment {name}");
             let rule = FlagRule::read(view, &name.application, &experiment.definition)?;
-            let serve = RuleChange::Serve(variant);
-            rule.change(call, serve, self.context(&reason))?
+            rule.edits(RuleChange::Serve(variant))?
         };
-        txn.success.extend(note_reassignment(call.view, &before));
-        Ok(with_experiment(txn, name, before.revision, &experiment))
+        self.end(call, &before, &experiment, edits)
     }
 
     fn remove(&self, view: &dyn View) -> Result<Txn, Rejection> {
@@ -255,7 +370,7 @@ impl FeatureWrite for ChangeExperiment {
         let name = &self.name;
         Description::new(match &self.operation {
             Operation::Create(_) => format!("create the experiment {name}"),
-            Operation::Start => format!("start the experiment {name}"),
+            Operation::Start | Operation::Launch { .. } => format!("start the experiment {name}"),
             Operation::Stop { .. } => format!("stop the experiment {name}"),
             Operation::Decide { variant, .. } => {
                 format!("decide the experiment {name} for {variant}")
@@ -264,10 +379,10 @@ impl FeatureWrite for ChangeExperiment {
         })
     }
 
-    fn required_permissions(&self, view: &dyn View, _: Option<&Caller>) -> Required {
+    fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
         let stored = rows::read(view, &self.name).ok().flatten().map(|stored| stored.experiment);
         let definition = match (&self.operation, &stored) {
-            (Operation::Create(definition), _) => definition,
+            (Operation::Create(definition) | Operation::Launch { definition, .. }, _) => definition,
             // A new owner needs the permissions of the first one.
             (Operation::Start, Some(running)) if running.phase == Phase::Running => {
                 &running.definition
@@ -282,6 +397,13 @@ impl FeatureWrite for ChangeExperiment {
         };
         let on = |verb| on_flags(verb, &self.name.application, &definition.environment);
         let mut required = Requirements::from_iter([on(Verb::Write)?]);
+        if let Operation::Launch { edits, .. } = &self.operation
+            && !edits.is_empty()
+        {
+            let commit =
+                ChangeOperation::Commit(ChangeSet::new(self.change.clone(), edits.clone()));
+            required.extend(permissions::write_by(view, &commit, caller)?);
+        }
         if definition.bypasses_approval {
             required.push(on(Verb::Bypass)?);
             // The leader's exception also reaches the children with approvals of their own.
@@ -304,59 +426,26 @@ impl FeatureWrite for ChangeExperiment {
         Reach::Change
     }
 
+    /// A layer is stored beside its file, and both again in the history.
+    fn growth(&self) -> usize {
+        4
+    }
+
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         match &self.operation {
             Operation::Create(definition) => self.create(call, definition),
-            Operation::Start => self.start(call),
+            Operation::Start => match existing(call.view, &self.name)? {
+                stored if stored.experiment.phase == Phase::Running => {
+                    self.take_over(call, &stored)
+                }
+                stored => self.start(call, stored.experiment, stored.revision, &[]),
+            },
+            Operation::Launch { definition, edits } => {
+                self.start(call, self.draft(call, definition, edits)?, 0, edits)
+            }
             Operation::Stop { keeps_rule } => self.stop(call, *keeps_rule),
             Operation::Decide { variant, keeps_rule } => self.decide(call, variant, *keeps_rule),
             Operation::Remove => self.remove(call.view),
         }
-    }
-}
-
-impl LeaderWrite for HaltExperiment {
-    fn describe(&self) -> Description {
-        let Self { name, metric, variant, .. } = self;
-        Description::new(format!("stop the experiment {name}"))
-            .because(&format!("{variant} violates the guardrail {metric}"))
-    }
-
-    fn stop_reserve(&self, _: &dyn View) -> Option<u64> {
-        Some(reserve::STOP_BYTES)
-    }
-
-    fn reach(&self, _: &dyn View) -> Reach {
-        Reach::Change
-    }
-
-    fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
-        let view = call.view;
-        let (name, before) = (&self.name, existing(view, &self.name)?);
-        let mut experiment = before.experiment.clone();
-        if experiment.started_ms != self.started_ms {
-            let name = name.to_string();
-            return Err(ExperimentRejection::NotFound { name }.into());
-        }
-        // Somebody has decided meanwhile what users get, for example one variant for everybody.
-        let rule = FlagRule::find(view, &name.application, &experiment.definition)?;
-        if !rule.is_some_and(|rule| rule.has_split(&experiment)) {
-            let phase = "paused, because the split of its rule has changed";
-            return Err(ExperimentRejection::Phase { name: name.to_string(), phase }.into());
-        }
-        let (metric, variant) = (self.metric.clone(), self.variant.clone());
-        let reason = format!(
-            "the experiment {name} was stopped: {metric} of {variant} is worse than the control"
-        );
-        experiment.stop(name, Cause::Guardrail { metric, variant }, call.now_ms)?;
-        let definition = &experiment.definition;
-        let context = ChangeContext {
-            id: &self.change,
-            reason: &reason,
-            bypasses_approval: definition.bypasses_approval,
-        };
-        let mut txn = FlagRule::disable(call, &name.application, definition, context)?;
-        txn.success.extend(note_reassignment(call.view, &before));
-        Ok(with_experiment(txn, name, before.revision, &experiment))
     }
 }

@@ -3,20 +3,20 @@
 //! | request | permission on the flags of the application, in the environment of the experiment |
 //! |---|---|
 //! | read, list | `read`, `list` |
-//! | create, start, stop, decide, remove | `write`; `bypass` if guardrails may skip approvals |
+//! | create, start, stop, decide, remove | `write`; `propose` or `bypass` with these options |
 //! | report events | `evaluate` |
 
 mod change;
 mod count;
+mod guardrail;
 mod read;
+mod setting;
 mod spoiled;
 
-pub use self::change::{ChangeExperiment, HaltExperiment, Operation, orphans};
+pub use self::change::{ChangeExperiment, Operation, orphans};
 pub use self::count::CountEvents;
-pub use self::read::{
-    GuardedExperiments, ListExperiments, ReadExperiment, ReportedExperiment, TrackedExperiments,
-    Violation, Violations,
-};
+pub use self::guardrail::{GuardedExperiments, HaltExperiment, Violation, Violations};
+pub use self::read::{ListExperiments, ReadExperiment, ReportedExperiment, TrackedExperiments};
 pub use self::spoiled::SpoiledExperiments;
 
 use meridian_access::request::Call;

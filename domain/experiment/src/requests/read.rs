@@ -2,19 +2,20 @@
 
 use std::sync::Arc;
 
-use meridian_access::principal::{Caller, Principal};
+use meridian_access::principal::Caller;
 use meridian_access::request::{Call, Read, Required};
-use meridian_configuration::name::{Application, ChangeId, Environment};
+use meridian_configuration::change::history;
+use meridian_configuration::name::{Application, Environment};
 use meridian_configuration::paths::any_key;
-use meridian_configuration::rejection::ConfigRejection;
+use meridian_configuration::reader::RowReader;
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::{Requirements, system_only};
+use meridian_core::requirement::Requirements;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
-use super::{existing, listed, on_experiment, on_flags};
+use super::{existing, guardrail, listed, on_experiment, on_flags};
 use crate::definition::ExperimentName;
-use crate::flag_rule::{ChangeContext, FlagRule, RuleChange, differences};
+use crate::flag_rule::{FlagRule, differences};
 use crate::report::Report;
 use crate::rows::{self, Counts, Run, StoredExperiment, Table};
 use crate::state::{Assignment, Cause, Experiment, Phase};
@@ -42,23 +43,6 @@ pub struct ListExperiments {
 pub struct TrackedExperiments {
     pub application: Application,
     pub environment: Environment,
-}
-
-/// The running experiments with a guardrail. Only for the cluster itself.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct GuardedExperiments;
-
-/// The running experiments with a violated guardrail. Only for the cluster itself.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Violations;
-
-/// A violated guardrail.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Violation {
-    pub name: ExperimentName,
-    pub started_ms: u64,
-    pub metric: Box<str>,
-    pub variant: Box<str>,
 }
 
 /// The results of an experiment, with the warnings about its rule and its events.
@@ -119,48 +103,21 @@ fn report(
             break;
         }
     }
-    Ok(Report::with_warnings(experiment, &counts.sums, warnings))
+
+    let first = counts.sums.cohorts(experiment.arms.len()).next().unwrap_or_default();
+    Ok(Report::with_warnings(experiment, &first, warnings))
 }
 
-fn is_guarded(experiment: &Experiment) -> bool {
-    let metrics = &experiment.definition.metrics;
-    experiment.phase == Phase::Running && metrics.iter().any(|metric| metric.is_guardrail)
-}
-
-/// Whether the guard would now refuse to let the leader disable the rule without an exception.
-fn is_halt_refused(call: Call<'_>, stored: &StoredExperiment) -> Result<bool, Rejection> {
-    let id = ChangeId::new("guardrail-check")?;
-    let context = ChangeContext { id: &id, reason: "", bypasses_approval: false };
-    let leader = Call::new(call.view, &Principal::System, call.now_ms);
-    let (application, definition) = (&stored.name.application, &stored.experiment.definition);
-
-    let planned = FlagRule::disable(leader, application, definition, context);
-    Ok(matches!(
-        planned.as_ref().err().and_then(Rejection::feature),
-        Some(ConfigRejection::ApprovalNeeded { .. } | ConfigRejection::Frozen { .. })
-    ))
-}
-
-/// The warnings about guardrails that cannot stop a running experiment, or have not stopped it.
-fn guardrail_warnings(
-    call: Call<'_>,
-    stored: &StoredExperiment,
-    report: &Report,
-) -> Result<Vec<Warning>, Rejection> {
-    let StoredExperiment { name, experiment, .. } = stored;
-    let (definition, mut found) = (&experiment.definition, vec![]);
-    if !is_guarded(experiment) {
-        return Ok(found);
+/// An experiment with the time at which its start took effect, for people. The stored time is part
+/// of the keys of its tables, so it stays that of the proposal.
+fn dated(view: &dyn View, mut stored: StoredExperiment) -> Result<StoredExperiment, Rejection> {
+    if let Some(row) = Table::Assignment.encoded(view, stored.run())?.first()
+        && let Some(at_ms) = history::time_of(&RowReader::of(view), row.create_revision)?
+    {
+        let experiment = &mut stored.experiment;
+        experiment.started_ms = experiment.started_ms.max(at_ms);
     }
-
-    if let Some((metric, variant)) = report.violation(experiment) {
-        let command = RuleChange::Disable.command(&name.application, definition);
-        found.push(Warning::NotStopped { metric, variant, command });
-    }
-    if !definition.bypasses_approval && is_halt_refused(call, stored)? {
-        found.push(Warning::BlockedGuardrails);
-    }
-    Ok(found)
+    Ok(stored)
 }
 
 impl Read for ReadExperiment {
@@ -176,9 +133,8 @@ impl Read for ReadExperiment {
         let stored = existing(view, &self.0)?;
         let counts = rows::read_counts(view, &self.0, &stored.experiment)?;
         let mut report = report(view, &self.0, &stored.experiment, &counts)?;
-        let warnings = guardrail_warnings(call, &stored, &report)?;
-        report.warnings.extend(warnings);
-        Ok(ReportedExperiment { stored, report })
+        report.warnings.extend(guardrail::warnings(call, &stored, &counts.sums)?);
+        Ok(ReportedExperiment { stored: dated(view, stored)?, report })
     }
 }
 
@@ -190,7 +146,8 @@ impl Read for ListExperiments {
     }
 
     fn answer(&self, call: Call<'_>) -> Result<Vec<StoredExperiment>, Rejection> {
-        listed(call, self.application.as_ref())
+        let found = listed(call, self.application.as_ref())?;
+        found.into_iter().map(|stored| dated(call.view, stored)).collect()
     }
 }
 
@@ -215,59 +172,5 @@ impl Read for TrackedExperiments {
 
     fn is_heavy(&self, _: &dyn View) -> bool {
         false
-    }
-}
-
-impl Read for GuardedExperiments {
-    type Answer = Vec<StoredExperiment>;
-
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Read))
-    }
-
-    fn answer(&self, call: Call<'_>) -> Result<Vec<StoredExperiment>, Rejection> {
-        let mut found = rows::read_all(call.view, None)?;
-        found.retain(|stored| is_guarded(&stored.experiment));
-        Ok(found)
-    }
-
-    fn is_heavy(&self, view: &dyn View) -> bool {
-        Violations.is_heavy(view)
-    }
-}
-
-impl Read for Violations {
-    type Answer = Vec<Violation>;
-
-    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(system_only(Verb::Read))
-    }
-
-    fn answer(&self, call: Call<'_>) -> Result<Vec<Violation>, Rejection> {
-        let view = call.view;
-        let mut found = vec![];
-        for StoredExperiment { name, experiment, .. } in GuardedExperiments.answer(call)? {
-            // A damaged row must not protect the others from their guardrails.
-            let Ok(counts) = rows::read_counts(view, &name, &experiment) else {
-                continue;
-            };
-            if Report::new(&experiment, &counts.sums).violation(&experiment).is_none() {
-                continue;
-            }
-            // The rule is read only now, because a report is needed every two seconds. A changed split also decides what users get:
-            // the leader must not disable the rule.
-            let Ok(report) = report(view, &name, &experiment, &counts) else {
-                continue;
-            };
-            if let Some((metric, variant)) = report.violation(&experiment) {
-                found.push(Violation { name, started_ms: experiment.started_ms, metric, variant });
-            }
-        }
-        Ok(found)
-    }
-
-    /// Most tenants have no experiments.
-    fn is_heavy(&self, view: &dyn View) -> bool {
-        rows::count(view).is_ok_and(|count| count > 0)
     }
 }

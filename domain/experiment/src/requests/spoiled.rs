@@ -72,7 +72,7 @@ impl SpoiledExperiments {
                     flags.and_then(|it| FlagRule::in_document(it, &name.application, definition));
                 differences(rule.as_ref(), experiment, start)
             });
-            after.into_iter().find(|difference| !before.contains(difference))
+            after.into_iter().find(|it| it.prevents_verdict() && !before.contains(it))
         })
     }
 }

@@ -43,7 +43,10 @@ pub fn check<'a>(
         "erasure" => (may_shred(interval), is_about_readability(difference)),
         "secret-restore" => (is_by_cluster(interval, "Secret.Restore"), is_restored(difference)),
         "tenant-exchange" => (may_exchange(interval), true),
-        "experiment-guardrail" => (has_guardrail(interval, difference), disables_rule(difference)),
+        "experiment-guardrail" => (
+            protection.approvals == 0 || has_guardrail(interval, difference),
+            serves_control(difference),
+        ),
         REVIEWED_ELSEWHERE => (
             is_reviewed && is_declared(interval, difference) && !protection.is_frozen,
             is_in_files(difference),
@@ -198,20 +201,21 @@ fn may_exchange(interval: &Interval<'_>) -> bool {
         && !interval.ledger.is_tenant_protected
 }
 
-/// Somebody who may bypass approvals has allowed that for an experiment, and has not left.
+/// Somebody who may bypass approvals has allowed that for an experiment. No story proposes a start.
 fn has_guardrail(interval: &Interval<'_>, difference: &Difference) -> bool {
     let path = difference.spot.permission_path();
     let mut owners = interval.ledger.guardrail_owners.iter();
     owners.any(|(owner, people)| people.may(owner, "bypass", &path))
 }
 
-/// The rules of a flag are the same, except that some are disabled.
-fn disables_rule(Difference { spot, before, after, .. }: &Difference) -> bool {
+/// The rules of a flag are the same, except that some split their users to `off`, the control of all stories.
+fn serves_control(Difference { spot, before, after, .. }: &Difference) -> bool {
     let [before, after] = [before, after].map(|rules| rules.as_ref().map_or(&[][..], list));
     let is_kept = |(old, new): (&Value, &Value)| {
-        let mut disabled = old.clone();
-        disabled["enabled"] = false.into();
-        [old, &disabled].contains(&new)
+        let mut stopped = old.clone();
+        let parts = stopped.get_mut("split").and_then(Value::as_array_mut);
+        parts.into_iter().flatten().for_each(|part| part[0] = "off".into());
+        [old, &stopped].contains(&new)
     };
     spot.path.ends_with("/rules")
         && before.len() == after.len()

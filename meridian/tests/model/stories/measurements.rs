@@ -85,7 +85,7 @@ pub fn forecast(play: &mut Play<'_, '_>) -> Told {
     play.wait()
 }
 
-/// A variant harms its users, so the leader wants to disable the rule of its experiment.
+/// A variant harms its users, so the leader wants to serve the control of its experiment.
 pub fn guardrail(play: &mut Play<'_, '_>) -> Told {
     let errors = json!({"name": "errors", "event": "error", "guardrail": true, "decrease": true});
     let definition = json!({"environment": "prod", "flag": "basket", "rule": "test", "control": "off",

@@ -1,7 +1,7 @@
 //! Stops experiments whose guardrails are violated, while this member is the leader.
 //!
-//! The end of the experiment and the change of its rule are one write, with the checks of every other change of
-//! configuration. If it is rejected, for example because the environment needs approvals, the experiment continues and the
+//! The end of the experiment and the change of its rule to the control are one write. If it is
+//! rejected, for example because the start has not permitted it, the experiment continues and the
 //! leader tries again later.
 
 use std::collections::HashMap;
@@ -26,7 +26,7 @@ use crate::leader::{self, IdleTenants, LeaderWork};
 const JOB: Job = Job::new(
     "guardrails",
     "an experiment violates a guardrail, but was not stopped",
-    "disable its rule; `meridian experiment status` shows the command",
+    "serve its control; `meridian experiment status` shows the command",
 )
 .of_leader()
 .about_tenants()

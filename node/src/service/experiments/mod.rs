@@ -14,16 +14,19 @@ pub mod tracking;
 use std::sync::Arc;
 
 use meridian_data_plane::service::flags::Placement;
+use meridian_domain::config::layer::Place;
 use meridian_domain::config::name::{Application, Environment};
 use meridian_domain::experiment::collect::BatchId;
 use meridian_domain::experiment::{
     ChangeExperiment, ExperimentName, ExperimentRejection, ListExperiments, Operation,
     ReadExperiment,
 };
+use meridian_domain::flag_edit::{self, FlagEdits, PreparedEdits, RuleChange};
 use meridian_domain::intent::Intent;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::status::RequestError;
 use meridian_proto::api::experiment as wire;
+use meridian_proto::api::flag::rule_change;
 use meridian_proto::api::v1::experiment_service_server::ExperimentService;
 use meridian_proto::api::v1::{
     CreateExperimentRequest, CreateExperimentResponse, DecideExperimentRequest,
@@ -93,6 +96,37 @@ impl Experiments {
         let written = self.pipeline.write(&ctx, Intent::feature(change));
         Ok(written.await?.revision)
     }
+
+    /// What a request to start an experiment does, with the notices about its rule.
+    async fn start_operation(
+        &self,
+        request: &Request<StartExperimentRequest>,
+    ) -> Result<(Operation, Vec<String>), RequestError> {
+        let StartExperimentRequest { experiment, definition, rule } = request.get_ref();
+        let Some(definition) = definition else {
+            if rule.is_some() {
+                let what = "a start that changes the rule needs the definition".into();
+                return Err(ExperimentRejection::Invalid { what }.into());
+            }
+            return Ok((Operation::Start, vec![]));
+        };
+        let definition = wire::definition(definition)?;
+        let Some(rule) = rule.clone().map(rule_change) else {
+            return Ok((Operation::Launch { definition, edits: vec![] }, vec![]));
+        };
+
+        let rule = RuleChange { rule: definition.rule.to_string(), enabled: Some(true), ..rule };
+        let read = FlagEdits {
+            application: name(experiment)?.application,
+            place: Place::Environment(definition.environment.clone()),
+            name: definition.flag.to_string(),
+            base: None,
+            operation: flag_edit::Operation::Rule(rule),
+            launch: None,
+        };
+        let PreparedEdits { edits, notices } = self.pipeline.read_for(request, read).await?;
+        Ok((Operation::Launch { definition, edits }, notices))
+    }
 }
 
 #[meridian_macros::async_service]
@@ -114,9 +148,9 @@ impl ExperimentService for Experiments {
         &self,
         request: Request<StartExperimentRequest>,
     ) -> Answer<StartExperimentResponse> {
-        let experiment = &request.get_ref().experiment;
-        let revision = self.change(&request, experiment, Operation::Start).await?;
-        Ok(Response::new(StartExperimentResponse { revision }))
+        let (operation, warnings) = self.start_operation(&request).await?;
+        let revision = self.change(&request, &request.get_ref().experiment, operation).await?;
+        Ok(Response::new(StartExperimentResponse { revision, warnings }))
     }
 
     async fn stop(

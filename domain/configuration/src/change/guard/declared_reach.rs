@@ -32,7 +32,7 @@ use crate::value::{Object, Value};
 /// Returns the transaction with which a planned write may take effect: the same one, one that also has a record, or one that
 /// stores the write as a waiting change.
 pub fn enforce(call: Call<'_>, reach: Reach, txn: Txn) -> Result<Txn, Rejection> {
-    if call.guard.propose.is_some() && reach == Reach::Change {
+    if reach == Reach::Change && call.guard.propose.is_some_and(|id| !only_proposes(&txn, id)) {
         // Otherwise a request that was meant as a proposal would take effect.
         return Err(ConfigRejection::NotProposable.into());
     }
@@ -44,6 +44,15 @@ pub fn enforce(call: Call<'_>, reach: Reach, txn: Txn) -> Result<Txn, Rejection>
         Reach::Shred => true,
     };
     if is_declared { Ok(txn) } else { Err(ConfigRejection::UndeclaredEffect.into()) }
+}
+
+/// Whether a transaction stores the waiting change with this name, and has no effect.
+fn only_proposes(txn: &Txn, id: &str) -> bool {
+    let Ok(id) = ChangeId::new(id) else { return false };
+    let key = Key::Waiting(id).encode();
+    let stores =
+        |op: &Op| matches!(op, Op::Put(put) if put.space == Space::CONFIG && put.key == key);
+    txn.success.iter().any(stores) && !has_effect(txn)
 }
 
 fn is_record(op: &Op) -> bool {

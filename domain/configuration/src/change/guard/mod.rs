@@ -17,6 +17,7 @@
 //! | [`external_review`] | reviews that a declared program reports |
 //! | `flag_digest` | the part of an approval that covers what the users of flags get |
 //! | [`prepared_write`] | a direct write that waits for approvals |
+//! | [`feature_change`] | edits and the rows of a feature as one change |
 //! | [`joined_writes`] | further direct writes under the name of a waiting change |
 //! | [`refusals`] | exceptions that an environment refuses |
 //! | [`scope`] | which environments with scope tags a write has reached |
@@ -34,6 +35,7 @@ pub mod exception_uses;
 pub mod exchange;
 pub(super) mod exchange_stops;
 pub mod external_review;
+pub mod feature_change;
 mod flag_digest;
 pub mod joined_writes;
 pub mod prepared_write;

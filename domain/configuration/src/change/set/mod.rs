@@ -115,7 +115,8 @@ pub enum Edit {
     /// Agrees for some time to a swap of the configuration with that of another tenant. The member
     /// that receives the change adds the effect.
     AllowExchange { tenant: Box<str>, effect: Option<AgreedEffect> },
-    /// A direct write. Only the guard creates this edit, as the only one of a waiting change.
+    /// A direct write, or the rows of a feature that belong to the other edits. Only the guard
+    /// creates this edit.
     Prepared(PreparedWrite),
 }
 
@@ -271,11 +272,16 @@ impl ChangeSet {
 
     /// The direct writes that wait as this change, in order, if it consists of such writes.
     pub fn prepared(&self) -> Option<Vec<&PreparedWrite>> {
-        let writes = self.edits.iter().map(|edit| match edit {
+        let writes: Vec<_> = self.prepared_parts().collect();
+        (!writes.is_empty() && writes.len() == self.edits.len()).then_some(writes)
+    }
+
+    /// The direct writes among its edits, in order.
+    pub(crate) fn prepared_parts(&self) -> impl Iterator<Item = &PreparedWrite> {
+        self.edits.iter().filter_map(|edit| match edit {
             Edit::Prepared(write) => Some(write),
             _ => None,
-        });
-        writes.collect::<Option<Vec<_>>>().filter(|all| !all.is_empty())
+        })
     }
 
     /// Whether the change gets another hash when it begins to wait: secrets are sealed, points in time become revisions,
