@@ -2,11 +2,9 @@
 
 use meridian_access::principal::Caller;
 use meridian_access::request::{Call, KeyRanges, Read, Required};
-use meridian_configuration::paths::any_key;
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
-use meridian_core::verb::Verb;
 use meridian_core::view::View;
 use serde_json::Value as Json;
 
@@ -65,8 +63,9 @@ impl CompareShifts {
 impl Read for CompareShifts {
     type Answer = Vec<ComparedShift>;
 
+    /// The documents are from a plan that the caller may see, perhaps only as its approver.
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
-        Ok(Requirements::from_iter([any_key(Verb::Read)]))
+        Ok(Requirements::new())
     }
 
     fn answer(&self, call: Call<'_>) -> Result<Self::Answer, Rejection> {

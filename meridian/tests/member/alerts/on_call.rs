@@ -124,6 +124,18 @@ async fn a_runbook_passes_a_freeze_only_with_break_glass() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_approver_reads_and_approves_a_change_of_shifts() {
+    let test = Test::start().await;
+    let shifts = json!([{"id": "team", "start": "2026-01-05T09:00:00Z", "users": ["ada"]}]);
+    let propose = format!("config set shop/escalation /schedules {shifts} --propose=shifts");
+    run_all(&test.secured, &["config set shop/escalation /escalation_rules []", &propose]).await;
+    let bob = &*join(&test.secured, "bob", &["meridian:approver"]).await;
+    let steps = [(bob, "change plan shifts", "ok ada"), (bob, "change approve shifts --yes", "ok")];
+    expect(&test.secured, &steps).await;
+    test.secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_numbered_freeze_has_its_own_permission_path() {
     let test = Test::start().await;
     let ada = &*test.on_call().await;
