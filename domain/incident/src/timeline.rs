@@ -87,7 +87,10 @@ pub struct Event {
     /// The revision that the event created; zero if it is unknown or there is none.
     pub revision: Revision,
     pub source: EventSource,
+    /// The credential.
     pub actor: Box<str>,
+    /// The actor for people to read.
+    pub actor_name: Box<str>,
     pub text: Box<str>,
     /// The number of the audit record.
     pub record: Option<u64>,
@@ -163,6 +166,7 @@ impl Event {
             revision: 0,
             source,
             actor: meridian_core::actor::credential(actor).into(),
+            actor_name: meridian_core::actor::name(actor).into(),
             text: text.into(),
             record: None,
             count: 1,
