@@ -19,6 +19,7 @@
 pub mod access;
 pub mod browse;
 pub mod intent;
+pub mod pending;
 pub mod query;
 pub mod replacement;
 pub mod restore;

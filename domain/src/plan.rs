@@ -192,6 +192,7 @@ fn plan_feature(call: Call<'_>, write: &dyn FeatureWrite) -> Result<Txn, Rejecti
     }
     let mut txn =
         change::guard::joined_writes::plan(call, write, crate::secret::object::squash::squash)?;
+    crate::pending::overrule(call, write, &mut txn);
     if is_automatic {
         halt::guard(&mut txn);
     }

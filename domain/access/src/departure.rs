@@ -15,6 +15,8 @@ pub struct Departure {
     pub probable: Vec<KnownIdentity>,
     /// Whether no user, binding, token or earlier caller matches the name.
     pub is_unknown: bool,
+    /// What happens to each piece of work that the cluster does for the person, as a sentence.
+    pub work: Vec<String>,
 }
 
 /// What happens to one token.

@@ -229,6 +229,22 @@ fn invalid_secret(name: &str) -> ConfigRejection {
     }
 }
 
+/// How the ids of the changes of forecasts begin. Their author says nothing: it is the person who has
+/// allowed them.
+const FORECAST_PREFIX: &str = "forecast-";
+
+impl ChangeId {
+    /// The id of a change that a forecast makes at a time.
+    pub fn of_forecast(now_ms: u64) -> Result<Self, ConfigRejection> {
+        Self::new(&format!("{FORECAST_PREFIX}{now_ms:011x}"))
+    }
+
+    pub fn is_of_forecast(&self) -> bool {
+        let time = self.as_str().strip_prefix(FORECAST_PREFIX);
+        time.is_some_and(|time| time.len() >= 11 && u64::from_str_radix(time, 16).is_ok())
+    }
+}
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]

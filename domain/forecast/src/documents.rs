@@ -10,6 +10,7 @@ use meridian_configuration::name::{Application, Document, Environment};
 use meridian_configuration::paths::{effective_path, path};
 use meridian_configuration::pointer::Pointer;
 use meridian_configuration::reader::{ReadSet, RowReader};
+use meridian_configuration::resolve::Resolver;
 use meridian_configuration::scoped::{self, Scope, ScopedDocument};
 use meridian_configuration::validation::purpose::Purpose;
 use meridian_configuration::visibility::Visibility;
@@ -161,6 +162,16 @@ impl KnownForecasts {
         let found = self.forecasts.iter().find(|scaling| scaling.name == *name);
         found.ok_or_else(|| ForecastRejection::NotFound { name: name.to_string() })
     }
+}
+
+/// One forecast, without reading the documents of all applications.
+pub(crate) fn read_one(
+    reader: &RowReader<'_>,
+    ForecastName { application, environment }: &ForecastName,
+) -> Result<Option<Scaling>, Rejection> {
+    let (resolver, purpose) = (Resolver::new(reader), Purpose::PredictiveScaling);
+    let document = scoped::read_one(&resolver, application, environment.clone(), purpose)?;
+    Ok(document.and_then(|document| parse(&document, &mut vec![]).ok()))
 }
 
 #[derive(Deserialize)]

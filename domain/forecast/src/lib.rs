@@ -29,6 +29,7 @@ mod approval;
 pub mod decision;
 
 pub mod request;
+pub mod steering;
 
 pub use accuracy::Accuracy;
 pub use chrono_tz::Tz as ScalingZone;

@@ -10,12 +10,9 @@ use meridian_core::revision::Revision;
 
 use crate::documents::Scaling;
 
-/// How the ids of the changes of forecasts begin. Their author says nothing: it is the person who has allowed them.
-const CHANGE_PREFIX: &str = "forecast-";
-
 /// The id of a change that a forecast makes at a time.
 pub fn change_id(now_ms: u64) -> Result<ChangeId, Rejection> {
-    Ok(ChangeId::new(&format!("{CHANGE_PREFIX}{now_ms:x}"))?)
+    Ok(ChangeId::of_forecast(now_ms)?)
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,7 +47,7 @@ impl Present {
         // The leaf is above the path if it is a list, or refers to an object.
         let leaves = explain_selected(&found, &|leaf| leaf.is_prefix_of(path));
         let (top, below) = leaves.first()?.values.split_last()?;
-        let is_edit = |value: &LayerValue| !value.stamp.change.as_str().starts_with(CHANGE_PREFIX);
+        let is_edit = |value: &LayerValue| !value.stamp.change.is_of_forecast();
         let writer = match (is_edit(top), top.layer == name.layer(document)) {
             (true, _) => Writer::Person,
             (false, true) => Writer::Forecast,

@@ -151,7 +151,7 @@ fn may_read_value(visibility: Visibility<'_>, scaling: &Scaling) -> bool {
     visibility.effective(application, &scaling.document, &target) == Disclosure::Full
 }
 
-fn known(reader: &RowReader<'_>, scaling: &Scaling) -> Result<KnownForecast, Rejection> {
+pub(crate) fn known(reader: &RowReader<'_>, scaling: &Scaling) -> Result<KnownForecast, Rejection> {
     let (state, revision) = read(reader.view(), state_key(&scaling.name))?;
     let (grant, _) = read(reader.view(), grant_key(&scaling.name))?;
     Ok(KnownForecast {

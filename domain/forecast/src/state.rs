@@ -18,6 +18,8 @@ use crate::accuracy::Accuracy;
 use crate::documents::ForecastName;
 
 pub(crate) const ROWS: Space = Space::FORECAST;
+/// The beginning of the keys of grants.
+pub(crate) const GRANTS: &str = "g";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Status {
@@ -121,7 +123,7 @@ pub(crate) fn state_key(name: &ForecastName) -> Bytes {
 }
 
 pub(crate) fn grant_key(name: &ForecastName) -> Bytes {
-    format!("g{name}").into()
+    format!("{GRANTS}{name}").into()
 }
 
 /// Reads a row with its revision; zero if there is none.

@@ -22,6 +22,7 @@ use meridian_domain::flags::{Context, Definitions, FlagSet};
 use meridian_domain::intent::{FeatureWrite, Intent};
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::level;
+use meridian_domain::pending::{Alert, Kind};
 use meridian_domain::query::{Call, Read as _};
 use meridian_domain::rejection::Rejection;
 use meridian_domain::txn::{Op, Txn};
@@ -422,6 +423,26 @@ fn an_approved_start_includes_the_rule_and_the_way_back() {
     let revert = Edit::Revert { change: change_id("ship"), scope: Scope::Values };
     fixture.break_glass("ann", vec![revert]).unwrap();
     assert!(fixture.serves_control());
+}
+
+#[test]
+fn the_team_hears_of_a_guardrail_once_and_not_of_the_step_that_it_has_ended() {
+    let rule =
+        |percent| format!(r#"{{"name":"test","percent":{percent},"split":[["off",1],["on",1]]}}"#);
+    let mut fixture = ConfigFixture::with_guarded_rules("off", &rule(50));
+    fixture.schedule_in(1, "more", vec![rules_in_prod(&rule(100))]);
+    assert_eq!(fixture.work_on("shop/flags", "prod"), ["more", "shop/basket"]);
+    let alert = |alert| [(alert, "shop: shop/basket".to_owned())];
+
+    fixture.visit(0..1_000, true);
+    assert_eq!(fixture.stuck(Kind::Experiment), alert(Alert::ExperimentNotStopped));
+    fixture.halt().unwrap();
+    assert_eq!(fixture.apply_an_hour_later("more"), "CONFIG_MOVED");
+    assert_eq!(fixture.stuck(Kind::Experiment), alert(Alert::ExperimentStopped));
+    assert_eq!(fixture.stuck(Kind::Schedule), []);
+
+    fixture.experiment(Operation::Decide { variant: "off".into(), keeps_rule: true }).unwrap();
+    assert_eq!(fixture.stuck(Kind::Experiment), []);
 }
 
 #[test]

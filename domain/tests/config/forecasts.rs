@@ -172,6 +172,36 @@ fn a_grant_ends_a_suspension_and_other_edits_begin_none() {
     assert_eq!((fixture.suspension(), fixture.round()), (None, 4));
 }
 
+#[test]
+fn a_write_of_the_present_value_suspends_the_forecast() {
+    let mut fixture = granted(vec![replicas(OWN, "2")]);
+    assert_eq!((fixture.round(), fixture.suspension()), (4, None));
+    fixture.commit("ann", vec![replicas(OWN, "4")]).unwrap();
+    fixture.round();
+    assert!(matches!(fixture.suspension(), Some(Suspension::Edited { .. })));
+    fixture.tenant.now_ms += SUSPENSION_MS;
+    assert_eq!(fixture.suspension(), None);
+}
+
+#[test]
+fn a_scheduled_change_wins_over_the_steps_since_its_proposal() {
+    let mut fixture = granted(vec![replicas(OWN, "20")]);
+    fixture.schedule_in(2, "sale", vec![replicas(OWN, "28")]);
+    let hints = fixture.work_near(&change_id("sale"));
+    assert!(
+        hints.concat().contains("shop@prod steers shop/compute-scaling /minReplicas"),
+        "{hints:?}"
+    );
+    assert_eq!(fixture.work_on("shop/compute-scaling", "prod"), ["sale", "shop@prod"]);
+
+    let before = fixture.round();
+    fixture.tenant.now_ms += SUSPENSION_MS / 2;
+    assert!(fixture.round() < before);
+    assert_eq!(fixture.apply_an_hour_later("sale"), "accepted");
+    assert_eq!(fixture.round(), 28);
+    assert!(matches!(fixture.suspension(), Some(Suspension::Edited { .. })));
+}
+
 /// A forecast that wants four replicas, has two, and no grant.
 fn without_grant() -> ConfigFixture {
     let mut fixture = ConfigFixture::with_sample_data();

@@ -495,6 +495,24 @@ fn a_step_waits_for_people_and_a_rollback_restores_what_was_there() {
 }
 
 #[test]
+fn a_step_that_would_replace_the_write_of_a_person_waits_for_an_approval() {
+    let mut fixture = ConfigFixture::with_document("recovery", &ten_steps());
+    fixture.start(Kind::Runbook, "recovery", "lost-region").unwrap();
+    // The path has this value already.
+    fixture.commit("bob", vec![path("shop/limits@environment/prod", "/max", "100")]).unwrap();
+    fixture.lead(Answer::Result);
+    assert!(fixture.get("shop/limits", "prod").unwrap().contains(r#""max":100"#));
+    let blocked = (meridian_domain::pending::Alert::RunBlocked, "ops: 1".to_owned());
+    assert_eq!(fixture.stuck(meridian_domain::pending::Kind::Run), [blocked]);
+
+    let confirmation = Confirmation::Approve;
+    let confirm = ConfirmStep { run: 1, step: "s0".into(), confirmation, note: "".into() };
+    assert!(fixture.tenant.write("as:bob", Intent::feature(confirm)).unwrap());
+    fixture.lead(Answer::Result);
+    assert_eq!([phase(&fixture, "s0"), phase(&fixture, "s2")], [Phase::Done, Phase::Waiting]);
+}
+
+#[test]
 fn scheduled_changes_that_became_due_during_a_halt_are_listed() {
     let mut fixture = ConfigFixture::with_sample_data();
     fixture.tenant.level = level::NEWEST;

@@ -27,6 +27,7 @@ mod large_layers;
 mod limits;
 mod oracle;
 mod outcomes;
+mod pending;
 mod raw;
 mod reserve;
 mod rollbacks;

@@ -7,7 +7,7 @@ use meridian_proto::api::v1::change_service_client::ChangeServiceClient;
 use serde_json::{Value, json};
 
 use crate::access::configuration::{run, run_all};
-use crate::access::team::join;
+use crate::access::team::{expect, join};
 use crate::access::{SecuredMember, with};
 use crate::rest::send_request;
 
@@ -190,4 +190,39 @@ async fn an_error_names_the_limit_that_a_change_exceeds() {
     let status = changes.commit(with(&secured.root, request)).await.unwrap_err();
     let limit = status.metadata().get_bin("meridian-limit-bin").unwrap().to_bytes().unwrap();
     assert_eq!(limit, "change.edits");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn writes_explanations_and_a_departure_name_pending_work() {
+    let secured = SecuredMember::with(&[("encryption", "true")]).await;
+    let in_use = [
+        "env create prod",
+        "app create shop",
+        "config set shop/limits /max 1 --env prod",
+        "flag create shop/pay",
+    ];
+    run_all(&secured, &in_use).await;
+    let ann = &*join(&secured, "ann", &["meridian:editor", "meridian:secret-admin"]).await;
+    let root = &*secured.root;
+
+    let later = "--env prod --not-before 2099-01-01T00:00:00Z";
+    let start = "experiment start shop/pay --env prod --split off=1,on=1 --control off";
+    let sale = "sale is scheduled to change shop/limits /max at 2099";
+    let departure = "access user disable ann --dry-run";
+    let steps = [
+        (ann, &*format!("config set shop/limits /max 9 --propose=sale {later}"), "ok"),
+        (ann, &format!("{start} --guardrail error:decrease"), "ok"),
+        (ann, "rotation set shop/key --env prod --every 30d", "ok"),
+        (root, "config explain shop/limits --env prod", &format!("ok {sale}")),
+        (root, "config set shop/limits /max 2 --env prod --dry-run", &format!("ok {sale}")),
+        (root, "flag explain shop/pay --env prod", "ok the experiment shop/pay measures"),
+        (root, departure, "ok the waiting change sale will not take effect"),
+        (root, departure, "ok the experiment shop/pay keeps its guardrails"),
+        (root, departure, "ok the rotation of shop/key@prod continues"),
+        (root, "config set shop/limits /max 1 --env prod", "ok but waits for a person"),
+        (root, "change list", "ok has set a value again"),
+        (root, "access user disable ann", "ok the waiting change sale will not take effect"),
+    ];
+    expect(&secured, &steps).await;
+    secured.member.stop().await;
 }

@@ -11,7 +11,7 @@
 //! | quotas | that of the quota; `default` for the store | 90 % are used; 80 % of the store |
 //! | budgets ([`super::budget`]) | that of the budget, and `default` | a part of it is used |
 //! | service levels ([`super::service_level`]) | that of the objective | errors use up the budget, or nothing is measured |
-//! | rollouts ([`super::rollout`]) | that of the change | a rollout waits for a person, or was aborted |
+//! | pending work ([`super::pending`]) | that of the work | a piece is stuck, or has ended because of a problem |
 //! | controls ([`super::control`]) | that of the controls | a compliance control fails |
 //! | owners ([`super::ownership`]) | that of the work | the owner of a rotation, a guardrail or a stored query has left |
 //! | drift ([`super::drift`]) | that of the instances | instances use other content than the declared one |
@@ -29,6 +29,7 @@ use meridian_domain::alert::{Id, Scope};
 use meridian_domain::backup::BackupState;
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::name::{TenantId, TenantName};
+use meridian_domain::pending::Kind;
 use meridian_domain::time::{DAY_MS, MINUTE_MS};
 use meridian_domain::view::ClusterView as _;
 use meridian_member::authn::unix_ms;
@@ -39,7 +40,7 @@ use meridian_proto::api::v1::{ClusterOverviewRequest, MemberOverview};
 use prometheus::proto::MetricFamily;
 
 use super::evaluation::UNANSWERED;
-use super::{Shared, budget, control, drift, forecast, ownership, rollout, run, service_level};
+use super::{Shared, budget, control, drift, ownership, pending, service_level};
 use crate::background::growth;
 use crate::service::cluster::LocalStatus;
 use crate::service::overview;
@@ -64,10 +65,7 @@ const QUOTAS: Id = Id(*b"quotas..........");
 const BUDGETS: Id = Id(*b"budgets.........");
 const CONTROLS: Id = Id(*b"controls........");
 const DRIFT: Id = Id(*b"drift...........");
-const FORECASTS: Id = Id(*b"forecasts.......");
 const OWNERS: Id = Id(*b"owners..........");
-const ROLLOUTS: Id = Id(*b"rollouts........");
-const RUNS: Id = Id(*b"runs............");
 const SERVICE_LEVELS: Id = Id(*b"service-levels..");
 const MEASUREMENTS: Id = Id(*b"measurements....");
 
@@ -117,46 +115,6 @@ const METRICS: &[MetricSignal] = &[
         label: "",
         summary: "No backup was verified for two days",
         description: "`meridian backup status` names the problem; `meridian backup verify` tries again.",
-    },
-    MetricSignal {
-        id: Id(*b"rotation-stuck.."),
-        alert: "RotationNeedsOperator",
-        metric: "meridian_rotation_need_operator",
-        limit: 0.0,
-        for_ms: MINUTE_MS,
-        label: "",
-        summary: "Credentials cannot be rotated",
-        description: "`meridian rotation list --needs-operator` shows them with the reason.",
-    },
-    MetricSignal {
-        id: Id(*b"rotation-late..."),
-        alert: "RotationOverdue",
-        metric: "meridian_rotation_overdue",
-        limit: 0.0,
-        for_ms: 15 * MINUTE_MS,
-        label: "",
-        summary: "Credentials are older than their schedule allows, or valid after their grace period",
-        description: "`meridian rotation list` shows the next step of each rotation, and `rotation show` what prevents it.",
-    },
-    MetricSignal {
-        id: Id(*b"rotation-paused."),
-        alert: "RotationPaused",
-        metric: "meridian_rotation_paused",
-        limit: 0.0,
-        for_ms: 60 * MINUTE_MS,
-        label: "",
-        summary: "Rotations of credentials are paused although new ones are due",
-        description: "`meridian rotation list` shows them; continue with `meridian rotation resume SECRET`.",
-    },
-    MetricSignal {
-        id: Id(*b"schedule-stuck.."),
-        alert: "ScheduledChangeStuck",
-        metric: "meridian_configuration_scheduled_overdue",
-        limit: 0.0,
-        for_ms: MINUTE_MS,
-        label: "",
-        summary: "A scheduled change of configuration is due and cannot take effect",
-        description: "`meridian change list` shows the reason: a conflict, a missing approval, a freeze, or an author who was removed.",
     },
     MetricSignal {
         id: Id(*b"audit-no-key...."),
@@ -216,6 +174,7 @@ pub struct TenantSignals {
 impl Signals {
     pub fn of(&self, tenant: &TenantName) -> TenantSignals {
         let metrics = METRICS.iter().map(|signal| signal.id);
+        let work = pending::SIGNALS.iter().map(|signal| signal.id);
         let others = [
             WRITES,
             MEMBERS,
@@ -226,17 +185,14 @@ impl Signals {
             BUDGETS,
             CONTROLS,
             DRIFT,
-            FORECASTS,
             OWNERS,
-            ROLLOUTS,
-            RUNS,
             SERVICE_LEVELS,
             MEASUREMENTS,
             UNANSWERED,
         ];
         TenantSignals {
             observations: self.tenants.get(tenant).cloned().unwrap_or_default(),
-            known: metrics.chain(others).collect(),
+            known: metrics.chain(work).chain(others).collect(),
         }
     }
 
@@ -254,6 +210,7 @@ struct ClusterSurvey {
     members: Vec<MemberOverview>,
     drift: HashMap<TenantName, Vec<ActiveCondition>>,
     orphans: HashMap<TenantName, Vec<ActiveCondition>>,
+    schedules: HashMap<TenantName, Vec<Observation>>,
 }
 
 impl ClusterSurvey {
@@ -273,7 +230,11 @@ impl ClusterSurvey {
         let orphans = tenants.filter_map(|(record, _)| {
             Some((record.name, ownership::conditions(&shared.pipeline, record.id)?))
         });
-        Self { members, drift, orphans: orphans.collect() }
+        let tenants = shared.pipeline.store.cluster().tenants().into_iter();
+        let schedules = tenants.map(|(record, _)| {
+            (record.name, pending::observations(&shared.pipeline, record.id, &[Kind::Schedule]))
+        });
+        Self { members, drift, orphans: orphans.collect(), schedules: schedules.collect() }
     }
 }
 
@@ -307,30 +268,19 @@ pub async fn watch(shared: Arc<Shared>, status: Arc<LocalStatus>) {
             observations.extend(drift.map(|found| observation(DRIFT, 5 * MINUTE_MS, found)));
             let orphans = survey.orphans.get(&name).cloned();
             observations.extend(orphans.map(|found| observation(OWNERS, 0, found)));
+            observations.extend(survey.schedules.get(&name).cloned().unwrap_or_default());
             if usage.keys > 0 {
                 let controls = control::conditions(&shared.pipeline, record.id);
                 observations.extend(controls.map(|found| observation(CONTROLS, 0, found)));
-                let is_configured = is_configured(&shared.pipeline, record.id);
-                let forecasts = if is_configured {
-                    forecast::conditions(&shared.pipeline, &name).await
-                } else {
-                    Some(vec![])
-                };
-                observations.extend(forecasts.map(|found| observation(FORECASTS, 0, found)));
-                let runs = if is_configured {
-                    run::conditions(&shared.pipeline, &name, now_ms).await
-                } else {
-                    Some(vec![])
-                };
-                observations.extend(runs.map(|found| observation(RUNS, 0, found)));
+                let work =
+                    pending::observations(&shared.pipeline, record.id, &pending::LIGHT_KINDS);
+                observations.extend(work);
 
-                let (rollouts, levels) = if is_configured {
-                    let rollouts = rollout::conditions(&shared.pipeline, &name, now_ms).await;
-                    (rollouts, service_level::conditions(&shared.pipeline, &name).await)
+                let levels = if is_configured(&shared.pipeline, record.id) {
+                    service_level::conditions(&shared.pipeline, &name).await
                 } else {
-                    (Some(vec![]), Some(service_level::Conditions::default()))
+                    Some(service_level::Conditions::default())
                 };
-                observations.extend(rollouts.map(|found| observation(ROLLOUTS, 0, found)));
                 if let Some(service_level::Conditions { levels, measurements }) = levels {
                     observations.push(observation(SERVICE_LEVELS, 0, levels));
                     observations.push(observation(MEASUREMENTS, 5 * MINUTE_MS, measurements));
@@ -671,6 +621,6 @@ mod tests {
     #[test]
     fn ids_of_signals_are_unique() {
         let known = Signals::default().of(&TenantName::new("a").unwrap()).known;
-        assert_eq!(known.len(), METRICS.len() + 16);
+        assert_eq!(known.len(), METRICS.len() + pending::SIGNALS.len() + 13);
     }
 }

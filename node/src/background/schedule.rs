@@ -9,13 +9,12 @@
 //! A change that is applied when approved is always due. It is tried again when somebody has approved it, and until then it is no problem.
 //!
 //! A due change that does not take effect is a problem: it is logged once for each reason, `meridian change list` shows the
-//! reason, and the leader counts these changes in a metric, on which an alert is based.
+//! reason, and the leader counts these changes in a metric. Each also has an alert ([`meridian_domain::pending`]).
 
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use meridian_domain::change::set::ChangeSet;
 use meridian_domain::change::{ChangeOperation, ConfigIntent, WaitingChange};
 use meridian_domain::config::name::ChangeId;
 use meridian_domain::config::query::AllWaiting;
@@ -23,6 +22,7 @@ use meridian_domain::incident::halt::ReadHalts;
 use meridian_domain::intent::Intent;
 use meridian_domain::limits;
 use meridian_domain::name::TenantName;
+use meridian_domain::pending::awaits_people;
 use meridian_member::jobs::Job;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::status::RequestError;
@@ -151,8 +151,7 @@ impl Schedule {
             let Some(code) = code else {
                 continue;
             };
-            let is_expected = change.set.not_before_ms == ChangeSet::WHEN_APPROVED
-                && matches!(code, "APPROVAL_NEEDED" | "CHANGE_DECLINED");
+            let is_expected = awaits_people(&change.set, code);
             if !is_expected && known.is_none_or(|known| known.code != code) {
                 let (tenant, change) = &key;
                 tracing::warn!(

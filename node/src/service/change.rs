@@ -350,7 +350,7 @@ impl ChangeService for ChangeApi {
         let hash = self.hashes(&ctx, Some(change.set.id.clone())).await.into_values().next();
         let hash = hash.unwrap_or_else(|| stored_hash(&tenant, &change.set));
         let (id, revision) = (change.set.id.to_string(), applied.revision);
-        let mut description = describe_proposal(&self.pipeline, &ctx, &change.set.id).await;
+        let mut description = describe_proposal(&self.pipeline, &ctx, &change.set).await;
         super::swap::effect::add_to_answer(&self.pipeline, &ctx, &change.set, &mut description)
             .await;
         Ok(Response::new(ProposeChangeResponse { id, hash, warnings, revision, description }))

@@ -2,12 +2,14 @@
 //!
 //! A write has succeeded before it is described, so nothing here may fail it.
 
+use std::mem::take;
+
 use meridian_domain::access::Action;
-use meridian_domain::change::impact::Effect;
-use meridian_domain::config::name::{ChangeId, SecretName};
+use meridian_domain::change::set::ChangeSet;
+use meridian_domain::config::name::SecretName;
 use meridian_domain::config::query::{ChangePreview, Disclosure, Written};
-use meridian_domain::experiment::requests::SpoiledExperiments;
 use meridian_domain::flags;
+use meridian_domain::pending::WorkNearWrite;
 use meridian_domain::revision::Revision;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::request::RequestContext;
@@ -27,7 +29,9 @@ pub fn plan(
         effect.document.as_str() == flags::DOCUMENT && **shown == Disclosure::Full
     });
     let readable = readable.map(|(effect, _)| effect.clone()).collect();
-    plan.description = plan.description.map(|it| with_experiments(pipeline, ctx, it, readable));
+    let touched = planned.description.touched.clone();
+    let near = WorkNearWrite { touched, flags: readable, ..of_set(&planned.set) };
+    plan.description = plan.description.map(|it| with_work(pipeline, ctx, it, &near));
     Ok(plan)
 }
 
@@ -35,12 +39,18 @@ pub fn plan(
 pub async fn describe_proposal(
     pipeline: &Pipeline,
     ctx: &RequestContext,
-    change: &ChangeId,
+    set: &ChangeSet,
 ) -> Option<EffectDescription> {
-    let proposed = Written::Proposed(change);
+    let proposed = Written::Proposed(&set.id);
     let answer = pipeline.read(ctx, &proposed, Consistency::Serializable).await.ok()?;
-    let (described, flags) = answer.content;
-    Some(with_experiments(pipeline, ctx, description::write(described), flags))
+    let (mut described, flags) = answer.content;
+    let near = WorkNearWrite { touched: take(&mut described.touched), flags, ..of_set(set) };
+    Some(with_work(pipeline, ctx, description::write(described), &near))
+}
+
+fn of_set(set: &ChangeSet) -> WorkNearWrite {
+    let (change, is_scheduled) = (Some(set.id.clone()), set.scheduled_ms().is_some());
+    WorkNearWrite { change, is_scheduled, ..WorkNearWrite::default() }
 }
 
 /// Describes a change that has taken effect. If reads are audited, there is no description without its record.
@@ -64,22 +74,30 @@ fn compute(
     written: Written<'_>,
 ) -> Option<EffectDescription> {
     let tenant = pipeline.known_tenant(ctx).ok()?;
-    let (described, flags) = pipeline.answer_from_view(&tenant, ctx, &written).ok()?.content;
-    Some(with_experiments(pipeline, ctx, description::write(described), flags))
+    let (mut described, flags) = pipeline.answer_from_view(&tenant, ctx, &written).ok()?.content;
+    let change = match written {
+        Written::Nothing(change, _) | Written::Applied(change, _) | Written::Proposed(change) => {
+            Some(change.clone())
+        }
+        Written::Secret(..) => None,
+    };
+    let near =
+        WorkNearWrite { change, is_scheduled: false, touched: take(&mut described.touched), flags };
+    Some(with_work(pipeline, ctx, description::write(described), &near))
 }
 
-/// Experiments are built on configuration, so its description cannot know them.
-fn with_experiments(
+/// Most kinds of pending work are built on configuration, so its description cannot know them.
+fn with_work(
     pipeline: &Pipeline,
     ctx: &RequestContext,
     mut described: EffectDescription,
-    flags: Vec<Effect>,
+    near: &WorkNearWrite,
 ) -> EffectDescription {
-    if !flags.is_empty()
+    if !(near.touched.is_empty() && near.flags.is_empty())
         && let Ok(tenant) = pipeline.known_tenant(ctx)
-        && let Ok(spoiled) = pipeline.answer_from_view(&tenant, ctx, &SpoiledExperiments(flags))
+        && let Ok(hints) = pipeline.answer_from_view(&tenant, ctx, near)
     {
-        described.hints.splice(0..0, spoiled.content.into_iter().map(description::hint));
+        described.hints.splice(0..0, hints.content.into_iter().map(description::hint));
     }
     described
 }

@@ -4,6 +4,7 @@ use meridian_domain::change::description::{EffectDescription, Hint, Statement};
 use meridian_domain::config::name::{Application, Document, Environment};
 use meridian_domain::config::query::{Timeline, TimelineEntry, TimelinePage};
 use meridian_domain::config::rejection::ConfigRejection;
+use meridian_domain::pending::ExplainedWork;
 
 use super::change::{optional, write_done_change};
 use super::v1;
@@ -21,6 +22,17 @@ pub fn write(description: EffectDescription) -> v1::EffectDescription {
 /// Converts a hint to its message.
 pub fn hint(Hint { kind, text, command }: Hint) -> v1::EffectHint {
     v1::EffectHint { text, kind: kind.name().into(), command }
+}
+
+/// Converts the pending work of a document to its message.
+pub fn pending_work(ExplainedWork { piece, hint }: ExplainedWork) -> v1::PendingWork {
+    v1::PendingWork {
+        kind: piece.kind.name().into(),
+        paths: piece.touched.values.iter().map(|value| value.path.to_string()).collect(),
+        name: piece.name,
+        text: hint.text,
+        command: hint.command,
+    }
 }
 
 fn statement(Statement { fact, environments, scope, text }: Statement) -> v1::EffectStatement {

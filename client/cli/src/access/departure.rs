@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::out::plain;
 
-/// One line for each token and identity that needs attention. The same lines serve the preview and the answer.
+/// One line for each token, identity and piece of work that needs attention. The same lines serve the preview and the answer.
 pub(super) fn lines(departure: &Departure) -> Vec<String> {
     let mut lines = vec![];
     if departure.is_unknown {
@@ -39,6 +39,7 @@ pub(super) fn lines(departure: &Departure) -> Vec<String> {
             "they hold or issued {more} more tokens; see `meridian access token list`"
         ));
     }
+    lines.extend(departure.work.iter().cloned());
     lines.iter().map(|line| plain(line)).collect()
 }
 
@@ -77,6 +78,7 @@ pub(super) fn to_json(departure: &Departure) -> Value {
         "tokens_count": departure.tokens_count,
         "remaining_identities": identities(&departure.remaining),
         "probable_identities": identities(&departure.probable),
+        "pending_work": departure.work,
         "nobody_matches": departure.is_unknown,
     })
 }

@@ -14,6 +14,7 @@ mod masks;
 pub(crate) mod node_dotenv;
 pub(crate) mod notes;
 mod on_call;
+pub(crate) mod pending;
 mod plan;
 pub(crate) mod profiles;
 mod replacement;
@@ -53,6 +54,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use meridian_client::config::api;
 use meridian_client::{Client, Error};
+use meridian_domain::config::pointer::Pointer;
 use serde_json::json;
 
 use self::commands::{
@@ -328,8 +330,18 @@ async fn explain(client: &Client, out: &mut Out, query: &DocumentQuery) -> Resul
     let found = client.config_get(query.to_request("json", true)?).await;
     let found = found.map_err(|error| query.failure(error))?;
     let leaves: Vec<_> = found.leaves.iter().map(show::leaf_json).collect();
-    let json = json!({"revision": found.revision, "leaves": leaves});
-    out.show(&json, |out| show::leaves(out, &found.leaves))
+
+    let document = (&*query.path.application, &*query.path.document);
+    let work = match query.at {
+        None => pending::read(client, document, &query.target, &Pointer::root()).await?,
+        Some(_) => vec![],
+    };
+    let json =
+        json!({"revision": found.revision, "leaves": leaves, "pending": pending::to_json(&work)});
+    out.show(&json, |out| {
+        show::leaves(out, &found.leaves)?;
+        pending::print(out, &work)
+    })
 }
 
 /// Shows the effect of a file as the content of a layer, without writing it. The exit code is 1 if a schema rejects it.

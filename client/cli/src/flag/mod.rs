@@ -169,7 +169,10 @@ impl Flag {
             Verb::Rename(flag) => flag.run(client, out, Operation::Rename).await?,
             Verb::Segment(command) => command.run(client, out).await?,
             Verb::Evaluate { query } => show::value(out, &query.explain(client).await?)?,
-            Verb::Explain { query } => show::explanation(out, &query.explain(client).await?)?,
+            Verb::Explain { query } => {
+                let explained = query.explain(client).await?;
+                show::explanation(out, &explained, &query.pending(client).await?)?;
+            }
             Verb::On(switch) => switch.set(client, out, true).await?,
             Verb::Off(switch) => switch.set(client, out, false).await?,
             Verb::Usage { application, flag, env } => {

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use clap::Args;
 use meridian_client::Client;
 use meridian_client::config::api;
+use meridian_domain::config::pointer::Pointer;
 use meridian_domain::flag_edit::typed::{assignment, json_or_text};
 use meridian_domain::flags::evaluate::Explanation;
 use meridian_domain::flags::{
@@ -13,7 +14,7 @@ use meridian_domain::flags::{
 use meridian_runtime::clock::unix_s;
 use serde_json::Value;
 
-use crate::config::{Target, api_when, check_when, failure_at, parse_when};
+use crate::config::{Target, api_when, check_when, failure_at, parse_when, pending};
 use crate::failure::Failure;
 use crate::flag_name::FlagName;
 use crate::nearest_name;
@@ -63,6 +64,15 @@ impl ContextOptions {
 }
 
 impl FlagQuery {
+    /// The work that will change the flag by itself.
+    pub async fn pending(&self, client: &Client) -> Result<Vec<api::PendingWork>, Failure> {
+        if self.at.is_some() {
+            return Ok(vec![]);
+        }
+        let flag = Pointer::root().child("flags").child(&self.name.flag);
+        pending::read(client, (self.name.application.as_str(), DOCUMENT), &self.target, &flag).await
+    }
+
     pub async fn explain(&self, client: &Client) -> Result<Explanation, Failure> {
         let context = self.context.context()?;
         let at = self.at.as_deref();

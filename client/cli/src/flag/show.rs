@@ -1,8 +1,10 @@
 //! Printing values and explanations.
 
+use meridian_client::config::api::PendingWork;
 use meridian_domain::flags::evaluate::Explanation;
 use serde_json::{Value, json};
 
+use crate::config::pending;
 use crate::failure::Failure;
 use crate::out::Out;
 
@@ -26,15 +28,24 @@ fn value_text(explained: &Explanation) -> String {
 }
 
 /// Prints a value with the rules that decided.
-pub(super) fn explanation(out: &mut Out, explained: &Explanation) -> Result<(), Failure> {
-    out.show(&json!(explained), |out| {
+pub(super) fn explanation(
+    out: &mut Out,
+    explained: &Explanation,
+    work: &[PendingWork],
+) -> Result<(), Failure> {
+    let mut all = json!(explained);
+    if let Some(members) = all.as_object_mut() {
+        members.insert("pending".into(), pending::to_json(work));
+    }
+    out.show(&all, |out| {
         let variant = match &explained.variant {
             Some(name) => format!(" (variant {name})"),
             None => String::new(),
         };
         let value = value_text(explained);
         out.line(format!("{value}{variant}, reason {}", explained.reason))?;
-        show_steps(out, explained, 1)
+        show_steps(out, explained, 1)?;
+        pending::print(out, work)
     })
 }
 

@@ -13,6 +13,7 @@ use crate::change::{history, past_impact, plan, recent_activity};
 use crate::key::Key;
 use crate::query::{AppliedChange, Waiting, Written};
 use crate::reader::RowReader;
+use crate::rejection::ConfigRejection;
 use crate::visibility::Visibility;
 
 /// Tells the author of a secret that its write was an exception, which needs no option.
@@ -43,7 +44,13 @@ impl Read for Written<'_> {
         let reader = RowReader::of(view);
         let (past, edits) = match *self {
             Self::Nothing(_, edits) => (None, edits),
-            Self::Applied(change, edits) => (Some(history::find(&reader, change)?), edits),
+            // A write has no record if it only takes over or overrules work.
+            Self::Applied(change, edits) => match history::find(&reader, change) {
+                Err(why) if matches!(why.feature(), Some(ConfigRejection::NotFound { .. })) => {
+                    (None, edits)
+                }
+                found => (Some(found?), edits),
+            },
             Self::Secret(name, revision) => {
                 (recent_activity::direct_write(view, &Key::Secret(name.clone()), revision), &[][..])
             }
@@ -64,14 +71,8 @@ impl Read for Written<'_> {
         let selection = Selection::visible(view, rows, impact.as_ref(), visibility);
         let mut description = selection.describe_for_author(view, visibility, edits);
 
-        match *self {
-            Self::Secret(_, revision) if past.is_some() => {
-                description.hints.extend(bypassed(&reader, revision)?);
-            }
-            Self::Nothing(change, _) | Self::Applied(change, _) => {
-                description.hints.extend(selection.schedule_hints(call, visibility, change, edits));
-            }
-            Self::Secret(..) | Self::Proposed(_) => {}
+        if let (Self::Secret(_, revision), Some(_)) = (*self, &past) {
+            description.hints.extend(bypassed(&reader, revision)?);
         }
         Ok((description, selection.readable_flags()))
     }

@@ -31,6 +31,7 @@ struct LaterEdit {
     revision: Revision,
     author: Box<str>,
     not_before_ms: u64,
+    is_of_forecast: bool,
     /// Its large states are loaded when they are needed.
     item: ChangedRow,
 }
@@ -50,13 +51,14 @@ impl<'v> LaterEdits<'v> {
         {
             let Some(past) = history.entry(position)? else { continue };
             let (revision, not_before_ms) = (past.revision, past.record.not_before_ms);
+            let is_of_forecast = past.change.is_of_forecast();
             for item in past.record.items {
                 if since.get(&item.key).is_some_and(|since| revision > *since) {
                     let (edits, author) = (
                         found.edits.entry(item.key.clone()).or_default(),
                         past.record.author.clone(),
                     );
-                    edits.push(LaterEdit { revision, author, not_before_ms, item });
+                    edits.push(LaterEdit { revision, author, not_before_ms, is_of_forecast, item });
                 }
             }
         }
@@ -85,15 +87,15 @@ impl<'v> LaterEdits<'v> {
         Ok(held.map(|held| Some(held.row.state.clone())))
     }
 
-    /// Whether only earlier steps of the plan to which a waiting change belongs have changed the value at a path of a layer:
-    /// changes that the same author has scheduled for an earlier time.
-    pub fn is_plan_of(&self, waiting: &WaitingChange, layer: &Bytes, path: &Pointer) -> bool {
+    /// Whether a waiting change may replace all edits of a path of a layer: the steps of a forecast,
+    /// and the changes that the same author has scheduled for an earlier time.
+    pub fn yield_to(&self, waiting: &WaitingChange, layer: &Bytes, path: &Pointer) -> bool {
+        let is_earlier_step = |edit: &LaterEdit| {
+            Actor::parse(&edit.author).person == Actor::parse(&waiting.author).person
+                && (1..waiting.set.not_before_ms).contains(&edit.not_before_ms)
+        };
         let mut edits = self.of_path(layer, path).peekable();
-        edits.peek().is_some()
-            && edits.all(|edit| {
-                Actor::parse(&edit.author).person == Actor::parse(&waiting.author).person
-                    && (1..waiting.set.not_before_ms).contains(&edit.not_before_ms)
-            })
+        edits.peek().is_some() && edits.all(|edit| edit.is_of_forecast || is_earlier_step(edit))
     }
 
     /// The edits of a path of a layer, latest first.

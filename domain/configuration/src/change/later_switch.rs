@@ -9,7 +9,6 @@ use meridian_core::revision::Revision;
 use meridian_core::{actor, level};
 
 use crate::change::draft::conflict;
-use crate::change::flag_excerpt::Kind;
 use crate::change::kill_switch::is_off;
 use crate::change::{WaitingChange, earlier_switches, history, reauthorization, switches};
 use crate::key::Key;
@@ -78,27 +77,6 @@ fn check_layers(
         }
     }
     Ok(())
-}
-
-pub(super) fn is_of_flags(key: &Key) -> bool {
-    matches!(key, Key::Content(layer) if layer.document.as_str() == meridian_flags::DOCUMENT)
-}
-
-/// The paths that switch a flag off in the first content of a layer, but not in the second.
-pub(super) fn lifted_switches(before: Option<&Value>, after: Option<&Value>) -> Vec<Pointer> {
-    let flags = [before, after].map(|side| side?.step(Kind::Flag.section())?.as_object());
-    let edited: Vec<(&str, &Value)> = match flags {
-        [Some(old), Some(new)] => old
-            .zip(new)
-            .filter_map(|(name, [old, new])| Some((&**name, old.filter(|_| old != new)?)))
-            .collect(),
-        _ => Kind::Flag.members(before).collect(),
-    };
-    let switches = edited.into_iter().flat_map(|(name, flag)| {
-        let stated = ["enabled", "killed"].into_iter().filter(|field| flag.step(field).is_some());
-        stated.map(move |field| Pointer::root().child("flags").child(name).child(field))
-    });
-    switches.filter(|path| is_off_in(before, path) && !is_off_in(after, path)).collect()
 }
 
 pub(super) fn is_off_in(content: Option<&Value>, path: &Pointer) -> bool {

@@ -43,6 +43,8 @@
 //! | `waiting` | applying a waiting change to the present rows |
 //! | [`earlier_switches`] | the flags that were switched off before the cluster had stops |
 //! | `later_switch` | the conflict of a waiting change with a later stop |
+//! | [`touched`] | the values and secrets that a write or pending work changes |
+//! | [`restatement`] | a write of the present value, which wins over a scheduled change |
 //! | [`review`] | declining a waiting change, and commenting on it |
 //! | [`protection`] | the approvals and freeze windows of environments |
 //! | [`guard`] | whether a write may take effect; exceptions |
@@ -128,6 +130,7 @@ mod reapply;
 pub mod reauthorization;
 pub mod recent_activity;
 mod record;
+pub mod restatement;
 pub mod restored_rows;
 mod revert;
 pub mod review;
@@ -141,6 +144,7 @@ pub mod secret;
 pub mod sensitive;
 pub mod swap;
 pub mod switches;
+pub mod touched;
 pub mod transfer;
 mod undo;
 pub(crate) mod waiting;

@@ -98,6 +98,11 @@ impl Work<'_> {
         Ok(stored.into_iter().chain(writer).max_by_key(|owner| owner.since))
     }
 
+    /// The actor who answers for the work.
+    pub fn owned_by(self, view: &dyn View) -> Result<Option<Box<str>>, Rejection> {
+        Ok(self.owner(view)?.map(|owner| owner.actor))
+    }
+
     /// The operation that makes the caller the owner; `None` if they are already, or are not authenticated.
     pub fn take(self, view: &dyn View, principal: &Principal) -> Result<Option<Op>, Rejection> {
         if principal.caller().is_none() || view.cluster().level() < level::WORK_OWNERS {

@@ -28,7 +28,7 @@ pub(super) struct Edited<'a> {
     pub after: Option<&'a Value>,
     /// The paths that the edit names itself.
     pub named: &'a [Pointer],
-    /// Whether only earlier steps of the same plan have changed the value at a path.
+    /// Whether only earlier steps of the same plan, or of a forecast, have changed the value at a path.
     pub is_next_step: &'a dyn Fn(&Pointer) -> bool,
 }
 

@@ -71,7 +71,7 @@ fn repeat_rules<'w>(
             && same_path == SamePath::Conflicts
             && let Some(row) = moved.rows.get(&bytes)
             && (is_own || row.had(&at)?)
-            && !moved.later.is_plan_of(waiting, &bytes, &at)
+            && !moved.later.yield_to(waiting, &bytes, &at)
         {
             return Err(moved.later.conflict(&key, &at, row.base).into());
         }
@@ -210,6 +210,23 @@ pub(crate) fn conflicts(
     Ok(found)
 }
 
+/// Whether a change edits a layer, and was proposed when a path of it had its `present` value.
+pub(super) fn replaces(
+    reader: &RowReader<'_>,
+    waiting: &WaitingChange,
+    layer: &Layer,
+    path: &Pointer,
+    present: &Value,
+) -> Result<bool, Rejection> {
+    let key = Key::Content(layer.clone()).encode();
+    let moved = MovedRows::of(reader, waiting)?;
+    let Some(row) = moved.rows.get(&key) else {
+        return Ok(waiting.bases.iter().any(|(edited, _)| *edited == key));
+    };
+    let was = content_of(row.was.as_ref().and_then(Option::as_ref))?;
+    Ok(was.is_some_and(|content| content.value.at(path) == Some(present)))
+}
+
 /// The rows that were changed since a change was proposed, and that it edits.
 struct MovedRows<'v> {
     rows: BTreeMap<Bytes, MovedRow>,
@@ -330,7 +347,7 @@ impl<'m, 's, 'v> Repetition<'m, 's, 'v> {
                 let present = content_of(present.as_ref())?;
                 let sides = [before.as_ref(), after.as_ref(), present.as_ref()];
                 let is_next_step = |path: &Pointer| {
-                    rules.contains(path) || self.moved.later.is_plan_of(self.waiting, bytes, path)
+                    rules.contains(path) || self.moved.later.yield_to(self.waiting, bytes, path)
                 };
                 let result = reapply_content(sides, &named, &is_next_step, same_path);
                 let result = result.map_err(|path| self.moved.later.conflict(key, &path, base))?;

@@ -20,6 +20,7 @@ pub use self::read::{ListExperiments, ReadExperiment, ReportedExperiment, Tracke
 pub use self::spoiled::SpoiledExperiments;
 
 use meridian_access::request::Call;
+use meridian_configuration::change::touched::Touched;
 use meridian_configuration::key::Key;
 use meridian_configuration::layer::{Layer, Place, Target};
 use meridian_configuration::name::{Application, Environment};
@@ -31,7 +32,7 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use crate::definition::ExperimentName;
-use crate::flag_rule::document;
+use crate::flag_rule::{document, layer, pointer};
 use crate::rejection::ExperimentRejection;
 use crate::rows::{self, StoredExperiment};
 
@@ -39,6 +40,14 @@ use crate::rows::{self, StoredExperiment};
 pub const EXPERIMENTS_MAX: usize = 1_000;
 /// The maximum number of them that run at the same time. Each has its own writes.
 pub const RUNNING_MAX: usize = 100;
+
+impl StoredExperiment {
+    /// The rules that guardrails and the decision replace.
+    pub fn touched(&self) -> Result<Touched, Rejection> {
+        let definition = &self.experiment.definition;
+        Ok(Touched::path(layer(&self.name.application, definition)?, pointer(definition)))
+    }
+}
 
 /// Requires a verb on the flags of an application in an environment.
 fn on_flags(

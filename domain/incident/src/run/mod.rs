@@ -24,6 +24,7 @@ pub mod chaos;
 mod edits;
 pub mod names;
 mod next;
+pub mod open;
 pub mod request;
 pub mod runbook;
 mod samples;

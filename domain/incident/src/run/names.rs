@@ -32,7 +32,7 @@ pub(crate) fn change_of(run: u32, step: u32) -> Result<ChangeId, Rejection> {
 }
 
 /// The number of the run to which a name belongs.
-fn run_of(change: &ChangeId) -> Option<u32> {
+pub fn run_of(change: &ChangeId) -> Option<u32> {
     let (run, step) = change.as_str().strip_prefix(PREFIX)?.split_once('-')?;
     let number = |text: &str| text.parse::<u32>().ok().filter(|number| number.to_string() == text);
     number(step).and(number(run))

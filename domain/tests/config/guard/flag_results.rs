@@ -177,10 +177,8 @@ fn the_plan_of_a_restart_names_the_step_that_would_follow_at_once() {
     assert_eq!(code(fixture.apply_as_ann("both")), "APPROVAL_NEEDED");
 
     fixture.propose_as_ann("restart", switch(true));
-    let hints = fixture.plan(&change_id("restart")).description.hints;
-    let texts: Vec<_> = hints.into_iter().map(|hint| hint.text).collect();
     assert_eq!(
-        texts,
+        fixture.work_near(&change_id("restart")),
         [
             "the waiting change both is scheduled to change flag shop/pay as soon as it can, because it is overdue"
         ]

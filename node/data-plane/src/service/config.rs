@@ -15,6 +15,7 @@ use meridian_domain::config::query;
 use meridian_domain::config::rejection::ConfigRejection;
 use meridian_domain::drift::InstanceName;
 use meridian_domain::flags::DOCUMENT as FLAGS;
+use meridian_domain::pending::WorkOnDocument;
 use meridian_domain::query::LongRead;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::view::View as _;
@@ -39,10 +40,11 @@ use meridian_proto::api::v1::{
     GetContentResponse, ListApplicationsRequest, ListApplicationsResponse, ListDocumentsRequest,
     ListDocumentsResponse, ListEnvironmentsRequest, ListEnvironmentsResponse, ListFreezesRequest,
     ListFreezesResponse, ListLabelsRequest, ListLabelsResponse, ListedApplication,
-    ListedEnvironment, ListedFreeze, ListedLabel, SearchConfigRequest, SearchConfigResponse,
-    WatchConfigRequest, WatchConfigResponse, WatchDocumentsRequest, WatchDocumentsResponse,
+    ListedEnvironment, ListedFreeze, ListedLabel, PendingWork, SearchConfigRequest,
+    SearchConfigResponse, WatchConfigRequest, WatchConfigResponse, WatchDocumentsRequest,
+    WatchDocumentsResponse,
 };
-use meridian_proto::api::{change, config as wire, search};
+use meridian_proto::api::{change, config as wire, description, search};
 use meridian_storage::store::Tenant;
 use tonic::{Request, Response, Status};
 
@@ -61,6 +63,20 @@ pub struct Configuration {
 }
 
 impl Configuration {
+    /// The work that will change an explained document.
+    async fn pending_work(
+        &self,
+        ctx: &RequestContext,
+        page: &query::ExplainedPage,
+    ) -> Result<Vec<PendingWork>, RequestError> {
+        if page.after.is_some() || page.document.when != query::When::Now {
+            return Ok(vec![]);
+        }
+        let read = WorkOnDocument(page.document.clone());
+        let found = self.lock_queue.pipeline.read(ctx, &read, Consistency::Serializable).await?;
+        Ok(found.content.into_iter().map(description::pending_work).collect())
+    }
+
     pub fn new(lock_queue: LockQueue) -> Self {
         Self { lock_queue }
     }
@@ -298,6 +314,7 @@ impl ConfigService for Configuration {
                 count: found.leaves.len() as u32,
                 leaves: write_leaves(&found.leaves).await,
                 binary: vec![],
+                pending: self.pending_work(&ctx, &query).await?,
             }));
         }
         let answer = pipeline.read(&ctx, &query, Consistency::Linearizable).await?;
@@ -310,6 +327,7 @@ impl ConfigService for Configuration {
             count: found.count as u32,
             leaves: write_leaves(&found.leaves).await,
             binary: vec![],
+            pending: self.pending_work(&ctx, &query).await?,
         }))
     }
 

@@ -16,6 +16,7 @@ use meridian_data_plane::service::Answer;
 use meridian_domain::access::change::AccessChange;
 use meridian_domain::access::query::{self, PageStart};
 use meridian_domain::config::query::HoldersWithHeirs;
+use meridian_domain::pending::PreviewWithWork;
 use meridian_member::logins::Logins;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_proto::api::access as wire;
@@ -282,7 +283,7 @@ impl AccessService for Access {
     ) -> Answer<PreviewChangeResponse> {
         self.add_newcomers(&request).await?;
         let change = changes::previewed(request.get_ref().change.clone())?;
-        let preview = self.pipeline.read_for(&request, query::PreviewChange(change)).await?;
+        let preview = self.pipeline.read_for(&request, PreviewWithWork(change)).await?;
         Ok(Response::new(wire::preview(&preview)))
     }
 

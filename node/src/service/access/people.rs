@@ -4,6 +4,7 @@ use meridian_data_plane::service::Answer;
 use meridian_domain::access::change::AccessChange;
 use meridian_domain::access::people::Person;
 use meridian_domain::access::query::{self, Page};
+use meridian_domain::pending::PreviewWithWork;
 use meridian_domain::revision::Revision;
 use meridian_member::people::store_newcomers;
 use meridian_member::status::RequestError;
@@ -21,7 +22,7 @@ impl Access {
         change: AccessChange,
     ) -> Result<(Revision, Option<v1::Departure>), RequestError> {
         self.add_newcomers(request).await?;
-        let preview = self.read_unasked(request, query::PreviewChange(change.clone())).await;
+        let preview = self.read_unasked(request, PreviewWithWork(change.clone())).await;
         let departure = preview.and_then(|it| it.departure.as_ref().map(wire::departure));
         Ok((self.change(request, change).await?, departure))
     }

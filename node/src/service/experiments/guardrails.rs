@@ -76,7 +76,10 @@ impl LeaderWork for Guardrails {
                 } else if let Err(error) = stop(pipeline, &tenant, &violation).await {
                     let (experiment, metric) = (&violation.name, &violation.metric);
                     metrics::BLOCKED.inc();
-                    pipeline.jobs.fail(&JOB, &format!("{tenant}/{experiment}"), &error);
+                    // A rejection is a matter for the team, which gets `ExperimentNotStopped`.
+                    if !matches!(error, RequestError::Rejection(_)) {
+                        pipeline.jobs.fail(&JOB, &format!("{tenant}/{experiment}"), &error);
+                    }
                     tracing::warn!(%tenant, %experiment, metric, %error, "a guardrail is violated, but the experiment was not stopped");
                     waiting.insert(key, Instant::now() + RETRY_PAUSE);
                 }

@@ -32,6 +32,7 @@ pub fn departure(departure: &Departure) -> v1::Departure {
         remaining_identities: identities(&departure.remaining),
         probable_identities: identities(&departure.probable),
         nobody_matches: departure.is_unknown,
+        pending_work: departure.work.clone(),
     }
 }
 
@@ -52,6 +53,7 @@ pub fn departure_of(departure: v1::Departure) -> Result<Departure, Rejection> {
         remaining: departure.remaining_identities.into_iter().map(named).collect(),
         probable: departure.probable_identities.into_iter().map(named).collect(),
         is_unknown: departure.nobody_matches,
+        work: departure.pending_work,
     })
 }
 

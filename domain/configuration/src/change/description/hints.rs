@@ -52,11 +52,6 @@ impl Selection<'_> {
     ) -> EffectDescription {
         let mut description = self.describe_for_author(call.view, visibility, &set.edits);
 
-        // The author of a schedule knows its other steps. The plan of a past change has no edits.
-        if set.scheduled_ms().is_none() && !set.edits.is_empty() {
-            description.hints.extend(self.schedule_hints(call, visibility, &set.id, &set.edits));
-        }
-
         // Its approvers have seen that nobody gets the feature, also if its launch is scheduled.
         if !restrictions.approvals.is_empty()
             && set.scheduled_ms().is_some()
@@ -134,7 +129,8 @@ impl Selection<'_> {
                 hints.add(kind, note.sentence(&environments, shows_values));
             }
         }
-        EffectDescription { hints: hints.found, ..self.describe() }
+        let touched = self.touched(visibility, edits);
+        EffectDescription { hints: hints.found, touched, ..self.describe() }
     }
 }
 

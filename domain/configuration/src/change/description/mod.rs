@@ -23,7 +23,7 @@
 //! | `rollbacks` | what still differs for readers after a rollback or a revert |
 //! | `rollouts` | the rollouts that outlast a rollback or a swap |
 //! | `labels` | the secrets that pinned programs lack |
-//! | `schedules` | the scheduled changes of a flag that is switched |
+//! | `touches` | the values that a write touches, for the hints about pending work |
 //! | `stops` | the flags that stay stopped |
 //! | `swaps` | what a tenant loses or gets back in a swap |
 //!
@@ -40,13 +40,13 @@ mod pinned_flags;
 mod replacements;
 mod rollbacks;
 mod rows;
-mod schedules;
 mod schemas;
 mod selection;
 mod sentence;
 mod served;
 mod stops;
 mod terraform;
+mod touches;
 mod values;
 
 pub(crate) mod rollouts;
@@ -60,6 +60,7 @@ pub use self::selection::Selection;
 pub use self::served::still_off;
 pub use self::terraform::of_abandoned;
 
+use crate::change::touched::Touched;
 use crate::name::{Application, Environment};
 
 /// The maximum number of statements of a description.
@@ -77,6 +78,8 @@ pub struct EffectDescription {
     pub omitted: usize,
     /// Whether the write also changes something that the reader may not see.
     pub has_hidden: bool,
+    /// For the hints about pending work, which this crate does not know. Set together with `hints`.
+    pub touched: Touched,
 }
 
 impl EffectDescription {
@@ -262,6 +265,7 @@ named! {
         LockedOut = "locked-out",
         UnknownReaders = "unknown-readers",
         Scheduled = "scheduled",
+        PendingWork = "pending-work",
         SwapAgreement = "swap-agreement",
         NotCompared = "not-compared",
         SwitchedOn = "switched-on",

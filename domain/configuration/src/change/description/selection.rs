@@ -17,6 +17,7 @@ use super::{
 use crate::change::affected_environments::SecretEffect;
 use crate::change::impact::{Effect, Impact};
 use crate::change::sensitive::Sensitive;
+use crate::change::touched::Touched;
 use crate::key::Key;
 use crate::layer::{Layer, Place, Target};
 use crate::name::{Application, Environment, RevisionLabel};
@@ -156,6 +157,7 @@ impl<'c> Selection<'c> {
             hints: vec![],
             omitted: all.omitted.len(),
             has_hidden: self.has_hidden,
+            touched: Touched::default(),
         }
     }
 

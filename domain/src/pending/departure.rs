@@ -1,0 +1,90 @@
+//! What happens to the pending work of a person who is disabled or deleted.
+
+use meridian_access::amend::plan_change;
+use meridian_access::change::{AccessChange, Preview};
+use meridian_access::person;
+use meridian_access::principal::Caller;
+use meridian_access::query::PreviewChange;
+use meridian_access::request::{Call, Read, Required};
+use meridian_configuration::visibility::Visibility;
+use meridian_core::after::After;
+use meridian_core::limits;
+use meridian_core::rejection::Rejection;
+use meridian_core::revision::Revision;
+use meridian_core::view::View;
+
+use super::{Kind, Piece, Scope, list};
+
+/// The preview of a change of the rules. That of a departure also has the person's work.
+#[derive(Clone, Debug)]
+pub struct PreviewWithWork(pub AccessChange);
+
+impl Read for PreviewWithWork {
+    type Answer = Preview;
+
+    fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
+        PreviewChange(self.0.clone()).required_permissions(view, caller)
+    }
+
+    fn answer(&self, call: Call<'_>) -> Result<Preview, Rejection> {
+        let mut preview = PreviewChange(self.0.clone()).answer(call)?;
+        if let Some(departure) = &mut preview.departure {
+            let txn = plan_change(call.view, call.principal.caller(), &self.0)?;
+            departure.work = abandoned(call, &After::new(call.view, &txn.success))?;
+        }
+        Ok(preview)
+    }
+
+    fn takes_turn(&self, view: &dyn View) -> bool {
+        PreviewChange(self.0.clone()).takes_turn(view)
+    }
+}
+
+/// A sentence for each piece whose owner counts now, but not in the state `after`.
+fn abandoned(call: Call<'_>, after: &dyn View) -> Result<Vec<String>, Rejection> {
+    let (mut found, mut unnamed) = (vec![], 0_usize);
+    for kind in Kind::ALL {
+        for piece in list(call, kind, Scope::All)? {
+            let Some(owner) = &piece.owner else { continue };
+            let owner = person::recorded(call.view, owner)?.person;
+            let has_left = |view| person::lapse(view, &owner, Revision::MAX).map(|it| it.is_some());
+            if has_left(call.view)? || !has_left(after)? {
+                continue;
+            }
+
+            match piece.visible_to(Visibility::of(call.principal)) {
+                Some(piece) if found.len() < limits::ACCESS_PAGE_MAX => found.push(fate(&piece)),
+                _ => unnamed += 1,
+            }
+        }
+    }
+
+    found.extend((unnamed > 0).then(|| {
+        format!("pending work of theirs that is not listed here also loses its owner: {unnamed}")
+    }));
+    Ok(found)
+}
+
+fn fate(piece: &Piece) -> String {
+    let Piece { name, command, .. } = piece;
+    let what = match piece.kind {
+        Kind::Schedule => format!(
+            "will not take effect by itself; when it is due, somebody else has to run `meridian \
+             change apply {name}`"
+        ),
+        Kind::Rollout => {
+            format!("pauses until somebody else runs `meridian rollout resume {name}`")
+        }
+        Kind::Experiment => format!(
+            "keeps its guardrails, but needs another owner: `meridian experiment start {name}`"
+        ),
+        Kind::Forecast => format!(
+            "is blocked until somebody else runs `meridian forecast grant`; see `{command}`"
+        ),
+        Kind::Rotation => format!(
+            "continues, but needs another owner, who runs `meridian rotation set`; see `{command}`"
+        ),
+        Kind::Run => format!("cannot make further changes or requests; see `{command}`"),
+    };
+    format!("{} {what}", piece.title())
+}

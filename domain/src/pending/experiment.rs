@@ -1,0 +1,96 @@
+//! Running experiments as pending work: their guardrails can change their rule at any time.
+
+use meridian_access::request::{Call, Read as _};
+use meridian_configuration::change::ownership::Work;
+use meridian_configuration::change::touched::Touched;
+use meridian_configuration::reader::RowReader;
+use meridian_configuration::resolve::Resolver;
+use meridian_core::rejection::Rejection;
+use meridian_core::time::DAY_MS;
+use meridian_experiment::requests::Violation;
+use meridian_experiment::rows::{self, StoredExperiment};
+use meridian_experiment::{Cause, Phase, Violations};
+
+use super::{Alert, Kind, Piece, Scope, Trouble};
+
+/// How long the stop by a guardrail is reported, unless somebody decides or removes the experiment.
+const STOP_REPORTED_MS: u64 = DAY_MS;
+
+pub(super) fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rejection> {
+    if let Scope::Near(touched) = scope
+        && touched.values.iter().all(|it| it.layer.document.as_str() != meridian_flags::DOCUMENT)
+    {
+        return Ok(vec![]);
+    }
+    let violations = if scope.is_stuck() { Violations.answer(call)? } else { vec![] };
+
+    let mut found = vec![];
+    for stored in rows::read_all(call.view, None)? {
+        let StoredExperiment { name, experiment, .. } = &stored;
+        let trouble =
+            scope.is_stuck().then(|| trouble(&stored, &violations, call.now_ms)).flatten();
+        if experiment.phase != Phase::Running && trouble.is_none() {
+            continue;
+        }
+
+        let definition = &experiment.definition;
+        let work = Work::Experiment(&name.application, name.name(), &definition.environment);
+        let owner = work.owned_by(call.view)?.filter(|_| definition.has_guardrails());
+        let command = format!("meridian experiment status {name}");
+        let piece = Piece::new(Kind::Experiment, name, stored.touched()?, command);
+        found.push(Piece { owner, trouble, ..piece });
+    }
+    Ok(found)
+}
+
+fn trouble(stored: &StoredExperiment, violations: &[Violation], now_ms: u64) -> Option<Trouble> {
+    let StoredExperiment { name, experiment, .. } = stored;
+    let control = &experiment.definition.control;
+
+    if let Some(Violation { metric, variant, .. }) = violations.iter().find(|it| it.name == *name) {
+        return Some(Trouble::new(
+            Alert::ExperimentNotStopped,
+            format!("The experiment {name} violates a guardrail and cannot be stopped"),
+            format!(
+                "{variant} is worse than the control in {metric}. `meridian experiment decide {name} \
+                 {control}` with --propose or --break-glass serves the control."
+            ),
+        ));
+    }
+
+    let Some(Cause::Guardrail { metric, variant }) = &experiment.cause else { return None };
+    let is_recent = now_ms < experiment.ended_ms.saturating_add(STOP_REPORTED_MS);
+    (experiment.phase == Phase::Stopped && is_recent).then(|| {
+        Trouble::new(
+            Alert::ExperimentStopped,
+            format!("A guardrail has stopped the experiment {name}"),
+            format!(
+                "{variant} was worse than the control in {metric}, so the users of its rule get \
+                 {control}. `meridian experiment decide {name} {control} --keep-rule` ends this alert."
+            ),
+        )
+    })
+}
+
+/// Whether a guardrail has changed one of these values since a time.
+pub(super) fn has_guardrail_edited(
+    call: Call<'_>,
+    touched: &Touched,
+    since_ms: u64,
+) -> Result<bool, Rejection> {
+    let reader = RowReader::of(call.view);
+    let resolver = Resolver::new(&reader);
+    for stored in rows::read_all(call.view, None)? {
+        let experiment = &stored.experiment;
+        if matches!(experiment.cause, Some(Cause::Guardrail { .. }))
+            && experiment.ended_ms >= since_ms
+        {
+            for rules in stored.touched()?.values {
+                if touched.values.iter().any(|value| value.overlaps(&resolver, &rules)) {
+                    return Ok(true);
+                }
+            }
+        }
+    }
+    Ok(false)
+}

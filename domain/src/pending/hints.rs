@@ -1,0 +1,252 @@
+//! The pending work that concerns a write or an explained document, as far as the caller may see it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use meridian_access::principal::Caller;
+use meridian_access::request::{Call, Read, Required};
+use meridian_configuration::change::description::{Hint, HintKind};
+use meridian_configuration::change::impact::Effect;
+use meridian_configuration::change::program_tokens::excluding_programs;
+use meridian_configuration::change::touched::{Touched, TouchedValue};
+use meridian_configuration::layer::{Layer, Place};
+use meridian_configuration::name::ChangeId;
+use meridian_configuration::outcome::Outcome;
+use meridian_configuration::pointer::Pointer;
+use meridian_configuration::query::Effective;
+use meridian_configuration::reader::RowReader;
+use meridian_configuration::resolve::Resolver;
+use meridian_configuration::visibility::Visibility;
+use meridian_core::rejection::Rejection;
+use meridian_core::requirement::Requirements;
+use meridian_core::time::rfc3339;
+use meridian_core::view::View;
+use meridian_experiment::requests::SpoiledExperiments;
+
+use super::{Due, Kind, Piece, Scope, list};
+
+/// The maximum number of hints of a write, and of pieces of each kind for a document.
+const HINTS_MAX: usize = 20;
+/// The maximum number of values of a piece that an explanation has.
+const PATHS_MAX: usize = 100;
+/// The maximum number of values that a sentence names.
+const NAMED_MAX: usize = 3;
+
+/// Finds the hints about the pending work on what a write touches.
+#[derive(Clone, Debug, Default)]
+pub struct WorkNearWrite {
+    /// The change of the write, which can be pending work itself.
+    pub change: Option<ChangeId>,
+    /// Whether it has a time. The author of a schedule knows its other steps.
+    pub is_scheduled: bool,
+    pub touched: Touched,
+    /// Its effective documents of flags that the caller may read.
+    pub flags: Vec<Effect>,
+}
+
+/// Finds the pending work on an effective document and its secrets.
+#[derive(Clone, Debug)]
+pub struct WorkOnDocument(pub Effective);
+
+/// A piece with only the values of the document, and the sentence about it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExplainedWork {
+    pub piece: Piece,
+    pub hint: Hint,
+}
+
+/// The pieces of a kind near some values that the caller may see. Programs see no changes.
+fn visible(call: Call<'_>, kind: Kind, touched: &Touched) -> Result<Vec<Piece>, Rejection> {
+    let found = list(call, kind, Scope::Near(touched))?;
+    let visibility = Visibility::of(call.principal).in_review();
+    if found.is_empty() {
+        return Ok(found);
+    }
+    let as_person = excluding_programs(call.view, call.principal.caller(), Requirements::new())?;
+    if !as_person.is_empty() && !visibility.allows_all(&as_person) {
+        return Ok(vec![]);
+    }
+    Ok(found.into_iter().filter_map(|piece| piece.visible_to(visibility)).collect())
+}
+
+impl Read for WorkNearWrite {
+    type Answer = Vec<Hint>;
+
+    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
+        Ok(Requirements::new())
+    }
+
+    fn answer(&self, call: Call<'_>) -> Result<Vec<Hint>, Rejection> {
+        let reader = RowReader::of(call.view);
+        let resolver = Resolver::new(&reader);
+        let (mut found, mut is_complete) = (vec![], true);
+
+        for kind in Kind::ALL {
+            let hints = match kind {
+                Kind::Schedule if self.is_scheduled => continue,
+                // Most edits of its flag do not disturb an experiment, and only the effect tells which do.
+                Kind::Experiment => SpoiledExperiments(self.flags.clone()).answer(call),
+                _ => visible(call, kind, &self.touched).map(|all| {
+                    all.iter().flat_map(|piece| self.hints(&resolver, piece, call.now_ms)).collect()
+                }),
+            };
+            is_complete &= hints.is_ok();
+            found.extend(hints.unwrap_or_default());
+        }
+
+        // A description must not fail a write, but its reader must not conclude that nothing waits.
+        if !is_complete || found.len() > HINTS_MAX {
+            found.truncate(HINTS_MAX);
+            found.push(Hint {
+                kind: HintKind::PendingWork,
+                text: "further pending work may change these values".into(),
+                command: "meridian change list".into(),
+            });
+        }
+        Ok(found)
+    }
+}
+
+impl WorkNearWrite {
+    /// One hint for each flag that the write switches, and one for all other values of a piece.
+    fn hints(&self, resolver: &Resolver<'_>, piece: &Piece, now_ms: u64) -> Vec<Hint> {
+        if self.change.as_ref().is_some_and(|change| piece.makes(change)) {
+            return vec![];
+        }
+
+        // For each flag: whether the piece enables it, and whether that is against this write.
+        let mut switched: BTreeMap<String, (bool, bool)> = BTreeMap::new();
+        let mut others = BTreeSet::new();
+        for own in &self.touched.values {
+            for value in piece.touched.values.iter().filter(|it| own.overlaps(resolver, it)) {
+                if own.is_switch() {
+                    let enables = value.path == own.path && !value.switches_off();
+                    let known = switched.entry(object(own)).or_default();
+                    *known = (*known).max((enables, enables && own.switches_off()));
+                } else {
+                    others.insert(object(value));
+                }
+            }
+        }
+        others.retain(|name| !switched.contains_key(name));
+        let secrets = piece.touched.secrets.iter().filter(|it| self.touched.secrets.contains(it));
+        others.extend(secrets.map(|name| format!("secret {name}")));
+
+        // This write can be that conflict.
+        let is_applied = piece.kind == Kind::Schedule && piece.due != Due::Held;
+        let condition = if is_applied { ", unless it has a conflict" } else { "" };
+        let each = switched.into_iter().map(|(flag, (enables, undoes_write))| {
+            let mut hint = hint(piece, if enables { "enable" } else { "change" }, &flag, now_ms);
+            if enables && is_applied {
+                hint.text.push_str(condition);
+                if undoes_write {
+                    hint.command = format!("meridian change withdraw {}", piece.name);
+                }
+            }
+            hint
+        });
+        let rest = (!others.is_empty()).then(|| {
+            let mut hint = hint(piece, "change", &listed(&others), now_ms);
+            hint.text.push_str(condition);
+            hint
+        });
+        each.chain(rest).collect()
+    }
+}
+
+impl Read for WorkOnDocument {
+    type Answer = Vec<ExplainedWork>;
+
+    fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
+        Ok(Requirements::new())
+    }
+
+    fn answer(&self, call: Call<'_>) -> Result<Vec<ExplainedWork>, Rejection> {
+        let Effective { application, document, target, .. } = &self.0;
+        let (application, document) = (application.clone(), document.clone());
+        let outcome = Outcome::of(call.view, &application, &document, target);
+        let lineage =
+            Resolver::new(&RowReader::of(call.view)).lineage(target.environment.as_ref())?;
+        let applies = |place: &Place| match place {
+            Place::Defaults | Place::Profile(_) => true,
+            Place::Environment(name) => lineage.contains(name),
+            Place::Region(name) => target.region.as_ref() == Some(name),
+            Place::Labels(labels) => labels.matches(&target.labels),
+        };
+
+        let layer = Layer { application: Some(application), document, place: Place::Defaults };
+        let mut own = Touched::path(layer, Pointer::root());
+        let secrets = outcome.secrets().into_iter().flat_map(|all| &all.secrets);
+        own.secrets.extend(secrets.map(|applied| applied.name.clone()));
+
+        let mut found = vec![];
+        for kind in Kind::ALL {
+            // The explanation of the values is useful also without damaged or countless work.
+            let all = visible(call, kind, &own).unwrap_or_default();
+            let each = all.into_iter().filter_map(|mut piece| {
+                let Touched { values, secrets } = &mut piece.touched;
+                values
+                    .retain(|it| Scope::Near(&own).includes(&it.layer) && applies(&it.layer.place));
+                values.truncate(PATHS_MAX);
+                secrets.retain(|name| own.secrets.contains(name));
+
+                let secrets = secrets.iter().map(|name| format!("secret {name}"));
+                let objects: BTreeSet<String> = values.iter().map(object).chain(secrets).collect();
+                let hint = hint(&piece, "change", &listed(&objects), call.now_ms);
+                (!objects.is_empty()).then_some(ExplainedWork { piece, hint })
+            });
+            found.extend(each.take(HINTS_MAX));
+        }
+        Ok(found)
+    }
+}
+
+/// A value for people: "flag shop/pay", or "shop/limits /max".
+fn object(value: &TouchedValue) -> String {
+    let Layer { application, document, .. } = &value.layer;
+    let application = application.as_ref().map_or("*", |name| name.as_str());
+    match value.flag() {
+        Some(flag) => format!("flag {application}/{flag}"),
+        None if value.path.steps().is_empty() => format!("{application}/{document}"),
+        None => format!("{application}/{document} {}", value.path),
+    }
+}
+
+fn listed(objects: &BTreeSet<String>) -> String {
+    let first: Vec<&str> = objects.iter().take(NAMED_MAX).map(String::as_str).collect();
+    match objects.len() - first.len() {
+        0 => first.join(", "),
+        more => format!("{} and {more} more", first.join(", ")),
+    }
+}
+
+/// The sentence about what a piece will do to some objects.
+fn hint(piece: &Piece, verb: &str, objects: &str, now_ms: u64) -> Hint {
+    let predicate = match (piece.kind, piece.due) {
+        (Kind::Rollout, _) => format!("gives some instances another value of {objects}"),
+        (Kind::Experiment, _) => format!("measures a rule of {objects}"),
+        (Kind::Forecast, _) => format!(
+            "steers {objects}; it pauses for two hours after a person's write, and continues from \
+             that value"
+        ),
+        (_, Due::Held) => format!("would {verb} {objects}, but waits for a person"),
+        (_, Due::Ongoing) => format!("will {verb} {objects}"),
+        (_, Due::WhenApproved) => {
+            format!("is scheduled to {verb} {objects} as soon as its approvals count")
+        }
+        (_, Due::At(at_ms)) if at_ms > now_ms => {
+            format!("is scheduled to {verb} {objects} at {}", rfc3339(at_ms))
+        }
+        (_, Due::At(_)) => {
+            format!("is scheduled to {verb} {objects} as soon as it can, because it is overdue")
+        }
+    };
+    Hint {
+        kind: if piece.kind == Kind::Schedule {
+            HintKind::Scheduled
+        } else {
+            HintKind::PendingWork
+        },
+        text: format!("{} {predicate}", piece.title()),
+        command: piece.command.clone(),
+    }
+}

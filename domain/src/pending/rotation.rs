@@ -1,0 +1,78 @@
+//! Rotations as pending work, and the short-lived accounts that the leader cannot remove.
+
+use meridian_access::request::{Call, Read as _};
+use meridian_configuration::change::ownership::Work;
+use meridian_configuration::change::touched::Touched;
+use meridian_core::rejection::Rejection;
+use meridian_core::time::MINUTE_MS;
+use meridian_rotation::account::{Account, ListAccounts};
+use meridian_rotation::{NEVER, StoredRotation, rows};
+
+use super::{Alert, Due, Kind, Piece, Scope, Trouble};
+
+/// A rotation that is later than this is overdue.
+const DELAY_MS_MAX: u64 = 5 * MINUTE_MS;
+
+pub(super) fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rejection> {
+    let view = call.view;
+    let all = match scope {
+        Scope::Near(touched) => {
+            let each = touched.secrets.iter().filter_map(|name| rows::read(view, name).transpose());
+            each.collect::<Result<_, _>>()?
+        }
+        Scope::All | Scope::Stuck => rows::read_all(view, |_| true)?,
+    };
+
+    let mut found = vec![];
+    for stored in &all {
+        let StoredRotation { secret, rotation, .. } = stored;
+        let place =
+            secret.environment.as_ref().map(|it| format!(" --env {it}")).unwrap_or_default();
+        let arguments = format!("{}{place}", secret.at(None));
+        let trouble = scope.is_stuck().then(|| trouble(stored, &arguments, call.now_ms)).flatten();
+        let due = match rotation.next_rotation_ms() {
+            // It runs only on request.
+            NEVER if trouble.is_none() => continue,
+            _ if rotation.is_paused => Due::Held,
+            at_ms => Due::At(at_ms),
+        };
+
+        let touched = Touched { values: vec![], secrets: vec![secret.clone()] };
+        let command = format!("meridian rotation show {arguments}");
+        let piece = Piece::new(Kind::Rotation, secret, touched, command);
+        found.push(Piece { owner: Work::Rotation(secret).owned_by(view)?, due, trouble, ..piece });
+    }
+    if scope.is_stuck() {
+        let accounts = ListAccounts.answer(call)?;
+        found.extend(accounts.iter().filter(|it| it.needs_operator()).map(stuck_account));
+    }
+    Ok(found)
+}
+
+/// The most urgent trouble. `arguments` select the rotation in its commands.
+fn trouble(stored: &StoredRotation, arguments: &str, now_ms: u64) -> Option<Trouble> {
+    let StoredRotation { secret, rotation, .. } = stored;
+    let is_late = |since_ms: u64| since_ms.saturating_add(DELAY_MS_MAX) < now_ms;
+    let reason = || format!("`meridian rotation show {arguments}` has the reason.");
+
+    let (alert, state, advice) = if rotation.needs_operator() {
+        (Alert::RotationNeedsOperator, "keeps failing", reason())
+    } else if rotation.overdue_since_ms(now_ms).is_some_and(is_late) {
+        (Alert::RotationOverdue, "is overdue", reason())
+    } else if rotation.held_since_ms(now_ms).is_some() {
+        let advice = format!("Continue it with `meridian rotation resume {arguments}`.");
+        (Alert::RotationPaused, "is paused although a new credential is due", advice)
+    } else {
+        return None;
+    };
+    Some(Trouble::new(alert, format!("The rotation of {secret} {state}"), advice))
+}
+
+fn stuck_account(Account { name, target, .. }: &Account) -> Piece {
+    let summary = format!("The account {name} cannot be removed from {target}");
+    let advice = "Its credential may still work. The log of the leader has the reason.";
+    Piece {
+        trouble: Some(Trouble::new(Alert::RotationNeedsOperator, summary, advice)),
+        ..Piece::new(Kind::Rotation, name, Touched::default(), String::new())
+    }
+}

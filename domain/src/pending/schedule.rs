@@ -1,0 +1,137 @@
+//! Scheduled changes as pending work, including those that are applied as soon as they are approved.
+
+use meridian_access::request::{Call, FeatureWrite as _, Read as _};
+use meridian_configuration::change::review::standing_objections;
+use meridian_configuration::change::set::ChangeSet;
+use meridian_configuration::change::touched::Touched;
+use meridian_configuration::change::{ChangeOperation, ConfigIntent, WaitingChange};
+use meridian_configuration::key::{Key, RowKind};
+use meridian_configuration::reader::{RowReader, Rows as _};
+use meridian_configuration::rejection::ConfigRejection;
+use meridian_core::rejection::Rejection;
+use meridian_core::time::MINUTE_MS;
+use meridian_incident::halt::{Halts, ReadHalts};
+
+use super::{Alert, Due, Kind, Piece, Scope, Trouble, experiment};
+
+/// The maximum number of waiting changes that are decoded for a write.
+const DECODED_MAX: usize = 200;
+/// The maximum number of due changes that are planned to find their reason.
+const PLANNED_MAX: usize = 50;
+/// The time in which the leader applies a due change that nothing rejects.
+const DELAY_MS_MAX: u64 = MINUTE_MS;
+
+/// Whether a rejection with this code only means that a change which is applied when approved waits
+/// for the people who decide about it.
+pub fn awaits_people(set: &ChangeSet, code: &str) -> bool {
+    set.not_before_ms == ChangeSet::WHEN_APPROVED
+        && matches!(code, "APPROVAL_NEEDED" | "CHANGE_DECLINED")
+}
+
+pub(super) fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rejection> {
+    let reader = RowReader::of(call.view);
+    let mut all = scheduled(&reader, scope)?;
+    // Those with a time are first, because most of the others only wait for approvals.
+    all.sort_by_key(|waiting| waiting.set.scheduled_ms().unwrap_or(u64::MAX));
+
+    let mut halts = None;
+    if scope.is_stuck() {
+        all.retain(|waiting| waiting.set.not_before_ms <= call.now_ms);
+        let found = (!all.is_empty()).then(|| ReadHalts.answer(call)).transpose()?;
+        // During a halt, nothing is expected to take effect.
+        halts = found.filter(|halts| halts.tenant.is_none() && halts.cluster.is_none());
+    }
+
+    let mut found = vec![];
+    for (position, waiting) in all.iter().enumerate() {
+        let id = &waiting.set.id;
+        let touched = Touched::of_waiting(&reader, waiting);
+        let trouble = match &halts {
+            Some(halts) => trouble(call, waiting, &touched, halts, position < PLANNED_MAX)?,
+            None => None,
+        };
+        let is_declined = !standing_objections(call.view, waiting)?.is_empty();
+        let due = match waiting.set.scheduled_ms() {
+            _ if is_declined && !waiting.set.break_glass => Due::Held,
+            Some(at_ms) => Due::At(at_ms),
+            None => Due::WhenApproved,
+        };
+
+        let piece = Piece::new(Kind::Schedule, id, touched, format!("meridian change plan {id}"));
+        found.push(Piece { owner: Some(waiting.author.clone()), due, trouble, ..piece });
+    }
+    Ok(found)
+}
+
+/// The waiting changes that the leader will apply.
+fn scheduled(reader: &RowReader<'_>, scope: Scope<'_>) -> Result<Vec<WaitingChange>, Rejection> {
+    let mut rows = reader.peek(&RowKind::Waiting.prefix(), false)?;
+    if let Scope::Near(touched) = scope {
+        // Decoding a change parses its contents. Its row has the names of its documents and secrets.
+        let documents = touched.values.iter().map(|value| value.layer.document.as_str());
+        let secrets = touched.secrets.iter().map(|name| name.key.as_str());
+        let mut names: Vec<&str> = documents.chain(secrets).collect();
+        names.sort_unstable();
+        names.dedup();
+        rows.retain(|(_, held)| names.iter().any(|name| contains(&held.row.state, name)));
+
+        if rows.len() > DECODED_MAX {
+            let what = "waiting changes of one document";
+            return Err(ConfigRejection::TooMany { what, limit: DECODED_MAX }.into());
+        }
+    }
+
+    let mut found = vec![];
+    for (_, held) in rows {
+        let waiting: WaitingChange = held.state()?;
+        if waiting.set.not_before_ms != 0
+            && reader.get(&Key::Rollout(waiting.set.id.clone()))?.is_none()
+        {
+            found.push(waiting);
+        }
+    }
+    Ok(found)
+}
+
+fn contains(row: &[u8], name: &str) -> bool {
+    row.windows(name.len().max(1)).any(|part| part == name.as_bytes())
+}
+
+/// Why a due change does not take effect.
+fn trouble(
+    call: Call<'_>,
+    waiting: &WaitingChange,
+    touched: &Touched,
+    halts: &Halts,
+    may_plan: bool,
+) -> Result<Option<Trouble>, Rejection> {
+    let (set, id) = (&waiting.set, &waiting.set.id);
+    let approved_ms = waiting.approvals.last().map_or(waiting.at_ms, |last| last.at_ms);
+    let is_late = set.not_before_ms.max(approved_ms).saturating_add(DELAY_MS_MAX) < call.now_ms;
+    let apply = ConfigIntent { operation: ChangeOperation::Apply { change: id.clone() } };
+
+    let why = if halts.has_missed(waiting) {
+        "It became due while automation was halted, so a person has to apply it".into()
+    } else {
+        match may_plan.then(|| apply.plan(call)) {
+            Some(Err(rejection)) if awaits_people(set, rejection.code()) => return Ok(None),
+            // A guardrail has rightly ended this step of its rule, and has its own alert.
+            Some(Err(rejection))
+                if matches!(rejection.feature(), Some(ConfigRejection::Conflict { .. }))
+                    && experiment::has_guardrail_edited(call, touched, waiting.at_ms)? =>
+            {
+                return Ok(None);
+            }
+            Some(Err(rejection)) => format!("It is rejected ({})", rejection.code()),
+            Some(Ok(_)) if is_late => {
+                "It is valid, so the tenant may have reached its quota".into()
+            }
+            None if is_late && set.scheduled_ms().is_some() => "It is overdue".into(),
+            Some(Ok(_)) | None => return Ok(None),
+        }
+    };
+
+    let summary = format!("The scheduled change {id} is due and cannot take effect");
+    let description = format!("{why}. `meridian change plan {id}` has the details.");
+    Ok(Some(Trouble::new(Alert::ScheduledChangeStuck, summary, description)))
+}
