@@ -71,7 +71,7 @@ fn repeat_rules<'w>(
             && same_path == SamePath::Conflicts
             && let Some(row) = moved.rows.get(&bytes)
             && (is_own || row.had(&at)?)
-            && !moved.later.is_plan_of(waiting, &bytes, &at)
+            && !moved.later.yield_to(waiting, &bytes, &at)
         {
             return Err(moved.later.conflict(&key, &at, row.base).into());
         }
@@ -105,6 +105,9 @@ fn repeat_edits(
         changed.into_iter().partition(|(key, _)| matches!(key, Key::Secret(_)));
     for (key, bytes) in secrets.into_iter().chain(others) {
         repetition.row(draft, &key, bytes, same_path, now)?;
+    }
+    for write in waiting.set.prepared_parts() {
+        write.edit(draft, now)?;
     }
     complete(draft, &waiting.set.edits, now)
 }
@@ -169,10 +172,12 @@ pub(crate) fn conflicts(
     reader: &RowReader<'_>,
     waiting: &WaitingChange,
 ) -> Result<Vec<String>, Rejection> {
-    if let Some(writes) = waiting.set.prepared() {
-        let moved = writes.iter().filter_map(|write| write.check(reader.view()).err());
-        return Ok(moved.map(|why| why.to_string()).collect());
+    let outdated = waiting.set.prepared_parts().filter_map(|it| it.check(reader.view()).err());
+    let outdated: Vec<String> = outdated.map(|why| why.to_string()).collect();
+    if !outdated.is_empty() || waiting.set.prepared().is_some() {
+        return Ok(outdated);
     }
+
     let moved = MovedRows::of(reader, waiting)?;
     let (now, mut found) = (waiting.stamp(), vec![]);
     let has_moved = !moved.rows.is_empty() && !still_reverts(reader, waiting);
@@ -203,6 +208,23 @@ pub(crate) fn conflicts(
         found.push(rejection.to_string());
     }
     Ok(found)
+}
+
+/// Whether a change edits a layer, and was proposed when a path of it had its `present` value.
+pub(super) fn replaces(
+    reader: &RowReader<'_>,
+    waiting: &WaitingChange,
+    layer: &Layer,
+    path: &Pointer,
+    present: &Value,
+) -> Result<bool, Rejection> {
+    let key = Key::Content(layer.clone()).encode();
+    let moved = MovedRows::of(reader, waiting)?;
+    let Some(row) = moved.rows.get(&key) else {
+        return Ok(waiting.bases.iter().any(|(edited, _)| *edited == key));
+    };
+    let was = content_of(row.was.as_ref().and_then(Option::as_ref))?;
+    Ok(was.is_some_and(|content| content.value.at(path) == Some(present)))
 }
 
 /// The rows that were changed since a change was proposed, and that it edits.
@@ -325,7 +347,7 @@ impl<'m, 's, 'v> Repetition<'m, 's, 'v> {
                 let present = content_of(present.as_ref())?;
                 let sides = [before.as_ref(), after.as_ref(), present.as_ref()];
                 let is_next_step = |path: &Pointer| {
-                    rules.contains(path) || self.moved.later.is_plan_of(self.waiting, bytes, path)
+                    rules.contains(path) || self.moved.later.yield_to(self.waiting, bytes, path)
                 };
                 let result = reapply_content(sides, &named, &is_next_step, same_path);
                 let result = result.map_err(|path| self.moved.later.conflict(key, &path, base))?;
