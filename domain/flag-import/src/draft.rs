@@ -143,8 +143,18 @@ impl Draft {
                 self.places.insert(name.to_owned(), place.pointer());
                 self.definitions.flags.insert(name.to_owned(), flag);
             }
-            Err(error) => self.leave_out(&format!("flag `{name}`"), &error),
+            Err(error) => self.leave_out_named("flag", name, &error),
         }
+    }
+
+    /// What refers to it is left out, too: the target's definition with this name is another one.
+    pub fn leave_out_named(&mut self, kind: &str, name: &str, error: &Unsupported) {
+        match kind {
+            "flag" => drop(self.existing.flags.remove(name)),
+            "segment" => drop(self.existing.segments.remove(name)),
+            _ => {}
+        }
+        self.leave_out(&format!("{kind} `{name}`"), error);
     }
 
     pub fn leave_out(&mut self, what: &str, error: &Unsupported) {
@@ -178,7 +188,7 @@ impl Draft {
                         pointer: place.cloned().unwrap_or_default(),
                         reason: problem.message.clone(),
                     };
-                    self.leave_out(&format!("{kind} `{name}`"), &error);
+                    self.leave_out_named(kind, &name, &error);
                     removed.insert((kind, name));
                 }
             }

@@ -227,7 +227,7 @@ fn add_segment(name: &str, segment: &Value, place: &Location<'_>, draft: &mut Dr
         Ok(segment) => {
             draft.definitions.segments.insert(name.to_owned(), segment);
         }
-        Err(error) => draft.leave_out(&format!("segment `{name}`"), &error),
+        Err(error) => draft.leave_out_named("segment", name, &error),
     }
 }
 
@@ -259,7 +259,7 @@ fn read_rest(document: &Map<String, Value>, environment: Option<&str>, draft: &m
         }
         match rest_flag(flag, environment, &place_of(at)) {
             Ok(flag) => flags.push((name, flag, at)),
-            Err(error) => draft.leave_out(&format!("flag `{name}`"), &error),
+            Err(error) => draft.leave_out_named("flag", name, &error),
         }
     }
     let known = flags.iter().map(|(name, flag, _)| (*name, flag));

@@ -54,6 +54,24 @@ fn an_environment_evaluates_like_its_source_and_keeps_live_edits() {
 }
 
 #[test]
+fn a_flag_is_left_out_with_the_flag_that_it_requires_although_the_target_has_that() {
+    let member = with_checkout();
+    let import = |strategy: &str, options: &str| {
+        let features = json!({"version": 2, "features": [
+            {"name": "base", "enabled": true, "strategies": [{"name": strategy}]},
+            {"name": "extra", "enabled": true, "dependencies": [{"feature": "base"}]},
+            {"name": "other", "enabled": true},
+        ]});
+        let file = member.file("flags.json", &features.to_string());
+        member.run_ok("ann", &format!("flag import checkout {file} {options}"))
+    };
+    assert!(!import("default", "").contains("left out"));
+    let shown = import("custom", "--env prod");
+    assert!(shown.contains("left out: flag `extra`"), "{shown}");
+    assert!(shown.contains("left out: /flags/base, /flags/extra;"), "{shown}");
+}
+
+#[test]
 fn a_file_is_merged_with_the_live_edits_of_its_layer() {
     let member = with_checkout();
     let import = |text| format!("import checkout/limits --file {}", member.file("a.yaml", text));
