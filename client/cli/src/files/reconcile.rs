@@ -340,11 +340,14 @@ impl Reconciliation<'_> {
                     spared.insert(ConfigObject::Application(key.0.clone()));
                 }
             }
-            if self.options.overwrite
-                || in_files.contains_key(object)
-                || !self.states.is_owned(object, stamp)
-                || !is_edited(object, stamp)
-            {
+            if self.options.overwrite || in_files.contains_key(object) {
+                continue;
+            }
+            if !self.states.is_owned(object, stamp) {
+                spared.extend(self.spared_for_override(object, stored, outcome));
+                continue;
+            }
+            if !is_edited(object, stamp) {
                 continue;
             }
 
@@ -363,6 +366,34 @@ impl Reconciliation<'_> {
             }
         }
         spared
+    }
+
+    /// The removed document to which somebody has added a layer, such as one for `prod`.
+    fn spared_for_override(
+        &self,
+        object: &ConfigObject,
+        stored: &BTreeMap<ConfigObject, Digest>,
+        outcome: &mut Outcome,
+    ) -> Vec<ConfigObject> {
+        let ConfigObject::Document(key) = object else { return vec![] };
+        let is_owned = |layer: &ConfigObject| {
+            self.states.current.stamps.get(layer).is_some_and(|it| self.states.is_owned(layer, it))
+        };
+        let mut layers = self.other_layers(key);
+        layers.retain(is_owned);
+        if layers.is_empty()
+            || self.states.recorded.shared(object).is_some()
+            || stored.get(object).is_some_and(|it| it.has_values_of(&Digest::of(&Value::empty())))
+        {
+            return vec![];
+        }
+
+        outcome.kept.push(format!(
+            "{object} has no file (last edited {}), so the other layers of its document are not deleted: copy its values where they are needed, and remove it with `meridian config unset`",
+            self.last_write(object)
+        ));
+        layers.push(ConfigObject::Application(key.0.clone()));
+        layers
     }
 
     /// The stored layers of the same document, if none has a file. Programs must not get half of it.

@@ -92,6 +92,26 @@ fn a_file_of_the_directory_settles_one_conflict() {
 }
 
 #[test]
+fn a_renamed_document_stays_whole_for_a_layer_that_somebody_has_added() {
+    let (member, folder) = with_checkout();
+    let apply = format!("apply -f {folder} --prune");
+    member.conf(DEFAULTS, "max: 20\nmin: 5\n");
+    member.run_ok("ci", &apply);
+    member.run_ok("bob", "config set checkout/limits /max 99 --env prod");
+
+    let documents = format!("{folder}/documents/checkout");
+    std::fs::rename(format!("{documents}/limits"), format!("{documents}/quotas")).unwrap();
+    for _ in 0..2 {
+        let shown = member.run_ok("ci", &apply);
+        assert!(shown.contains("has no file (last edited by as:bob"), "{shown}");
+        assert_eq!(limits(&member), r#"{"max":99,"min":5}"#);
+    }
+    member.run_ok("bob", "config unset checkout/limits --env prod");
+    member.run_ok("ci", &apply);
+    assert!(!member.run("ann", &["config", "get", "checkout/limits"]).0);
+}
+
+#[test]
 #[ignore = "with tools: git"]
 fn an_outdated_checkout_undoes_no_merge_but_a_revert_does() {
     let (member, folder) = with_checkout();
