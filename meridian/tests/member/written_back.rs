@@ -274,6 +274,55 @@ async fn a_repeated_apply_keeps_the_way_back_to_the_earlier_secret() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_job_keeps_the_secret_that_somebody_has_reverted_or_replaced() {
+    let shop = Shop::start().await;
+    let root = &*shop.secured.root;
+    let apply = |value: &str| format!("printf {value} | m apply -f conf --secret shop/db=-");
+    let url = async || shop.succeed(root, "m config get shop/settings /url").await;
+    let moved =
+        format!("m export conf >&2; sed -i s/db1/db2/ $(grep -rl Comments conf); {}", apply("new"));
+    shop.succeed(&shop.editor, &moved).await;
+    let last = shop.succeed(root, "m config history --limit 1 -o json").await;
+    let last: serde_json::Value = serde_json::from_str(&last).unwrap();
+    shop.succeed(root, &format!("m change revert {}", last["changes"][0]["id"])).await;
+
+    let output = shop.succeed(&shop.editor, &apply("new")).await;
+    assert!(output.contains("the secret shop/db stays as it is"), "{output}");
+    assert_eq!(url().await, "pg://app:kq8Zr2vL0pXw@db1/shop\n");
+
+    // An unrelated merge during an incident.
+    shop.succeed(root, "printf backup | m secret put shop/db").await;
+    let unrelated = format!("sed -i s/fast/slow/ $(grep -rl fast conf); {}", apply("new"));
+    let output = shop.succeed(&shop.editor, &unrelated).await;
+    assert!(output.contains("the secret shop/db stays as it is"), "{output}");
+    shop.refuse(&shop.editor, &apply("third"), "replace it with --overwrite").await;
+    shop.succeed(&shop.editor, &apply("backup")).await;
+    assert_eq!(url().await, "pg://app:backup@db1/shop\n");
+
+    shop.succeed(&shop.editor, &format!("{} --overwrite", apply("third"))).await;
+    assert_eq!(url().await, "pg://app:third@db2/shop\n");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_revealed_secret_does_not_replace_its_reference() {
+    let shop = Shop::start().await;
+    let (root, before) = (&*shop.secured.root, shop.state().await);
+    for script in [
+        "m config get shop/settings | grep -v literal >f.yaml; m config set shop/settings -f f.yaml",
+        "sed s/db1/db2/ f.yaml | m config set shop/settings -f - --format yaml --env prod --propose",
+        r#"m config set shop/settings /arguments "$(m config get shop/settings /arguments --format json)""#,
+    ] {
+        shop.refuse(root, script, "would get the value of a secret as text").await;
+    }
+    assert_eq!(shop.state().await, before);
+
+    // A refusal would confirm a guess.
+    let guess = "m config set shop/settings /url pg://app:kq8Zr2vL0pXw@db1/shop --env prod";
+    shop.succeed(&shop.editor, guess).await;
+    shop.succeed(root, "m config set shop/settings /url pg://app:local@db1/shop").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_import_of_secrets_names_those_that_keep_another_value() {
     let shop = Shop::start().await;
     for (session, value, remark) in [

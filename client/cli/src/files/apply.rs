@@ -19,7 +19,7 @@ use super::digest::hash;
 use super::reconcile::{Outcome, report_kept};
 use super::steps::{Steps, is_removal, is_too_large, may_fit, preview};
 use super::tree::Tree;
-use super::{markdown, settled, texts};
+use super::{markdown, secrets, settled, texts};
 use crate::config::{ChangeMode, ChangeOptions, SecretFiles, is_incomplete, plan, submit_files};
 use crate::failure::Failure;
 use crate::out::{Out, plain};
@@ -91,6 +91,8 @@ impl Files {
         let reverted = comparison.back_at_export();
 
         let mut found = comparison.outcome(client, self.prune, self.overwrite).await?;
+        let secrets = self.secrets.edits()?;
+        secrets::add(client, &self.owner, secrets, self.overwrite, &mut found).await;
         let has_edits = !found.difference.edits.is_empty();
         if let Some(commit) = missing.filter(|_| has_edits) {
             return Err(Failure::general(format!(
@@ -124,8 +126,6 @@ impl Files {
                 self.file.join(settled::NAME).display()
             )));
         }
-
-        found.difference.edits.extend(self.secrets.edits()?);
         Ok(found)
     }
 
@@ -269,7 +269,7 @@ impl Apply {
                 {
                     attempts += 1;
                 }
-                result => return result.map_err(|failure| files.name_in_error(failure)),
+                result => return result.map_err(|it| files.name_in_error(secrets::explain(it))),
             }
         }
     }
@@ -283,7 +283,7 @@ impl Apply {
         let found = self.files.outcome(client, files).await?;
         let (mode, edits) = (self.options.mode(), &found.difference.edits);
         report_kept(&found.kept);
-        if edits.is_empty() || self.repeats_secrets(client, &found).await {
+        if edits.is_empty() {
             report_no_differences(out, files, &found)?;
             if !matches!(mode, ChangeMode::DryRun) {
                 self.files.owner().record(client, &found.files).await;
@@ -337,18 +337,6 @@ impl Apply {
             _ => Box::pin(self.propose_step(client, out, files, steps, &found)).await?,
         }
         Ok(ExitCode::SUCCESS)
-    }
-
-    /// Whether only secrets remain, and the member says that they have these values already.
-    async fn repeats_secrets(&self, client: &Client, found: &Outcome) -> bool {
-        let mut edits = found.difference.edits.clone();
-        if !edits.iter().all(|edit| matches!(edit, api::Edit::SetSecret(_))) {
-            return false;
-        }
-        edits.push(api::Edit::Owner(self.files.owner.clone()));
-        let set = self.change(&self.files.owner().generated_name(), edits, &[]);
-        let request = api::PlanChangeRequest { change: Some(api::Planned::Set(set)) };
-        client.change_plan(request).await.is_ok_and(|plan| plan.items.is_empty())
     }
 
     /// Commits or proposes one change, and prints the result. Returns the name of the change.

@@ -27,6 +27,7 @@ mod outdated;
 mod pages;
 mod reconcile;
 mod restored_before_level_7;
+mod secrets;
 mod settings_file;
 mod settled;
 mod state;

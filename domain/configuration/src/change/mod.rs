@@ -32,7 +32,7 @@
 //! | `past_impact` | the same effect for a change of the history |
 //! | [`affected_instances`] | the live instances that would receive another value |
 //! | `inherited_lists` | single values below an inherited list |
-//! | `masks` | masks that are written back in place of secrets or hidden values |
+//! | `masks`, [`replaced_references`] | masks and revealed secrets that are written back |
 //! | `revert` | reverting changes |
 //! | `rollback`, `rollback_permissions` | the rows that return to an earlier state, and the permissions for them |
 //! | `past_state`, `past_difference` | what readers get from an earlier state, and how another one differs |
@@ -58,7 +58,7 @@
 //! | [`history`], `history_index`, `record` | records of applied changes |
 //! | [`layer_states`] | the earlier states of large layers, as differences |
 //! | `row_history`, `past_rows`, `later_edits` | the records of each row; its state at a revision; its edits since then |
-//! | [`applied_files`] | what directories of files have applied last |
+//! | [`applied_files`], [`applied_secret`] | what directories of files have applied last |
 //! | [`directory_owners`] | the directory that owns an object, and its one waiting change |
 //! | [`recent_activity`] | what has happened since a revision, also without a record |
 //! | [`history_redaction`] | removing secrets from these records |
@@ -78,6 +78,7 @@ pub(crate) mod affected_documents;
 pub mod affected_environments;
 pub mod affected_instances;
 pub mod applied_files;
+pub mod applied_secret;
 pub(crate) mod approval_permissions;
 mod consistency;
 pub mod credentials;
@@ -130,6 +131,7 @@ mod reapply;
 pub mod reauthorization;
 pub mod recent_activity;
 mod record;
+pub mod replaced_references;
 pub mod restatement;
 pub mod restored_rows;
 mod revert;

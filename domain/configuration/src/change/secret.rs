@@ -164,7 +164,7 @@ pub(super) fn has_same_current(
 }
 
 /// The CURRENT version in the state of a row.
-fn current(state: Option<&Bytes>) -> Result<Option<Version>, ConfigRejection> {
+pub(super) fn current(state: Option<&Bytes>) -> Result<Option<Version>, ConfigRejection> {
     let Some(state) = state else { return Ok(None) };
     let versions = <Versions as RowState>::decode(state)?;
     Ok(versions.find(Selector::Label(Label::Current)).ok().cloned())

@@ -42,6 +42,10 @@ rejections! {
             found: u32,
         } => Conflict "SECRET_MOVED",
             "see `meridian secret versions`";
+        /// A document that was read with its secrets is written back.
+        #[error("meridian: {place} would get the value of a secret as text, which all readers of the document see")]
+        Revealed { place: String } => Precondition "SECRET_REVEALED",
+            "keep its reference, which `meridian config layer` shows; `meridian config edit` edits that text";
         /// The value is what a reader without `reveal` gets, so it was probably read and written back.
         #[error("meridian: the new value of {name:?} is a mask, and would replace the secret")]
         Masked { name: String } => Precondition "SECRET_MASKED",

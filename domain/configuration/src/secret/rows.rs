@@ -13,7 +13,6 @@
 //! The number of a version is big-endian. 0 is the byte zero.
 
 use bytes::Bytes;
-use meridian_access::person;
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::kv::{KeyValue, Range};
 use meridian_core::level;
@@ -121,22 +120,6 @@ pub fn versions(view: &dyn View, name: &SecretName) -> Result<(Versions, Revisio
         Some(held) => (held.state()?, held.revision),
         None => (Versions::default(), 0),
     })
-}
-
-/// Whether the last write of a secret has created this version, and was by the same person or
-/// program as `author`.
-pub fn is_created_by(
-    view: &dyn View,
-    name: &SecretName,
-    version: &Version,
-    author: &str,
-) -> Result<bool, Rejection> {
-    let held = RowReader::of(view).get(&Key::Secret(name.clone()))?;
-    let stamp = held.as_ref().and_then(|held| held.row.stamps.first());
-    let Some(stamp) = stamp.filter(|stamp| stamp.at_ms == version.created_unix_ms) else {
-        return Ok(false);
-    };
-    Ok(person::recorded(view, &stamp.author)?.person == person::recorded(view, author)?.person)
 }
 
 /// The number of the version that was CURRENT after the write with this revision, although others may have written since.

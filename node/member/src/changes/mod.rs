@@ -14,7 +14,7 @@
 
 mod agreement;
 mod detection;
-mod repeated_secrets;
+mod known_secrets;
 mod transfer;
 
 use std::sync::Arc;
@@ -97,7 +97,7 @@ impl<'a> Changes<'a> {
         let mut warnings = Vec::from_iter(self.warning_about_files(&change));
 
         if transfers.is_empty() {
-            Box::pin(self.remove_repeated_secrets(ctx, &mut change)).await?;
+            warnings.extend(Box::pin(self.merge_secrets(ctx, &mut change)).await?);
         } else {
             let transfers = ExpandTransfers(transfers);
             warnings.extend(self.expand_transfers(ctx, &mut change, transfers, purpose).await?);
@@ -154,6 +154,8 @@ impl<'a> Changes<'a> {
             self.pipeline.permit(ctx, &tenant, Action::Write(&permitted)).await?;
             warnings = change.extract_credentials(&tenant)?;
         }
+
+        Box::pin(self.reject_revealed_secrets(ctx, &change.set)).await?;
 
         let has_secrets = !change.values.is_empty();
         if has_secrets {
