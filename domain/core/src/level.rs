@@ -254,8 +254,9 @@ features! {
     /// Counting events creates no revision and keeps no old versions. Older members would do both.
     EVENTS_WITHOUT_HISTORY = 6, "events of experiments that do not grow the history";
 
-    /// Rollouts store the numbers of instances of a step. Older members could not read the rows.
-    ROLLOUT_ATTENDANCE = 6, "rollouts that remember a dead instance after a restart of members";
+    /// Rollouts store the instances of a step, with their losses and their earlier work. Older
+    /// members could not read the rows.
+    ROLLOUT_SEATS = 7, "steps of rollouts that hold a number of living instances: until then, a hash selects them";
 
     /// Snapshots refer to finished parts of audit trails. Older members cannot read such snapshots.
     AUDIT_PARTS = 7, "compressed audit trails that snapshots and backups do not repeat";

@@ -1,7 +1,7 @@
-//! The instances that use the new values.
+//! The instances that a step of a plan describes.
 //!
-//! Each instance has a place from 0 to 9,999 in a rollout, computed from a hash of both names. An instance is in the audience
-//! if its place is below the weight. So a larger weight only adds instances, and another rollout begins with other ones.
+//! Names, regions and labels select instances by themselves. For a share of them, the leader
+//! chooses the [`crate::seats`].
 
 use std::collections::BTreeSet;
 
@@ -34,10 +34,9 @@ impl Audience {
         self.weight == WEIGHT_MAX && self.regions.is_empty() && self.labels.is_empty()
     }
 
-    /// Whether an instance is in the audience of a rollout.
-    pub fn contains(&self, rollout: &str, instance: &str, target: &Target) -> bool {
-        self.instances.contains(instance)
-            || self.can_contain(target) && place(rollout, instance) < self.weight
+    /// Whether an instance is in the audience, whichever instances the leader chooses.
+    pub fn contains(&self, instance: &str, target: &Target) -> bool {
+        self.instances.contains(instance) || self.weight == WEIGHT_MAX && self.can_contain(target)
     }
 
     /// Whether the regions and labels select an instance if the weight is large enough.
@@ -59,8 +58,9 @@ impl Audience {
     }
 }
 
-/// The place of an instance in a rollout, from 0 to 9,999.
-pub fn place(rollout: &str, instance: &str) -> u16 {
+/// The place of an instance, from 0 to 9,999, in a rollout that began below the level of seats.
+/// Such a rollout selects the places below its weight.
+pub(crate) fn place(rollout: &str, instance: &str) -> u16 {
     let hash =
         Sha256::new().chain_update(rollout).chain_update("/").chain_update(instance).finalize();
     let first = hash.first_chunk().copied().unwrap_or_default();
@@ -91,12 +91,6 @@ mod tests {
     }
 
     #[test]
-    fn a_tenth_of_the_instances_is_about_a_tenth() {
-        let tenth = (0..10_000).filter(|n| place("sale", &format!("web-{n}")) < 1_000);
-        assert!((910..=1_090).contains(&tenth.count()));
-    }
-
-    #[test]
     fn regions_labels_and_names_select_instances() {
         let green = Audience {
             regions: [Region::new("eu").unwrap()].into(),
@@ -104,12 +98,12 @@ mod tests {
             instances: ["us-1".into()].into(),
             ..Audience::everyone()
         };
-        let contains = |name, region, colour| green.contains("sale", name, &target(region, colour));
+        let contains = |name, region, colour| green.contains(name, &target(region, colour));
         assert!(contains("eu-1", "eu", "green"));
         assert!(!contains("eu-1", "eu", "blue"));
         assert!(!contains("eu-1", "us", "green"));
         assert!(contains("us-1", "us", "blue"));
-        assert!(!green.contains("sale", "eu-1", &Target::default()));
+        assert!(!green.contains("eu-1", &Target::default()));
     }
 
     fn audience() -> impl Strategy<Value = Audience> {
@@ -136,8 +130,9 @@ mod tests {
             colour in "green|blue",
         ) {
             let target = target(&region, &colour);
-            if larger.includes(&smaller) && smaller.contains("sale", &name, &target) {
-                prop_assert!(larger.contains("sale", &name, &target));
+            if larger.includes(&smaller) {
+                prop_assert!(larger.contains(&name, &target) || !smaller.contains(&name, &target));
+                prop_assert!(larger.can_contain(&target) || !smaller.can_contain(&target));
             }
             prop_assert!(Audience::everyone().includes(&larger));
         }

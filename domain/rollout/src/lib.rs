@@ -3,8 +3,8 @@
 //! ```text
 //!   plan:  step 1 .. n  --each: audience, hold, gate-->  bake: all instances  -->  the change is committed
 //!
-//!   Rollout::advance(evidence, now)         by the leader, every second
-//!   Rollout::resume, approve, pause, ..     by a person
+//!   observation -> fleet -> evidence -> Rollout::advance     by the leader, every second
+//!   Rollout::resume, approve, pause, ..                      by a person
 //!            '--> the rollout to store [`rows`], if nobody else has changed it meanwhile
 //! ```
 //!
@@ -12,16 +12,24 @@
 //! aborting is one write to the rollout, which neither approvals nor freeze windows can block, and there is nothing to undo. The
 //! end of the rollout and the commit are one transaction.
 //!
+//! A step is a number of living instances. The leader gives them [`seats`], and fills the vacancies
+//! unless the [`losses`] show that the change is their cause.
+//!
 //! A rollout only continues on [`evidence`]: missing data never counts as success. Each write compares the stored rollout with
 //! the one from which it follows. So no step is skipped or repeated, whichever leader runs.
 //!
 //! Deliberately absent: clocks, the queries to metrics systems, and the reports of instances. They are passed in.
 
-pub mod attendance;
 pub mod audience;
+pub mod baseline;
 pub mod condition;
+pub mod counts;
+pub mod error_test;
 pub mod evidence;
+pub mod losses;
 pub mod plan;
+pub mod seats;
+pub mod work;
 
 mod rejection;
 mod state;
@@ -30,18 +38,21 @@ pub mod rows;
 
 mod standing;
 
-pub mod endurance;
 pub mod observation;
 
 pub mod counters;
+mod endurance;
+mod fleet;
+
 pub mod request;
+pub mod supervisor;
 
 pub use audience::Audience;
 pub use condition::Condition;
-pub use evidence::{
-    Check, Cohort, Comparison, ErrorTest, Evidence, Finding, InstanceCounts, Obstacle,
-};
+pub use counts::InstanceCounts;
+pub use error_test::{Cohort, Comparison, ErrorTest};
+pub use evidence::{Check, Evidence, Finding, Obstacle};
 pub use plan::{Analysis, Gate, Plan, Source, Step};
 pub use rejection::RolloutRejection;
 pub use rows::{DocumentPlace, StoredRollout};
-pub use state::{AbortReason, Delivery, PauseReason, Rollout, Stage, Status};
+pub use state::{AbortReason, Delivery, PauseReason, Rollout, Roster, Stage, Status};

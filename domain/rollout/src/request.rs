@@ -323,6 +323,9 @@ impl FeatureWrite for StartRollout {
         view.cluster().require_level(level::CONFIGURATION)?;
         let (change, now_ms) = (&self.change, call.now_ms);
         let mut rollout = Rollout::start(change.as_str(), self.plan.clone(), now_ms)?;
+        if view.cluster().level() < level::ROLLOUT_SEATS {
+            rollout.seats = None;
+        }
         if view.cluster().level() < level::DELAYED_ANALYSES {
             for analysis in &mut rollout.plan.analyses {
                 if let Source::Prometheus { condition, .. } = &mut analysis.source {
@@ -528,14 +531,13 @@ impl LeaderWrite for AdvanceRollout {
         }
         let (next, by) = (self.next.clone(), call.principal.name());
         // The observation from which the next state follows may be older than a change of permissions or a freeze window.
-        if next.selects_more_than(&stored.rollout) || next.status == Status::Completed {
+        let has_chosen = next.roster.filled_ms > stored.rollout.roster.filled_ms;
+        let selects_more =
+            next.selects_more_than(&stored.rollout) || has_chosen && next.status == Status::Running;
+        if selects_more || next.status == Status::Completed {
             check_standing(view, &stored, call.now_ms)?;
         }
-        let guards = if next.selects_more_than(&stored.rollout) {
-            not_frozen(view, &stored, call.now_ms)?
-        } else {
-            vec![]
-        };
+        let guards = if selects_more { not_frozen(view, &stored, call.now_ms)? } else { vec![] };
         let mut txn = replace(call, stored, next, by)?;
         txn.compares.extend(guards);
         Ok(txn)

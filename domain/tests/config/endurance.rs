@@ -1,12 +1,10 @@
 //! Whole rollouts to programs that crash: which of them end with a commit.
 
 use meridian_domain::drift::{InstanceName, InstanceReport};
-use meridian_domain::rollout::endurance::{Memory, RecentReport, Seen};
-use meridian_domain::rollout::observation::ObserveRollout;
+use meridian_domain::rollout::observation::{ObserveRollout, RecentReport, RolloutObservation};
 use meridian_domain::rollout::request::{AdvanceRollout, ReadRollout, StartRollout};
-use meridian_domain::rollout::{
-    Audience, Delivery, Evidence, Gate, Plan, Rollout, Status, Step, StoredRollout,
-};
+use meridian_domain::rollout::supervisor::{Supervisor, Surroundings};
+use meridian_domain::rollout::{Audience, Delivery, Gate, Plan, Rollout, Status, Step};
 
 use super::drift::{digest_of, report};
 use super::incidents::planned;
@@ -64,22 +62,24 @@ fn outcome(programs: Programs, hold: u64, bake: u64, duration: u64) -> Status {
         })
         .into();
     let read = |fixture: &ConfigFixture| fixture.read(&ReadRollout(change_id("sale"))).unwrap();
-    let (mut stored, mut memory) = (read(&fixture), Memory::default());
+    let (mut stored, mut supervisor) = (read(&fixture), Supervisor::new(0));
     for second in 1..=duration {
         let now_ms = start_ms + second * SECOND_MS;
         for instance in &mut instances {
             instance.run(programs, &stored.rollout, &contents, second, now_ms);
         }
         if programs.leader_changes > 0 && second.is_multiple_of(programs.leader_changes) {
-            memory = Memory::default();
+            // It does not wait for reports, which would hide what it has forgotten.
+            supervisor = Supervisor::new(0);
         }
         fixture.tenant.now_ms = now_ms;
-        let next = advance(&fixture, &stored, &mut memory, &instances, now_ms);
-        if next != stored.rollout {
+        let observation = observe(&fixture, &instances, now_ms);
+        if let Some(next) = supervisor.look(observation, Surroundings::default(), now_ms) {
             let (change, revision) = (change_id("sale"), stored.revision);
             let txn = planned(&fixture.tenant, AdvanceRollout { change, revision, next });
             assert!(fixture.tenant.apply(&txn.unwrap()));
             stored = read(&fixture);
+            supervisor.saved(stored.revision, stored.rollout.clone(), now_ms);
         }
         if stored.rollout.status != Status::Running {
             break;
@@ -112,25 +112,17 @@ impl Instance {
     }
 }
 
-/// One look of the leader.
-fn advance(
-    fixture: &ConfigFixture,
-    stored: &StoredRollout,
-    memory: &mut Memory,
-    instances: &[Instance],
-    now_ms: u64,
-) -> Rollout {
+fn observe(fixture: &ConfigFixture, instances: &[Instance], now_ms: u64) -> RolloutObservation {
     // A program that has just crashed does not report.
     let running = instances.iter().filter(|instance| instance.began_ms <= now_ms);
-    let reports = running.map(|instance| {
-        let report = &instance.report;
-        let recent = RecentReport { report, age_ms: 0, sent_ms: now_ms, seen: Seen::default() };
-        memory.recall(stored, report.instance.as_str(), recent, now_ms)
+    let reports = running.map(|Instance { report, .. }| RecentReport {
+        report,
+        age_ms: 0,
+        sent_ms: now_ms,
+        is_connected: true,
     });
     let observation = ObserveRollout { change: change_id("sale"), reports: reports.collect() };
-    let found = answer(fixture.tenant.call(&Principal::System), &observation).unwrap().content;
-    let evidence = Evidence { instances: found.instances, ..Evidence::default() };
-    stored.rollout.advance(&evidence, now_ms)
+    answer(fixture.tenant.call(&Principal::System), &observation).unwrap().content
 }
 
 #[test]

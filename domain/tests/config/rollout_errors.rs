@@ -1,18 +1,20 @@
 //! A rising error rate holds a rollout, also without reports of instances with the old values.
 
 use meridian_domain::rollout::audience::Audience;
+use meridian_domain::rollout::baseline::{Baseline, Sample};
 use meridian_domain::rollout::counters::{Counters, Totals};
-use meridian_domain::rollout::evidence::{Evidence, InstanceCounts, Obstacle};
+use meridian_domain::rollout::evidence::{Evidence, Obstacle};
 use meridian_domain::rollout::observation::Group;
 use meridian_domain::rollout::plan::{Gate, Plan, Step};
-use meridian_domain::rollout::{PauseReason, Rollout, Stage, Status};
+use meridian_domain::rollout::work::Work;
+use meridian_domain::rollout::{Cohort, InstanceCounts, PauseReason, Rollout, Stage, Status};
 
 /// Whether the errors of 20 instances are unexplained. Errors are per 20,000 requests of each;
 /// `others` is `None` if the instances with the old values do not report again.
 fn is_unexplained(selected: u32, before: u64, after: u64, others: Option<u64>) -> bool {
     let mut counters = Counters::default();
     let mut observe = |audience, control| {
-        let of = |n: u32| (n.to_string(), if n < selected { audience } else { control });
+        let of = |n: u32| (u64::from(n), if n < selected { audience } else { control });
         counters.add(&(0..20).map(of).collect(), 0.01)
     };
     let old = Totals { group: Group::Others, requests: 20_000, errors: before };
@@ -30,6 +32,22 @@ fn a_rise_is_noticed_without_reports_of_other_instances() {
         for (before, after) in [(200, 400), (20, 80), (0, 20), (2_000, 5_000)] {
             assert!(is_unexplained(selected, before, after, None), "{selected}: {after}");
         }
+    }
+}
+
+#[test]
+fn the_next_leader_finds_a_rise_with_the_stored_baseline() {
+    let with_old = Cohort { requests: 20_000, errors: 200 };
+    let sample =
+        Sample { id: 1, requests: 0, work: Work::default(), with_old, with_new: Cohort::default() };
+    let baseline = Baseline { usual: with_old, control: Cohort::default(), samples: vec![sample] };
+    for (errors, is_risen) in [(200, false), (800, true)] {
+        let mut counters = Counters::after(&baseline);
+        let mut observe = |requests, errors| {
+            counters.add(&[(1, Totals { group: Group::Audience, requests, errors })].into(), 0.01)
+        };
+        observe(30_000, 300);
+        assert_eq!(observe(50_000, 300 + errors).has_unexplained_errors, is_risen, "{errors}");
     }
 }
 
@@ -62,11 +80,11 @@ fn a_rise_ends_only_for_the_leader_that_knows_the_earlier_rate() {
         let due_ms = rollout.due_ms();
         for found_ms in [rollout.since_ms + 1, due_ms] {
             let mut held = rollout.advance(&bad, found_ms);
-            assert!(!held.differs_only_in_counts(&rollout), "the rise is stored at once");
+            assert!(held.decides_more_than(&rollout), "the rise is stored at once");
             assert_eq!(held.advance(&good, due_ms), rollout.advance(&good, due_ms));
 
             // The next leader may also have other reasons to wait for a while.
-            let anew = Evidence { is_inherited: true, ..good.clone() };
+            let anew = Evidence { lacks_baseline: true, ..good.clone() };
             let unheard = Evidence { instances: InstanceCounts::default(), ..anew.clone() };
             let slowed = Evidence { slowed: Some("a budget".into()), ..anew.clone() };
             for evidence in [&unheard, &slowed, &anew] {
@@ -82,9 +100,9 @@ fn a_rise_ends_only_for_the_leader_that_knows_the_earlier_rate() {
 }
 
 #[test]
-fn a_rise_outlasts_pauses_and_freezes_under_a_new_leader() {
+fn a_rise_outlasts_pauses_and_freezes_under_a_leader_without_the_earlier_rate() {
     let (stages, good, bad) = stages();
-    let anew = Evidence { is_inherited: true, ..good.clone() };
+    let anew = Evidence { lacks_baseline: true, ..good.clone() };
     let frozen =
         |evidence: &Evidence| Evidence { obstacle: Some(Obstacle::Frozen), ..evidence.clone() };
 

@@ -6,13 +6,12 @@ use meridian_domain::config::name::FreezeName;
 use meridian_domain::drift::{InstanceReport, ReportedStatus};
 use meridian_domain::intent::FeatureWrite;
 use meridian_domain::level;
-use meridian_domain::rollout::attendance::Attendance;
-use meridian_domain::rollout::endurance::{RecentReport, Seen};
-use meridian_domain::rollout::observation::{Group, ObserveRollout, RolloutObservation};
+use meridian_domain::rollout::observation::{ObserveRollout, RecentReport, RolloutObservation};
 use meridian_domain::rollout::request::{
     AdvanceRollout, ChangeRollout, ListRollouts, Operation, OvertakenRollouts, ReadRollout,
     StartRollout,
 };
+use meridian_domain::rollout::supervisor::{Supervisor, Surroundings};
 use meridian_domain::rollout::{
     AbortReason, Audience, Evidence, Gate, Obstacle, Plan, Rollout, Stage, Status, Step,
 };
@@ -155,7 +154,28 @@ fn no_step_begins_after_the_start_of_a_freeze() {
 }
 
 fn recent(report: &InstanceReport, age_ms: u64, sent_ms: u64) -> RecentReport<'_> {
-    RecentReport { report, age_ms, sent_ms, seen: Seen::default() }
+    RecentReport { report, age_ms, sent_ms, is_connected: true }
+}
+
+fn observe(
+    fixture: &ConfigFixture,
+    reports: &[RecentReport<'_>],
+    now_ms: u64,
+) -> RolloutObservation {
+    let observation = ObserveRollout { change: change_id("sale"), reports: reports.into() };
+    answer(Call::new(&fixture.tenant, &Principal::System, now_ms), &observation).unwrap().content
+}
+
+#[test]
+fn a_cluster_that_is_being_upgraded_stores_no_seats() {
+    let mut fixture = started();
+    for (level, has_seats) in [(level::ROLLOUT_SEATS - 1, false), (level::ROLLOUT_SEATS, true)] {
+        assert!(change(&mut fixture, Operation::Abort).unwrap());
+        fixture.tenant.level = level;
+        assert!(start(&mut fixture).unwrap());
+        let stored = fixture.read(&ReadRollout(change_id("sale"))).unwrap();
+        assert_eq!(stored.rollout.seats.is_some(), has_seats);
+    }
 }
 
 #[test]
@@ -208,19 +228,14 @@ fn only_uninterrupted_use_for_the_whole_step_is_evidence() {
         // It has used the values for a long time, but its last report is older than the end of the step.
         (0, 9_900, (0, 1, 0)),
         // It has crashed after 12 seconds, and must run for twice as long.
-        (13_000, 23_500, (0, 0, 1)),
-        (13_000, 38_900, (0, 0, 1)),
+        (13_000, 22_500, (0, 0, 1)),
+        (13_000, 38_900, (1, 0, 1)),
         (13_000, 39_000, (1, 0, 0)),
     ] {
         applied.documents[0].since_ms = own_clock_ms + began_ms;
-        let observation = ObserveRollout {
-            change: change_id("sale"),
-            reports: vec![recent(&applied, 2_000, own_clock_ms + reported_ms)],
-        };
+        let reports = [recent(&applied, 2_000, own_clock_ms + reported_ms)];
         let now_ms = fixture.tenant.now_ms + reported_ms + 2_000;
-        let found =
-            answer(Call::new(&fixture.tenant, &Principal::System, now_ms), &observation).unwrap();
-        let found = found.content.instances;
+        let found = observe(&fixture, &reports, now_ms).counts(now_ms);
         assert_eq!(found.applied, 1);
         let found = (found.steady, found.waiting, found.restarted);
         assert_eq!(found, counts, "{began_ms} {reported_ms}");
@@ -232,100 +247,53 @@ fn an_instance_that_cannot_use_the_new_values_has_rejected_them() {
     let fixture = started();
     let text = fixture.get("shop/limits", "prod").unwrap();
     let proposed = fixture.read(&ReadRollout(change_id("sale"))).unwrap().proposed;
-    let rejected_with = |text: &str, rejected_revision, seen| {
-        let mut failing = report(digest_of(text), target("prod", "")).report;
-        failing.documents[0].status = ReportedStatus::Failed;
-        failing.documents[0].rejected_revision = rejected_revision;
-        let observation = ObserveRollout {
-            change: change_id("sale"),
-            reports: vec![RecentReport { seen, ..recent(&failing, 0, 0) }],
-        };
-        let found = answer(fixture.tenant.call(&Principal::System), &observation).unwrap();
-        found.content.instances.rejected
-    };
-    let rejected = |text: &str, seen| rejected_with(text, 0, seen);
-    // It still uses the committed values.
-    assert_eq!(rejected_with(&text, proposed, Seen::default()), 1);
-    assert_eq!(rejected_with(&text, proposed - 1, Seen::default()), 0);
     let new = text.replace("100", "200");
-    assert_eq!(rejected(&new, Seen::default()), 1);
-    // Its reload command fails with every content.
-    assert_eq!(rejected(&new, Seen { was_failing: true, ..Seen::default() }), 0);
-    assert_eq!(rejected(&text, Seen::default()), 0);
+    let (failed, applied) = (ReportedStatus::Failed, ReportedStatus::Applied);
+    for (before, content, rejected_revision, is_rejected) in [
+        // It still uses the committed values.
+        (applied, &text, proposed, true),
+        (applied, &text, proposed - 1, false),
+        (applied, &text, 0, false),
+        (applied, &new, 0, true),
+        // Its reload command fails with every content.
+        (failed, &new, 0, false),
+    ] {
+        let mut supervisor = Supervisor::new(0);
+        let mut look = |content: &str, status, rejected_revision, after_ms| {
+            let mut sent = report(digest_of(content), target("prod", "")).report;
+            (sent.documents[0].status, sent.documents[0].rejected_revision) =
+                (status, rejected_revision);
+            let now_ms = fixture.tenant.now_ms + after_ms;
+            let observation = observe(&fixture, &[recent(&sent, 0, 0)], now_ms);
+            supervisor.look(observation, Surroundings::default(), now_ms).map(|next| next.status)
+        };
+        look(&text, before, 0, 1_000);
+        let status = look(content, failed, rejected_revision, 2_000);
+        let rejected = Some(Status::Aborted(AbortReason::Rejected));
+        assert_eq!(status == rejected, is_rejected, "{before:?} {content} {rejected_revision}");
+    }
 }
 
 #[test]
-fn only_instances_that_take_part_are_waited_for() {
+fn only_living_instances_that_take_part_are_waited_for() {
     let fixture = started();
     let text = fixture.get("shop/limits", "prod").unwrap();
-    let new = digest_of(&text.replace("100", "200"));
-    let applied = report(new, target("prod", "")).report;
-    let observe = |report: &InstanceReport, age_ms| -> (RolloutObservation, Group) {
-        let observation =
-            ObserveRollout { change: change_id("sale"), reports: vec![recent(report, age_ms, 0)] };
+    let counts = |reports: &[RecentReport<'_>]| {
         let now_ms = fixture.tenant.now_ms + 10 * MINUTE_MS;
-        let found =
-            answer(Call::new(&fixture.tenant, &Principal::System, now_ms), &observation).unwrap();
-        let group = found.content.groups[0];
-        (found.content, group)
+        let counts = observe(&fixture, reports, now_ms).counts(now_ms);
+        (counts.selected, counts.applied, counts.others)
     };
-    let (found, group) = observe(&applied, 0);
-    let counts = found.instances;
-    assert_eq!((counts.selected, counts.applied, counts.lost), (1, 1, 0));
-    assert_eq!(group, Group::Audience);
+    let applied = report(digest_of(&text.replace("100", "200")), target("prod", "")).report;
+    assert_eq!(counts(&[recent(&applied, 0, 0)]), (1, 1, 0));
 
-    // Its last reports are missing: it disappeared during the step, or long before.
-    let (found, group) = observe(&applied, 5 * MINUTE_MS);
-    let counts = found.instances;
-    assert_eq!((counts.selected, counts.applied, counts.lost), (1, 0, 1));
-    assert_eq!(group, Group::Unaffected);
-    let (found, _) = observe(&applied, 12 * MINUTE_MS);
-    assert_eq!(found.instances.selected, 0);
+    // Its reports are missing, or its stream has ended, or it has restarted with another token.
+    assert_eq!(counts(&[recent(&applied, 5 * MINUTE_MS, 0)]), (0, 0, 0));
+    let killed = |age_ms| RecentReport { is_connected: false, ..recent(&applied, age_ms, 0) };
+    assert_eq!(counts(&[killed(20_000)]), (0, 0, 0));
+    assert_eq!(counts(&[killed(2_000), recent(&applied, 5_000, 0)]), (1, 1, 0));
 
     let mut reader = report(digest_of(&text), target("prod", "")).report;
-    let (found, group) = observe(&reader, 0);
-    let counts = found.instances;
-    assert_eq!((counts.selected, counts.applied), (1, 0));
-    // Requests with the old values say nothing about the new ones.
-    assert_eq!(group, Group::Unaffected);
+    assert_eq!(counts(&[recent(&reader, 0, 0)]), (1, 0, 0));
     reader.takes_part = false;
-    let (found, group) = observe(&reader, 0);
-    let counts = found.instances;
-    assert_eq!((counts.selected, counts.others), (0, 1));
-    assert_eq!((found.next_instance, group), (None, Group::Others));
-}
-
-#[test]
-fn a_step_misses_instances_that_all_members_have_forgotten() {
-    let evidence = |(selected, others)| {
-        let mut evidence = Evidence::default();
-        let counts = &mut evidence.instances;
-        (counts.selected, counts.applied, counts.steady) = (selected, selected, selected);
-        (counts.others, counts.known) = (others, Attendance { selected, others });
-        Evidence { next_instance: Some("web-9".into()), ..evidence }
-    };
-    for (before, after, passes) in [
-        ((3, 17), (3, 17), true),
-        ((3, 17), (2, 17), false),
-        ((1, 17), (0, 17), false),
-        ((20, 0), (6, 0), false),
-        ((100, 100), (99, 100), true),
-        // The whole service is scaled down.
-        ((4, 16), (2, 8), true),
-    ] {
-        let mut fixture = started();
-        assert!(change(&mut fixture, Operation::Abort).unwrap());
-        assert!(start_with(&mut fixture, MINUTE_MS).unwrap());
-        let (read, now_ms) = (ReadRollout(change_id("sale")), fixture.tenant.now_ms);
-        let stored = fixture.read(&read).unwrap();
-        let next = stored.rollout.advance(&evidence(before), now_ms);
-        assert!(!next.differs_only_in_counts(&stored.rollout), "it is stored at once");
-        let advance = AdvanceRollout { change: stored.change, revision: stored.revision, next };
-        assert!(fixture.tenant.write("system", Intent::feature(advance)).unwrap());
-
-        let stored = fixture.read(&read).unwrap();
-        let next = stored.rollout.advance(&evidence(after), now_ms + MINUTE_MS);
-        assert_eq!(next.status != Status::Running, passes, "{before:?} {after:?}");
-        assert_eq!((next.waits_for.is_empty(), next.pinned), (passes, None));
-    }
+    assert_eq!(counts(&[recent(&reader, 0, 0)]), (0, 0, 1));
 }

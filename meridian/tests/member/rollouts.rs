@@ -284,6 +284,40 @@ async fn exclude_a_crashing_instance(client: &Client, authority: &str, channel: 
     status(client, "crash", "aborted", "crashed").await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_percentage_is_a_number_of_instances() {
+    let member = TestMember::start().await;
+    let (client, authority) = (client_of(&member).await, member.authority());
+    let mut instances = vec![];
+    for number in 1..=8 {
+        instances.push(follow(&client, &format!("web-{number}")).await);
+    }
+    let run = async |line: &str| crate::command_line::run(&member, line).await;
+    until("all instances have reported", || async {
+        (run("instances list shop").await.ok().matches("current").count() == 8).then_some(())
+    })
+    .await;
+    let have_new_value = async |count: usize| {
+        let found = || instances.iter().filter(|live| live.get()["max"] == 6).count();
+        until(&format!("{count} have it"), || async { (found() == count).then_some(()) }).await;
+    };
+
+    propose(&authority, "sale", 6).await;
+    run("rollout start sale --step 10%:0s:resume --step 50%:0s:resume").await.ok();
+    for (count, others) in [(1, 7), (4, 4)] {
+        let paused = status(&client, "sale", "paused", "confirmation").await;
+        let counts = paused.instances.unwrap();
+        assert_eq!((counts.selected, counts.applied, counts.others), (count, count, others));
+        have_new_value(count as usize).await;
+        if count == 1 {
+            client.rollout_resume("sale").await.unwrap();
+        }
+    }
+    let shown = run("rollout show sale").await;
+    assert!(shown.ok().contains("cannot see     a program that hangs"), "{shown:?}");
+    member.stop().await;
+}
+
 /// A member with the endpoint `metrics`.
 pub async fn with_metrics(address: &str) -> (TestMember, tempfile::TempDir) {
     let dir = tempfile::tempdir().unwrap();

@@ -8,6 +8,7 @@ use meridian_domain::config::name::{LabelName, LabelValue, Region};
 use meridian_domain::config::rejection::ConfigRejection;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::rollout::audience::WEIGHT_MAX;
+use meridian_domain::rollout::losses::Cause;
 use meridian_domain::rollout::plan::weight_of;
 use meridian_domain::rollout::rows::Transition;
 use meridian_domain::rollout::{
@@ -210,11 +211,7 @@ pub fn rollout(stored: &StoredRollout) -> v1::Rollout {
         change: stored.change.to_string(),
         status,
         reason,
-        explanation: match &rollout.status {
-            Status::Paused(reason) => reason.explanation(),
-            Status::Aborted(reason) => reason.explanation(),
-            Status::Running | Status::Completed => String::new(),
-        },
+        explanation: rollout.explanation(),
         step: write_stage(rollout.stage),
         since_unix_ms: rollout.since_ms,
         waits_for: if rollout.has_ended() { String::new() } else { rollout.waits_for.to_string() },
@@ -229,6 +226,8 @@ pub fn rollout(stored: &StoredRollout) -> v1::Rollout {
         requests: rollout.requests,
         errors: rollout.errors,
         error_evidence: rollout.test.evidence(),
+        lost: rollout.roster.losses.named.iter().map(ToString::to_string).collect(),
+        cannot_see: rollout.blind_spot().unwrap_or_default(),
     }
 }
 
@@ -238,13 +237,17 @@ pub fn instances(
     counts: &InstanceCounts,
     unheard: Vec<String>,
 ) -> v1::RolloutInstances {
+    let roster = &stored.rollout.roster;
+    let failed = roster.losses.named.iter().filter(|loss| loss.cause == Cause::Failed);
+    let mut crashed = stored.rollout.crashed.clone();
+    crashed.extend(failed.map(|loss| loss.instance.clone()));
     v1::RolloutInstances {
-        selected: counts.selected + stored.rollout.attendance.without(counts.known).selected,
+        selected: counts.selected.max(roster.size),
         applied: counts.applied,
         prepared: counts.prepared,
         rejected: counts.rejected,
         others: counts.others,
-        crashed: write_names(&stored.rollout.crashed),
+        crashed: write_names(&crashed),
         unheard,
     }
 }

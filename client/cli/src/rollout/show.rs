@@ -75,7 +75,11 @@ fn instances(rollout: &Rollout) -> Option<String> {
 /// Everything about a rollout in one line, for `--watch`.
 fn line(rollout: &Rollout) -> String {
     if rollout.ended_unix_ms != 0 {
-        return format!("{}: {}", rollout.change, status(rollout));
+        let end = format!("{}: {}", rollout.change, status(rollout));
+        return match rollout.cannot_see.as_str() {
+            unseen if unseen.is_empty() || rollout.status != "completed" => end,
+            unseen => format!("{end}; it could not see {unseen}"),
+        };
     }
     let mut line = format!("{}: {}, {}", rollout.change, status(rollout), step(rollout));
     if let Some(instances) = instances(rollout) {
@@ -142,6 +146,8 @@ fn object(rollout: &Rollout) -> Value {
         "steps": steps,
         "since": time(rollout.since_unix_ms),
         "waits_for": rollout.waits_for,
+        "lost": rollout.lost,
+        "cannot_see": rollout.cannot_see,
         "started_by": rollout.started_by,
         "started_by_name": rollout.started_by_name,
         "started": time(rollout.started_unix_ms),
@@ -191,6 +197,8 @@ pub(super) fn one(out: &mut Out, rollout: &Rollout) -> Result<(), Failure> {
             ("since", time(rollout.since_unix_ms)),
             ("instances", instances(rollout).unwrap_or_default()),
             ("waits for", rollout.waits_for.clone()),
+            ("lost", rollout.lost.join(", ")),
+            ("cannot see", rollout.cannot_see.clone()),
             ("documents", documents.join(", ")),
             ("started by", person::shown(&rollout.started_by_name, &rollout.started_by)),
         ];

@@ -28,7 +28,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::evidence::{Cohort, Comparison};
+use crate::baseline::Baseline;
+use crate::error_test::{Cohort, Comparison};
 use crate::observation::Group;
 
 /// The maximum number of errors that one instance adds in an observation: retries to one broken host must not look like many
@@ -70,12 +71,16 @@ struct Known {
     pending: Cohort,
 }
 
-/// What the leader knows of all instances. The next leader begins anew.
+/// What the leader knows of all instances. The next leader continues with the [`Baseline`].
 #[derive(Default)]
 pub struct Counters {
-    instances: BTreeMap<String, Known>,
+    instances: BTreeMap<u64, Known>,
+    /// The counts with the old and the new values that an earlier leader has stored.
+    inherited: BTreeMap<u64, (Cohort, Cohort)>,
+    /// The longest history of all instances together. It outlasts their replacement.
+    pub(crate) usual: Cohort,
     /// The counts of the control group since the first observation.
-    control: Cohort,
+    pub(crate) control: Cohort,
 }
 
 impl Cohort {
@@ -102,8 +107,20 @@ impl Cohort {
 }
 
 impl Counters {
-    /// Adds an observation of all instances, each with its key.
-    pub fn add(&mut self, seen: &BTreeMap<String, Totals>, false_alarms: f64) -> Increase {
+    /// Continues the counts of an earlier leader.
+    pub fn after(baseline: &Baseline) -> Self {
+        let inherited = baseline.samples.iter().map(|it| (it.id, (it.with_old, it.with_new)));
+        let Baseline { usual, control, .. } = *baseline;
+        Self { instances: BTreeMap::new(), inherited: inherited.collect(), usual, control }
+    }
+
+    /// The counts of an instance with the old and with the new values.
+    pub(crate) fn of(&self, id: u64) -> (Cohort, Cohort) {
+        self.instances.get(&id).map(|known| (known.history, known.with_new)).unwrap_or_default()
+    }
+
+    /// Adds an observation of all instances, each with its id.
+    pub fn add(&mut self, seen: &BTreeMap<u64, Totals>, false_alarms: f64) -> Increase {
         self.instances.retain(|key, _| seen.contains_key(key));
         let mut increase = Increase::default();
         let mut usual = Cohort::default();
@@ -117,13 +134,11 @@ impl Counters {
                 // The first instances usually have the new values before the leader looks. Their totals are still their history,
                 // unless they are so bad that they may contain the damage.
                 let is_history = !is_new || totals.resembles(usual);
-                let known = Known {
-                    totals: *now,
-                    history: if is_history { totals } else { Cohort::default() },
-                    with_new: Cohort::default(),
-                    pending: Cohort::default(),
-                };
-                self.instances.insert(key.clone(), known);
+                let first = if is_history { totals } else { Cohort::default() };
+                let (history, with_new) =
+                    self.inherited.remove(key).unwrap_or((first, Cohort::default()));
+                let known = Known { totals: *now, history, with_new, pending: Cohort::default() };
+                self.instances.insert(*key, known);
                 if is_new && now.requests > 0 {
                     increase.audience.get_or_insert_default();
                 }
@@ -170,10 +185,13 @@ impl Counters {
     }
 
     /// The errors for each request with the old values, over all instances. It is never zero.
-    fn mean_rate(&self) -> f64 {
+    fn mean_rate(&mut self) -> f64 {
         let mut all = Cohort::default();
         self.instances.values().for_each(|known| all.add(known.history));
-        (all.errors as f64 + 1.0) / (all.requests as f64 + 1.0)
+        if all.requests > self.usual.requests {
+            self.usual = all;
+        }
+        (self.usual.errors as f64 + 1.0) / (self.usual.requests as f64 + 1.0)
     }
 
     fn compare(&mut self, false_alarms: f64) -> Option<Comparison> {

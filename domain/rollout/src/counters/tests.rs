@@ -1,12 +1,12 @@
 //! Tests of the counts, and a simulation of rollouts on hosts that differ.
 
 use super::*;
-use crate::evidence::ErrorTest;
+use crate::error_test::ErrorTest;
 
-fn observation(instances: &[(&str, Group, u64, u64)]) -> BTreeMap<String, Totals> {
+fn observation(instances: &[(&str, Group, u64, u64)]) -> BTreeMap<u64, Totals> {
     let totals = instances.iter().map(|(name, group, requests, errors)| {
         let totals = Totals { group: *group, requests: *requests, errors: *errors };
-        ((*name).to_owned(), totals)
+        (crate::seats::fingerprint("shop", name), totals)
     });
     totals.collect()
 }
@@ -132,7 +132,7 @@ impl Fleet {
                 continue;
             }
             let named = instances.iter().enumerate();
-            let seen = named.map(|(number, (_, totals))| (number.to_string(), *totals)).collect();
+            let seen = named.map(|(number, (_, totals))| (number as u64, *totals)).collect();
             if let Some(comparison) = counters.add(&seen, 0.01).comparison {
                 test.add(&comparison);
             }

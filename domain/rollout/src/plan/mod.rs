@@ -114,9 +114,9 @@ pub struct Plan {
     pub deadline_ms: u64,
     /// The probability that a harmless change is aborted because of random errors.
     pub false_alarms: f64,
-    /// The requests of the audience that a step needs, unless [`Self::errors_min`] errors were counted in all. Zero if programs
-    /// do not count requests.
+    /// The requests of the audience that a step needs. Zero if programs do not count requests.
     pub requests_min: u64,
+    /// Only members of earlier releases use it: for them, this many errors replace the requests.
     pub errors_min: u64,
     pub analyses: Vec<Analysis>,
 }

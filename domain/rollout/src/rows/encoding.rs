@@ -5,20 +5,36 @@ use meridian_core::codec::{Encoding, Reader, Writer, big_endian};
 use meridian_core::encoding;
 
 use super::{DocumentPlace, StoredRollout, Transition};
-use crate::attendance::Attendance;
 use crate::audience::Audience;
-use crate::evidence::ErrorTest;
+use crate::baseline::{Baseline, Sample};
+use crate::error_test::{Cohort, ErrorTest};
+use crate::losses::{Cause, Loss, Losses};
 use crate::plan::{Analysis, Gate, Plan, Source, Step};
-use crate::state::{AbortReason, PauseReason, Rollout, Stage, Status};
+use crate::seats::Seats;
+use crate::state::{AbortReason, PauseReason, Rollout, Roster, Stage, Status};
+use crate::work::{Pace, Work};
+
+/// What precedes the seats. At level 6, two numbers of instances are here, which are never both
+/// zero.
+const WITH_SEATS: (u64, u64) = (0, 0);
 
 encoding! {
     struct DocumentPlace { application, document, environment }
     struct Transition { at_ms, by, stage, status }
     struct Rollout {
         plan, stage, status, since_ms, switch_ms, pinned, crashed, waits_for, test, requests, errors;
-        name, attendance
+        name, seats, roster, baseline
     }
-    struct Attendance { selected, others }
+    struct Seats(fingerprints);
+    struct Roster { size, filled_ms, is_prolonged, losses }
+    struct Losses { selected, successors, failed, others, others_failed, first_ms, last_ms, named }
+    struct Loss { instance, cause }
+    enum Cause { 0 => Ended, 1 => Restarted, 2 => Failed, 3 => Stalled }
+    struct Baseline { usual, control, samples }
+    struct Sample { id, requests, work, with_old, with_new }
+    struct Work { usual, behind, expected as big_endian, is_accounted_for }
+    struct Pace { requests, ms }
+    struct Cohort { requests, errors }
     struct Plan {
         steps, is_synchronised, bake_ms, deadline_ms, false_alarms as big_endian, requests_min, errors_min, analyses
     }
@@ -39,8 +55,11 @@ impl Encoding for StoredRollout {
         self.documents.write(row);
         self.rollout.write(row);
         self.transitions.write(row);
-        if self.rollout.attendance != Attendance::default() {
-            self.rollout.attendance.write(row);
+        if let Some(seats) = &self.rollout.seats {
+            WITH_SEATS.write(row);
+            seats.write(row);
+            self.rollout.roster.write(row);
+            self.rollout.baseline.write(row);
         }
     }
 
@@ -61,9 +80,10 @@ impl Encoding for StoredRollout {
             revision: 0,
         };
         stored.rollout.name = stored.change.as_str().into();
-        if !row.is_at_end() {
-            stored.rollout.attendance =
-                Attendance::read(row).filter(|it| *it != Attendance::default())?;
+        if !row.is_at_end() && <(u64, u64)>::read(row)? == WITH_SEATS {
+            stored.rollout.seats = Some(Encoding::read(row)?);
+            stored.rollout.roster = Encoding::read(row)?;
+            stored.rollout.baseline = Encoding::read(row)?;
         }
         Some(stored)
     }
@@ -222,6 +242,7 @@ mod tests {
                 status: status.clone(),
                 since_ms: 10,
                 switch_ms: 11,
+                seats: None,
                 pinned: Some("x".into()),
                 crashed: ["y".into()].into(),
                 waits_for: "z".into(),
@@ -263,10 +284,38 @@ mod tests {
 
     /// Rows of this format exist in clusters: the sample must never change.
     #[test]
-    fn the_attendance_follows_the_transitions() {
+    fn the_numbers_of_instances_of_level_6_are_skipped() {
+        let row = [&stored().encode()[..], &[3, 17]].concat();
+        assert_eq!(StoredRollout::decode(&row), Ok(stored()));
+    }
+
+    /// Rows of this format exist in clusters: the sample must never change.
+    #[test]
+    fn seats_losses_and_the_baseline_follow_the_transitions() {
         let mut stored = stored();
-        stored.rollout.attendance = Attendance { selected: 3, others: 17 };
-        assert_eq!(hex(stored.encode()), format!("{FROZEN}0311"));
+        let losses = Losses {
+            selected: 3,
+            successors: 4,
+            failed: 5,
+            others: 6,
+            others_failed: 7,
+            first_ms: 8,
+            last_ms: 9,
+            named: vec![Loss { instance: "w".into(), cause: Cause::Stalled }],
+        };
+        let (pace, cohort) =
+            (|n| Pace { requests: n, ms: 1 }, |n| Cohort { requests: n, errors: 2 });
+        let work =
+            Work { usual: pace(13), behind: pace(14), expected: 2.0, is_accounted_for: true };
+        let samples =
+            vec![Sample { id: 12, requests: 17, work, with_old: cohort(15), with_new: cohort(16) }];
+        stored.rollout.seats = Some([[9, 9, 9, 9], [1, 2, 3, 4]].into_iter().collect());
+        stored.rollout.roster = Roster { size: 1, filled_ms: 2, is_prolonged: true, losses };
+        stored.rollout.baseline = Baseline { usual: cohort(10), control: cohort(11), samples };
+
+        let end = "00000801020304090909090102010304050607080901017703\
+            0a020b02010c110d010e014000000000000000010f021002";
+        assert_eq!(hex(stored.encode()), format!("{FROZEN}{end}"));
         assert_eq!(StoredRollout::decode(&stored.encode()), Ok(stored));
     }
 

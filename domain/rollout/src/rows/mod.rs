@@ -19,7 +19,6 @@ use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 use meridian_core::txn::Op;
 use meridian_core::view::View;
-use meridian_drift::report::InstanceReport;
 
 use crate::rejection::RolloutRejection;
 use crate::state::{Rollout, Stage, Status};
@@ -102,12 +101,8 @@ impl StoredRollout {
     }
 
     /// When a step selected an instance for the first time, in milliseconds since 1970-01-01T00:00:00Z.
-    pub fn selected_ms(&self, report: &InstanceReport) -> u64 {
-        let instance = report.instance.as_str();
-        let is_selected = |stage| {
-            let mut documents = report.documents.iter();
-            documents.any(|reported| self.rollout.selects(stage, instance, &reported.target))
-        };
+    pub fn selected_ms(&self, instance: &str, target: &Target) -> u64 {
+        let is_selected = |stage| self.rollout.selects(stage, instance, target);
         let mut transitions = self.transitions.iter();
         let first = transitions.find(|transition| is_selected(transition.stage));
         first.map_or(self.started_ms, |first| first.at_ms)

@@ -11,17 +11,22 @@
 //! ```
 
 mod reason;
+mod roster;
 
 use std::collections::BTreeSet;
 
 use meridian_configuration::layer::Target;
 
 pub use self::reason::{AbortReason, PauseReason};
-use crate::attendance::Attendance;
-use crate::audience::Audience;
-use crate::evidence::{Cohort, ErrorTest, Evidence, Finding, Obstacle, PROOF_MS_MAX};
+pub use self::roster::Roster;
+use crate::audience::{WEIGHT_MAX, place};
+use crate::baseline::Baseline;
+use crate::counts::InstanceCounts;
+use crate::error_test::{Cohort, ErrorTest};
+use crate::evidence::{Evidence, Finding, Obstacle, PROOF_MS_MAX};
 use crate::plan::{Gate, Plan, Step};
 use crate::rejection::RolloutRejection;
+use crate::seats::{Seat, Seats, seat};
 
 /// The time between the decision to switch all instances and the switch, in milliseconds. Until then, each must have received
 /// the time of the switch.
@@ -73,7 +78,11 @@ pub struct Rollout {
     pub since_ms: u64,
     /// When the instances of a synchronised switch use the new values; zero while they prepare.
     pub switch_ms: u64,
-    /// An instance that represents a share that is too small to select one.
+    /// The instances that the leader has chosen. `None` if the rollout began below the level of
+    /// seats: then a hash selects them, as members of earlier releases expect.
+    pub seats: Option<Seats>,
+    /// Without seats, the instance that the leader has added because the hash selects no living
+    /// one.
     pub pinned: Option<Box<str>>,
     /// The instances that crashed repeatedly with the new values. They use the committed ones.
     pub crashed: BTreeSet<Box<str>>,
@@ -85,8 +94,8 @@ pub struct Rollout {
     /// The requests of the audience and the errors of all instances in this stage.
     pub requests: u64,
     pub errors: u64,
-    /// The highest numbers of instances in this stage.
-    pub attendance: Attendance,
+    pub roster: Roster,
+    pub baseline: Baseline,
 }
 
 impl Rollout {
@@ -100,13 +109,15 @@ impl Rollout {
             status: Status::Running,
             since_ms: now_ms,
             switch_ms: 0,
+            seats: Some(Seats::default()),
             pinned: None,
             crashed: BTreeSet::new(),
             waits_for: "".into(),
             test: ErrorTest::default(),
             requests: 0,
             errors: 0,
-            attendance: Attendance::default(),
+            roster: Roster::default(),
+            baseline: Baseline::default(),
         })
     }
 
@@ -122,32 +133,46 @@ impl Rollout {
         )
     }
 
-    /// The instances that use the new values before they are committed; `None` if there are none.
-    pub fn audience(&self) -> Option<Audience> {
-        if self.has_ended() {
-            return None;
-        }
+    /// The present step; `None` in the bake.
+    fn present_step(&self) -> Option<&Step> {
         match self.stage {
-            Stage::Bake => Some(Audience::everyone()),
-            Stage::Step(step) => {
-                let mut audience = self.step(step)?.audience.clone();
-                audience.instances.extend(self.pinned.clone());
-                Some(audience)
-            }
+            Stage::Step(step) => self.step(step),
+            Stage::Bake => None,
         }
     }
 
-    /// Whether an instance uses the new values in a stage.
-    pub fn selects(&self, stage: Stage, instance: &str, target: &Target) -> bool {
-        match stage {
-            Stage::Bake => true,
-            Stage::Step(step) => {
-                self.pinned.as_deref() == Some(instance)
-                    || self
-                        .step(step)
-                        .is_some_and(|step| step.audience.contains(&self.name, instance, target))
+    /// The weight of the present step, if the leader has to choose its instances.
+    pub fn share(&self) -> Option<u16> {
+        let weight = self.present_step()?.audience.weight;
+        (weight > 0 && weight < WEIGHT_MAX).then_some(weight)
+    }
+
+    /// Whether the percentage of the present step can select an instance.
+    pub(crate) fn is_eligible(&self, instance: &str, target: &Target) -> bool {
+        self.present_step().is_some_and(|step| step.audience.can_contain(target))
+            && !self.crashed.contains(instance)
+    }
+
+    /// Whether the leader has chosen an instance for the present step.
+    pub(crate) fn is_seated(&self, seat: Seat, instance: &str) -> bool {
+        self.share().is_some()
+            && match &self.seats {
+                Some(seats) => seats.contains(seat),
+                None => self.pinned.as_deref() == Some(instance),
             }
-        }
+    }
+
+    /// Whether an instance uses the new values in a stage, as far as the present seats say.
+    pub fn selects(&self, stage: Stage, instance: &str, target: &Target) -> bool {
+        let Stage::Step(step) = stage else { return true };
+        let Some(Step { audience, .. }) = self.step(step) else { return false };
+        let is_chosen = || match &self.seats {
+            Some(seats) => seats.contains(seat(&self.name, instance)),
+            None => place(&self.name, instance) < audience.weight,
+        };
+        audience.contains(instance, target)
+            || self.pinned.as_deref() == Some(instance)
+            || audience.can_contain(target) && is_chosen()
     }
 
     /// What an instance does with the new values.
@@ -164,33 +189,69 @@ impl Rollout {
         }
     }
 
+    /// Why it is paused or aborted, with the instances that have caused this; otherwise empty.
+    pub fn explanation(&self) -> String {
+        let (text, is_about_losses) = match &self.status {
+            Status::Paused(reason) => (reason.explanation(), *reason == PauseReason::Crash),
+            Status::Aborted(reason) => (reason.explanation(), *reason == AbortReason::Crashed),
+            Status::Running | Status::Completed => return String::new(),
+        };
+        let excluded = self.crashed.iter().map(|name| format!("{name} restarted repeatedly"));
+        let lost = self.roster.losses.named.iter();
+        let lost = lost.filter(|loss| !self.crashed.contains(&loss.instance));
+        let named: Vec<String> = lost.map(ToString::to_string).chain(excluded).collect();
+        if !is_about_losses || named.is_empty() {
+            return text;
+        }
+        format!("{}: {text}", named.join(", "))
+    }
+
+    /// The harm that the evidence of the present stage cannot show.
+    pub fn blind_spot(&self) -> Option<String> {
+        let samples = &self.baseline.samples;
+        let signal = if samples.is_empty() && self.requests == 0 {
+            "no selected instance has counted requests (`count_request` in the SDKs)"
+        } else if !samples.is_empty()
+            && !samples.iter().any(|sample| sample.work.is_visible_in(self.hold_ms()))
+        {
+            "the selected instances have counted too few requests so far"
+        } else {
+            return None;
+        };
+        let unless = if self.plan.analyses.is_empty() { "" } else { ", unless an analysis does" };
+        Some(format!("a program that hangs or answers with errors{unless}: {signal}"))
+    }
+
     /// Whether a synchronised switch waits for its instances.
     pub fn is_preparing(&self) -> bool {
         self.plan.is_synchronised && self.switch_ms == 0 && !self.has_ended()
     }
 
-    /// Whether another state differs only in counts that need not be stored at once.
-    pub fn differs_only_in_counts(&self, other: &Self) -> bool {
-        let with_other_counts = Self {
-            test: other.test,
-            requests: other.requests,
-            errors: other.errors,
-            attendance: other.attendance,
-            ..self.clone()
-        };
-        with_other_counts == *other && !self.attendance.exceeds(other.attendance)
+    /// Whether another state differs only in counts that the next leader can do without.
+    pub(crate) fn differs_only_in_counts(&self, other: &Self) -> bool {
+        let (own, theirs) = (&self.roster, &other.roster);
+        (&self.seats, &self.pinned, &self.waits_for)
+            == (&other.seats, &other.pinned, &other.waits_for)
+            && own.losses.selected == theirs.losses.selected
+            && own.size.abs_diff(theirs.size) * 20 <= theirs.size
+            && self.baseline.is_like(&other.baseline)
     }
 
-    /// The same state with the requests and errors since the last observation. The next observation continues from it if
-    /// [`Self::advance`] is not stored.
+    /// Whether it has a decision that an earlier state lacks.
+    pub fn decides_more_than(&self, before: &Self) -> bool {
+        self.status != before.status || self.selects_more_than(before) || self.restrains(before)
+    }
+
+    /// The same state with the counts since the last observation. The next observation continues
+    /// from it if [`Self::advance`] is not stored.
     #[must_use]
-    pub fn counting(&self, evidence: &Evidence) -> Self {
+    pub fn counting(&self, evidence: &Evidence, now_ms: u64) -> Self {
         let mut counted = self.clone();
-        counted.count(evidence);
+        counted.count(evidence, now_ms);
         counted
     }
 
-    /// Whether more instances get the new values than in an earlier state.
+    /// Whether it has begun the next stage or the switch since an earlier state.
     pub fn selects_more_than(&self, before: &Self) -> bool {
         !self.has_ended() && (self.stage, self.switch_ms) != (before.stage, before.switch_ms)
     }
@@ -204,13 +265,14 @@ impl Rollout {
         }
     }
 
+    /// How long the instances of the stage must use the new values.
+    pub fn hold_ms(&self) -> u64 {
+        self.present_step().map_or(self.plan.bake_ms, |step| step.hold_ms)
+    }
+
     /// When the time of the stage is over, in milliseconds since 1970-01-01T00:00:00Z.
     pub fn due_ms(&self) -> u64 {
-        let hold_ms = match self.stage {
-            Stage::Step(step) => self.step(step).map_or(0, |step| step.hold_ms),
-            Stage::Bake => self.plan.bake_ms,
-        };
-        self.since_ms.saturating_add(hold_ms)
+        self.since_ms.saturating_add(self.hold_ms())
     }
 
     /// The next state. It equals this one if nothing has happened.
@@ -220,9 +282,9 @@ impl Rollout {
         if self.has_ended() {
             return next;
         }
-        next.count(evidence);
+        next.count(evidence, now_ms);
         next.note_risen_errors(evidence);
-        if let Some(reason) = next.abort_reason(evidence) {
+        if let Some(reason) = next.abort_reason(evidence, now_ms) {
             next.status = Status::Aborted(reason);
             return next;
         }
@@ -233,18 +295,15 @@ impl Rollout {
             return next;
         }
         let is_frozen = evidence.obstacle == Some(Obstacle::Frozen);
+        let deserted = next.status_if_deserted(&evidence.instances, now_ms);
         match self.status {
             Status::Paused(PauseReason::Frozen) if !is_frozen => next.begin_stage(now_ms),
             Status::Running if is_frozen => next.status = Status::Paused(PauseReason::Frozen),
             Status::Running if next.has_more_errors() => {
                 next.status = Status::Paused(PauseReason::Errors);
             }
-            Status::Running
-                if evidence.instances.are_disappearing() || evidence.instances.are_crashing() =>
-            {
-                next.status = Status::Paused(PauseReason::Crash);
-            }
-            Status::Running if next.pin(evidence) => {}
+            Status::Running if deserted.is_some() => next.status = deserted.unwrap_or(next.status),
+            Status::Running if next.fill(evidence, now_ms) => {}
             Status::Running if next.is_preparing() => next.switch_if_prepared(evidence, now_ms),
             Status::Running => next.continue_if_proven(evidence, now_ms),
             _ => {}
@@ -258,16 +317,14 @@ impl Rollout {
 
     /// The gate at the end of the stage.
     fn gate(&self) -> Gate {
-        match self.stage {
-            Stage::Step(step) => self.step(step).map_or(Gate::Open, |step| step.gate),
-            Stage::Bake => Gate::Open,
-        }
+        self.present_step().map_or(Gate::Open, |step| step.gate)
     }
 
     /// Adds the instances, requests and errors since the last observation.
-    fn count(&mut self, evidence: &Evidence) {
-        if self.status == Status::Running {
-            self.attendance = self.attendance.highest(evidence.instances.known);
+    fn count(&mut self, evidence: &Evidence, now_ms: u64) {
+        self.count_instances(evidence, now_ms);
+        if let Some(baseline) = &evidence.baseline {
+            self.baseline.clone_from(baseline);
         }
         if let Some(comparison) = &evidence.comparison {
             self.test.add(comparison);
@@ -284,7 +341,7 @@ impl Rollout {
         self.test.evidence() >= 1.0 / self.plan.false_alarms
     }
 
-    fn abort_reason(&self, evidence: &Evidence) -> Option<AbortReason> {
+    fn abort_reason(&self, evidence: &Evidence, now_ms: u64) -> Option<AbortReason> {
         let counts = &evidence.instances;
         let failed = evidence.checks.iter().find_map(|check| match &check.finding {
             Finding::Failed(result) if result.is_empty() => Some(check.name.clone()),
@@ -295,8 +352,7 @@ impl Rollout {
             Some(AbortReason::Overtaken)
         } else if counts.rejected > 0 {
             Some(AbortReason::Rejected)
-        } else if counts.are_disappearing() && counts.lost > 1 && counts.others > 0 {
-            // With nobody to compare with, a person decides whether it is a deployment.
+        } else if self.is_crashing(counts, now_ms) {
             Some(AbortReason::Crashed)
         } else if let Some(analysis) = failed {
             Some(AbortReason::Analysis(analysis))
@@ -309,20 +365,10 @@ impl Rollout {
         }
     }
 
-    /// Adds an instance if the share of the step is too small to select one.
-    fn pin(&mut self, evidence: &Evidence) -> bool {
-        let is_step = matches!(self.stage, Stage::Step(_));
-        let is_empty = evidence.instances.selected == 0 && self.attendance.selected == 0;
-        if is_step && is_empty && self.pinned.is_none() {
-            self.pinned.clone_from(&evidence.next_instance);
-            return self.pinned.is_some();
-        }
-        false
-    }
-
     fn switch_if_prepared(&mut self, evidence: &Evidence, now_ms: u64) {
         let counts = &evidence.instances;
-        if counts.selected > 0 && counts.prepared >= counts.selected {
+        let is_whole = counts.selected > 0 && self.roster.losses.selected == 0;
+        if is_whole && counts.prepared >= counts.selected && self.vacancies(counts) == 0 {
             self.switch_ms = now_ms.saturating_add(SWITCH_LEAD_MS);
             self.begin_stage(self.switch_ms);
         } else if now_ms.saturating_sub(self.since_ms) >= self.plan.deadline_ms {
@@ -346,7 +392,10 @@ impl Rollout {
             return;
         }
 
-        match self.missing(evidence) {
+        let of_instances = self.missing_instances(&evidence.instances);
+        // The rise comes first, so that no other text replaces the stored one.
+        let missing = self.has_risen_errors().then_some(RISEN_ERRORS).or(of_instances);
+        match missing.map(Box::from).or_else(|| self.missing_signals(evidence)) {
             None => {
                 self.waits_for = "".into();
                 match self.gate() {
@@ -359,22 +408,40 @@ impl Rollout {
             Some(_) if late_ms < LAST_REPORTS_MS && evidence.instances.waiting > 0 => {}
             Some(missing) => {
                 self.waits_for = missing;
-                // An instance that has restarted gets the time that it needs to prove itself.
-                let proof_ms = if evidence.instances.restarted > 0 { PROOF_MS_MAX } else { 0 };
-                let waited_ms = now_ms.checked_sub(self.due_ms().max(evidence.measurable_ms));
-                if waited_ms >= Some(self.plan.deadline_ms.saturating_add(proof_ms)) {
-                    self.status = Status::Paused(PauseReason::Inconclusive);
+                let needs_proof = of_instances.is_some() && !self.has_risen_errors();
+                if now_ms >= self.deadline_ms(evidence, needs_proof) {
+                    self.ask_for_decision(&evidence.instances, needs_proof);
                 }
             }
         }
     }
 
-    /// Stores a rise at once, also during a pause: the next leader does not know the earlier rate.
-    /// For the same reason, only the first leader can find that a rise is over.
+    /// When a person has to decide about missing evidence.
+    fn deadline_ms(&self, evidence: &Evidence, needs_proof: bool) -> u64 {
+        let (due_ms, hold_ms) = (self.due_ms(), self.hold_ms());
+        let proof_ms = hold_ms.max(PROOF_MS_MAX);
+        let changed_ms = self.roster.filled_ms.max(self.roster.losses.last_ms);
+        let end_ms = (changed_ms + hold_ms).clamp(due_ms, due_ms + proof_ms);
+        // An instance that has begun late gets the time that it needs to prove itself.
+        let proof_ms = if needs_proof && self.roster.is_prolonged { proof_ms } else { 0 };
+        end_ms.max(evidence.measurable_ms).saturating_add(self.plan.deadline_ms + proof_ms)
+    }
+
+    /// Resuming skips an inconclusive step, so one that keeps losing instances is not called so.
+    fn ask_for_decision(&mut self, counts: &InstanceCounts, needs_proof: bool) {
+        let Roster { size, losses, .. } = &self.roster;
+        let is_suspect = losses.are_conspicuous(*size, counts) && losses.go_on(*size, counts);
+        let is_crash = needs_proof && is_suspect;
+        self.status =
+            Status::Paused(if is_crash { PauseReason::Crash } else { PauseReason::Inconclusive });
+    }
+
+    /// Stores a rise at once, also during a pause. Only a leader that knows the earlier rate can
+    /// find that it is over.
     fn note_risen_errors(&mut self, evidence: &Evidence) {
         // The person who has to decide still needs the reason.
         let is_kept =
-            evidence.is_inherited || self.status == Status::Paused(PauseReason::Inconclusive);
+            evidence.lacks_baseline || self.status == Status::Paused(PauseReason::Inconclusive);
         if evidence.has_unexplained_errors {
             self.waits_for = RISEN_ERRORS.into();
         } else if self.has_risen_errors() && !is_kept {
@@ -386,12 +453,29 @@ impl Rollout {
         *self.waits_for == *RISEN_ERRORS
     }
 
-    /// What is missing for the next stage. The text has no numbers that change all the time, because it is stored.
-    fn missing(&self, evidence: &Evidence) -> Option<Box<str>> {
-        let Plan { requests_min, errors_min, .. } = self.plan;
-        let counts = &evidence.instances;
-        let has_counts =
-            requests_min == 0 || self.requests >= requests_min || self.errors >= errors_min;
+    /// What the instances lack for the next stage. The text has no numbers that change all the
+    /// time, because it is stored.
+    fn missing_instances(&self, counts: &InstanceCounts) -> Option<&'static str> {
+        Some(if counts.selected == 0 {
+            "no selected instance reports that it is running"
+        } else if self.is_short(counts) {
+            "selected instances have ended or disappeared during this step"
+        } else if counts.applied < counts.selected {
+            "not all selected instances use the new values"
+        } else if counts.are_faltering() {
+            "instances with the new values serve far fewer requests than before, and may hang"
+        } else if counts.are_restarting() {
+            "instances have restarted with the new values, and must run for twice as long as before"
+        } else if counts.steady == 0 || counts.are_waiting() {
+            "instances must use the new values for the whole step without a restart"
+        } else {
+            return None;
+        })
+    }
+
+    /// The same for analyses and counted requests.
+    fn missing_signals(&self, evidence: &Evidence) -> Option<Box<str>> {
+        let requests_min = self.plan.requests_min;
         let unanswered = evidence.checks.iter().find_map(|check| {
             let name = &check.name;
             match &check.finding {
@@ -404,25 +488,11 @@ impl Rollout {
             }
         });
 
-        // The rise comes first, so that no other text replaces the stored one.
-        if self.has_risen_errors() {
-            Some(RISEN_ERRORS.into())
-        } else if counts.selected == counts.lost {
-            // Without a running instance in the audience, nobody has tried the new values.
-            Some("no selected instance reports that it is running".into())
-        } else if self.attendance.has_dropped_to(counts.known) {
-            Some("selected instances have ended or disappeared during this step".into())
-        } else if counts.applied + counts.lost < counts.selected {
-            Some("not all selected instances use the new values".into())
-        } else if counts.are_restarting() {
-            Some("instances have restarted with the new values, and must run for twice as long as before".into())
-        } else if counts.steady == 0 || counts.are_waiting() {
-            Some("instances must use the new values for the whole step without a restart".into())
-        } else if evidence.checks.len() < self.plan.analyses.len() {
+        if evidence.checks.len() < self.plan.analyses.len() {
             Some("not all analyses have been measured".into())
         } else if let Some(unanswered) = unanswered {
             Some(unanswered.into())
-        } else if !has_counts {
+        } else if self.requests < requests_min {
             Some(format!("fewer than {requests_min} requests were counted").into())
         } else {
             None
@@ -450,7 +520,7 @@ impl Rollout {
             self.waits_for = "".into();
         }
         (self.requests, self.errors) = (0, 0);
-        self.attendance = Attendance::default();
+        self.roster = Roster::default();
     }
 
     /// Continues a paused rollout: with the next stage if a person had to decide about it, otherwise with the same one.

@@ -28,7 +28,7 @@ pub enum PauseReason {
 pub enum AbortReason {
     /// An instance rejected the new values, or could not use them.
     Rejected,
-    /// Instances crashed with the new values, or disappeared.
+    /// Instances crashed with the new values, disappeared, or stopped working.
     Crashed,
     /// The audience has more errors than the other instances.
     Errors,
@@ -67,7 +67,7 @@ impl PauseReason {
                 "there was not enough evidence in time; `meridian rollout resume` continues without it"
             }
             Self::Crash => {
-                "an instance with the new values has crashed or disappeared; check it, then resume or abort the rollout"
+                "an instance with the new values has crashed, disappeared or stopped working; check it, then resume or abort the rollout"
             }
             Self::Errors => {
                 "one instance has more errors than the others; check its host, then resume or abort the rollout"
@@ -112,7 +112,7 @@ impl AbortReason {
                 "an instance rejected the new values or could not use them, for example because a reload command failed; its log has the reason"
             }
             Self::Crashed => {
-                "instances with the new values have crashed or disappeared; `meridian instances list` shows their state"
+                "instances with the new values have crashed, disappeared or stopped working; `meridian instances list` shows their state"
             }
             Self::Errors => "instances with the new values have more errors than the others",
             Self::Analysis(name) => return format!("the analysis {name} failed"),

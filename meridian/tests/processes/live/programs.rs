@@ -298,11 +298,10 @@ fn a_command_that_fails_with_new_values_stops_their_rollout() {
     member.run_ok("rollout start bad --step 100%:10m");
     wait_until("the rollout names the instance", || {
         let shown = member.run_ok("rollout show bad");
-        shown.contains("paused (crash)") && shown.contains("web-1")
+        shown.contains("aborted (crashed)") && shown.contains("web-1 failed")
     });
     assert!(instances().contains("failed"));
 
-    member.run_ok("rollout abort bad");
     for line in ["change list", "change plan bad", "change apply bad"] {
         let shown = member.run_ok(&format!("{line} -o json"));
         assert!(shown.contains("its rollout was aborted"), "{line}: {shown}");

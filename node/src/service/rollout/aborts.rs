@@ -1,5 +1,5 @@
-//! Warnings about waiting changes whose rollout was aborted. Such a change keeps its approvals, so
-//! it would otherwise look ready to be applied.
+//! Warnings about aborted rollouts. Their change keeps its approvals, so it would otherwise look
+//! ready to be applied.
 
 use meridian_domain::change::WaitingChange;
 use meridian_domain::rollout::request::ListRollouts;
@@ -21,9 +21,9 @@ impl Aborts {
 
     pub fn warning(&self, waiting: &WaitingChange) -> Option<String> {
         let last = self.0.iter().find(|stored| stored.change == waiting.set.id)?;
-        let Status::Aborted(reason) = &last.rollout.status else { return None };
+        let is_aborted = matches!(last.rollout.status, Status::Aborted(_));
         // A later proposal with the same name is another change.
-        (waiting.at_ms <= last.ended_ms)
-            .then(|| format!("its rollout was aborted: {}", reason.explanation()))
+        (is_aborted && waiting.at_ms <= last.ended_ms)
+            .then(|| format!("its rollout was aborted: {}", last.rollout.explanation()))
     }
 }

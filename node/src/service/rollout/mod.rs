@@ -14,8 +14,6 @@ use meridian_domain::config::validation::purpose::Purpose;
 use meridian_domain::intent::Intent;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::rollout::Plan;
-use meridian_domain::rollout::endurance::{RecentReport, Seen};
-use meridian_domain::rollout::observation::ObserveRollout;
 use meridian_domain::rollout::request::{
     ChangeRollout, ListRollouts, Operation, ReadRollout, StartRollout,
 };
@@ -162,23 +160,12 @@ impl Rollouts {
         }
         let tenant = self.pipeline.known_tenant(ctx)?;
         let found = reports::collect(&self.pipeline, tenant.id(), stored).await;
-        let recent = found.instances.iter().map(|instance| RecentReport {
-            report: &instance.known.report,
-            age_ms: instance.age_ms,
-            sent_ms: instance.sent_ms,
-            seen: Seen::default(),
-        });
-        let observation =
-            ObserveRollout { change: stored.change.clone(), reports: recent.collect() };
-        let system = self.pipeline.system_context(ctx.tenant.clone());
-        let observation = self.pipeline.read(&system, &observation, Consistency::Serializable);
-        match observation.await {
+        let (observation, now_ms) = (found.observation(stored), unix_ms());
+        let system = self.pipeline.system_context(ctx.tenant.clone()).at(now_ms);
+        match self.pipeline.read(&system, &observation, Consistency::Serializable).await {
             Ok(answer) => {
-                let observation = answer.content;
-                let mut counts =
-                    wire::instances(&observation.stored, &observation.instances, found.unheard);
-                counts.crashed.extend(observation.exited.into_iter().map(String::from));
-                Ok(Some(counts))
+                let (stored, counts) = (&answer.content.stored, answer.content.counts(now_ms));
+                Ok(Some(wire::instances(stored, &counts, found.unheard.clone())))
             }
             // It has ended meanwhile.
             Err(RequestError::Rejection(Rejection::Feature(_))) => Ok(None),

@@ -152,8 +152,12 @@
                   </dd>
                 </div>
               </dl>
+              {#if data.cannot_see}
+                <p class="data"><State tone="warning">The rollout cannot see {data.cannot_see}.</State></p>
+              {/if}
+              {#if data.lost.length > 0}<p class="data">Lost in this step: {data.lost.join(', ')}</p>{/if}
               {#if data.instances.crashed.length > 0}
-                <p class="data"><State tone="bad">Crashed repeatedly with the new values: {data.instances.crashed.join(', ')}</State></p>
+                <p class="data"><State tone="bad">Crashed with the new values: {data.instances.crashed.join(', ')}</State></p>
               {/if}
               {#if data.instances.unheard.length > 0}
                 <p class="muted data">No complete answer from {data.instances.unheard.join(', ')}, so instances may be missing.</p>

@@ -2,10 +2,15 @@
 
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests")]
 
+mod fleets;
 mod simulation;
+mod world;
 
 use super::*;
-use crate::evidence::{Check, Comparison, InstanceCounts};
+use crate::audience::Audience;
+use crate::error_test::Comparison;
+use crate::evidence::{Candidate, Check};
+use crate::losses::Losses;
 use crate::plan::{Analysis, Source};
 
 const HOLD_MS: u64 = 60_000;
@@ -47,6 +52,7 @@ fn good() -> Evidence {
             applied: 10,
             steady: 10,
             prepared: 10,
+            unseated: 10,
             ..InstanceCounts::default()
         },
         audience: Some(Cohort { requests: 10_000, errors: 0 }),
@@ -68,9 +74,10 @@ fn a_rollout_without_problems_reaches_everybody_and_is_committed() {
     rollout = rollout.approve(3 * HOLD_MS).unwrap();
     assert_eq!((rollout.stage, &rollout.status), (Stage::Step(2), &Status::Running));
     rollout = rollout.advance(&good(), 4 * HOLD_MS);
-    assert_eq!(rollout.audience(), Some(Audience::everyone()));
+    let delivery = |rollout: &Rollout| rollout.delivery("web-9", &Target::default());
+    assert_eq!((rollout.stage, delivery(&rollout)), (Stage::Bake, Delivery::Use { from_ms: 0 }));
     rollout = rollout.advance(&good(), 5 * HOLD_MS);
-    assert_eq!((&rollout.status, rollout.audience()), (&Status::Completed, None));
+    assert_eq!((&rollout.status, delivery(&rollout)), (&Status::Completed, Delivery::Committed));
     assert!(rollout.abort().is_err());
 }
 
@@ -110,7 +117,7 @@ fn problems_abort_and_missing_data_asks_a_person() {
         outcome(|e| e.obstacle = Some(Obstacle::Overtaken), 1),
         aborted(AbortReason::Overtaken)
     );
-    let missing: [fn(&mut Evidence); 7] = [
+    let missing: [fn(&mut Evidence); 9] = [
         |e| e.checks = smoke(Finding::NoAnswer("the result is empty".into())),
         |e| e.checks = vec![],
         |e| e.instances.applied = 9,
@@ -118,6 +125,9 @@ fn problems_abort_and_missing_data_asks_a_person() {
         |e| e.instances.waiting = 1,
         |e| e.instances = InstanceCounts::default(),
         |e| e.audience = None,
+        |e| e.instances.faltering = 1,
+        // The errors of other instances do not replace requests with the new values.
+        |e| (e.audience, e.others.errors) = (Some(Cohort::default()), 500),
     ];
     for edit in missing {
         assert_eq!(outcome(edit, late - 1), Status::Running);
@@ -154,42 +164,86 @@ fn an_analysis_counts_if_it_was_measured_after_the_time_of_the_step() {
     assert_eq!(waiting.advance(&evidence, HOLD_MS + 1).stage, Stage::Step(1));
 }
 
-#[test]
-fn instances_that_disappear_with_the_new_values_stop_the_rollout() {
-    let after = |selected, lost, others, others_lost| {
-        let mut evidence = good();
-        evidence.instances = InstanceCounts {
-            selected,
-            applied: selected - lost,
-            steady: selected - lost,
-            lost,
-            others,
-            others_lost,
-            ..InstanceCounts::default()
-        };
-        start().advance(&evidence, HOLD_MS)
+/// The evidence of a step with these living instances and new losses.
+fn losing(selected: u64, comparable: u64, losses: Losses) -> Evidence {
+    let instances = InstanceCounts {
+        selected,
+        applied: selected,
+        steady: selected,
+        others: comparable,
+        comparable,
+        ..InstanceCounts::default()
     };
-    let (crash, crashed) = (PauseReason::Crash, AbortReason::Crashed);
-    assert_eq!(after(10, 9, 990, 3).status, Status::Aborted(crashed));
-    assert_eq!(after(10, 1, 990, 3).status, Status::Paused(crash.clone()));
-    // Without others to compare with, it can be a deployment.
-    assert_eq!(after(10, 6, 0, 0).status, Status::Paused(crash));
-    // Some instances disappear all the time, and a deployment replaces all.
-    for (selected, lost, others, others_lost) in [(100, 5, 900, 0), (20, 10, 990, 990)] {
-        let next = after(selected, lost, others, others_lost);
-        assert_eq!((next.stage, next.status), (Stage::Step(1), Status::Running));
+    Evidence { instances, losses, has_all_reports: true, ..good() }
+}
+
+#[test]
+fn a_step_without_vacancies_stops_if_its_instances_do_not_come_back() {
+    let after = |size: u64, lost: u64, others, others_lost| {
+        let losses = Losses { selected: lost, others: others_lost, ..Losses::default() };
+        let counted = start().advance(&losing(size, others, Losses::default()), 1);
+        let short = counted.advance(&losing(size - lost, others, losses), 30_000);
+        let next = short.advance(&losing(size - lost, others, Losses::default()), 3 * HOLD_MS);
+        (next.stage, next.status)
+    };
+    let (first, crash) = (Stage::Step(0), Status::Paused(PauseReason::Crash));
+    assert_eq!(after(10, 9, 990, 3), (first, Status::Aborted(AbortReason::Crashed)));
+    assert_eq!(after(10, 1, 990, 3), (first, crash.clone()));
+    // Without others to compare with, it can be a shutdown.
+    assert_eq!(after(10, 6, 0, 0), (first, crash));
+    // Some instances disappear all the time, and the whole service can be scaled down.
+    for (size, lost, others, others_lost) in [(100, 5, 900, 0), (20, 10, 500, 500)] {
+        assert_eq!(after(size, lost, others, others_lost), (Stage::Step(1), Status::Running));
+    }
+}
+
+#[test]
+fn a_step_misses_instances_that_all_members_have_forgotten() {
+    for (before, after, others, passes) in [
+        (3, 3, 17, true),
+        (3, 2, 17, false),
+        (1, 0, 17, false),
+        (20, 6, 0, false),
+        (100, 99, 100, true),
+    ] {
+        let counted = start().advance(&losing(before, others, Losses::default()), 1);
+        assert!(!counted.differs_only_in_counts(&start()), "it is stored soon");
+        let next = counted.advance(&losing(after, others, Losses::default()), HOLD_MS);
+        assert_eq!(next.stage == Stage::Step(1), passes, "{before}, then {after}");
+    }
+}
+
+#[test]
+fn lost_successors_and_failed_commands_abort() {
+    let aborts = |size, others, losses| {
+        start().advance(&losing(size, others, losses), 1).status
+            == Status::Aborted(AbortReason::Crashed)
+    };
+    let lost =
+        |selected, successors, others| Losses { selected, successors, others, ..Losses::default() };
+    assert!(aborts(1, 7, lost(3, 2, 0)) && aborts(20, 0, lost(60, 40, 0)));
+    // One deployment or two, and three that also end the other instances.
+    assert!(!aborts(1, 7, lost(1, 0, 0)) && !aborts(20, 0, lost(40, 20, 0)));
+    assert!(!aborts(1, 7, lost(3, 2, 14)));
+    assert!(aborts(1, 7, Losses { failed: 1, ..lost(1, 0, 0) }));
+    assert!(!aborts(100, 900, Losses { failed: 1, ..lost(1, 0, 0) }));
+
+    // Later, some failures have other causes.
+    for (failed, has_ended) in [(3, false), (6, true)] {
+        let evidence = losing(20, 0, Losses { failed, ..lost(failed, 0, 0) });
+        let baking = Rollout { stage: Stage::Bake, ..start() };
+        assert_eq!(baking.advance(&evidence, 1).has_ended(), has_ended, "{failed}");
     }
 }
 
 #[test]
 fn a_step_needs_instances_that_run_with_the_new_values() {
-    let after = |restarted, crashing, others, others_restarted, now_ms| {
+    let after = |restarted, comparable, others_restarted, now_ms| {
         let mut evidence = good();
         evidence.instances = InstanceCounts {
             steady: 10 - restarted,
             restarted,
-            crashing,
-            others,
+            comparable,
             others_restarted,
             ..evidence.instances
         };
@@ -203,15 +257,14 @@ fn a_step_needs_instances_that_run_with_the_new_values() {
         (9, 100, 90, Stage::Step(1)),
         (10, 100, 100, Stage::Step(0)),
     ] {
-        let next = after(restarted, 0, others, others_restarted, HOLD_MS);
+        let next = after(restarted, others, others_restarted, HOLD_MS);
         assert_eq!((next.stage, next.status), (stage, Status::Running), "{restarted} {others}");
     }
     // Instances get time to prove themselves, and then a person decides.
     let late_ms = HOLD_MS + 10 * 60_000;
-    assert_eq!(after(1, 0, 0, 0, late_ms).status, Status::Running);
+    assert_eq!(after(1, 0, 0, late_ms).status, Status::Running);
     let inconclusive = Status::Paused(PauseReason::Inconclusive);
-    assert_eq!(after(1, 0, 0, 0, late_ms + PROOF_MS_MAX).status, inconclusive);
-    assert_eq!(after(1, 1, 100, 0, 1).status, Status::Paused(PauseReason::Crash));
+    assert_eq!(after(1, 0, 0, late_ms + PROOF_MS_MAX).status, inconclusive);
 }
 
 #[test]
@@ -277,14 +330,32 @@ fn an_instance_that_crashes_repeatedly_gets_the_committed_values() {
 }
 
 #[test]
-fn a_share_that_selects_nobody_begins_with_one_instance() {
-    let mut evidence = good();
-    evidence.instances = InstanceCounts::default();
-    evidence.next_instance = Some("web-7".into());
-    let pinned = start().advance(&evidence, HOLD_MS);
-    assert_eq!(pinned.stage, Stage::Step(0));
-    let delivery = pinned.delivery("web-7", &Target::default());
-    assert_eq!(delivery, Delivery::Use { from_ms: 0 });
+fn vacancies_go_to_replacements_and_only_later_to_running_instances() {
+    let evidence = |lost, names: &[(&str, bool)]| {
+        let each = names.iter().map(|&(name, is_replacement)| Candidate {
+            name: name.into(),
+            is_replacement,
+            is_measured: true,
+        });
+        let mut evidence = losing(0, 7, Losses::default());
+        (evidence.candidates, evidence.instances.eligible) = (each.collect(), 8);
+        Evidence { held: Some(Seats::default()).filter(|_| lost), ..evidence }
+    };
+    let holders = |rollout: &Rollout| {
+        let is_held =
+            |name: &&str| rollout.delivery(name, &Target::default()) != Delivery::Committed;
+        ["a", "b", "c"].into_iter().filter(is_held).collect::<String>()
+    };
+    let empty = Rollout { stage: Stage::Step(1), ..start() };
+    let first = empty.advance(&evidence(false, &[("a", false), ("b", false)]), 1);
+    assert_eq!(holders(&first), "a");
+
+    let vacant = first.advance(&evidence(true, &[("b", false)]), 1_000);
+    assert_eq!(holders(&vacant), "");
+    let both = evidence(false, &[("c", true), ("b", false)]);
+    assert_eq!(holders(&vacant.advance(&both, 2_000)), "c");
+    assert_eq!(holders(&vacant.pause().unwrap().advance(&both, 2_000)), "");
+    assert_eq!(holders(&vacant.advance(&evidence(false, &[("b", false)]), 61_000)), "b");
 }
 
 #[test]

@@ -19,14 +19,47 @@ use super::*;
 const ORDER: [Stage; 3] = [Stage::Step(1), Stage::Step(2), Stage::Bake];
 
 /// xorshift64: the same runs in every test, and no dependency.
-struct Random(u64);
+pub struct Random(pub u64);
 
 impl Random {
-    fn below(&mut self, limit: u64) -> u64 {
+    /// A generator whose numbers do not resemble those of the next seed.
+    pub fn of(seed: u64) -> Self {
+        Self(crate::seats::fingerprint("seed", &seed.to_string()) | 1)
+    }
+
+    pub fn below(&mut self, limit: u64) -> u64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
         self.0 ^= self.0 << 17;
         self.0 % limit
+    }
+
+    pub fn pick<T: Copy>(&mut self, all: &[T]) -> T {
+        all[self.below(all.len() as u64) as usize]
+    }
+
+    pub fn fraction(&mut self) -> f64 {
+        (self.below(1 << 52) as f64 + 0.5) / (1_u64 << 52) as f64
+    }
+
+    /// A number whose logarithm is uniform.
+    pub fn between(&mut self, low: f64, high: f64) -> f64 {
+        low * (high / low).powf(self.fraction())
+    }
+
+    /// A count with this mean. Large ones have a normal distribution (Box and Muller).
+    pub fn poisson(&mut self, mean: f64) -> u64 {
+        if mean > 20.0 {
+            let radius = (-2.0 * self.fraction().ln()).sqrt();
+            let normal = radius * (std::f64::consts::TAU * self.fraction()).cos();
+            return (mean + normal * mean.sqrt()).round() as u64;
+        }
+        let (limit, mut product, mut count) = ((-mean).exp(), self.fraction(), 0);
+        while product > limit {
+            product *= self.fraction();
+            count += 1;
+        }
+        count
     }
 }
 

@@ -62,6 +62,8 @@ pub struct Page {
     pub unheard: Vec<String>,
     /// The number of processes that have not crashed: those with a stream, and workers that have ended recently with a last report.
     pub sound: usize,
+    /// The keys of instances whose processes have all ended as planned.
+    pub ended: Vec<String>,
 }
 
 /// An instance with the newest reports of its processes.
@@ -75,6 +77,8 @@ pub struct Instance {
     /// reports with the time in microseconds; the number of another program may be smaller than every time. Zero if the instance has
     /// several processes and none has crashed, so that their starts mean nothing.
     pub sent_ms: u64,
+    /// Whether one of its processes has a stream. Only those that take part in rollouts show one.
+    pub is_connected: bool,
 }
 
 impl Instance {
@@ -196,6 +200,9 @@ fn merge(answers: Vec<(String, Option<peer::InstanceAnswer>)>) -> Page {
             break;
         }
         page.sound += processes.values().filter(|entry| is_sound(entry)).count();
+        if !processes.is_empty() && processes.values().all(|it| is_sound(it) && !it.is_connected) {
+            page.ended.push(key.clone());
+        }
         page.instances.extend(combine(key, processes.into_values().collect()));
     }
     page
@@ -236,6 +243,7 @@ fn follow_identities(instances: &mut Processes) {
 fn combine(key: String, mut processes: Vec<peer::InstanceEntry>) -> Option<Instance> {
     processes.sort_by_key(|entry| std::cmp::Reverse(entry.number));
     let is_unbroken = processes.len() > 1 && processes.iter().all(is_sound);
+    let is_connected = processes.iter().any(|entry| entry.is_connected);
     let each = processes.into_iter().enumerate();
     let running = each.filter(|(at, entry)| *at == 0 || is_running(entry));
     let mut reports = running.filter_map(|(_, entry)| Some((read(entry.report.clone())?, entry)));
@@ -249,6 +257,7 @@ fn combine(key: String, mut processes: Vec<peer::InstanceEntry>) -> Option<Insta
         address: newest.address,
         age_ms: newest.age_ms,
         sent_ms: if is_unbroken { 0 } else { (newest.number / 1_000).max(1) },
+        is_connected,
     })
 }
 

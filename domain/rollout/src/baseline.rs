@@ -1,0 +1,42 @@
+//! What instances did before they got the new values. It is stored with the rollout, because the
+//! next leader cannot measure it any more.
+
+use crate::error_test::Cohort;
+use crate::work::Work;
+
+/// The maximum number of instances whose measurements are stored. In a larger step they are a
+/// random sample.
+pub const SAMPLES_MAX: usize = 64;
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Baseline {
+    /// The requests and errors of all instances with the old values.
+    pub usual: Cohort,
+    /// Those of the control group during the rollout.
+    pub control: Cohort,
+    /// Selected instances that count requests, ordered by id.
+    pub samples: Vec<Sample>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Sample {
+    /// See [`crate::observation::Sighting::id`].
+    pub id: u64,
+    /// The requests since its start. A lower number shows that it has restarted.
+    pub requests: u64,
+    pub work: Work,
+    pub with_old: Cohort,
+    pub with_new: Cohort,
+}
+
+impl Baseline {
+    pub fn sample(&self, id: u64) -> Option<&Sample> {
+        self.samples.iter().find(|sample| sample.id == id)
+    }
+
+    /// Whether both know the pace of the same instances.
+    pub(crate) fn is_like(&self, other: &Self) -> bool {
+        let outline = |sample: &Sample| (sample.id, sample.work.usual.ms > 0);
+        self.samples.iter().map(outline).eq(other.samples.iter().map(outline))
+    }
+}
