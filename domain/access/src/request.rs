@@ -12,6 +12,7 @@
 //! All methods are pure and run on the member that receives the request. Only methods with a safe default have one, so
 //! a request without defined permissions does not compile, nor does a write that does not declare its effect.
 
+use std::any::Any;
 use std::fmt::Debug;
 
 use meridian_core::key::{KeyRange, Space};
@@ -158,7 +159,7 @@ impl<R: Read> ReadRequest for R {
 /// A write of a feature. It compiles to a transaction, so that log, storage and replication do not know the feature.
 ///
 /// Its caller learns no values of keys from it, so the audit journal has no read to record.
-pub trait FeatureWrite: Debug + Send + Sync {
+pub trait FeatureWrite: Any + Debug + Send + Sync {
     /// The write in words, for the audit trail. Must be cheap, and also work for invalid requests.
     fn describe(&self) -> Description;
 
@@ -222,7 +223,7 @@ pub trait FeatureWrite: Debug + Send + Sync {
 
 /// A write that only the cluster itself may send, usually from a task of the leader. No role
 /// permits it. It implements [`FeatureWrite`], which explains the methods.
-pub trait LeaderWrite: Debug + Send + Sync {
+pub trait LeaderWrite: Any + Debug + Send + Sync {
     /// The verb in the denial that every other caller gets.
     const VERB: Verb = Verb::Write;
 

@@ -44,6 +44,7 @@ pub mod counters;
 mod endurance;
 mod fleet;
 
+pub mod precedence;
 pub mod request;
 pub mod supervisor;
 

@@ -186,7 +186,7 @@ fn unchanged(change: &ChangeId, revision: Revision) -> Compare {
 }
 
 /// Stores the next state of an active rollout. A completed one commits its change in the same transaction.
-fn replace(
+pub(crate) fn replace(
     call: Call<'_>,
     mut stored: StoredRollout,
     next: Rollout,

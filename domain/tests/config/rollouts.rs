@@ -167,6 +167,28 @@ fn observe(
 }
 
 #[test]
+fn a_person_who_restates_the_committed_value_aborts_the_rollout() {
+    let prod = "shop/limits@environment/prod";
+    let mut fixture = started();
+    let status = |fixture: &ConfigFixture| {
+        fixture.read(&ReadRollout(change_id("sale"))).unwrap().rollout.status
+    };
+    // Another path, which is then restated.
+    for _ in 0..2 {
+        fixture.commit("bob", vec![path(prod, "/min", "7")]).unwrap();
+        assert_eq!(status(&fixture), Status::Running);
+    }
+
+    let stored = fixture.read(&ReadRollout(change_id("sale"))).unwrap();
+    let next = stored.rollout.finish().unwrap();
+    let commit = AdvanceRollout { change: stored.change, revision: stored.revision, next };
+    let in_flight = planned(&fixture.tenant, commit).unwrap();
+    fixture.commit("bob", vec![path(prod, "/max", "100")]).unwrap();
+    assert_eq!(status(&fixture), Status::Aborted(AbortReason::Overtaken));
+    assert!(!holds(&fixture.tenant, &in_flight));
+}
+
+#[test]
 fn a_cluster_that_is_being_upgraded_stores_no_seats() {
     let mut fixture = started();
     for (level, has_seats) in [(level::ROLLOUT_SEATS - 1, false), (level::ROLLOUT_SEATS, true)] {

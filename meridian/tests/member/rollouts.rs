@@ -285,7 +285,7 @@ async fn exclude_a_crashing_instance(client: &Client, authority: &str, channel: 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_percentage_is_a_number_of_instances() {
+async fn a_percentage_is_a_number_of_instances_and_a_restated_value_ends_its_rollout() {
     let member = TestMember::start().await;
     let (client, authority) = (client_of(&member).await, member.authority());
     let mut instances = vec![];
@@ -315,6 +315,11 @@ async fn a_percentage_is_a_number_of_instances() {
     }
     let shown = run("rollout show sale").await;
     assert!(shown.ok().contains("cannot see     a program that hangs"), "{shown:?}");
+
+    let written = run("config set shop/limits /max 5 -o json").await;
+    assert!(written.ok().contains("the rollout of sale is aborted"), "{written:?}");
+    status(&client, "sale", "aborted", "overtaken").await;
+    have_new_value(0).await;
     member.stop().await;
 }
 

@@ -14,6 +14,7 @@ use meridian_domain::change::applied_files::{AppliedFile, AppliedFiles};
 use meridian_domain::change::credentials::has_candidates;
 use meridian_domain::change::description::of_abandoned;
 use meridian_domain::change::guard::exception_uses::ReviewException;
+use meridian_domain::change::history::find_unloaded;
 use meridian_domain::change::plan::read_waiting;
 use meridian_domain::change::review::AddRemark;
 use meridian_domain::change::set::ChangeSet;
@@ -30,6 +31,7 @@ use meridian_domain::level;
 use meridian_domain::query::Read;
 use meridian_domain::revision::Revision;
 use meridian_domain::rollout::Status as RolloutStatus;
+use meridian_domain::rollout::precedence::restated;
 use meridian_domain::rollout::request::{ActiveRollouts, OvertakenRollouts};
 use meridian_domain::view::{ClusterView as _, View};
 use meridian_member::changes::{Changes, Purpose, ReceivedChange, stored_hash};
@@ -53,7 +55,7 @@ use crate::service::description::{describe, describe_proposal, plan};
 use crate::service::flag_usage::effect::add_reassigned_users;
 use crate::service::object_pages;
 use crate::service::protections::broken_protections;
-use crate::service::rollout::aborts::Aborts;
+use crate::service::rollout::aborts::{Aborts, overruled_at};
 use crate::service::segment::difference::add_replaced_keys;
 use crate::service::shifts::add_on_call_changes;
 use crate::service_level::preview::measurements;
@@ -172,7 +174,11 @@ impl ChangeApi {
         let overtaken = OvertakenRollouts { change, rows };
         let system = self.pipeline.system_context(ctx.tenant.clone());
         let found = self.pipeline.read(&system, &overtaken, Consistency::Serializable);
-        let found = found.await?.content;
+        let mut found = found.await?.content;
+        let view = self.pipeline.known_tenant(ctx)?.view();
+        found.extend(restated(&view, &planned.set).into_iter().map(|stored| stored.change));
+        found.sort();
+        found.dedup();
         Ok(found.iter().map(ToString::to_string).collect())
     }
 
@@ -287,7 +293,15 @@ impl ChangeService for ChangeApi {
         if change.set.break_glass {
             tracing::warn!(change = %id, claims = %ctx.claimed_name, revision, "break-glass change: approvals and freezes were bypassed");
         }
-        let unchanged = is_without_effect(&applied.reply);
+        let mut unchanged = is_without_effect(&applied.reply);
+        if !unchanged {
+            let view = self.pipeline.known_tenant(&ctx)?.view();
+            let overruled = overruled_at(&view, revision);
+            // The aborts may be all that was written.
+            unchanged = !overruled.is_empty()
+                && find_unloaded(&RowReader::of(&view), &change.set.id).is_err();
+            warnings.extend(overruled);
+        }
         let written = if unchanged {
             Written::Nothing(&change.set.id, &change.set.edits)
         } else {

@@ -2,8 +2,12 @@
 //! ready to be applied.
 
 use meridian_domain::change::WaitingChange;
+use meridian_domain::config::reader::RowReader;
+use meridian_domain::revision::Revision;
 use meridian_domain::rollout::request::ListRollouts;
+use meridian_domain::rollout::rows::active;
 use meridian_domain::rollout::{Status, StoredRollout};
+use meridian_domain::view::View;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::request::RequestContext;
 
@@ -26,4 +30,18 @@ impl Aborts {
         (is_aborted && waiting.at_ms <= last.ended_ms)
             .then(|| format!("its rollout was aborted: {}", last.rollout.explanation()))
     }
+}
+
+/// A warning for each rollout that the write of a revision has aborted by restating a value.
+pub fn overruled_at(view: &dyn View, revision: Revision) -> Vec<String> {
+    let active_at = |revision| active(&RowReader::at(view, revision)).unwrap_or_default();
+    let mut ended = active_at(revision.saturating_sub(1));
+    if !ended.is_empty() {
+        let after = active_at(revision);
+        ended.retain(|stored| after.iter().all(|other| other.change != stored.change));
+    }
+    let each = ended.iter().map(|StoredRollout { change, .. }| {
+        format!("the rollout of {change} is aborted, because it changes a value of this write")
+    });
+    each.collect()
 }
