@@ -209,7 +209,9 @@ impl Rollout {
     /// The harm that the evidence of the present stage cannot show.
     pub fn blind_spot(&self) -> Option<String> {
         let samples = &self.baseline.samples;
-        let signal = if samples.is_empty() && self.requests == 0 {
+        // The samples of lost instances are gone, but they have shown their work.
+        let were_counting = self.roster.losses.selected > 0 && self.baseline.usual.requests > 0;
+        let signal = if samples.is_empty() && self.requests == 0 && !were_counting {
             "no selected instance has counted requests (`count_request` in the SDKs)"
         } else if !samples.is_empty()
             && !samples.iter().any(|sample| sample.work.is_visible_in(self.hold_ms()))

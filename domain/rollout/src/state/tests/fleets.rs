@@ -305,6 +305,7 @@ fn replacements_do_not_feed_a_harmful_change_to_the_fleet() {
         let aborted = Status::Aborted(AbortReason::Crashed);
         assert_eq!((rollout.stage, &rollout.status), (Stage::Step(0), &aborted), "{harm:?}");
         assert!(victims <= 2, "{victims} with {harm:?}");
+        assert_eq!(rollout.blind_spot().filter(|it| it.contains("no selected")), None);
         let why = rollout.explanation();
         assert!(why.starts_with("web-") && why.split(':').next().unwrap().contains(cause), "{why}");
     }
