@@ -55,6 +55,8 @@ pub struct Losses {
     /// The first and the last loss of a selected instance; zero if there was none.
     pub first_ms: u64,
     pub last_ms: u64,
+    /// The successors that were lost since the last loss of another instance.
+    pub streak: u64,
     /// The latest ones, oldest first.
     pub named: Vec<Loss>,
 }
@@ -70,6 +72,7 @@ impl Losses {
         self.failed += new.failed;
         self.others += new.others;
         self.others_failed += new.others_failed;
+        self.streak = if new.others > 0 { 0 } else { self.streak + new.successors };
 
         for loss in new.named.iter().take(NAMED_MAX) {
             self.named.retain(|known| known.instance != loss.instance);

@@ -27,7 +27,9 @@ encoding! {
     }
     struct Seats(fingerprints);
     struct Roster { size, filled_ms, is_prolonged, losses }
-    struct Losses { selected, successors, failed, others, others_failed, first_ms, last_ms, named }
+    struct Losses {
+        selected, successors, failed, others, others_failed, first_ms, last_ms, streak, named
+    }
     struct Loss { instance, cause }
     enum Cause { 0 => Ended, 1 => Restarted, 2 => Failed, 3 => Stalled }
     struct Baseline { usual, control, samples }
@@ -301,6 +303,7 @@ mod tests {
             others_failed: 7,
             first_ms: 8,
             last_ms: 9,
+            streak: 1,
             named: vec![Loss { instance: "w".into(), cause: Cause::Stalled }],
         };
         let (pace, cohort) =
@@ -313,7 +316,7 @@ mod tests {
         stored.rollout.roster = Roster { size: 1, filled_ms: 2, is_prolonged: true, losses };
         stored.rollout.baseline = Baseline { usual: cohort(10), control: cohort(11), samples };
 
-        let end = "00000801020304090909090102010304050607080901017703\
+        let end = "0000080102030409090909010201030405060708090101017703\
             0a020b02010c110d010e014000000000000000010f021002";
         assert_eq!(hex(stored.encode()), format!("{FROZEN}{end}"));
         assert_eq!(StoredRollout::decode(&stored.encode()), Ok(stored));

@@ -90,12 +90,17 @@ impl Rollout {
             return true;
         }
 
+        // The next running instance would have to fill a vacancy. A deployment that has ended does
+        // not explain the losses after it.
+        let is_exhausted = self.vacancies(counts) > 0 && self.has_waited(now_ms);
+        if is_exhausted && losses.streak >= size.max(2) {
+            return true;
+        }
+
         let is_unexplained = losses.are_conspicuous(size, counts) && losses.go_on(size, counts);
         self.share().filter(|_| is_unexplained).is_some_and(|weight| {
             let share = size as f64 / (size + counts.comparable) as f64;
             let share = share.max(f64::from(weight) / f64::from(WEIGHT_MAX));
-            // Otherwise the next running instance would have to fill the vacancy.
-            let is_exhausted = self.vacancies(counts) > 0 && self.has_waited(now_ms);
             is_exhausted || losses.are_significant(share, self.plan.false_alarms)
         })
     }

@@ -237,6 +237,21 @@ fn lost_successors_and_failed_commands_abort() {
 }
 
 #[test]
+fn an_earlier_deployment_does_not_excuse_lost_successors() {
+    let look = |rollout: &Rollout, selected, successors, others, now_ms| {
+        let mut evidence =
+            losing(0, 2, Losses { selected, successors, others, ..Losses::default() });
+        evidence.instances.eligible = 3;
+        rollout.advance(&evidence, now_ms)
+    };
+    let deployed = look(&Rollout { stage: Stage::Step(1), ..start() }, 1, 0, 2, 1_000);
+    let once = look(&deployed, 1, 1, 0, 2_000);
+    assert_eq!(look(&once, 0, 0, 0, 63_000).status, Status::Running);
+    let twice = look(&once, 1, 1, 0, 3_000);
+    assert_eq!(look(&twice, 0, 0, 0, 63_000).status, Status::Aborted(AbortReason::Crashed));
+}
+
+#[test]
 fn a_step_needs_instances_that_run_with_the_new_values() {
     let after = |restarted, comparable, others_restarted, now_ms| {
         let mut evidence = good();
