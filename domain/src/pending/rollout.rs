@@ -61,22 +61,21 @@ fn trouble(stored: &StoredRollout, all: &[StoredRollout], now_ms: u64) -> Option
     let is_later = |other: &StoredRollout| {
         other.started_ms > stored.started_ms && !other.documents.is_disjoint(&stored.documents)
     };
-    let (alert, state, why) = match &stored.rollout.status {
+    let (alert, state) = match &stored.rollout.status {
         // Some pauses end by themselves, and others were requested.
         Status::Running
         | Status::Completed
         | Status::Paused(PauseReason::Frozen | PauseReason::Requested)
         | Status::Aborted(AbortReason::Requested) => return None,
-        Status::Paused(reason) => {
-            (Alert::RolloutPaused, "waits for a person", reason.explanation())
-        }
-        Status::Aborted(reason) => {
+        Status::Paused(_) => (Alert::RolloutPaused, "waits for a person"),
+        Status::Aborted(_) => {
             let is_old = stored.ended_ms.saturating_add(ABORT_REPORTED_MS) <= now_ms;
             if is_old || all.iter().any(is_later) {
                 return None;
             }
-            (Alert::RolloutAborted, "was aborted", reason.explanation())
+            (Alert::RolloutAborted, "was aborted")
         }
     };
-    Some(Trouble::new(alert, format!("The rollout of the change {} {state}", stored.change), why))
+    let summary = format!("The rollout of the change {} {state}", stored.change);
+    Some(Trouble::new(alert, summary, stored.rollout.explanation()))
 }
