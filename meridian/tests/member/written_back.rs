@@ -304,6 +304,19 @@ async fn a_job_keeps_the_secret_that_somebody_has_reverted_or_replaced() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "with tools: git"]
+async fn an_outdated_checkout_does_not_bring_its_secret_back() {
+    let shop = Shop::start().await;
+    let start = r#"g() { git -c user.name=ann -c user.email=ann@example.com "$@"; }
+        job() { printf $1 | m apply -f conf --secret shop/db=-; }"#;
+    let merges = "m export conf; g init -b main; g add .
+        for key in old new; do g commit --allow-empty -m merge; job $key; done";
+    shop.succeed(&shop.editor, &format!("{start}; {merges}")).await;
+    let retry = format!("{start}; g checkout HEAD~; job old");
+    shop.refuse(&shop.editor, &retry, "lacks the commit").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_revealed_secret_does_not_replace_its_reference() {
     let shop = Shop::start().await;
     let (root, before) = (&*shop.secured.root, shop.state().await);
