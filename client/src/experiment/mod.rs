@@ -75,7 +75,7 @@ impl Client {
         Ok(self.change(call, request, experiment_methods::START).await?.warnings)
     }
 
-    /// Ends an experiment, and disables its rule unless `keep_rule` is set.
+    /// Ends an experiment, and gives the control to the users of its rule unless `keep_rule` is set.
     pub async fn experiment_stop(&self, name: impl Into<String>, keep_rule: bool) -> Result<()> {
         let request = api::StopExperimentRequest { experiment: name.into(), keep_rule };
         let call = Call::write("experiment stop");

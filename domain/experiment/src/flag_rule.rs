@@ -186,9 +186,26 @@ impl<'a> FlagRule<'a> {
 
     /// The variants that units of the rule can get.
     fn variants(&self) -> BTreeSet<&str> {
-        let Some(rule) = self.rule() else { return BTreeSet::new() };
-        let parts = rule.split.iter().flatten().filter(|part| part.weight > 0);
-        parts.map(|part| part.name.as_str()).chain(rule.serve.as_deref()).collect()
+        self.rule().into_iter().flat_map(variants_of).collect()
+    }
+
+    /// The change with which a stop gives the control to the units of the rule. If possible, it
+    /// disables the rule, which keeps the split for another experiment.
+    pub fn way_back(&self) -> RuleChange<'a> {
+        let control = &*self.definition.control;
+        let is_enabled = |rule: &&RuleDefinition| rule.enabled != Some(false);
+        let Some(rule) = self.rule().filter(is_enabled) else { return RuleChange::Disable };
+
+        // Without a default, programs use their own, which is no variant of the experiment.
+        let default = self.flag.default.as_ref().and_then(Option::as_deref);
+        let later = self.flag.rules.iter().skip(self.at + 1).filter(is_enabled);
+        if later.flat_map(variants_of).chain(default).all(|variant| variant == control) {
+            RuleChange::Disable
+        } else if rule.split.is_some() {
+            RuleChange::SplitToControl
+        } else {
+            RuleChange::Serve(control)
+        }
     }
 
     /// Whether the rule splits its units between this variant and others. Otherwise a person has
@@ -333,6 +350,11 @@ impl<'a> FlagRule<'a> {
             value: Value::List(self.rules),
         }])
     }
+}
+
+fn variants_of(rule: &RuleDefinition) -> impl Iterator<Item = &str> {
+    let parts = rule.split.iter().flatten().filter(|part| part.weight > 0);
+    parts.map(|part| part.name.as_str()).chain(rule.serve.as_deref())
 }
 
 /// The share of the units to which a rule applies, after the last step of its ramp.

@@ -12,7 +12,7 @@
 //! |---|---|---|
 //! | draft | as it is | are not counted |
 //! | running | is enabled | are counted |
-//! | stopped | is disabled; after a guardrail, it serves the control | are not counted |
+//! | stopped | serves the control, or is disabled if its users get the control without it | are not counted |
 //! | decided | serves one variant | are not counted |
 //!
 //! Starting, stopping and deciding are each one change of the rule and the experiment, which passes the

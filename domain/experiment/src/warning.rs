@@ -104,6 +104,11 @@ pub enum Warning {
          stopped yet; `{command}` serves the control."
     )]
     NotStopped { metric: Box<str>, variant: Box<str>, command: String },
+    #[error(
+        "The variant {variant} violates the guardrail {metric} among the users who joined after \
+         the split had changed. These users are not in the results."
+    )]
+    LaterViolation { metric: Box<str>, variant: Box<str> },
 
     #[error(
         "The flag is disabled, so no user gets a variant from the rule; see `meridian flag on`."

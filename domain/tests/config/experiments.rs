@@ -353,6 +353,26 @@ fn a_guardrail_gives_the_control_to_exactly_the_users_of_its_rule() {
 }
 
 #[test]
+fn a_stop_gives_the_control_to_exactly_the_users_of_its_rule() {
+    let launch = r#"{"name":"rollout","percent":80,"serve":"on"}"#;
+    for (default, later_rules, is_disabled) in [
+        ("off", format!("{HALVES},{launch}"), false),
+        ("off", format!(r#"{{"name":"test","serve":"off"}},{launch}"#), false),
+        ("on", HALVES.into(), false),
+        ("off", HALVES.into(), true),
+    ] {
+        let mut fixture = ConfigFixture::with_guarded_rules(default, HALVES);
+        fixture.set_rules(&later_rules);
+        let expected: Vec<_> = fixture.served().iter().map(|(on, own)| *on && !own).collect();
+
+        fixture.experiment(Operation::Stop { keeps_rule: false }).unwrap();
+        let served: Vec<_> = fixture.served().iter().map(|(is_on, _)| *is_on).collect();
+        assert_eq!(served, expected, "{later_rules}");
+        assert_eq!(fixture.is_enabled("prod"), !is_disabled, "{later_rules}");
+    }
+}
+
+#[test]
 fn a_guardrail_enables_neither_a_stopped_flag_nor_a_disabled_rule() {
     let stop = path("shop/flags@environment/prod", "/flags/basket/enabled", "false");
     let disabled = rules_in_prod(r#"{"name":"test","enabled":false,"split":[["off",1],["on",1]]}"#);
@@ -385,6 +405,8 @@ fn a_guardrail_judges_earlier_and_new_users_after_the_split_has_changed() {
         assert!(fixture.served().iter().all(|(is_on, _)| !is_on));
         let report = fixture.results();
         assert!(report.arms == counted && !report.has_mismatch(), "{report:?}");
+        let later = Warning::LaterViolation { metric: "errors".into(), variant: "on".into() };
+        assert_eq!(report.warnings.contains(&later), users.start > 0, "{report:?}");
     }
 }
 
@@ -418,6 +440,8 @@ fn an_approved_start_includes_the_rule_and_the_way_back() {
     assert_eq!(code(fixture.operation("ann", apply)), "CHANGE_MOVED");
 
     fixture.propose_experiment("ship", decide());
+    let shown = fixture.plan(&change_id("ship")).description.sentences(20).join("\n");
+    assert!(shown.contains("on has violated the guardrail"), "{shown}");
     fixture.pass("ship").unwrap();
     assert!(fixture.served().iter().all(|(is_on, _)| *is_on));
     let revert = Edit::Revert { change: change_id("ship"), scope: Scope::Values };

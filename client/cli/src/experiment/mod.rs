@@ -82,7 +82,7 @@ enum Verb {
         #[arg(long, value_name = "FILE")]
         svg: Option<PathBuf>,
     },
-    /// End an experiment and disable its rule
+    /// End an experiment, and give the control to the users of its rule
     Stop {
         #[command(flatten)]
         name: Name,

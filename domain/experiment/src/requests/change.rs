@@ -335,8 +335,11 @@ impl ChangeExperiment {
         } else {
             FlagRule::find(call.view, &name.application, &experiment.definition)?
         };
-        let edits = rule.map(|rule| rule.edits(RuleChange::Disable)).transpose()?;
-        self.end(call, &before, &experiment, edits.unwrap_or_default())
+        let edits = rule.map(|rule| {
+            let change = rule.way_back();
+            rule.edits(change)
+        });
+        self.end(call, &before, &experiment, edits.transpose()?.unwrap_or_default())
     }
 
     fn decide(&self, call: Call<'_>, variant: &str, keeps_rule: bool) -> Result<Txn, Rejection> {

@@ -1,5 +1,6 @@
 //! Reads of experiments.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use meridian_access::principal::Caller;
@@ -104,7 +105,11 @@ fn report(
         }
     }
 
-    let first = counts.sums.cohorts(experiment.arms.len()).next().unwrap_or_default();
+    let mut cohorts = counts.sums.cohorts(experiment.arms.len());
+    let first = cohorts.next().unwrap_or_default();
+    let later = cohorts.flat_map(|sums| Report::new(experiment, &sums).violations(experiment));
+    let later = later.collect::<BTreeSet<_>>().into_iter();
+    warnings.extend(later.map(|(metric, variant)| Warning::LaterViolation { metric, variant }));
     Ok(Report::with_warnings(experiment, &first, warnings))
 }
 

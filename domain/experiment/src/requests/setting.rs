@@ -6,7 +6,7 @@ use meridian_core::rejection::Rejection;
 
 use crate::definition::{Definition, ExperimentName, Goal, Metric, MetricKind};
 use crate::flag_rule::layer;
-use crate::state::{Experiment, Phase};
+use crate::state::{Cause, Experiment, Phase};
 
 /// A change of an experiment from the phase `before`. `permits`: it lets guardrails serve the control.
 pub(super) fn of(
@@ -30,6 +30,9 @@ pub(super) fn of(
             let texts: Vec<String> = all.map(text).collect();
             after.extend((!texts.is_empty()).then(|| (field, texts.join(", "))));
         }
+    }
+    if let Some(Cause::Guardrail { metric, variant }) = &experiment.cause {
+        after.push(("stopped_because", format!("{variant} has violated the guardrail {metric}")));
     }
     if permits {
         let what =
