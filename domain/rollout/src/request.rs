@@ -345,6 +345,14 @@ impl FeatureWrite for StartRollout {
             let change = change.to_string();
             return Err(RolloutRejection::Secrets { change }.into());
         }
+        // Instances would get its rule before the commit, and so without its guardrails.
+        if waiting.set.prepared_parts().next().is_some() {
+            let what = format!(
+                "change {change} also changes an experiment, so it takes effect everywhere at \
+                 once; use `meridian change apply {change}`"
+            );
+            return Err(RolloutRejection::Invalid { what }.into());
+        }
         let caller = author(call)?;
         // The same checks as for a commit. Its comparisons make sure that they still hold when the rollout starts.
         let commit = apply_rolled_out(call, change, &caller)?;

@@ -239,6 +239,10 @@ async fn a_protected_environment_ships_a_winner_with_seven_commands_and_two_appr
     ];
     expect(&secured, &refused).await;
     for (session, line, expected) in steps {
+        if let Some(change) = line.strip_prefix("change apply ") {
+            let staged = format!("rollout start {change} --step 10%:1m");
+            expect(&secured, &[(editor, &staged, "no also changes an experiment")]).await;
+        }
         let (succeeded, output) = run(&secured, session, line).await;
         assert!(succeeded && output.contains(expected), "{line}: {output}");
         assert!(!output.contains("cannot stop") && !output.contains("spoils"), "{line}: {output}");

@@ -277,7 +277,7 @@ impl ChangeSet {
     }
 
     /// The direct writes among its edits, in order.
-    pub(crate) fn prepared_parts(&self) -> impl Iterator<Item = &PreparedWrite> {
+    pub fn prepared_parts(&self) -> impl Iterator<Item = &PreparedWrite> {
         self.edits.iter().filter_map(|edit| match edit {
             Edit::Prepared(write) => Some(write),
             _ => None,
