@@ -30,6 +30,7 @@ use meridian_configuration::paths::everything;
 use meridian_configuration::visibility::{Disclosure, Visibility};
 use meridian_core::rejection::Rejection;
 use meridian_core::verb::Verb;
+use meridian_forecast::ForecastName;
 
 pub use self::departure::PreviewWithWork;
 pub use self::hints::{ExplainedWork, WorkNearWrite, WorkOnDocument};
@@ -209,20 +210,25 @@ impl Piece {
         }
     }
 
-    /// The part that a caller may know of; `None` if there is none.
+    /// The part that a caller may know of; `None` if there is none. Besides the right to read the
+    /// values, that needs the permission with which the commands of its kind list it.
     pub fn visible_to(mut self, visibility: Visibility<'_>) -> Option<Self> {
         if self.touched.is_empty() {
             return visibility.allows_all(&[everything(Verb::ReadMeta)]).then_some(self);
         }
         let kind = self.kind;
-        if kind == Kind::Run && !visibility.allows_path(Verb::ReadMeta, "runbook".into()) {
-            return None;
-        }
+        let is_listed = |key: &Key| match kind {
+            Kind::Schedule | Kind::Rollout => visibility.allows_row(Verb::ReadMeta, key),
+            Kind::Experiment | Kind::Rotation => visibility.allows_row(Verb::List, key),
+            Kind::Forecast => {
+                self.name.parse::<ForecastName>().is_ok_and(|name| name.is_visible(visibility))
+            }
+            Kind::Run => visibility.allows_path(Verb::ReadMeta, "runbook".into()),
+        };
 
         self.touched.values.retain(|value| {
             let key = Key::Content(value.layer.clone());
-            visibility.row_disclosure(&key) == Disclosure::Full
-                && (kind != Kind::Experiment || visibility.allows_row(Verb::List, &key))
+            visibility.row_disclosure(&key) == Disclosure::Full && is_listed(&key)
         });
         let verb = if kind == Kind::Rotation { Verb::List } else { Verb::ReadMeta };
         self.touched.secrets.retain(|name| visibility.allows_row(verb, &Key::Secret(name.clone())));

@@ -248,3 +248,49 @@ async fn an_error_over_http_has_the_missing_permission_and_the_position_as_field
     let position = details(&secured.root, "max: 1\nmax: 2\n").await;
     assert_eq!(position, json!({"line": ["2"], "column": ["1"]}));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pending_work_is_named_only_to_those_who_may_list_it() {
+    let secured = SecuredMember::start().await;
+    let in_use = [
+        "env create prod",
+        "app create shop",
+        "config set shop/limits /max 1 --env prod",
+        "flag create shop/pay",
+        "access role put values",
+        "access grant add values read,write --whole-tenant",
+    ];
+    run_all(&secured, &in_use).await;
+    let ann = &*join(&secured, "ann", &["meridian:editor"]).await;
+    let later = "--propose=sale --not-before 2099-01-01T00:00:00Z";
+    let work = [
+        (ann, &*format!("config set shop/limits /max 9 --env prod {later}"), "ok"),
+        (
+            ann,
+            "experiment start shop/pay --env prod --split off=1,on=1 --control off --metric m",
+            "ok",
+        ),
+    ];
+    expect(&secured, &work).await;
+
+    let values = &*join(&secured, "val", &["values"]).await;
+    let (_, issued) =
+        run(&secured, &secured.root, "access token issue --app shop --env prod").await;
+    let program = issued.lines().next().unwrap();
+    for (line, name, hidden_from) in [
+        ("config explain shop/limits --env prod", "sale", &[values, program][..]),
+        ("flag explain shop/pay --env prod", "the experiment", &[values, program]),
+        ("config set shop/limits /max 2 --env prod --dry-run", "sale", &[values]),
+    ] {
+        expect(&secured, &[(ann, line, &format!("ok {name}"))]).await;
+        for session in hidden_from {
+            let (succeeded, output) = run(&secured, session, line).await;
+            assert!(succeeded && !output.contains(name), "{line}: {output}");
+        }
+    }
+
+    let people = &*join(&secured, "hr", &["meridian:policy-admin"]).await;
+    let (_, output) = run(&secured, people, "access user disable ann --dry-run").await;
+    assert!(output.contains("not listed here") && !output.contains("sale"), "{output}");
+    secured.member.stop().await;
+}
