@@ -8,13 +8,17 @@ use meridian_configuration::reader::RowReader;
 use meridian_core::codec::StoredRow as _;
 use meridian_core::key::KeyRange;
 use meridian_core::rejection::Rejection;
+use meridian_core::time::MINUTE_MS;
 use meridian_core::txn::Txn;
 use meridian_core::view::View;
 
-use crate::decision::{KnownForecast, SUSPENSION_MS};
+use crate::decision::{KnownForecast, SUSPENSION_MS, Suspension};
 use crate::documents::{ForecastName, read_one};
 use crate::request::known;
 use crate::state::{GRANTS, Grant, ROWS, state_key};
+
+/// For this long after a write, the same one does not extend the suspension, and so stores nothing.
+const REPEATED_MS: u64 = 10 * MINUTE_MS;
 
 /// A value that a forecast may change.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,10 +58,15 @@ pub fn steered(
 pub fn suspend(call: Call<'_>, name: &ForecastName) -> Result<Txn, Rejection> {
     let reader = RowReader::of(call.view);
     let Some(scaling) = read_one(&reader, name)? else { return Ok(Txn::default()) };
-    let KnownForecast { mut state, revision, present, .. } = known(&reader, &scaling)?;
-    let Some(present) = present else { return Ok(Txn::default()) };
+    let (forecast, end_ms) = (known(&reader, &scaling)?, call.now_ms + SUSPENSION_MS);
+    let is_repeated = matches!(
+        forecast.suspension(call.now_ms),
+        Some(Suspension::Edited { until_ms }) if until_ms + REPEATED_MS > end_ms
+    );
+    let KnownForecast { mut state, revision, present, .. } = forecast;
+    let Some(present) = present.filter(|_| !is_repeated) else { return Ok(Txn::default()) };
 
-    (state.seen, state.suspended_until_ms) = (present.value, call.now_ms + SUSPENSION_MS);
+    (state.seen, state.suspended_until_ms) = (present.value, end_ms);
     let key = state_key(name);
     let unchanged = ROWS.unchanged(key.clone(), revision);
     Ok(Txn::guarded(vec![unchanged], vec![ROWS.put(key, state.encode())]))

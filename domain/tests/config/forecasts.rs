@@ -184,6 +184,26 @@ fn a_write_of_the_present_value_suspends_the_forecast() {
 }
 
 #[test]
+fn a_repeated_write_of_a_steered_value_stores_nothing() {
+    // The first write restates the value of the forecast, or changes it.
+    for value in ["4", "7"] {
+        let mut fixture = granted(vec![replicas(OWN, "2")]);
+        assert_eq!(fixture.round(), 4);
+        let write = |pause_ms: u64| {
+            fixture.tenant.now_ms += pause_ms;
+            let before = fixture.tenant.call(&Principal::System).view.revision();
+            fixture.commit("ann", vec![replicas(OWN, value)]).unwrap();
+            let after = fixture.tenant.call(&Principal::System).view.revision();
+            fixture.round();
+            after > before
+        };
+        // A later write extends the suspension.
+        let has_stored = [1_000, 1_000, SUSPENSION_MS / 2].map(write);
+        assert_eq!(has_stored, [true, false, true], "{value}");
+    }
+}
+
+#[test]
 fn a_scheduled_change_wins_over_the_steps_since_its_proposal() {
     let mut fixture = granted(vec![replicas(OWN, "20")]);
     fixture.schedule_in(2, "sale", vec![replicas(OWN, "28")]);
