@@ -157,6 +157,22 @@ async fn denied_reads_cost_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn writes_above_the_quota_cost_nothing() {
+    let member = TestMember::start().await;
+    run(&member, "tenant create shop --keys 1").await.ok();
+    let mut kv = member.kv().await;
+    kv.put(under("shop", put("first", "value"))).await.unwrap();
+
+    let refused = kv.put(under("shop", put("k", "value"))).await.unwrap_err();
+    assert_eq!(refused.code(), tonic::Code::ResourceExhausted);
+    let (headers, body) = (["Meridian-Tenant: shop"], r#"{"key": "aw=="}"#);
+    let refused = send_request(&member.authority(), "POST /v3/kv/put", &headers, body).await;
+    assert_eq!(refused.status, 429);
+    assert_eq!(tenant(&report(&member, "").await, "shop")["usage"]["writes"], 1);
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_tenant_that_is_deleted_between_two_collections_keeps_its_name() {
     let member = TestMember::start().await;
     report(&member, "").await;

@@ -78,16 +78,16 @@ impl Call {
         }
     }
 
-    /// Makes the request free if its response is a denial. Only the response shows that: some
-    /// interfaces read several times, and omit the parts that the caller may not see.
+    /// Makes the request free if it is denied, or refused because of a quota or a limit. Only the
+    /// response shows that: some interfaces read several times, and omit the parts that the caller
+    /// may not see.
     pub fn note_response<B>(&self, response: &Response<B>) {
-        // In gRPC, these are `PERMISSION_DENIED` and `UNAUTHENTICATED`.
-        let is_denied =
-            matches!(response.status(), StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN)
-                || response
-                    .headers()
-                    .get(&GRPC_STATUS)
-                    .is_some_and(|code| code == "7" || code == "16");
+        // In gRPC, these are `PERMISSION_DENIED`, `RESOURCE_EXHAUSTED` and `UNAUTHENTICATED`.
+        let code = response.headers().get(&GRPC_STATUS);
+        let is_denied = matches!(
+            response.status(),
+            StatusCode::FORBIDDEN | StatusCode::TOO_MANY_REQUESTS | StatusCode::UNAUTHORIZED
+        ) || code.is_some_and(|code| code == "7" || code == "8" || code == "16");
         self.is_denied.store(is_denied, Ordering::Relaxed);
     }
 
