@@ -96,6 +96,8 @@ pub struct Event {
     pub record: Option<u64>,
     /// How many similar events this one represents.
     pub count: u64,
+    /// Whether somebody has acknowledged an alert.
+    pub is_acknowledgement: bool,
 }
 
 /// Reads the timeline of an incident without the audit trail, which is not part of a view.
@@ -170,6 +172,7 @@ impl Event {
             text: text.into(),
             record: None,
             count: 1,
+            is_acknowledgement: false,
         }
     }
 }

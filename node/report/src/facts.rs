@@ -49,12 +49,21 @@ fn first_acknowledged_ms(log: &[LogEntry]) -> Option<u64> {
     first.map(|entry| entry.at_ms)
 }
 
+/// The person who is paged often acknowledges the alert first, and opens the incident later.
+fn alert_acknowledged_ms(timeline: &Timeline) -> Option<u64> {
+    let Incident { started_ms, opened_ms, .. } = timeline.incident.incident;
+    let acknowledgements = timeline.events.iter().filter(|event| event.is_acknowledgement);
+    acknowledgements.map(|event| event.at_ms).find(|at_ms| (started_ms..=opened_ms).contains(at_ms))
+}
+
 /// The facts about an incident.
 pub(crate) fn incident(timeline: &Timeline) -> Value {
     let stored = &timeline.incident;
     let incident = &stored.incident;
     let targets = incident.targets;
-    let acknowledged_ms = first_acknowledged_ms(&stored.log).or(incident.acknowledged_ms);
+    let acknowledged_ms = alert_acknowledged_ms(timeline)
+        .or_else(|| first_acknowledged_ms(&stored.log))
+        .or(incident.acknowledged_ms);
     let measures = [
         measure("opened", incident, Some(incident.opened_ms), None),
         measure("acknowledged", incident, acknowledged_ms, targets.acknowledge_ms),

@@ -21,6 +21,7 @@ fn timeline() -> Timeline {
         text: text.into(),
         record,
         count: 1,
+        is_acknowledgement: false,
     };
     let incident = Incident {
         title: TEXT.into(),
@@ -72,6 +73,19 @@ fn markdown_has_measures_and_the_changes_before() {
         "Revision 9 of the tenant.",
     ] {
         assert!(text.lines().any(|known| known == line), "{line} in\n{text}");
+    }
+}
+
+#[test]
+fn the_acknowledgement_of_an_alert_counts_between_the_start_and_the_opening() {
+    for (at_ms, after) in [(1_699_999_990_000, "2m"), (1_700_000_030_000, "30s")] {
+        let mut timeline = timeline();
+        let event = Event::new(EventSource::Alert, at_ms, "user:ann", String::new());
+        timeline.events.insert(1, Event { is_acknowledgement: true, ..event });
+
+        let text = incident(&timeline, Format::Markdown).unwrap();
+        let line = text.lines().find(|line| line.starts_with("| acknowledged")).unwrap();
+        assert!(line.ends_with(&format!("| {after} | 5m |")), "{line}");
     }
 }
 

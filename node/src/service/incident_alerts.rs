@@ -76,8 +76,9 @@ fn events_of(commit: &Commit, alerts: &AlertHistory, environments: &Environments
 
     let events = counts.into_iter().map(|(event, count)| {
         let actor = event.by.as_deref().unwrap_or(&commit.actor);
+        let (revision, is_acknowledgement) = (commit.changes.revision, event.is_acknowledgement);
         let event = Event::new(EventSource::Alert, commit.stamp.unix_ms, actor, event.text);
-        Event { revision: commit.changes.revision, count, ..event }
+        Event { revision, count, is_acknowledgement, ..event }
     });
     events.collect()
 }

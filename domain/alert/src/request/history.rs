@@ -37,6 +37,7 @@ pub struct PastEvent {
     pub text: String,
     /// The person, if the row names one. It can differ from the writer, as with PagerDuty.
     pub by: Option<Box<str>>,
+    pub is_acknowledgement: bool,
 }
 
 impl Read for OpenAlertHistory {
@@ -85,7 +86,7 @@ fn of_alert([before, after]: [Option<Alert>; 2]) -> Option<PastEvent> {
         _ => return None,
     };
     let text = format!("alert {} of {} {what}", after.name(), after.scope);
-    Some(PastEvent { scope: after.scope, text, by })
+    Some(PastEvent { scope: after.scope, text, is_acknowledgement: by.is_some(), by })
 }
 
 fn of_notification(versions: [Option<Notification>; 2]) -> Option<PastEvent> {
@@ -104,6 +105,7 @@ fn of_notification(versions: [Option<Notification>; 2]) -> Option<PastEvent> {
         scope: notification.scope,
         text,
         by: None,
+        is_acknowledgement: false,
     })
 }
 
@@ -120,5 +122,6 @@ fn of_silence([before, after]: [Option<Silence>; 2]) -> Option<PastEvent> {
     let Silence { application, matchers, .. } = after.or(before)?;
     let matchers: Vec<&str> = matchers.iter().map(Matcher::as_str).collect();
     let text = format!("silence of {application} {{{}}} {what}", matchers.join(", "));
-    Some(PastEvent { scope: Scope { application, environment: "".into() }, text, by: None })
+    let scope = Scope { application, environment: "".into() };
+    Some(PastEvent { scope, text, by: None, is_acknowledgement: false })
 }
