@@ -10,7 +10,7 @@ use crate::rejection::FlagRejection;
 use crate::typed::{assignment, percent};
 
 /// The name of the rule that a rollout creates.
-const ROLLOUT: &str = "rollout";
+pub(crate) const ROLLOUT: &str = "rollout";
 
 /// Adds, changes or removes a rule. The texts are as they were typed; what is absent stays as it is.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -221,6 +221,14 @@ async fn writes_explanations_and_a_departure_name_pending_work() {
         (root, departure, "ok the rotation of shop/key@prod continues"),
         (root, "config set shop/limits /max 1 --env prod", "ok but waits for a person"),
         (root, "change list", "ok has set a value again"),
+        (root, "flag create shop/new", "ok"),
+        (root, "flag rule shop/new staff --attribute team=qa --serve on --env prod", "ok"),
+        (root, "flag rollout shop/new 20 --env prod", "ok"),
+        (ann, &format!("flag rollout shop/new 50 --propose=half {later}"), "ok"),
+        (ann, &format!("flag rollout shop/new 20 {later}"), "no nothing was scheduled"),
+        (root, "flag rule shop/new staff --serve on --env prod", "ok nothing changed"),
+        (root, "flag rollout shop/new 20 --env prod", "ok but waits for a person"),
+        (root, "change plan half", "ok has set a value again"),
         (root, "access user disable ann", "ok the waiting change sale will not take effect"),
     ];
     expect(&secured, &steps).await;

@@ -79,7 +79,7 @@ impl FlagPath {
         check_application(&self.name.application)?;
         match self.edits(client, operation, launch).await {
             // The author probably means to undo an earlier step, which has not taken effect yet.
-            Ok(edits) if edits.is_empty() && self.options.is_scheduled() => {
+            Ok(edits) if self.options.is_scheduled() && edits.iter().all(is_restatement) => {
                 Err(Failure::general("nothing was scheduled: the flag has this state now").hint(
                     "schedule it after the earlier step has taken effect; for shares, `flag rollout --ramp` takes all steps at once",
                 ))
@@ -133,6 +133,12 @@ impl FlagPath {
         let message = format!("{message} in {}, only in {}", self.layer.place(), places.join(", "));
         Failure::not_found(message).hint("select that layer, for example with --env NAME")
     }
+}
+
+/// Whether an edit only sets a rule or the default again. Members change them with whole layers.
+fn is_restatement(edit: &api::Edit) -> bool {
+    let api::Edit::SetPath(set) = edit else { return false };
+    matches!(set.path.split('/').nth(3), Some("rules" | "default"))
 }
 
 /// Mistakes in the arguments of a command have the same form and exit code, whether the command or a member finds them.

@@ -5,6 +5,7 @@
 //! The edits expect the present revision of the layer, so that nothing is lost until they are applied.
 
 mod launch;
+mod restatement;
 
 use std::sync::Arc;
 
@@ -137,7 +138,8 @@ impl Read for FlagEdits {
             changes = forms.as_stored(&changes);
         }
         if changes.is_empty() {
-            return Ok(PreparedEdits { edits: vec![], notices });
+            let edits = Vec::from_iter(self.restatement(call.view)?);
+            return Ok(PreparedEdits { edits, notices });
         }
         if seen.at(&at).is_some() && present.at(&at).is_none() {
             return Err(self.conflict(call.view, &at)?);
