@@ -196,7 +196,6 @@ fn plan_feature(call: Call<'_>, write: &dyn FeatureWrite) -> Result<Txn, Rejecti
     if is_automatic {
         halt::guard(&mut txn);
     }
-    crate::rollout::precedence::overrule(call, write, &mut txn)?;
     Ok(txn)
 }
 

@@ -3,10 +3,11 @@
 //! | work | another value | the value that the path has already |
 //! |---|---|---|
 //! | a scheduled change | is its conflict | becomes an objection |
+//! | a rollout | is its conflict, which aborts it | aborts it |
 //! | a forecast | suspends it, by its stamp | suspends it |
 //! | the step of a run | lets it wait for an approval | the same |
 //!
-//! Rollouts end by themselves. Guardrails and rotations protect users, so no write switches them off.
+//! Guardrails and rotations protect users, so no write switches them off.
 
 use std::any::Any;
 
@@ -53,7 +54,7 @@ pub(crate) fn overrule(call: Call<'_>, write: &dyn FeatureWrite, txn: &mut Txn) 
 
 fn of_restatements(call: Call<'_>, set: &ChangeSet) -> Result<Vec<Txn>, Rejection> {
     let restated = restatement::restated(&RowReader::of(call.view), &set.edits)?;
-    let mut found = vec![];
+    let mut found = meridian_rollout::precedence::abort(call, &set.id, &restated)?;
     if restated.is_empty() {
         return Ok(found);
     }

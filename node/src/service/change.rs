@@ -16,6 +16,7 @@ use meridian_domain::change::description::of_abandoned;
 use meridian_domain::change::guard::exception_uses::ReviewException;
 use meridian_domain::change::history::find_unloaded;
 use meridian_domain::change::plan::read_waiting;
+use meridian_domain::change::restatement::restated;
 use meridian_domain::change::review::AddRemark;
 use meridian_domain::change::set::ChangeSet;
 use meridian_domain::change::transfer::PromotableParts;
@@ -31,7 +32,7 @@ use meridian_domain::level;
 use meridian_domain::query::Read;
 use meridian_domain::revision::Revision;
 use meridian_domain::rollout::Status as RolloutStatus;
-use meridian_domain::rollout::precedence::restated;
+use meridian_domain::rollout::precedence::overruled;
 use meridian_domain::rollout::request::{ActiveRollouts, OvertakenRollouts};
 use meridian_domain::view::{ClusterView as _, View};
 use meridian_member::changes::{Changes, Purpose, ReceivedChange, stored_hash};
@@ -176,7 +177,9 @@ impl ChangeApi {
         let found = self.pipeline.read(&system, &overtaken, Consistency::Serializable);
         let mut found = found.await?.content;
         let view = self.pipeline.known_tenant(ctx)?.view();
-        found.extend(restated(&view, &planned.set).into_iter().map(|stored| stored.change));
+        let (reader, set) = (RowReader::of(&view), &planned.set);
+        let values = restated(&reader, &set.edits).unwrap_or_default();
+        found.extend(overruled(&reader, &set.id, &values).into_iter().map(|stored| stored.change));
         found.sort();
         found.dedup();
         Ok(found.iter().map(ToString::to_string).collect())
@@ -296,11 +299,11 @@ impl ChangeService for ChangeApi {
         let mut unchanged = is_without_effect(&applied.reply);
         if !unchanged {
             let view = self.pipeline.known_tenant(&ctx)?.view();
-            let overruled = overruled_at(&view, revision);
+            let aborts = overruled_at(&view, revision);
             // The aborts may be all that was written.
-            unchanged = !overruled.is_empty()
-                && find_unloaded(&RowReader::of(&view), &change.set.id).is_err();
-            warnings.extend(overruled);
+            unchanged =
+                !aborts.is_empty() && find_unloaded(&RowReader::of(&view), &change.set.id).is_err();
+            warnings.extend(aborts);
         }
         let written = if unchanged {
             Written::Nothing(&change.set.id, &change.set.edits)
