@@ -52,6 +52,11 @@ impl Work {
         self.expected += self.usual.expected_in(counted.ms) * trend;
         self.behind.add(counted);
         if self.behind.requests as f64 * SLOWDOWN_MAX < self.expected {
+            // If the traffic of all ceases, the trend shows it only after some reports. What was
+            // expected until then holds the stage, but must not grow into a hang.
+            if trend * SLOWDOWN_MAX < 1.0 {
+                self.behind.ms = 0;
+            }
             return;
         }
 
@@ -105,5 +110,17 @@ mod tests {
             let found = (work.is_faltering(), work.has_stalled_for(MINUTE_MS));
             assert_eq!(found, (is_faltering, has_stalled), "{before}, then {after}");
         }
+    }
+
+    #[test]
+    fn an_instance_does_not_hang_if_the_traffic_of_all_has_ceased() {
+        let (mut work, nothing) = (work(400, 400, 1.0), Pace { requests: 0, ms: 10_000 });
+        work.add(nothing, 1.0);
+        (0..30).for_each(|_| work.add(nothing, 0.0));
+        assert!(work.is_faltering() && !work.has_stalled_for(30_000));
+
+        // The others work again.
+        (0..3).for_each(|_| work.add(nothing, 1.0));
+        assert!(work.has_stalled_for(30_000));
     }
 }
