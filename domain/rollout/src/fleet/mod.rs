@@ -37,6 +37,8 @@ const STALLED_MS: (u64, u64) = (30_000, 2 * MINUTE_MS);
 const CRASH_LOOP_MS: u64 = 5 * MINUTE_MS;
 /// The times of two sightings of one report differ by less.
 const SAME_REPORT_MS: u64 = 500;
+/// Above this number of instances, lost ones are forgotten together with their reports.
+const REMEMBERED_MAX: usize = 20_000;
 
 /// The circumstances of an observation.
 #[derive(Clone, Copy, Debug)]
@@ -116,7 +118,7 @@ impl Fleet {
         }
 
         let stalled_ms = self.trend.map(|_| rollout.hold_ms().clamp(STALLED_MS.0, STALLED_MS.1));
-        let (mut served, mut expected) = (0, 0.0);
+        let (mut served, mut expected) = (0.0, 0.0);
         self.do_others_work = false;
         for (id, known) in &mut self.known {
             // The seat of a lost instance is vacant, but the loss belongs to those who held it.
@@ -129,7 +131,7 @@ impl Fleet {
                 lost.push((*id, cause, known.life()));
             }
             if known.presence == Presence::Present && !known.is_selected() {
-                served += known.interval.0;
+                served += known.interval.0 as f64;
                 expected += known.interval.1;
                 // A new leader has measured nothing yet, which must not excuse an idle instance.
                 let usual = known.work.usual;
@@ -137,10 +139,14 @@ impl Fleet {
                 self.do_others_work |= usual.requests > 0 || may_work;
             }
         }
-        self.trend = (expected > 0.0).then(|| (served as f64 / expected).min(1.0));
+        self.trend = (expected > 0.0).then(|| (served / expected).min(1.0));
 
         let losses = self.losses(rollout, &lost);
-        self.known.retain(|_, known| now_ms.saturating_sub(known.listed_ms) <= PROOF_MS_MAX);
+        let is_crowded = self.known.len() > REMEMBERED_MAX;
+        self.known.retain(|_, known| {
+            let is_spare = is_crowded && known.presence == Presence::Gone;
+            now_ms.saturating_sub(known.listed_ms) <= if is_spare { 0 } else { PROOF_MS_MAX }
+        });
         losses
     }
 
@@ -328,5 +334,38 @@ impl Known {
             // It will change its values in a moment: its errors belong to neither group.
             _ => Group::Unaffected,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use super::*;
+    use crate::plan::Plan;
+
+    fn look(fleet: &mut Fleet, instances: u64, requests: u64, now_ms: u64) {
+        let rollout = Rollout::start("sale", Plan::named("canary").unwrap(), 0).unwrap();
+        let sighting = |id| Sighting { id, reported_ms: now_ms, requests, ..Sighting::default() };
+        let look = Look { now_ms, is_inherited: false, is_disturbed: false };
+        fleet.add(&rollout, (0..instances).map(sighting).collect(), &[], look);
+    }
+
+    #[test]
+    fn the_largest_counts_do_not_overflow() {
+        let mut fleet = Fleet::default();
+        for (requests, now_ms) in [(0, 10_000), (100, 20_000), (u64::MAX, 30_000)] {
+            look(&mut fleet, 2, requests, now_ms);
+        }
+        assert_eq!(fleet.trend, Some(1.0));
+    }
+
+    #[test]
+    fn names_that_come_and_go_do_not_fill_the_memory() {
+        let mut fleet = Fleet::default();
+        for (instances, now_ms) in [(REMEMBERED_MAX as u64 + 1, 10_000), (1, 20_000), (1, 30_000)] {
+            look(&mut fleet, instances, 0, now_ms);
+        }
+        assert_eq!(fleet.known.len(), 1);
     }
 }
