@@ -130,14 +130,16 @@ impl Fleet {
 
             // A fleet can double during a deployment. Its growth must not select the old half.
             let is_new = life.began_ms > rollout.since_ms && life.began_ms + CRASH_LOOP_MS > now_ms;
+            // If each job inherited the seat of the last one, their ends would look like crashes.
+            let may_be_job = now_ms.saturating_sub(known.first_ms) < 2 * self.job_ms;
             let has_lost = rollout.roster.losses.selected > 0;
-            let is_replacement = is_new && has_lost && !is_quiet;
+            let is_replacement = is_new && has_lost && !is_quiet && !may_be_job;
             let is_preferred = is_replacement || is_new && !has_lost;
             let candidate = Candidate { name: last.name.clone(), is_replacement, is_measured };
-            found.push(((!is_preferred, is_quiet, known.seat), candidate));
+            found.push(((may_be_job, !is_preferred, is_quiet, known.seat), candidate));
         }
         found.sort_unstable_by_key(|(order, _)| *order);
-        found.dedup_by_key(|((_, _, seat), _)| *seat);
+        found.dedup_by_key(|((.., seat), _)| *seat);
         found.into_iter().map(|(_, candidate)| candidate).collect()
     }
 }

@@ -73,6 +73,8 @@ struct Known {
     interval: (u64, f64),
     /// When it appeared for the first time; zero if it may have existed before.
     joined_ms: u64,
+    /// The earliest time at which it is known to have run.
+    first_ms: u64,
     /// The last observation that contained it.
     listed_ms: u64,
 }
@@ -87,6 +89,8 @@ pub struct Fleet {
     trend: Option<f64>,
     /// Whether other instances have served requests lately.
     do_others_work: bool,
+    /// How long the longest job has run: a program that soon exits with success. Zero without one.
+    job_ms: u64,
 }
 
 impl Fleet {
@@ -125,8 +129,13 @@ impl Fleet {
             if known.presence != Presence::Gone || known.is_present(now_ms) {
                 known.place(rollout, now_ms);
             }
-            // A job that ends is no crash. In a share, the other instances show how often that is.
-            let is_excused = rollout.share().is_none() && ended.binary_search(id).is_ok();
+            let has_ended = ended.binary_search(id).is_ok();
+            let run_ms = known.last.reported_ms.saturating_sub(known.first_ms);
+            if has_ended && run_ms < CRASH_LOOP_MS {
+                self.job_ms = self.job_ms.max(run_ms).max(RECENT_MS);
+            }
+            // A job that ends is no crash. In a share, it leaves a vacancy like any other loss.
+            let is_excused = rollout.share().is_none() && has_ended;
             if let Some(cause) = known.check(look, stalled_ms).filter(|_| !is_excused) {
                 lost.push((*id, cause, known.life()));
             }
@@ -228,6 +237,7 @@ impl Known {
             work: sample.map(|sample| sample.work).unwrap_or_default(),
             interval: (0, 0.0),
             joined_ms: 0,
+            first_ms: Endurance::of(&sighting).began_ms,
             listed_ms: look.now_ms,
             last: sighting,
         };

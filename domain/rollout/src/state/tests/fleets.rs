@@ -37,6 +37,8 @@ struct Scenario {
     scaling_ms: u64,
     /// The mean time between changes of the leader.
     leader_ms: u64,
+    /// The time between the starts of short jobs.
+    job_ms: Option<u64>,
 }
 
 impl Scenario {
@@ -81,6 +83,7 @@ impl Scenario {
             deployment_ms: START_MS + random.below(span_ms),
             scaling_ms: START_MS + random.below(4 * span_ms),
             leader_ms: random.pick(&[span_ms, 4 * span_ms, DAY_MS]).max(5 * MINUTE_MS),
+            job_ms: None,
         }
     }
 
@@ -95,6 +98,7 @@ impl Scenario {
             deployment_ms: START_MS + 15_000,
             scaling_ms: u64::MAX,
             leader_ms: u64::MAX,
+            job_ms: None,
         }
     }
 
@@ -154,13 +158,17 @@ fn run(mut scenario: Scenario, mut stored: StoredRollout, seed: u64, is_traced: 
             world.scale(now_ms);
             scenario.scaling_ms = u64::MAX;
         }
+        if scenario.job_ms.is_some_and(|job_ms| (now_ms - START_MS).is_multiple_of(job_ms)) {
+            world.start_job(now_ms);
+        }
         if random.below(scenario.leader_ms / tick_ms) == 0 {
             world.lose_member(now_ms);
             (supervisor, outage_ms) = (Supervisor::new(now_ms), now_ms);
         }
 
         let observation = observation(&stored, &world, now_ms);
-        let surroundings = Surroundings { outage_ms, ..Surroundings::default() };
+        let surroundings =
+            Surroundings { outage_ms, ended: world.ended(), ..Surroundings::default() };
         if let Some(next) = supervisor.look(observation, surroundings, now_ms) {
             if next.stage != stored.rollout.stage {
                 seats.push(next.seats.as_ref().map_or(0, Seats::count));
@@ -262,6 +270,20 @@ fn a_deployment_does_not_stall_a_good_change_even_if_an_earlier_release_has_star
         let rollout = run(scenario, stored, 1, false).rollout;
         assert_eq!(rollout.status, Status::Completed, "{has_seats} {says_goodbye}: {rollout:?}");
         assert_eq!(rollout.seats.is_some(), has_seats);
+    }
+}
+
+#[test]
+fn short_jobs_do_not_pass_a_seat_on_to_one_another() {
+    let calm = Scenario::calm(3, Harm::None, Restart::NewName);
+    let service = Service { rate: 0.0, ..calm.service };
+    let scenario = Scenario { service, job_ms: Some(40_000), ..calm };
+    for number in 0..8 {
+        let mut stored = scenario.start(&format!("sale-{number}"));
+        // Then the first job is a new instance, which gets the seat.
+        stored.rollout.since_ms -= number % 2;
+        let rollout = run(scenario, stored, number, false).rollout;
+        assert_eq!(rollout.status, Status::Completed, "{rollout:?}");
     }
 }
 

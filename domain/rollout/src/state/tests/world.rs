@@ -60,6 +60,8 @@ struct Program {
     /// Until then it has no stream, because its member has failed.
     away_ms: u64,
     is_running: bool,
+    /// Whether it exits with success at `stop_ms`.
+    is_job: bool,
     traffic: f64,
     noise: f64,
     error_rate: f64,
@@ -114,6 +116,7 @@ impl World {
             next_report_ms: started_ms,
             away_ms: 0,
             is_running: true,
+            is_job: false,
             traffic: if is_idle { 0.0 } else { random.between(0.1, 3.0) },
             noise: 1.0,
             error_rate: self.service.error_rate * host,
@@ -129,7 +132,7 @@ impl World {
         let keeps_names = restart == Restart::SameName;
         let has_surge = !keeps_names && self.random.below(2) == 0;
         let mut order: Vec<usize> = (0..self.programs.len()).collect();
-        order.retain(|at| self.programs[*at].is_running);
+        order.retain(|at| self.programs[*at].is_running && !self.programs[*at].is_job);
         if self.random.below(2) == 0 {
             order.sort_by_cached_key(|_| self.random.below(u64::MAX));
         }
@@ -149,6 +152,20 @@ impl World {
     pub fn add(&mut self, count: u64, now_ms: u64) {
         let added: Vec<Program> = (0..count).map(|_| self.program(None, now_ms)).collect();
         self.programs.extend(added);
+    }
+
+    /// Starts a program with a new name that runs for half a minute.
+    pub fn start_job(&mut self, now_ms: u64) {
+        let mut job = self.program(None, now_ms);
+        (job.is_job, job.stop_ms) = (true, now_ms + 32_000);
+        job.send(&mut self.random, now_ms, 10_000);
+        self.programs.push(job);
+    }
+
+    /// The ids of the jobs that have exited.
+    pub fn ended(&self) -> Vec<u64> {
+        let ended = self.programs.iter().filter(|it| it.is_job && !it.is_running);
+        ended.map(|job| job.sighting.id).collect()
     }
 
     /// Adds or removes up to a third of the programs, as an autoscaler does.
@@ -185,7 +202,7 @@ impl World {
             }
             if now_ms >= program.stop_ms {
                 program.is_running = false;
-                program.report.take_if(|_| service.says_goodbye);
+                program.report.take_if(|_| service.says_goodbye && !program.is_job);
                 continue;
             }
             if program.started_ms + tick_ms > now_ms {
