@@ -115,7 +115,11 @@ impl Rollout {
         let Roster { size, losses, .. } = &self.roster;
         let missing = size.saturating_sub(counts.selected);
         if self.share().is_some() {
-            missing * 20 > *size
+            // A hash promises no number of instances, so only the losses show that most are gone.
+            let is_depleted = self.seats.is_none()
+                && losses.selected > counts.selected.max(1)
+                && losses.are_conspicuous(losses.selected + counts.selected, counts);
+            missing * 20 > *size || is_depleted
         } else if counts.comparable == 0 {
             missing * 2 > *size
         } else {

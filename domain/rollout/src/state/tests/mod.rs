@@ -214,6 +214,19 @@ fn a_step_misses_instances_that_all_members_have_forgotten() {
 }
 
 #[test]
+fn a_step_of_an_earlier_release_does_not_pass_with_its_last_survivor() {
+    let hashed = Rollout { stage: Stage::Step(1), seats: None, ..start() };
+    // A deployment also ends the other instances, and the hash may select fewer of the new ones.
+    for (lost, others_lost, passes) in [(9, 0, false), (9, 90, true), (1, 0, true)] {
+        let losses = Losses { selected: lost, others: others_lost, ..Losses::default() };
+        let mut evidence = losing(1, 90, losses);
+        evidence.instances.eligible = 91;
+        let next = hashed.advance(&evidence, HOLD_MS);
+        assert_eq!(next.waits_for.is_empty(), passes, "{lost} {others_lost}: {next:?}");
+    }
+}
+
+#[test]
 fn lost_successors_and_failed_commands_abort() {
     let aborts = |size, others, losses| {
         start().advance(&losing(size, others, losses), 1).status
