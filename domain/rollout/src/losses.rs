@@ -57,6 +57,9 @@ pub struct Losses {
     pub last_ms: u64,
     /// The successors that were lost since the last loss of another instance.
     pub streak: u64,
+    /// The selected and the other instances that have stopped working.
+    pub stalled: u64,
+    pub others_stalled: u64,
     /// The latest ones, oldest first.
     pub named: Vec<Loss>,
 }
@@ -72,6 +75,8 @@ impl Losses {
         self.failed += new.failed;
         self.others += new.others;
         self.others_failed += new.others_failed;
+        self.stalled += new.stalled;
+        self.others_stalled += new.others_stalled;
         self.streak = if new.others > 0 { 0 } else { self.streak + new.successors };
 
         for loss in new.named.iter().take(NAMED_MAX) {
@@ -89,6 +94,13 @@ impl Losses {
     /// Whether commands fail because of the new values.
     pub(crate) fn are_failures(&self, size: u64, counts: &InstanceCounts) -> bool {
         is_conspicuous((self.failed, size), (self.others_failed, counts.comparable))
+    }
+
+    /// Whether instances hang because of the new values. No deployment explains that, but a single
+    /// instance can have become a standby.
+    pub(crate) fn are_hangs(&self, size: u64, counts: &InstanceCounts) -> bool {
+        self.stalled > 1
+            && is_conspicuous((self.stalled, size), (self.others_stalled, counts.comparable))
     }
 
     /// Whether successors are lost too, at more than twice the rate of the others.

@@ -166,9 +166,11 @@ impl Fleet {
         for (id, cause, life) in lost {
             let Some(known) = self.known.get(id) else { continue };
             let has_failed = u64::from(*cause == Cause::Failed);
+            let has_stalled = u64::from(*cause == Cause::Stalled);
             if known.is_comparable(rollout) {
                 losses.others += 1;
                 losses.others_failed += has_failed;
+                losses.others_stalled += has_stalled;
             } else if known.is_selected() {
                 // It may have crashed before it could report the new values.
                 let began_ms = life.began_ms.max(known.selected_ms);
@@ -182,6 +184,7 @@ impl Fleet {
                 losses.selected += 1;
                 losses.successors += u64::from(is_successor);
                 losses.failed += if life_ms < MINUTE_MS { has_failed } else { 0 };
+                losses.stalled += has_stalled;
                 losses.named.push(Loss { instance: known.last.name.clone(), cause: *cause });
             }
         }

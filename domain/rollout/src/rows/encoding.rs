@@ -28,7 +28,8 @@ encoding! {
     struct Seats(fingerprints);
     struct Roster { size, filled_ms, is_prolonged, losses }
     struct Losses {
-        selected, successors, failed, others, others_failed, first_ms, last_ms, streak, named
+        selected, successors, failed, others, others_failed, first_ms, last_ms, streak, stalled,
+        others_stalled, named
     }
     struct Loss { instance, cause }
     enum Cause { 0 => Ended, 1 => Restarted, 2 => Failed, 3 => Stalled }
@@ -304,6 +305,8 @@ mod tests {
             first_ms: 8,
             last_ms: 9,
             streak: 1,
+            stalled: 18,
+            others_stalled: 19,
             named: vec![Loss { instance: "w".into(), cause: Cause::Stalled }],
         };
         let (pace, cohort) =
@@ -316,7 +319,7 @@ mod tests {
         stored.rollout.roster = Roster { size: 1, filled_ms: 2, is_prolonged: true, losses };
         stored.rollout.baseline = Baseline { usual: cohort(10), control: cohort(11), samples };
 
-        let end = "0000080102030409090909010201030405060708090101017703\
+        let end = "00000801020304090909090102010304050607080901121301017703\
             0a020b02010c110d010e014000000000000000010f021002";
         assert_eq!(hex(stored.encode()), format!("{FROZEN}{end}"));
         assert_eq!(StoredRollout::decode(&stored.encode()), Ok(stored));

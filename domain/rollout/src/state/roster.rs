@@ -86,7 +86,7 @@ impl Rollout {
         // crashes.
         let is_failing = (self.stage == Stage::Step(0) || losses.failed > (size / 4).max(1))
             && losses.are_failures(size, counts);
-        if is_failing || losses.have_repeated(size, counts) {
+        if is_failing || losses.are_hangs(size, counts) || losses.have_repeated(size, counts) {
             return true;
         }
 

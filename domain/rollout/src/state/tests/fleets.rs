@@ -168,7 +168,7 @@ fn run(mut scenario: Scenario, mut stored: StoredRollout, seed: u64, is_traced: 
 
         let observation = observation(&stored, &world, now_ms);
         let surroundings =
-            Surroundings { outage_ms, ended: world.ended(), ..Surroundings::default() };
+            Surroundings { outage_ms, ended: world.ended.clone(), ..Surroundings::default() };
         if let Some(next) = supervisor.look(observation, surroundings, now_ms) {
             if next.stage != stored.rollout.stage {
                 seats.push(next.seats.as_ref().map_or(0, Seats::count));
@@ -192,7 +192,7 @@ fn run(mut scenario: Scenario, mut stored: StoredRollout, seed: u64, is_traced: 
     }
     Outcome {
         duration_ms: now_ms - START_MS,
-        victims: world.victims,
+        victims: world.victims(now_ms),
         seats,
         writes: stored.revision as u64,
         row_bytes_max,
@@ -200,11 +200,21 @@ fn run(mut scenario: Scenario, mut stored: StoredRollout, seed: u64, is_traced: 
     }
 }
 
-/// Simulates one rollout for each seed, and checks the share with the right end for each kind.
-fn simulate(seeds: Range<u64>, share_min: f64) {
+/// The results for one kind of change.
+#[derive(Clone, Copy, Default)]
+struct Tally {
+    runs: u32,
+    /// Good changes that have finished, and harmful ones that have stopped in the first step.
+    right: u32,
+    aborted: u32,
+    /// Those that have cost at most three instances or a tenth of them, and never all.
+    contained: u32,
+}
+
+/// Simulates one rollout for each seed, and checks the shares for each kind.
+fn simulate(seeds: Range<u64>, right_min: f64, contained_min: f64) {
     let is_traced = seeds.end - seeds.start == 1;
-    // For each kind: the runs, those with the right end, and those that were aborted.
-    let mut results = [(0, 0, 0); KINDS.len()];
+    let mut results = [Tally::default(); KINDS.len()];
     for seed in seeds {
         let at = seed as usize % KINDS.len();
         let scenario = Scenario::of(KINDS[at], &mut Random::of(seed * 3));
@@ -214,28 +224,34 @@ fn simulate(seeds: Range<u64>, share_min: f64) {
             Harm::None => *status == Status::Completed,
             _ => *stage == Stage::Step(0) && *status != Status::Running,
         };
-        if !is_right || is_traced {
+        // Vacancies can feed a change to the fleet within the first step.
+        let (victims, size) = (outcome.victims, scenario.service.size);
+        let is_contained = victims < size && victims <= (size / 10).max(3);
+        if !is_right || !is_contained || is_traced {
             let seconds = outcome.duration_ms / 1_000;
-            println!(
-                "seed {seed}: {stage:?} {status:?} after {seconds} s, {waits_for}; {scenario:?}"
-            );
+            println!("seed {seed}: {stage:?} {status:?} after {seconds} s, {waits_for}");
+            println!("  {victims} victims; {scenario:?}");
         }
-        results[at].0 += 1;
-        results[at].1 += u32::from(is_right);
-        results[at].2 += u32::from(matches!(status, Status::Aborted(_)));
+
+        let tally = &mut results[at];
+        tally.runs += 1;
+        tally.right += u32::from(is_right);
+        tally.aborted += u32::from(matches!(status, Status::Aborted(_)));
+        tally.contained += u32::from(is_contained);
     }
 
-    for (kind, (runs, right, aborted)) in KINDS.iter().zip(results) {
-        println!("{kind}: {right} of {runs} end as they should; {aborted} were aborted");
+    for (kind, Tally { runs, right, aborted, contained }) in KINDS.iter().zip(results) {
+        println!("{kind}: {right} of {runs} are right; {aborted} aborted, {contained} contained");
     }
-    assert!(
-        results.iter().all(|(runs, right, _)| f64::from(*right) >= f64::from(*runs) * share_min)
-    );
+    for Tally { runs, right, contained, .. } in results {
+        assert!(f64::from(right) >= f64::from(runs) * right_min);
+        assert!(f64::from(contained) >= f64::from(runs) * contained_min);
+    }
 }
 
 #[test]
 fn good_changes_finish_and_harmful_ones_stop_in_the_first_step() {
-    simulate(0..40, 1.0);
+    simulate(0..40, 1.0, 1.0);
 }
 
 #[test]
@@ -243,7 +259,7 @@ fn good_changes_finish_and_harmful_ones_stop_in_the_first_step() {
 fn the_same_holds_for_99_percent_of_many_rollouts() {
     let seeds = std::env::var("ROLLOUT_SEEDS").unwrap_or_else(|_| "0..8000".into());
     let (first, end) = seeds.split_once("..").unwrap();
-    simulate(first.parse().unwrap()..end.parse().unwrap(), 0.99);
+    simulate(first.parse().unwrap()..end.parse().unwrap(), 0.99, 0.9);
 }
 
 fn outcome(scenario: Scenario) -> Outcome {

@@ -241,6 +241,11 @@ fn lost_successors_and_failed_commands_abort() {
     assert!(aborts(1, 7, Losses { failed: 1, ..lost(1, 0, 0) }));
     assert!(!aborts(100, 900, Losses { failed: 1, ..lost(1, 0, 0) }));
 
+    // A deployment ends instances, but does not stall them.
+    let stalled = |stalled, others_stalled| Losses { stalled, others_stalled, ..lost(2, 1, 7) };
+    assert!(aborts(1, 7, stalled(2, 0)));
+    assert!(!aborts(1, 7, stalled(1, 0)) && !aborts(1, 7, stalled(2, 7)));
+
     // Later, some failures have other causes.
     for (failed, has_ended) in [(3, false), (6, true)] {
         let evidence = losing(20, 0, Losses { failed, ..lost(failed, 0, 0) });

@@ -74,14 +74,17 @@ pub struct World {
     random: Random,
     programs: Vec<Program>,
     names: u64,
-    /// The programs that the change has crashed or stalled, and that nothing has replaced.
-    pub victims: u64,
+    /// The programs that the change has crashed, and that nothing replaces.
+    dead: u64,
+    /// The ids of the jobs that have exited.
+    pub ended: Vec<u64>,
 }
 
 impl World {
     /// A service that has run for up to an hour.
     pub fn new(service: Service, random: Random, now_ms: u64) -> Self {
-        let mut world = Self { service, random, programs: vec![], names: 0, victims: 0 };
+        let mut world =
+            Self { service, random, programs: vec![], names: 0, dead: 0, ended: vec![] };
         for _ in 0..service.size {
             let age_ms = world.random.below(MINUTE_MS);
             let run_ms = 2 * MINUTE_MS + world.random.below(60 * MINUTE_MS);
@@ -162,12 +165,6 @@ impl World {
         self.programs.push(job);
     }
 
-    /// The ids of the jobs that have exited.
-    pub fn ended(&self) -> Vec<u64> {
-        let ended = self.programs.iter().filter(|it| it.is_job && !it.is_running);
-        ended.map(|job| job.sighting.id).collect()
-    }
-
     /// Adds or removes up to a third of the programs, as an autoscaler does.
     pub fn scale(&mut self, now_ms: u64) {
         let count = 1 + self.random.below(self.service.size / 3);
@@ -202,7 +199,8 @@ impl World {
             }
             if now_ms >= program.stop_ms {
                 program.is_running = false;
-                program.report.take_if(|_| service.says_goodbye && !program.is_job);
+                program.report.take_if(|_| service.says_goodbye || program.is_job);
+                self.ended.extend(program.is_job.then_some(program.sighting.id));
                 continue;
             }
             if program.started_ms + tick_ms > now_ms {
@@ -212,8 +210,6 @@ impl World {
             let is_hung = matches!(service.harm, Harm::Hang { .. }) && now_ms > program.harm_ms;
             if !is_hung {
                 program.work(&service, wave, tick_ms);
-            } else if now_ms - program.harm_ms <= tick_ms {
-                self.victims += 1;
             }
             if now_ms < program.away_ms {
                 continue;
@@ -224,7 +220,8 @@ impl World {
             let is_harmed = matches!(service.harm, Harm::Crash { .. }) && now_ms >= program.harm_ms;
             if is_harmed || self.random.below(DAY_MS / tick_ms) == 0 {
                 program.is_running = false;
-                self.victims += u64::from(is_harmed && service.restart == Restart::Never);
+                let is_replaced = service.restart != Restart::Never || program.stop_ms < u64::MAX;
+                self.dead += u64::from(is_harmed && !is_replaced);
                 if service.reports_exit {
                     program.sighting.usage.has_exited = true;
                     program.send(&mut self.random, now_ms, 0);
@@ -249,6 +246,12 @@ impl World {
                 it.report.as_ref().is_some_and(|it| it.reported_ms + 15 * MINUTE_MS > now_ms);
             it.is_running || is_kept && !started.iter().any(is_replaced)
         });
+    }
+
+    /// The programs that the service lacks because the change has crashed or stalled them.
+    pub fn victims(&self, now_ms: u64) -> u64 {
+        let hung = self.programs.iter().filter(|it| it.is_running && it.harm_ms < now_ms);
+        self.dead + hung.count() as u64
     }
 
     /// What the members know.
