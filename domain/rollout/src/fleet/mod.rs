@@ -37,6 +37,8 @@ const STALLED_MS: (u64, u64) = (30_000, 2 * MINUTE_MS);
 const CRASH_LOOP_MS: u64 = 5 * MINUTE_MS;
 /// The times of two sightings of one report differ by less.
 const SAME_REPORT_MS: u64 = 500;
+/// Above this number of instances, lost ones are forgotten together with their reports.
+const REMEMBERED_MAX: usize = 20_000;
 
 /// The circumstances of an observation.
 #[derive(Clone, Copy, Debug)]
@@ -71,6 +73,8 @@ struct Known {
     interval: (u64, f64),
     /// When it appeared for the first time; zero if it may have existed before.
     joined_ms: u64,
+    /// The earliest time at which it is known to have run.
+    first_ms: u64,
     /// The last observation that contained it.
     listed_ms: u64,
 }
@@ -85,6 +89,8 @@ pub struct Fleet {
     trend: Option<f64>,
     /// Whether other instances have served requests lately.
     do_others_work: bool,
+    /// How long the longest job has run: a program that soon exits with success. Zero without one.
+    job_ms: u64,
 }
 
 impl Fleet {
@@ -116,20 +122,25 @@ impl Fleet {
         }
 
         let stalled_ms = self.trend.map(|_| rollout.hold_ms().clamp(STALLED_MS.0, STALLED_MS.1));
-        let (mut served, mut expected) = (0, 0.0);
+        let (mut served, mut expected) = (0.0, 0.0);
         self.do_others_work = false;
         for (id, known) in &mut self.known {
             // The seat of a lost instance is vacant, but the loss belongs to those who held it.
             if known.presence != Presence::Gone || known.is_present(now_ms) {
                 known.place(rollout, now_ms);
             }
-            // A job that ends is no crash. In a share, the other instances show how often that is.
-            let is_excused = rollout.share().is_none() && ended.binary_search(id).is_ok();
+            let has_ended = ended.binary_search(id).is_ok();
+            let run_ms = known.last.reported_ms.saturating_sub(known.first_ms);
+            if has_ended && run_ms < CRASH_LOOP_MS {
+                self.job_ms = self.job_ms.max(run_ms).max(RECENT_MS);
+            }
+            // A job that ends is no crash. In a share, it leaves a vacancy like any other loss.
+            let is_excused = rollout.share().is_none() && has_ended;
             if let Some(cause) = known.check(look, stalled_ms).filter(|_| !is_excused) {
                 lost.push((*id, cause, known.life()));
             }
             if known.presence == Presence::Present && !known.is_selected() {
-                served += known.interval.0;
+                served += known.interval.0 as f64;
                 expected += known.interval.1;
                 // A new leader has measured nothing yet, which must not excuse an idle instance.
                 let usual = known.work.usual;
@@ -137,10 +148,14 @@ impl Fleet {
                 self.do_others_work |= usual.requests > 0 || may_work;
             }
         }
-        self.trend = (expected > 0.0).then(|| (served as f64 / expected).min(1.0));
+        self.trend = (expected > 0.0).then(|| (served / expected).min(1.0));
 
         let losses = self.losses(rollout, &lost);
-        self.known.retain(|_, known| now_ms.saturating_sub(known.listed_ms) <= PROOF_MS_MAX);
+        let is_crowded = self.known.len() > REMEMBERED_MAX;
+        self.known.retain(|_, known| {
+            let is_spare = is_crowded && known.presence == Presence::Gone;
+            now_ms.saturating_sub(known.listed_ms) <= if is_spare { 0 } else { PROOF_MS_MAX }
+        });
         losses
     }
 
@@ -151,9 +166,11 @@ impl Fleet {
         for (id, cause, life) in lost {
             let Some(known) = self.known.get(id) else { continue };
             let has_failed = u64::from(*cause == Cause::Failed);
+            let has_stalled = u64::from(*cause == Cause::Stalled);
             if known.is_comparable(rollout) {
                 losses.others += 1;
                 losses.others_failed += has_failed;
+                losses.others_stalled += has_stalled;
             } else if known.is_selected() {
                 // It may have crashed before it could report the new values.
                 let began_ms = life.began_ms.max(known.selected_ms);
@@ -167,6 +184,7 @@ impl Fleet {
                 losses.selected += 1;
                 losses.successors += u64::from(is_successor);
                 losses.failed += if life_ms < MINUTE_MS { has_failed } else { 0 };
+                losses.stalled += has_stalled;
                 losses.named.push(Loss { instance: known.last.name.clone(), cause: *cause });
             }
         }
@@ -222,6 +240,7 @@ impl Known {
             work: sample.map(|sample| sample.work).unwrap_or_default(),
             interval: (0, 0.0),
             joined_ms: 0,
+            first_ms: Endurance::of(&sighting).began_ms,
             listed_ms: look.now_ms,
             last: sighting,
         };
@@ -328,5 +347,38 @@ impl Known {
             // It will change its values in a moment: its errors belong to neither group.
             _ => Group::Unaffected,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use super::*;
+    use crate::plan::Plan;
+
+    fn look(fleet: &mut Fleet, instances: u64, requests: u64, now_ms: u64) {
+        let rollout = Rollout::start("sale", Plan::named("canary").unwrap(), 0).unwrap();
+        let sighting = |id| Sighting { id, reported_ms: now_ms, requests, ..Sighting::default() };
+        let look = Look { now_ms, is_inherited: false, is_disturbed: false };
+        fleet.add(&rollout, (0..instances).map(sighting).collect(), &[], look);
+    }
+
+    #[test]
+    fn the_largest_counts_do_not_overflow() {
+        let mut fleet = Fleet::default();
+        for (requests, now_ms) in [(0, 10_000), (100, 20_000), (u64::MAX, 30_000)] {
+            look(&mut fleet, 2, requests, now_ms);
+        }
+        assert_eq!(fleet.trend, Some(1.0));
+    }
+
+    #[test]
+    fn names_that_come_and_go_do_not_fill_the_memory() {
+        let mut fleet = Fleet::default();
+        for (instances, now_ms) in [(REMEMBERED_MAX as u64 + 1, 10_000), (1, 20_000), (1, 30_000)] {
+            look(&mut fleet, instances, 0, now_ms);
+        }
+        assert_eq!(fleet.known.len(), 1);
     }
 }

@@ -60,6 +60,8 @@ struct Program {
     /// Until then it has no stream, because its member has failed.
     away_ms: u64,
     is_running: bool,
+    /// Whether it exits with success at `stop_ms`.
+    is_job: bool,
     traffic: f64,
     noise: f64,
     error_rate: f64,
@@ -72,14 +74,17 @@ pub struct World {
     random: Random,
     programs: Vec<Program>,
     names: u64,
-    /// The programs that the change has crashed or stalled, and that nothing has replaced.
-    pub victims: u64,
+    /// The programs that the change has crashed, and that nothing replaces.
+    dead: u64,
+    /// The ids of the jobs that have exited.
+    pub ended: Vec<u64>,
 }
 
 impl World {
     /// A service that has run for up to an hour.
     pub fn new(service: Service, random: Random, now_ms: u64) -> Self {
-        let mut world = Self { service, random, programs: vec![], names: 0, victims: 0 };
+        let mut world =
+            Self { service, random, programs: vec![], names: 0, dead: 0, ended: vec![] };
         for _ in 0..service.size {
             let age_ms = world.random.below(MINUTE_MS);
             let run_ms = 2 * MINUTE_MS + world.random.below(60 * MINUTE_MS);
@@ -114,6 +119,7 @@ impl World {
             next_report_ms: started_ms,
             away_ms: 0,
             is_running: true,
+            is_job: false,
             traffic: if is_idle { 0.0 } else { random.between(0.1, 3.0) },
             noise: 1.0,
             error_rate: self.service.error_rate * host,
@@ -129,7 +135,7 @@ impl World {
         let keeps_names = restart == Restart::SameName;
         let has_surge = !keeps_names && self.random.below(2) == 0;
         let mut order: Vec<usize> = (0..self.programs.len()).collect();
-        order.retain(|at| self.programs[*at].is_running);
+        order.retain(|at| self.programs[*at].is_running && !self.programs[*at].is_job);
         if self.random.below(2) == 0 {
             order.sort_by_cached_key(|_| self.random.below(u64::MAX));
         }
@@ -149,6 +155,14 @@ impl World {
     pub fn add(&mut self, count: u64, now_ms: u64) {
         let added: Vec<Program> = (0..count).map(|_| self.program(None, now_ms)).collect();
         self.programs.extend(added);
+    }
+
+    /// Starts a program with a new name that runs for half a minute.
+    pub fn start_job(&mut self, now_ms: u64) {
+        let mut job = self.program(None, now_ms);
+        (job.is_job, job.stop_ms) = (true, now_ms + 32_000);
+        job.send(&mut self.random, now_ms, 10_000);
+        self.programs.push(job);
     }
 
     /// Adds or removes up to a third of the programs, as an autoscaler does.
@@ -185,7 +199,8 @@ impl World {
             }
             if now_ms >= program.stop_ms {
                 program.is_running = false;
-                program.report.take_if(|_| service.says_goodbye);
+                program.report.take_if(|_| service.says_goodbye || program.is_job);
+                self.ended.extend(program.is_job.then_some(program.sighting.id));
                 continue;
             }
             if program.started_ms + tick_ms > now_ms {
@@ -195,8 +210,6 @@ impl World {
             let is_hung = matches!(service.harm, Harm::Hang { .. }) && now_ms > program.harm_ms;
             if !is_hung {
                 program.work(&service, wave, tick_ms);
-            } else if now_ms - program.harm_ms <= tick_ms {
-                self.victims += 1;
             }
             if now_ms < program.away_ms {
                 continue;
@@ -207,7 +220,8 @@ impl World {
             let is_harmed = matches!(service.harm, Harm::Crash { .. }) && now_ms >= program.harm_ms;
             if is_harmed || self.random.below(DAY_MS / tick_ms) == 0 {
                 program.is_running = false;
-                self.victims += u64::from(is_harmed && service.restart == Restart::Never);
+                let is_replaced = service.restart != Restart::Never || program.stop_ms < u64::MAX;
+                self.dead += u64::from(is_harmed && !is_replaced);
                 if service.reports_exit {
                     program.sighting.usage.has_exited = true;
                     program.send(&mut self.random, now_ms, 0);
@@ -232,6 +246,12 @@ impl World {
                 it.report.as_ref().is_some_and(|it| it.reported_ms + 15 * MINUTE_MS > now_ms);
             it.is_running || is_kept && !started.iter().any(is_replaced)
         });
+    }
+
+    /// The programs that the service lacks because the change has crashed or stalled them.
+    pub fn victims(&self, now_ms: u64) -> u64 {
+        let hung = self.programs.iter().filter(|it| it.is_running && it.harm_ms < now_ms);
+        self.dead + hung.count() as u64
     }
 
     /// What the members know.
