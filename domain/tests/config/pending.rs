@@ -106,6 +106,34 @@ fn repeating_the_start_of_a_sale_does_not_overrule_its_end() {
 }
 
 #[test]
+fn the_end_of_a_sale_undoes_its_steps_but_no_later_write_of_a_person() {
+    for (is_scheduled, later, expected) in [
+        (true, None, "accepted"),
+        (true, Some("ann"), "CONFIG_MOVED"),
+        (true, Some("sam"), "CONFIG_MOVED"),
+        (false, Some("ann"), "CONFIG_MOVED"),
+    ] {
+        let mut fixture = ConfigFixture::with_newest_level();
+        fixture.schedule_in(3, "end", vec![path(PROD, "/max", "100")]);
+        if is_scheduled {
+            fixture.schedule_in(1, "start", vec![path(PROD, "/max", "300")]);
+            fixture.schedule_in(2, "peak", vec![path(PROD, "/max", "500")]);
+            for step in ["start", "peak"] {
+                assert_eq!(fixture.apply_an_hour_later(step), "accepted");
+            }
+        } else {
+            fixture.commit("ann", vec![path(PROD, "/max", "500")]).unwrap();
+            fixture.tenant.now_ms += 2 * HOUR_MS;
+        }
+        fixture.commit("ann", vec![path(PROD, "/retry/wait", "9")]).unwrap();
+        if let Some(person) = later {
+            fixture.commit(person, vec![path(PROD, "/max", "360")]).unwrap();
+        }
+        assert_eq!(fixture.apply_an_hour_later("end"), expected, "{is_scheduled} {later:?}");
+    }
+}
+
+#[test]
 fn each_stuck_schedule_belongs_to_its_application() {
     let mut fixture = ConfigFixture::with_newest_level();
     fixture.protect(1);

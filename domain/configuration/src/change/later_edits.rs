@@ -36,6 +36,14 @@ struct LaterEdit {
     item: ChangedRow,
 }
 
+impl LaterEdit {
+    fn yields_to(&self, waiting: &WaitingChange) -> bool {
+        self.is_of_forecast
+            || Actor::parse(&self.author).person == Actor::parse(&waiting.author).person
+                && (1..waiting.set.not_before_ms).contains(&self.not_before_ms)
+    }
+}
+
 impl<'v> LaterEdits<'v> {
     /// Finds the edits of rows after the given revision of each.
     pub fn of(
@@ -90,12 +98,15 @@ impl<'v> LaterEdits<'v> {
     /// Whether a waiting change may replace all edits of a path of a layer: the steps of a forecast,
     /// and the changes that the same author has scheduled for an earlier time.
     pub fn yield_to(&self, waiting: &WaitingChange, layer: &Bytes, path: &Pointer) -> bool {
-        let is_earlier_step = |edit: &LaterEdit| {
-            Actor::parse(&edit.author).person == Actor::parse(&waiting.author).person
-                && (1..waiting.set.not_before_ms).contains(&edit.not_before_ms)
-        };
         let mut edits = self.of_path(layer, path).peekable();
-        edits.peek().is_some() && edits.all(|edit| edit.is_of_forecast || is_earlier_step(edit))
+        edits.peek().is_some() && edits.all(|edit| edit.yields_to(waiting))
+    }
+
+    /// Whether a change that restores the value of its proposal may replace all edits of a path.
+    /// It was scheduled to undo the first one, such as the start of a sale, whoever makes that.
+    pub fn may_be_undone(&self, waiting: &WaitingChange, layer: &Bytes, path: &Pointer) -> bool {
+        let edits = self.of_path(layer, path).filter(|edit| !edit.is_of_forecast);
+        edits.collect::<Vec<_>>().into_iter().rev().skip(1).all(|edit| edit.yields_to(waiting))
     }
 
     /// The edits of a path of a layer, latest first.

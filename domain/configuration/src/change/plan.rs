@@ -636,6 +636,13 @@ fn propose(
         let key = Key::decode(&item.key).ok_or(ConfigRejection::Unreadable { what: "a key" })?;
         bases.push((item.key, reader.get(&key)?.map_or(0, |held| held.revision)));
     }
+    // The end of a sale changes no row yet, but must notice later edits of its value.
+    for (layer, _) in waiting::scheduled_paths(set) {
+        let key = Key::Content(layer.clone());
+        if let Err(at) = bases.binary_search_by(|(known, _)| known.cmp(&key.encode())) {
+            bases.insert(at, (key.encode(), reader.get(&key)?.map_or(0, |held| held.revision)));
+        }
+    }
     let waiting = WaitingChange {
         author: caller.into(),
         at_ms: now_ms,

@@ -13,7 +13,7 @@
 //!   because an element can move to the place of another one. Any other list differs as a whole.
 //!
 //! It is a conflict if others have changed the value at such a path, or have removed or replaced the object above it. The same
-//! value from both is no conflict. A named path that had the wanted value already keeps it, whatever others did: the end of a
+//! value from both is no conflict. A named path that had the wanted value already gets it back: the end of a
 //! sale is often scheduled before the sale has begun. Earlier steps of the same plan ([`Edited::is_next_step`]) are no conflict
 //! either, unless they have moved the elements of a list on the path.
 

@@ -346,6 +346,19 @@ impl<'m, 's, 'v> Repetition<'m, 's, 'v> {
                 let (before, after) = (content_of(was)?, content_of(wanted.as_ref())?);
                 let present = content_of(present.as_ref())?;
                 let sides = [before.as_ref(), after.as_ref(), present.as_ref()];
+                let is_overruled = |path: &&Pointer| {
+                    let [was, wanted, found] = sides.map(|side| side?.value.at(path));
+                    was == wanted
+                        && found != wanted
+                        && !self.moved.later.may_be_undone(self.waiting, bytes, path)
+                };
+                let mut scheduled = scheduled_paths(&self.waiting.set).filter(|it| it.0 == layer);
+                if let Some(path) = scheduled.find_map(|(_, path)| Some(path).filter(is_overruled))
+                    && !is_replaced
+                {
+                    return Err(self.moved.later.conflict(key, path, base).into());
+                }
+
                 let is_next_step = |path: &Pointer| {
                     rules.contains(path) || self.moved.later.yield_to(self.waiting, bytes, path)
                 };
@@ -466,6 +479,17 @@ fn named_path(edit: &Edit, of: &Layer) -> Option<Pointer> {
         }
         _ => None,
     }
+}
+
+/// The paths that a scheduled change sets. Switches of flags have their own rules.
+pub(super) fn scheduled_paths(set: &ChangeSet) -> impl Iterator<Item = (&Layer, &Pointer)> {
+    let edits = set.edits.iter().filter(|_| set.scheduled_ms().is_some());
+    edits.filter_map(|edit| match edit {
+        Edit::SetPath { layer, pointer, .. } if switches::named_by(edit).is_none() => {
+            Some((layer, pointer))
+        }
+        _ => None,
+    })
 }
 
 /// The row whose revision an edit can require, with that revision.
