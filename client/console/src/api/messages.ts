@@ -1584,6 +1584,8 @@ export interface components {
         Departure: {
             /** @description Whether no user, binding, token or earlier caller matches the name. */
             nobody_matches: boolean;
+            /** @description What happens to the person's scheduled changes, rollouts, experiments, forecasts, rotations and runs: one sentence for each. */
+            pending_work: string[];
             /** @description The identities that may be the person's, are not linked, and keep working. */
             probable_identities: components["schemas"]["PersonIdentity"][];
             /** @description The linked identities that keep working. */
@@ -1876,7 +1878,7 @@ export interface components {
         EffectHint: {
             /** @description A command that does what the author probably wants; it may be empty. */
             command: string;
-            /** @description The kind: similar-name, other-type, removed-parent, anchor, secrets-stay, still-off, idle-rule, partial-exclusion, stays-on, stopped, still-differs, rollout-continues, pinned-programs, dotted-name, unknown-application, hidden-rules, spoiled-experiment, empty-content, text-over-values, fixed-text, unchecked-keywords, terraform-state, inherited-secrets, untrusted-subject, scheduled, locked-out or unknown-readers; note for those that a plan also has in `unreached` and `warnings`. Swaps of tenants also have swap-agreement, not-compared, switched-on, fewer-approvals, other-validation, secret-returns, swap-refused and unfinished. */
+            /** @description The kind: similar-name, other-type, removed-parent, anchor, secrets-stay, still-off, idle-rule, partial-exclusion, stays-on, stopped, still-differs, rollout-continues, pinned-programs, dotted-name, unknown-application, hidden-rules, spoiled-experiment, empty-content, text-over-values, fixed-text, unchecked-keywords, terraform-state, inherited-secrets, untrusted-subject, scheduled, pending-work, locked-out or unknown-readers; note for those that a plan also has in `unreached` and `warnings`. Swaps of tenants also have swap-agreement, not-compared, switched-on, fewer-approvals, other-validation, secret-returns, swap-refused and unfinished. */
             kind: string;
             /** @description The sentence. */
             text: string;
@@ -2173,7 +2175,7 @@ export interface components {
         ExperimentDefinition: {
             /** @description The accepted chance of a false alarm; zero: 0.05. */
             alpha: number;
-            /** @description Whether guardrails may disable the rule without approvals and during a freeze. Needs the permission `bypass`. Over HTTP, it can also have the name of other requests, `break_glass`. */
+            /** @description Whether guardrails may serve the control also if the start has not permitted that. Needs the permission `bypass`. Over HTTP, it can also have the name of other requests, `break_glass`. */
             bypass_approval: boolean;
             /** @description The variant with which all others are compared. */
             control: string;
@@ -4072,6 +4074,19 @@ export interface components {
              */
             revision: number;
         };
+        /** @description Something that the cluster will do by itself. */
+        PendingWork: {
+            /** @description The command that shows it. */
+            command: string;
+            /** @description schedule, rollout, experiment, forecast, rotation or run. */
+            kind: string;
+            /** @description The name that the commands of this kind accept. */
+            name: string;
+            /** @description The JSON pointers of the values that it will change; at most 100. Empty for a secret of the document. */
+            paths: string[];
+            /** @description What it will do and when, for people. */
+            text: string;
+        };
         /** @description The writes for which a caller has the permissions. The approvals and freeze windows in `needs` still apply. */
         PermittedActions: {
             /** @description Applying the change. */
@@ -5011,6 +5026,8 @@ export interface components {
         };
         /** @description The rollout of a change. */
         Rollout: {
+            /** @description The harm that the rollout cannot see, and the reason; empty if instances show their work. */
+            cannot_see: string;
             /** @description The ID of the change. */
             change: string;
             /** @description The documents whose values the change alters. */
@@ -5036,6 +5053,8 @@ export interface components {
             explanation: string;
             /** @description The instances; absent in lists and after the end. */
             instances?: components["schemas"]["RolloutInstances"];
+            /** @description The latest instances with the new values that this step has lost, for example `web-1 ended`. */
+            lost: string[];
             /** @description The plan. */
             plan?: components["schemas"]["RolloutPlan"];
             /** @description The stable name of the reason, if it is paused or aborted. */
@@ -5118,7 +5137,7 @@ export interface components {
              * @description Those of them that use the new values.
              */
             applied: number;
-            /** @description The names of instances that crashed repeatedly with the new values, and use the committed ones. */
+            /** @description The names of instances that crashed repeatedly with the new values, or whose command failed with them. */
             crashed: string[];
             /**
              * Format: int64
@@ -5137,7 +5156,7 @@ export interface components {
             rejected: number;
             /**
              * Format: int64
-             * @description Those that are running, or have disappeared during the rollout.
+             * @description The number that the step holds, or needs if some are missing.
              */
             selected: number;
             /** @description Members that did not answer, so instances may be missing. */
@@ -5184,7 +5203,7 @@ export interface components {
             labels: {
                 [key: string]: string;
             };
-            /** @description The percentage of the instances that `regions` and `labels` select. */
+            /** @description The percentage of the living instances that `regions` and `labels` select; at least one. */
             percent: number;
             /** @description Only instances in these regions; empty means all. */
             regions: string[];
@@ -6377,6 +6396,8 @@ export interface components {
              * @description The revision of the tenant after the change.
              */
             revision: number;
+            /** @description What the caller probably does not expect of `rule`. */
+            warnings: string[];
         };
         /** @description The response of Start. */
         StartRolloutResponse: {
