@@ -54,7 +54,13 @@ impl Rollout {
             Some(weight) => {
                 let share = counts.eligible * u64::from(weight) / u64::from(WEIGHT_MAX);
                 let share = share.clamp(1, SEATS_MAX);
-                match (size == 0 || now_ms < self.due_ms(), evidence.has_all_reports) {
+                // A deployment that stops all instances at once must not leave the step at one.
+                let refilled_ms = self.roster.losses.last_ms + self.hold_ms().max(REPLACEMENT_MS);
+                let is_refilling = self.roster.losses.selected > 0 && now_ms < refilled_ms;
+                match (
+                    size == 0 || now_ms < self.due_ms() || is_refilling,
+                    evidence.has_all_reports,
+                ) {
                     (true, true) => share,
                     (true, false) => share.max(size),
                     // A growing fleet would otherwise never let the step end.

@@ -227,6 +227,20 @@ fn a_step_of_an_earlier_release_does_not_pass_with_its_last_survivor() {
 }
 
 #[test]
+fn a_late_step_regains_its_size_after_all_instances_were_stopped() {
+    let look = |rollout: &Rollout, eligible, lost, now_ms| {
+        let losses = Losses { selected: lost, others: 9 * lost, ..Losses::default() };
+        let mut evidence = losing(0, eligible, losses);
+        evidence.instances.eligible = eligible;
+        rollout.advance(&evidence, now_ms)
+    };
+    let whole = look(&Rollout { stage: Stage::Step(1), ..start() }, 1_000, 0, 1);
+    let stopped = look(&whole, 0, 100, 2 * HOLD_MS);
+    let started = look(&stopped, 1_000, 0, 2 * HOLD_MS + 30_000);
+    assert_eq!([whole, stopped, started].map(|it| it.roster.size), [100, 1, 100]);
+}
+
+#[test]
 fn lost_successors_and_failed_commands_abort() {
     let aborts = |size, others, losses| {
         start().advance(&losing(size, others, losses), 1).status
