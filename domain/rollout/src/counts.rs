@@ -26,6 +26,9 @@ pub struct InstanceCounts {
     pub unseated: u64,
     /// The names of which the step selects its percentage.
     pub eligible: u64,
+    /// The eligible instances that are selected, or have run for so long that they are no surplus
+    /// of a deployment.
+    pub established: u64,
     /// All instances that are not selected.
     pub others: u64,
     /// Those of them that the percentage could have selected as well; without a percentage, all.

@@ -47,7 +47,7 @@ pub enum Obstacle {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Candidate {
     pub name: Box<str>,
-    /// Whether it has just started, in a step that has lost instances.
+    /// Whether it has started since about the last loss of the step.
     pub is_replacement: bool,
     /// Whether its pace is known. Until then, its vacancy waits for it.
     pub is_measured: bool,

@@ -55,6 +55,8 @@ pub struct Losses {
     /// The first and the last loss of a selected instance; zero if there was none.
     pub first_ms: u64,
     pub last_ms: u64,
+    /// The last loss of another instance.
+    pub others_last_ms: u64,
     /// The successors that were lost since the last loss of another instance.
     pub streak: u64,
     /// The selected and the other instances that have stopped working.
@@ -69,6 +71,9 @@ impl Losses {
         if new.selected > 0 {
             self.first_ms = if self.selected == 0 { now_ms } else { self.first_ms };
             self.last_ms = now_ms;
+        }
+        if new.others > 0 {
+            self.others_last_ms = now_ms;
         }
         self.selected += new.selected;
         self.successors += new.successors;

@@ -17,6 +17,10 @@ const MEASURED_MS: u64 = 10_000;
 const QUIET_REQUESTS: u64 = 30;
 /// A program that has counted this many requests is expected to serve further ones.
 const BUSY_REQUESTS: u64 = 1_000;
+/// A deployment runs an old instance beside its replacement for less than this time.
+const ESTABLISHED_MS: u64 = MINUTE_MS;
+/// The leader notices a loss within this time, so a replacement can be that much older.
+const NOTICED_MS: u64 = 30_000;
 
 impl Fleet {
     pub fn count(&self, stored: &StoredRollout, now_ms: u64) -> InstanceCounts {
@@ -27,6 +31,9 @@ impl Fleet {
             let is_present = known.presence == Presence::Present;
             if is_present && known.is_eligible && known.last.is_connected {
                 eligible.push(known.seat);
+                let is_established =
+                    known.is_selected() || known.first_ms + ESTABLISHED_MS <= now_ms;
+                counts.established += u64::from(is_established);
             }
             if known.is_selected() {
                 self.count_selected(known, stored, now_ms, &mut counts);
@@ -133,10 +140,15 @@ impl Fleet {
             // If each job inherited the seat of the last one, their ends would look like crashes.
             let may_be_job = now_ms.saturating_sub(known.first_ms) < 2 * self.job_ms;
             let has_lost = rollout.roster.losses.selected > 0;
-            let is_replacement = is_new && has_lost && !is_quiet && !may_be_job;
-            let is_preferred = is_replacement || is_new && !has_lost;
+            // The deployment that has caused the loss may be about to end older ones too.
+            let is_newer = life.began_ms + NOTICED_MS > rollout.roster.losses.last_ms;
+            let is_replacement = is_new && is_newer && has_lost && !is_quiet && !may_be_job;
+            let is_preferred = is_new && !(has_lost && is_quiet);
             let candidate = Candidate { name: last.name.clone(), is_replacement, is_measured };
-            found.push(((may_be_job, !is_preferred, is_quiet, known.seat), candidate));
+            found.push((
+                (may_be_job, !is_replacement, !is_preferred, is_quiet, known.seat),
+                candidate,
+            ));
         }
         found.sort_unstable_by_key(|(order, _)| *order);
         found.dedup_by_key(|((.., seat), _)| *seat);

@@ -26,10 +26,10 @@ encoding! {
         name, seats, roster, baseline
     }
     struct Seats(fingerprints);
-    struct Roster { size, filled_ms, is_prolonged, losses }
+    struct Roster { size, filled_ms, is_prolonged, peak, losses }
     struct Losses {
-        selected, successors, failed, others, others_failed, first_ms, last_ms, streak, stalled,
-        others_stalled, named
+        selected, successors, failed, others, others_failed, first_ms, last_ms, others_last_ms,
+        streak, stalled, others_stalled, named
     }
     struct Loss { instance, cause }
     enum Cause { 0 => Ended, 1 => Restarted, 2 => Failed, 3 => Stalled }
@@ -304,6 +304,7 @@ mod tests {
             others_failed: 7,
             first_ms: 8,
             last_ms: 9,
+            others_last_ms: 21,
             streak: 1,
             stalled: 18,
             others_stalled: 19,
@@ -316,10 +317,11 @@ mod tests {
         let samples =
             vec![Sample { id: 12, requests: 17, work, with_old: cohort(15), with_new: cohort(16) }];
         stored.rollout.seats = Some([[9, 9, 9, 9], [1, 2, 3, 4]].into_iter().collect());
-        stored.rollout.roster = Roster { size: 1, filled_ms: 2, is_prolonged: true, losses };
+        stored.rollout.roster =
+            Roster { size: 1, filled_ms: 2, is_prolonged: true, peak: 20, losses };
         stored.rollout.baseline = Baseline { usual: cohort(10), control: cohort(11), samples };
 
-        let end = "00000801020304090909090102010304050607080901121301017703\
+        let end = "000008010203040909090901020114030405060708091501121301017703\
             0a020b02010c110d010e014000000000000000010f021002";
         assert_eq!(hex(stored.encode()), format!("{FROZEN}{end}"));
         assert_eq!(StoredRollout::decode(&stored.encode()), Ok(stored));

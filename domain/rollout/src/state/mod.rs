@@ -433,7 +433,7 @@ impl Rollout {
     fn ask_for_decision(&mut self, counts: &InstanceCounts, needs_proof: bool) {
         let Roster { size, losses, .. } = &self.roster;
         let is_suspect = losses.are_conspicuous(*size, counts) && losses.go_on(*size, counts);
-        let is_crash = needs_proof && is_suspect;
+        let is_crash = needs_proof && is_suspect || self.is_draining(counts);
         self.status =
             Status::Paused(if is_crash { PauseReason::Crash } else { PauseReason::Inconclusive });
     }

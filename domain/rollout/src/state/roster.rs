@@ -4,6 +4,9 @@
 //! instances that have just started: a deployment does not end them again, and a harmful change
 //! reaches none of the instances that carry the service. Those are only taken after a wait, and one
 //! at a time while the losses are conspicuous.
+//!
+//! A deployment hides crashes from the comparison with the others, and keeps supplying
+//! replacements. So after a few doubtful losses, vacancies stay open until it has explained them.
 
 use meridian_core::time::MINUTE_MS;
 use meridian_drift::state::SILENT_AFTER_MS;
@@ -22,6 +25,11 @@ const COUNTING_MS: u64 = 20_000;
 /// While losses are conspicuous, this many replacements are tried at a time, or a tenth of a step.
 const TRIED_MIN: u64 = 3;
 
+/// How often a step may lose each of its instances before its vacancies can stay open.
+const RISKED_PER_SEAT: u64 = 3;
+/// This long after its last loss, a deployment has ended and its instances are established.
+const CALM_MS: u64 = 100_000;
+
 /// It begins anew with the time of each stage.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Roster {
@@ -31,6 +39,8 @@ pub struct Roster {
     pub filled_ms: u64,
     /// Whether instances have begun late, and get more time than the deadline gives them.
     pub is_prolonged: bool,
+    /// The largest number of [established](InstanceCounts::established) instances.
+    pub peak: u64,
     pub losses: Losses,
 }
 
@@ -45,6 +55,7 @@ impl Rollout {
         }
         self.roster.losses.add(&losses, now_ms);
         self.roster.is_prolonged |= counts.restarted > 0 || losses.selected > 0;
+        self.roster.peak = self.roster.peak.max(counts.established);
 
         let size = self.roster.size;
         let is_counting = now_ms < self.since_ms.saturating_add(COUNTING_MS);
@@ -111,6 +122,24 @@ impl Rollout {
         })
     }
 
+    /// Whether the step has vacancies, but has lost too many instances to risk further ones. Unlike
+    /// an abort, this needs no proof: the end of a deployment can still explain the losses.
+    pub(super) fn is_draining(&self, counts: &InstanceCounts) -> bool {
+        let Roster { size, peak, losses, .. } = &self.roster;
+        let risked = RISKED_PER_SEAT * size;
+        // A deployment replaces what it ends. The last of three instances is not risked.
+        let unreplaced = peak.saturating_sub(counts.established).min(losses.selected);
+        let has_shrunk = unreplaced >= risked.min(peak.saturating_sub(1)).max(2);
+
+        // An autoscaler can hide the gap. So each seat may be lost only once, plus one and a half
+        // times for each time that all other instances were lost.
+        let others = peak.saturating_sub(*size).max(counts.comparable).max(1);
+        let is_excessive = peak > size
+            && losses.selected >= risked
+            && 2 * losses.selected * others >= size * (2 * others + 3 * losses.others);
+        self.seats.is_some() && self.vacancies(counts) > 0 && (has_shrunk || is_excessive)
+    }
+
     fn has_waited(&self, now_ms: u64) -> bool {
         let Roster { filled_ms, losses, .. } = &self.roster;
         now_ms.saturating_sub(losses.last_ms.max(*filled_ms)) >= REPLACEMENT_MS
@@ -133,13 +162,18 @@ impl Rollout {
         }
     }
 
-    /// The status of a stage without vacancies whose lost instances have not come back.
+    /// The status of a stage whose lost instances have not come back, and cannot be replaced.
     pub(super) fn status_if_deserted(
         &self,
         counts: &InstanceCounts,
         now_ms: u64,
     ) -> Option<Status> {
         let Roster { size, losses, .. } = &self.roster;
+        let calm_ms = now_ms.saturating_sub(losses.last_ms.max(losses.others_last_ms));
+        if calm_ms >= CALM_MS && self.is_draining(counts) {
+            return Some(Status::Paused(PauseReason::Crash));
+        }
+
         let is_deserted = self.share().is_none()
             && losses.selected > 0
             && now_ms.saturating_sub(losses.last_ms) >= SILENT_AFTER_MS
@@ -156,6 +190,10 @@ impl Rollout {
     /// Gives vacant seats to candidates. Returns whether there were any.
     pub(super) fn fill(&mut self, evidence: &Evidence, now_ms: u64) -> bool {
         let counts = &evidence.instances;
+        if self.is_draining(counts) {
+            return false;
+        }
+
         let Roster { size, losses, .. } = &self.roster;
         let is_careful = losses.are_conspicuous(*size, counts);
         let tried = (size / 10).max(TRIED_MIN).saturating_sub(counts.fresh);

@@ -259,7 +259,7 @@ fn good_changes_finish_and_harmful_ones_stop_in_the_first_step() {
 fn the_same_holds_for_99_percent_of_many_rollouts() {
     let seeds = std::env::var("ROLLOUT_SEEDS").unwrap_or_else(|_| "0..8000".into());
     let (first, end) = seeds.split_once("..").unwrap();
-    simulate(first.parse().unwrap()..end.parse().unwrap(), 0.99, 0.9);
+    simulate(first.parse().unwrap()..end.parse().unwrap(), 0.99, 0.99);
 }
 
 fn outcome(scenario: Scenario) -> Outcome {
@@ -346,6 +346,21 @@ fn replacements_do_not_feed_a_harmful_change_to_the_fleet() {
         assert_eq!(rollout.blind_spot().filter(|it| it.contains("no selected")), None);
         let why = rollout.explanation();
         assert!(why.starts_with("web-") && why.split(':').next().unwrap().contains(cause), "{why}");
+    }
+}
+
+#[test]
+fn a_deployment_does_not_feed_a_crashing_change_to_the_fleet() {
+    for (size, victims_max) in [(3, 2), (4, 3), (10, 3), (30, 3)] {
+        let calm =
+            Scenario::calm(size, Harm::Crash { after_ms: 0, is_random: false }, Restart::Never);
+        let scenario = Scenario { deployments: 1, ..calm };
+        for seed in 0..4 {
+            let Outcome { rollout, victims, .. } =
+                run(scenario, scenario.start("sale"), seed, false);
+            assert!(victims <= victims_max, "{victims} of {size} with seed {seed}");
+            assert!(rollout.explanation().starts_with("web-"), "{rollout:?}");
+        }
     }
 }
 

@@ -406,6 +406,30 @@ fn vacancies_go_to_replacements_and_only_later_to_running_instances() {
 }
 
 #[test]
+fn doubtful_losses_keep_a_vacancy_open_until_a_deployment_explains_them() {
+    let look = |rollout: &Rollout, established, (selected, others), now_ms| {
+        let mut evidence = losing(0, established, Losses { selected, others, ..Losses::default() });
+        (evidence.instances.eligible, evidence.instances.established) = (established, established);
+        let candidate = Candidate { name: "a".into(), is_replacement: true, is_measured: true };
+        evidence.candidates.extend((now_ms > 0).then_some(candidate));
+        rollout.advance(&evidence, now_ms)
+    };
+    let is_filled = |rollout: &Rollout| rollout.roster.filled_ms > 0;
+    let step = Rollout { stage: Stage::Step(1), ..start() };
+
+    // Instances are missing, or the others have been replaced only once.
+    for (size, left, lost) in [(3, 1, (2, 2)), (10, 7, (3, 18)), (10, 10, (3, 9))] {
+        let open = look(&look(&step, size, (0, 0), 0), left, lost, 1_000);
+        assert!(!is_filled(&open) && open.status == Status::Running, "{open:?}");
+        assert!(is_filled(&look(&open, size, (0, size - 1), 90_000)), "{open:?}");
+        assert_eq!(look(&open, left, (0, 0), 101_000).status, Status::Paused(PauseReason::Crash));
+    }
+
+    // A service with one instance has no others that could explain its deployments.
+    assert!(is_filled(&look(&look(&step, 1, (0, 0), 0), 1, (3, 0), 1_000)));
+}
+
+#[test]
 fn a_synchronised_switch_needs_every_instance() {
     let plan = Plan::named("switch").unwrap();
     let start = Rollout::start("sale", plan, 0).unwrap();
