@@ -227,6 +227,20 @@ fn a_step_of_an_earlier_release_does_not_pass_with_its_last_survivor() {
 }
 
 #[test]
+fn a_late_step_regains_its_size_after_all_instances_were_stopped() {
+    let look = |rollout: &Rollout, eligible, lost, now_ms| {
+        let losses = Losses { selected: lost, others: 9 * lost, ..Losses::default() };
+        let mut evidence = losing(0, eligible, losses);
+        evidence.instances.eligible = eligible;
+        rollout.advance(&evidence, now_ms)
+    };
+    let whole = look(&Rollout { stage: Stage::Step(1), ..start() }, 1_000, 0, 1);
+    let stopped = look(&whole, 0, 100, 2 * HOLD_MS);
+    let started = look(&stopped, 1_000, 0, 2 * HOLD_MS + 30_000);
+    assert_eq!([whole, stopped, started].map(|it| it.roster.size), [100, 1, 100]);
+}
+
+#[test]
 fn lost_successors_and_failed_commands_abort() {
     let aborts = |size, others, losses| {
         start().advance(&losing(size, others, losses), 1).status
@@ -389,6 +403,30 @@ fn vacancies_go_to_replacements_and_only_later_to_running_instances() {
     assert_eq!(holders(&vacant.advance(&both, 2_000)), "c");
     assert_eq!(holders(&vacant.pause().unwrap().advance(&both, 2_000)), "");
     assert_eq!(holders(&vacant.advance(&evidence(false, &[("b", false)]), 61_000)), "b");
+}
+
+#[test]
+fn doubtful_losses_keep_a_vacancy_open_until_a_deployment_explains_them() {
+    let look = |rollout: &Rollout, established, (selected, others), now_ms| {
+        let mut evidence = losing(0, established, Losses { selected, others, ..Losses::default() });
+        (evidence.instances.eligible, evidence.instances.established) = (established, established);
+        let candidate = Candidate { name: "a".into(), is_replacement: true, is_measured: true };
+        evidence.candidates.extend((now_ms > 0).then_some(candidate));
+        rollout.advance(&evidence, now_ms)
+    };
+    let is_filled = |rollout: &Rollout| rollout.roster.filled_ms > 0;
+    let step = Rollout { stage: Stage::Step(1), ..start() };
+
+    // Instances are missing, or the others have been replaced only once.
+    for (size, left, lost) in [(3, 1, (2, 2)), (10, 7, (3, 18)), (10, 10, (3, 9))] {
+        let open = look(&look(&step, size, (0, 0), 0), left, lost, 1_000);
+        assert!(!is_filled(&open) && open.status == Status::Running, "{open:?}");
+        assert!(is_filled(&look(&open, size, (0, size - 1), 90_000)), "{open:?}");
+        assert_eq!(look(&open, left, (0, 0), 101_000).status, Status::Paused(PauseReason::Crash));
+    }
+
+    // A service with one instance has no others that could explain its deployments.
+    assert!(is_filled(&look(&look(&step, 1, (0, 0), 0), 1, (3, 0), 1_000)));
 }
 
 #[test]
