@@ -1,7 +1,7 @@
 //! The rule of an experiment: reading its split, and the edits that change the rule.
 //!
 //! Rules are a list, which a layer replaces as a whole. A change therefore writes all rules of the flag to the layer of the
-//! environment, as they are in effect there. Other environments keep theirs.
+//! environment, as they are in effect there. See [`crate::descendants`] for its children.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -189,23 +189,49 @@ impl<'a> FlagRule<'a> {
         self.rule().into_iter().flat_map(variants_of).collect()
     }
 
-    /// The change with which a stop gives the control to the units of the rule. If possible, it
-    /// disables the rule, which keeps the split for another experiment.
-    pub fn way_back(&self) -> RuleChange<'a> {
-        let control = &*self.definition.control;
-        let is_enabled = |rule: &&RuleDefinition| rule.enabled != Some(false);
-        let Some(rule) = self.rule().filter(is_enabled) else { return RuleChange::Disable };
+    /// The variants that the rule serves now: none if it is disabled.
+    pub fn served(&self) -> BTreeSet<&str> {
+        self.rule().filter(|rule| is_enabled(rule)).into_iter().flat_map(variants_of).collect()
+    }
 
+    /// Whether later rules and the default serve only the control.
+    pub fn falls_back_to_control(&self) -> bool {
         // Without a default, programs use their own, which is no variant of the experiment.
         let default = self.flag.default.as_ref().and_then(Option::as_deref);
-        let later = self.flag.rules.iter().skip(self.at + 1).filter(is_enabled);
-        if later.flat_map(variants_of).chain(default).all(|variant| variant == control) {
-            RuleChange::Disable
-        } else if rule.split.is_some() {
-            RuleChange::SplitToControl
-        } else {
-            RuleChange::Serve(control)
-        }
+        let later = self.flag.rules.iter().skip(self.at + 1).filter(|rule| is_enabled(rule));
+        let control = &*self.definition.control;
+        later.flat_map(variants_of).chain(default).all(|variant| variant == control)
+    }
+
+    /// The edits with which a stop gives the control to the units of the rule. If possible, they
+    /// disable the rule, which keeps the split for another experiment.
+    pub fn way_back(self, may_disable: bool) -> Result<Vec<Edit>, Rejection> {
+        let definition = self.definition;
+        let change = match self.rule().filter(|rule| is_enabled(rule)) {
+            Some(_) if may_disable && self.falls_back_to_control() => RuleChange::Disable,
+            Some(rule) if rule.split.is_some() => RuleChange::SplitToControl,
+            Some(_) => RuleChange::Serve(&definition.control),
+            None => RuleChange::Disable,
+        };
+        self.edits(change)
+    }
+
+    /// Whether this rule of a descendant assigns units as the original does, or did at the start.
+    /// Conditions and percentages are not compared, because a copy does not follow their changes.
+    pub fn shares_split(
+        &self,
+        original: Option<&FlagRule<'_>>,
+        experiment: &Experiment,
+        start: Option<Assignment>,
+    ) -> bool {
+        let Some(rule) = self.rule().filter(|rule| rule.split.is_some()) else { return false };
+        let fingerprint = self.fingerprint();
+        let is_as_now = original.is_some_and(|original| {
+            original.fingerprint() == fingerprint
+                && original.rule().is_some_and(|it| it.by == rule.by)
+        });
+        is_as_now
+            || start.is_some_and(|it| it.fingerprint == fingerprint) && self.has_split(experiment)
     }
 
     /// Whether the rule splits its units between this variant and others. Otherwise a person has
@@ -350,6 +376,10 @@ impl<'a> FlagRule<'a> {
             value: Value::List(self.rules),
         }])
     }
+}
+
+fn is_enabled(rule: &RuleDefinition) -> bool {
+    rule.enabled != Some(false)
 }
 
 fn variants_of(rule: &RuleDefinition) -> impl Iterator<Item = &str> {

@@ -34,6 +34,7 @@ pub mod collect;
 pub mod report;
 pub mod warning;
 
+pub mod descendants;
 mod flag_rule;
 pub mod ledger;
 mod permission;

@@ -126,6 +126,11 @@ pub enum Warning {
 
     #[error("The rule does not serve the chosen variant to all its users; `{command}` changes it.")]
     Unserved { command: String },
+    #[error(
+        "A copy of the rule still serves other variants in these environments: {environments}. \
+         `{command}` changes it."
+    )]
+    LeftBehind { environments: String, command: String },
     #[error("The chosen variant has violated the guardrail {metric}.")]
     HarmfulDecision { metric: Box<str> },
     #[error(

@@ -5,8 +5,10 @@ use meridian_configuration::change::ownership::Work;
 use meridian_configuration::change::touched::Touched;
 use meridian_configuration::reader::RowReader;
 use meridian_configuration::resolve::Resolver;
+use meridian_configuration::visibility::Visibility;
 use meridian_core::rejection::Rejection;
 use meridian_core::time::DAY_MS;
+use meridian_experiment::descendants::left_behind;
 use meridian_experiment::requests::Violation;
 use meridian_experiment::rows::{self, StoredExperiment};
 use meridian_experiment::{Cause, Phase, Violations};
@@ -27,8 +29,7 @@ pub(super) fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rej
     let mut found = vec![];
     for stored in rows::read_all(call.view, None)? {
         let StoredExperiment { name, experiment, .. } = &stored;
-        let trouble =
-            scope.is_stuck().then(|| trouble(&stored, &violations, call.now_ms)).flatten();
+        let trouble = scope.is_stuck().then(|| trouble(call, &stored, &violations)).flatten();
         if experiment.phase != Phase::Running && trouble.is_none() {
             continue;
         }
@@ -43,7 +44,7 @@ pub(super) fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rej
     Ok(found)
 }
 
-fn trouble(stored: &StoredExperiment, violations: &[Violation], now_ms: u64) -> Option<Trouble> {
+fn trouble(call: Call<'_>, stored: &StoredExperiment, violations: &[Violation]) -> Option<Trouble> {
     let StoredExperiment { name, experiment, .. } = stored;
     let control = &experiment.definition.control;
 
@@ -59,14 +60,17 @@ fn trouble(stored: &StoredExperiment, violations: &[Violation], now_ms: u64) -> 
     }
 
     let Some(Cause::Guardrail { metric, variant }) = &experiment.cause else { return None };
-    let is_recent = now_ms < experiment.ended_ms.saturating_add(STOP_REPORTED_MS);
+    let is_recent = call.now_ms < experiment.ended_ms.saturating_add(STOP_REPORTED_MS);
     (experiment.phase == Phase::Stopped && is_recent).then(|| {
+        let copies = left_behind(call.view, stored, Visibility::of(call.principal));
+        let copies = copies.ok().flatten().map(|warning| format!(" {warning}")).unwrap_or_default();
         Trouble::new(
             Alert::ExperimentStopped,
             format!("A guardrail has stopped the experiment {name}"),
             format!(
                 "{variant} was worse than the control in {metric}, so the users of its rule get \
-                 {control}. `meridian experiment decide {name} {control} --keep-rule` ends this alert."
+                 {control}.{copies} `meridian experiment decide {name} {control} --keep-rule` ends \
+                 this alert."
             ),
         )
     })

@@ -16,13 +16,13 @@ use meridian_domain::experiment::report::Report;
 use meridian_domain::experiment::warning::Warning;
 use meridian_domain::experiment::{
     ChangeExperiment, Correction, CountEvents, Definition, ExperimentName, Goal, HaltExperiment,
-    Metric, MetricKind, Operation, Phase, ReadExperiment, Violations, rows,
+    Metric, MetricKind, Operation, Phase, ReadExperiment, TrackedExperiments, Violations, rows,
 };
 use meridian_domain::flags::{Context, Definitions, FlagSet};
 use meridian_domain::intent::{FeatureWrite, Intent};
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::level;
-use meridian_domain::pending::{Alert, Kind};
+use meridian_domain::pending::{self, Alert, Kind};
 use meridian_domain::query::{Call, Read as _};
 use meridian_domain::rejection::Rejection;
 use meridian_domain::txn::{Op, Txn};
@@ -369,6 +369,106 @@ fn a_stop_gives_the_control_to_exactly_the_users_of_its_rule() {
         let served: Vec<_> = fixture.served().iter().map(|(is_on, _)| *is_on).collect();
         assert_eq!(served, expected, "{later_rules}");
         assert_eq!(fixture.is_enabled("prod"), !is_disabled, "{later_rules}");
+    }
+}
+
+const NO_US: &str = r#"{"name":"no-us","if":{"attribute":"country","in":["US"]},"serve":"off"}"#;
+
+impl ConfigFixture {
+    fn set_rules_in_child(&mut self, rules: &str) {
+        let rules = format!("[{rules}]");
+        let edit = path("shop/flags@environment/prod-eu", "/flags/basket/rules", &rules);
+        self.break_glass("ann", vec![edit]).unwrap();
+    }
+
+    /// The names of the experiments that get the events of an environment.
+    fn measuring(&self, environment: &str) -> Vec<String> {
+        let environment = Environment::new(environment).unwrap();
+        let read = TrackedExperiments { application: name().application, environment };
+        self.read(&read).unwrap().iter().map(|(name, _)| name.to_string()).collect()
+    }
+
+    fn is_on_in_child(&self) -> bool {
+        let definitions = Definitions::parse(&self.get("shop/flags", "prod-eu").unwrap()).unwrap();
+        let flags = FlagSet::compile(&definitions).unwrap();
+        let is_on = |it| flags.evaluate("basket", &it, 0).unwrap().value() == Some(&true.into());
+        (0..200).map(user).any(is_on)
+    }
+
+    fn is_child_named(&self) -> bool {
+        self.results().warnings.iter().any(|it| it.to_string().contains("environments: prod-eu."))
+    }
+}
+
+#[test]
+fn the_events_of_a_descendant_count_while_it_shares_the_split() {
+    let mut fixture = ConfigFixture::with_guarded_rules("off", HALVES);
+    assert_eq!(fixture.measuring("prod-eu"), ["shop/basket"]);
+    for other in ["base", "dev", "unknown"] {
+        assert_eq!(fixture.measuring(other), [""; 0]);
+    }
+
+    for (rules, is_counted) in [
+        (NO_US.to_owned(), false),
+        (r#"{"name":"test","split":[["off",10],["on",90]]}"#.into(), false),
+        (r#"{"name":"test","seed":"eu","split":[["off",50],["on",50]]}"#.into(), false),
+        (format!("{NO_US},{HALVES}"), true),
+    ] {
+        fixture.set_rules_in_child(&rules);
+        assert_eq!(fixture.measuring("prod-eu").len(), usize::from(is_counted), "{rules}");
+    }
+
+    // An experiment of its own takes the events, and keeps its rule.
+    let environment = Environment::new("prod-eu").unwrap();
+    let definition = Definition { environment, ..definition() };
+    let operation = Operation::Launch { definition, edits: vec![] };
+    let own =
+        ChangeExperiment { name: "shop/eu".parse().unwrap(), operation, change: change_id("eu") };
+    fixture.apply("as:ann", own).unwrap();
+    assert_eq!(fixture.measuring("prod-eu"), ["shop/eu"]);
+    fixture.halt().unwrap();
+    assert!(fixture.is_on_in_child() && !fixture.is_child_named());
+}
+
+#[test]
+fn the_way_back_includes_the_copies_of_the_rule_in_descendants() {
+    let decide = Operation::Decide { variant: "off".into(), keeps_rule: false };
+    for operation in [None, Some(Operation::Stop { keeps_rule: false }), Some(decide)] {
+        let mut fixture = ConfigFixture::with_guarded_rules("off", HALVES);
+        fixture.set_rules_in_child(&format!("{NO_US},{HALVES}"));
+        fixture.set_rules(r#"{"name":"test","split":[["off",20],["on",80]]}"#);
+        assert!(fixture.is_on_in_child());
+
+        match operation {
+            Some(operation) => fixture.experiment(operation).unwrap(),
+            None => fixture.halt().unwrap(),
+        }
+        assert!(!fixture.is_on_in_child() && !fixture.is_child_named());
+        assert!(fixture.get("shop/flags", "prod-eu").unwrap().contains("no-us"));
+    }
+}
+
+#[test]
+fn a_stop_does_not_leave_the_users_of_a_descendant_to_its_default() {
+    let mut fixture = ConfigFixture::with_guarded_rules("off", HALVES);
+    let default = path("shop/flags@environment/prod-eu", "/flags/basket/default", r#""on""#);
+    fixture.commit("ann", vec![default]).unwrap();
+    fixture.experiment(Operation::Stop { keeps_rule: false }).unwrap();
+    assert!(!fixture.is_on_in_child());
+}
+
+#[test]
+fn a_copy_that_a_guardrail_cannot_reach_is_named() {
+    for (rules, approvals) in [(HALVES, 1), (r#"{"name":"test","serve":"on"}"#, 0)] {
+        let mut fixture = ConfigFixture::with_guarded_rules("off", HALVES);
+        fixture.set_rules_in_child(&format!("{NO_US},{rules}"));
+        fixture.commit("ann", vec![environment("prod-eu", "prod", approvals)]).unwrap();
+        fixture.halt().unwrap();
+        assert!(fixture.serves_control() && fixture.is_on_in_child() && fixture.is_child_named());
+
+        let call = fixture.tenant.call(&Principal::System);
+        let stuck = pending::list(call, Kind::Experiment, pending::Scope::Stuck).unwrap();
+        assert!(stuck[0].trouble.as_ref().unwrap().description.contains("prod-eu"), "{stuck:?}");
     }
 }
 

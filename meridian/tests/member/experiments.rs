@@ -257,6 +257,42 @@ async fn a_protected_environment_ships_a_winner_with_seven_commands_and_two_appr
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_program_of_a_child_environment_reports_events_with_its_own_permissions() {
+    let secured = SecuredMember::start().await;
+    let in_use = [
+        "env create prod",
+        "env create prod-eu --parent prod",
+        "app create shop",
+        "flag create shop/x",
+        "experiment start shop/x --env prod --split off=1,on=1 --control off --metric purchase",
+        "access role put eu",
+        "access grant add eu evaluate --config --path environment/prod-eu/shop",
+    ];
+    run_all(&secured, &in_use).await;
+    let issued = json_of(&secured, "access token issue eu-1 --role eu --ttl 1d -o json").await;
+    let header = format!("X-API-Key: {}", issued["secret"].as_str().unwrap());
+
+    let path = "POST /flags/shop/prod-eu/ofrep/v1/track";
+    let exposure = json!({"flag": "x", "context": {"targetingKey": "ann"}}).to_string();
+    let answer = send_request(&secured.member.authority(), path, &[&header], &exposure).await;
+    assert_eq!(answer.json()["counted"], json!(1), "{}", answer.body);
+
+    let root = &*secured.root;
+    let steps = [
+        (
+            root,
+            "flag rule shop/x all --serve on --before experiment --env prod --dry-run",
+            "ok an earlier rule takes all its users",
+        ),
+        (root, "flag rule shop/x no-us --attribute country=US --serve off --env prod-eu", "ok"),
+        (root, "flag rule shop/x experiment --split off=1,on=9 --env prod-eu", "ok"),
+        (root, "experiment stop shop/x", "ok these environments: prod-eu"),
+    ];
+    expect(&secured, &steps).await;
+    secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_guardrail_that_nobody_has_approved_is_reported_with_a_command_that_works() {
     let (member, client) = start().await;
     let run = async |line: &str| command_line::run(&member, line).await;

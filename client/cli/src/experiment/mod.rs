@@ -213,7 +213,7 @@ impl Experiments {
         // The change has succeeded, even if its author may not read the results.
         let reported = match &self.verb {
             Verb::Start(start) => Some(&start.name),
-            Verb::Decide { name, .. } => Some(name),
+            Verb::Stop { name, .. } | Verb::Decide { name, .. } => Some(name),
             _ => None,
         };
         if let Some(name) = reported

@@ -8,11 +8,12 @@ use meridian_configuration::change::guard::feature_change::FeatureChange;
 use meridian_configuration::change::ownership::{Orphan, Work};
 use meridian_configuration::change::set::{ChangeSet, Edit};
 use meridian_configuration::change::{ChangeOperation, permissions};
-use meridian_configuration::name::ChangeId;
+use meridian_configuration::name::{ChangeId, Environment};
 use meridian_configuration::reader::RowReader;
 use meridian_configuration::rejection::ConfigRejection;
 use meridian_configuration::resolve::Resolver;
 use meridian_configuration::row::WriteStamp;
+use meridian_configuration::visibility::Visibility;
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
@@ -25,6 +26,7 @@ use meridian_core::view::View;
 use super::guardrail::is_guarded;
 use super::{EXPERIMENTS_MAX, RUNNING_MAX, existing, on_experiment, on_flags, setting};
 use crate::definition::{Definition, ExperimentName};
+use crate::descendants::{Descendants, plan_with_copies};
 use crate::flag_rule::{FlagRule, RuleChange};
 use crate::permission;
 use crate::rejection::ExperimentRejection;
@@ -330,16 +332,30 @@ impl ChangeExperiment {
         let mut experiment = before.experiment.clone();
         experiment.stop(name, Cause::User, call.now_ms)?;
 
-        let rule = if keeps_rule {
-            None
-        } else {
-            FlagRule::find(call.view, &name.application, &experiment.definition)?
+        if keeps_rule {
+            return self.end(call, &before, &experiment, vec![]);
+        }
+
+        let rule = FlagRule::find(call.view, &name.application, &experiment.definition)?;
+        let descendants = Descendants::of(call.view, &before, rule.as_ref())?;
+        let may_disable = descendants.may_disable();
+        let copies = self.way_back_of_copies(call, &descendants, may_disable)?;
+        let edits = rule.map(|rule| rule.way_back(may_disable)).transpose()?.unwrap_or_default();
+        plan_with_copies(edits, &copies, |edits| self.end(call, &before, &experiment, edits))
+    }
+
+    /// The edits that give the control to the users of the copies which the caller may write.
+    fn way_back_of_copies(
+        &self,
+        call: Call<'_>,
+        descendants: &Descendants<'_>,
+        may_disable: bool,
+    ) -> Result<Vec<Edit>, Rejection> {
+        let may_write = |environment: &Environment| {
+            on_flags(Verb::Write, &self.name.application, environment)
+                .is_ok_and(|required| Visibility::of(call.principal).allows_all(&[required]))
         };
-        let edits = rule.map(|rule| {
-            let change = rule.way_back();
-            rule.edits(change)
-        });
-        self.end(call, &before, &experiment, edits.transpose()?.unwrap_or_default())
+        descendants.edits(may_write, |copy| copy.way_back(may_disable))
     }
 
     fn decide(&self, call: Call<'_>, variant: &str, keeps_rule: bool) -> Result<Txn, Rejection> {
@@ -348,14 +364,20 @@ impl ChangeExperiment {
         let mut experiment = before.experiment.clone();
         experiment.decide(name, variant, call.now_ms)?;
 
-        let edits = if keeps_rule {
-            vec![]
+        if keeps_rule {
+            return self.end(call, &before, &experiment, vec![]);
+        }
+        self.check_rule_is_free(view, &experiment)?;
+        let rule = FlagRule::read(view, &name.application, &experiment.definition)?;
+
+        // The control is also the way back for a guardrail that lacks its permission.
+        let copies = if *variant == *experiment.definition.control {
+            self.way_back_of_copies(call, &Descendants::of(view, &before, Some(&rule))?, false)?
         } else {
-            self.check_rule_is_free(view, &experiment)?;
-            let rule = FlagRule::read(view, &name.application, &experiment.definition)?;
-            rule.edits(RuleChange::Serve(variant))?
+            vec![]
         };
-        self.end(call, &before, &experiment, edits)
+        let edits = rule.edits(RuleChange::Serve(variant))?;
+        plan_with_copies(edits, &copies, |edits| self.end(call, &before, &experiment, edits))
     }
 
     fn remove(&self, view: &dyn View) -> Result<Txn, Rejection> {

@@ -18,6 +18,7 @@ use meridian_core::view::View;
 use super::change::{ended_rows, is_refusal};
 use super::existing;
 use crate::definition::ExperimentName;
+use crate::descendants::{Descendants, plan_with_copies};
 use crate::flag_rule::{FlagRule, RuleChange};
 use crate::permission;
 use crate::rejection::ExperimentRejection;
@@ -81,25 +82,31 @@ fn violation(
     Ok(first.map(|(metric, variant)| Violation { name: name.clone(), started_ms, metric, variant }))
 }
 
-/// Plans the leader's change of the rule. Without its permission, it needs the approvals.
+/// Plans the leader's change of the rule and its copies. Without its permission, it needs the
+/// approvals.
 fn serve_control(
     call: Call<'_>,
     stored: &StoredExperiment,
     rule: FlagRule<'_>,
-    id: ChangeId,
-    reason: String,
+    id: &ChangeId,
+    reason: &str,
 ) -> Result<Txn, Rejection> {
+    let descendants = Descendants::of(call.view, stored, Some(&rule))?;
     let edits = rule.edits(RuleChange::SplitToControl)?;
     if edits.is_empty() {
         return Ok(Txn::default());
     }
+    let copies = descendants.edits(|_| true, |copy| copy.edits(RuleChange::SplitToControl))?;
 
-    let set = ChangeSet { reason: reason.into(), ..ChangeSet::new(id, edits) };
-    if permission::is_granted(call.view, &stored.name, &stored.experiment)? {
-        stop_experiment(call.view, call.now_ms, &set)
-    } else {
-        plan(call.by_system(), &ConfigIntent { operation: ChangeOperation::Commit(set) })
-    }
+    let is_granted = permission::is_granted(call.view, &stored.name, &stored.experiment)?;
+    plan_with_copies(edits, &copies, |edits| {
+        let set = ChangeSet { reason: reason.into(), ..ChangeSet::new(id.clone(), edits) };
+        if is_granted {
+            stop_experiment(call.view, call.now_ms, &set)
+        } else {
+            plan(call.by_system(), &ConfigIntent { operation: ChangeOperation::Commit(set) })
+        }
+    })
 }
 
 /// The warnings about guardrails that cannot stop a running experiment, or have not stopped it.
@@ -122,7 +129,7 @@ pub(super) fn warnings(
         && let Some(rule) = FlagRule::find(view, &name.application, definition)?
     {
         let id = ChangeId::new("guardrail-check")?;
-        let planned = serve_control(call, stored, rule, id, String::new());
+        let planned = serve_control(call, stored, rule, &id, "");
         found
             .extend(planned.is_err_and(|it| is_refusal(&it)).then_some(Warning::BlockedGuardrails));
     }
@@ -204,7 +211,7 @@ impl LeaderWrite for HaltExperiment {
         let mut experiment = before.experiment.clone();
         experiment.stop(name, Cause::Guardrail { metric, variant }, call.now_ms)?;
 
-        let change = serve_control(call, &before, rule, self.change.clone(), reason)?;
+        let change = serve_control(call, &before, rule, &self.change, &reason)?;
         let mut txn = ended_rows(view, &before, &experiment);
         txn.compares.extend(change.compares);
         txn.success.extend(change.success);

@@ -9,6 +9,7 @@ use meridian_configuration::change::history;
 use meridian_configuration::name::{Application, Environment};
 use meridian_configuration::paths::any_key;
 use meridian_configuration::reader::RowReader;
+use meridian_configuration::visibility::Visibility;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
 use meridian_core::verb::Verb;
@@ -16,6 +17,7 @@ use meridian_core::view::View;
 
 use super::{existing, guardrail, listed, on_experiment, on_flags};
 use crate::definition::ExperimentName;
+use crate::descendants;
 use crate::flag_rule::{FlagRule, differences};
 use crate::report::Report;
 use crate::rows::{self, Counts, Run, StoredExperiment, Table};
@@ -39,7 +41,7 @@ pub struct ListExperiments {
     pub application: Option<Application>,
 }
 
-/// The experiments for which events of an application can be reported.
+/// The experiments for which events of an application can be reported, including those of ancestors.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TrackedExperiments {
     pub application: Application,
@@ -139,6 +141,11 @@ impl Read for ReadExperiment {
         let counts = rows::read_counts(view, &self.0, &stored.experiment)?;
         let mut report = report(view, &self.0, &stored.experiment, &counts)?;
         report.warnings.extend(guardrail::warnings(call, &stored, &counts.sums)?);
+        report.warnings.extend(descendants::left_behind(
+            view,
+            &stored,
+            Visibility::of(call.principal),
+        )?);
         Ok(ReportedExperiment { stored: dated(view, stored)?, report })
     }
 }
@@ -165,17 +172,16 @@ impl Read for TrackedExperiments {
     }
 
     fn answer(&self, call: Call<'_>) -> Result<Self::Answer, Rejection> {
-        let found = rows::read_all(call.view, Some(&self.application))?.into_iter();
-        let found = found.filter(|stored| {
-            let experiment = &stored.experiment;
-            let environment = &experiment.definition.environment;
-            experiment.phase != Phase::Draft && *environment == self.environment
-        });
+        let found =
+            descendants::measuring(call.view, &self.application, &self.environment)?.into_iter();
         let found = found.map(|stored| (stored.name, Arc::new(stored.experiment)));
         Ok(found.collect())
     }
 
-    fn is_heavy(&self, _: &dyn View) -> bool {
-        false
+    /// Only the experiments of ancestors need documents of flags.
+    fn is_heavy(&self, view: &dyn View) -> bool {
+        descendants::in_lineage(view, &self.application, &self.environment).is_ok_and(|all| {
+            all.iter().any(|stored| descendants::is_inherited(stored, &self.environment))
+        })
     }
 }

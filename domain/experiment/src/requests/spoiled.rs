@@ -70,9 +70,13 @@ impl SpoiledExperiments {
             let [before, after] = sides.map(|flags| {
                 let rule =
                     flags.and_then(|it| FlagRule::in_document(it, &name.application, definition));
-                differences(rule.as_ref(), experiment, start)
+                let mut found = differences(rule.as_ref(), experiment, start);
+                found.retain(Warning::prevents_verdict);
+                let obstacles = rule.iter().flat_map(FlagRule::obstacles);
+                found.extend(obstacles.filter(|it| matches!(it, Warning::Shadowed { .. })));
+                found
             });
-            after.into_iter().find(|it| it.prevents_verdict() && !before.contains(it))
+            after.into_iter().find(|it| !before.contains(it))
         })
     }
 }
@@ -82,6 +86,7 @@ fn hint(StoredExperiment { name, experiment, .. }: &StoredExperiment, damage: &W
     let what = match damage {
         Warning::Reassigned => "its users get other variants",
         Warning::ChangedValues => "a variant gets another value",
+        Warning::Shadowed { .. } => "an earlier rule takes all its users",
         _ => "its split changes",
     };
     let text = format!(
