@@ -13,7 +13,7 @@ use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 use meridian_core::view::View;
 
-use super::{Kind, Piece, Scope, list};
+use super::{Kind, Piece, Scope, list, schedule};
 
 /// The preview of a change of the rules. That of a departure also has the person's work.
 #[derive(Clone, Debug)]
@@ -40,32 +40,53 @@ impl Read for PreviewWithWork {
     }
 }
 
-/// A sentence for each piece whose owner counts now, but not in the state `after`.
+/// A sentence for each piece whose owner or needed approver counts now, but not in the state `after`.
 fn abandoned(call: Call<'_>, after: &dyn View) -> Result<Vec<String>, Rejection> {
-    let (mut found, mut unnamed) = (vec![], 0_usize);
+    let (mut found, mut unnamed, mut planned) = (vec![], 0_usize, 0_usize);
     for kind in Kind::ALL {
         for piece in list(call, kind, Scope::All)? {
             let Some(owner) = &piece.owner else { continue };
             let owner = person::recorded(call.view, owner)?.person;
             let has_left = |view| person::lapse(view, &owner, Revision::MAX).map(|it| it.is_some());
-            if has_left(call.view)? || !has_left(after)? {
+            let may_plan = || {
+                planned += 1;
+                planned <= schedule::PLANNED_MAX
+            };
+            let fate = if !has_left(call.view)? && has_left(after)? {
+                without_owner(&piece)
+            } else if kind == Kind::Schedule
+                && schedule::loses_approval(call, after, &piece, may_plan)?
+            {
+                without_approval(&piece)
+            } else {
                 continue;
-            }
+            };
 
             match piece.visible_to(Visibility::of(call.principal)) {
-                Some(piece) if found.len() < limits::ACCESS_PAGE_MAX => found.push(fate(&piece)),
+                Some(_) if found.len() < limits::ACCESS_PAGE_MAX => found.push(fate),
                 _ => unnamed += 1,
             }
         }
     }
 
     found.extend((unnamed > 0).then(|| {
-        format!("pending work of theirs that is not listed here also loses its owner: {unnamed}")
+        format!(
+            "pending work that is not listed here also loses its owner or an approval: {unnamed}"
+        )
     }));
     Ok(found)
 }
 
-fn fate(piece: &Piece) -> String {
+fn without_approval(piece: &Piece) -> String {
+    format!(
+        "{} loses an approval, and will not take effect until somebody else runs `meridian change \
+         approve {}`",
+        piece.title(),
+        piece.name
+    )
+}
+
+fn without_owner(piece: &Piece) -> String {
     let Piece { name, command, .. } = piece;
     let what = match piece.kind {
         Kind::Schedule => format!(

@@ -22,7 +22,7 @@ use meridian_core::time::rfc3339;
 use meridian_core::view::View;
 use meridian_experiment::requests::SpoiledExperiments;
 
-use super::{Due, Kind, Piece, Scope, list};
+use super::{Due, Kind, Piece, Scope, list, schedule};
 
 /// The maximum number of hints of a write, and of pieces of each kind for a document.
 const HINTS_MAX: usize = 20;
@@ -191,8 +191,14 @@ impl Read for WorkOnDocument {
 
                 let secrets = secrets.iter().map(|name| format!("secret {name}"));
                 let objects: BTreeSet<String> = values.iter().map(object).chain(secrets).collect();
+                if objects.is_empty() {
+                    return None;
+                }
+                if kind == Kind::Schedule && schedule::needs_person(call, &piece).unwrap_or(false) {
+                    piece.due = Due::Held;
+                }
                 let hint = hint(&piece, "change", &listed(&objects), call.now_ms);
-                (!objects.is_empty()).then_some(ExplainedWork { piece, hint })
+                Some(ExplainedWork { piece, hint })
             });
             found.extend(each.take(HINTS_MAX));
         }

@@ -7,8 +7,8 @@
 //! ```
 //!
 //! The list is derived from the rows of each kind by the module with its name, and is never stored.
-//! A [`Scope`] keeps it cheap: a write reads only the work on its own documents, and only alerts ask
-//! why something is stuck.
+//! A [`Scope`] keeps it cheap: a write reads only the work on its own documents, and only alerts and
+//! `explain` ask whether something is stuck.
 
 mod experiment;
 mod forecast;

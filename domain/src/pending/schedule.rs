@@ -1,23 +1,27 @@
 //! Scheduled changes as pending work, including those that are applied as soon as they are approved.
 
 use meridian_access::request::{Call, FeatureWrite as _, Read as _};
+use meridian_configuration::change::plan::read_waiting;
+use meridian_configuration::change::reauthorization::of_approvers;
 use meridian_configuration::change::review::standing_objections;
 use meridian_configuration::change::set::ChangeSet;
 use meridian_configuration::change::touched::Touched;
-use meridian_configuration::change::{ChangeOperation, ConfigIntent, WaitingChange};
+use meridian_configuration::change::{ChangeOperation, ConfigIntent, WaitingChange, problems};
 use meridian_configuration::key::{Key, RowKind};
+use meridian_configuration::name::ChangeId;
 use meridian_configuration::reader::{RowReader, Rows as _};
 use meridian_configuration::rejection::ConfigRejection;
 use meridian_core::rejection::Rejection;
 use meridian_core::time::MINUTE_MS;
+use meridian_core::view::View;
 use meridian_incident::halt::{Halts, ReadHalts};
 
 use super::{Alert, Due, Kind, Piece, Scope, Trouble, experiment};
 
 /// The maximum number of waiting changes that are decoded for a write.
 const DECODED_MAX: usize = 200;
-/// The maximum number of due changes that are planned to find their reason.
-const PLANNED_MAX: usize = 50;
+/// The maximum number of changes that are planned to find out whether they take effect.
+pub(super) const PLANNED_MAX: usize = 50;
 /// The time in which the leader applies a due change that nothing rejects.
 const DELAY_MS_MAX: u64 = MINUTE_MS;
 
@@ -61,6 +65,35 @@ pub(super) fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rej
         found.push(Piece { owner: Some(waiting.author.clone()), due, trouble, ..piece });
     }
     Ok(found)
+}
+
+/// Whether a change will not take effect by itself. That needs its plan, which is too much work
+/// for the hints of a write.
+pub(super) fn needs_person(call: Call<'_>, piece: &Piece) -> Result<bool, Rejection> {
+    let (call, id) = (call.by_system(), ChangeId::new(&piece.name)?);
+    let waiting = read_waiting(&RowReader::of(call.view), &id)?;
+    Ok(ReadHalts.answer(call)?.has_missed(&waiting) || problems::is_blocked(call, &id)?)
+}
+
+/// Whether a change needs an approval that counts now, but not in the state `after`.
+pub(super) fn loses_approval(
+    call: Call<'_>,
+    after: &dyn View,
+    piece: &Piece,
+    may_plan: impl FnOnce() -> bool,
+) -> Result<bool, Rejection> {
+    let key = Key::Waiting(ChangeId::new(&piece.name)?);
+    let Some(held) = RowReader::of(call.view).get(&key)? else { return Ok(false) };
+    let waiting: WaitingChange = held.state()?;
+    let (valid, _) = of_approvers(call.view, &held, &waiting, call.now_ms)?;
+    let (remaining, _) = of_approvers(after, &held, &waiting, call.now_ms)?;
+    if remaining.len() >= valid.len() {
+        return Ok(false);
+    }
+
+    // The remaining approvals may be enough. Without a plan, the change is rather named.
+    let call = Call { view: after, ..call.by_system() };
+    Ok(!may_plan() || problems::lacks_approvals(call, &waiting.set).unwrap_or(true))
 }
 
 /// The waiting changes that the leader will apply.

@@ -236,6 +236,47 @@ async fn writes_explanations_and_a_departure_name_pending_work() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_schedule_that_will_not_take_effect_waits_for_a_person() {
+    let secured = SecuredMember::start().await;
+    let in_use = [
+        "env create prod",
+        "app create shop",
+        "config set shop/limits /max 1 --env prod",
+        "env change prod --approvals 1",
+    ];
+    run_all(&secured, &in_use).await;
+    let ann = &*join(&secured, "ann", &["meridian:editor"]).await;
+    let bob = &*join(&secured, "bob", &["meridian:approver"]).await;
+    let cat = &*join(&secured, "cat", &["meridian:approver"]).await;
+    let root = &*secured.root;
+
+    let sale =
+        "config set shop/limits /max 9 --env prod --propose=sale --not-before 2099-01-01T00:00:00Z";
+    let explain = "config explain shop/limits --env prod";
+    let (scheduled, held) = ("ok sale is scheduled to change", "ok but waits for a person");
+    let steps = [
+        (ann, sale, "ok"),
+        (bob, "change approve sale --yes", "ok"),
+        (root, "access user disable bob --dry-run", "ok sale loses an approval"),
+        (root, explain, scheduled),
+        (root, "access user disable bob", "ok sale loses an approval"),
+        (root, explain, held),
+        (cat, "change approve sale --yes", "ok"),
+        (root, explain, scheduled),
+        (root, "access user disable ann", "ok"),
+        (root, explain, held),
+        (root, "access user enable ann", "ok"),
+        (root, explain, scheduled),
+        (root, "config set shop/limits /max 2 --env prod --propose=now", "ok"),
+        (cat, "change approve now --yes", "ok"),
+        (root, "change apply now", "ok"),
+        (root, explain, held),
+    ];
+    expect(&secured, &steps).await;
+    secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_error_over_http_has_the_missing_permission_and_the_position_as_fields() {
     let secured = SecuredMember::start().await;
     run_all(&secured, &["app create shop"]).await;

@@ -11,6 +11,7 @@ use meridian_core::rejection::Rejection;
 use crate::change::guard::approvals::Tally;
 use crate::change::impact::impact_within;
 use crate::change::plan::{apply_rolled_out, read_waiting_row};
+use crate::change::protection::Restrictions;
 use crate::change::reapply::SamePath;
 use crate::change::set::ChangeSet;
 use crate::change::{WaitingChange, protection, reauthorization, review, waiting};
@@ -18,6 +19,9 @@ use crate::name::ChangeId;
 use crate::reader::{Draft, RowReader};
 use crate::rejection::ConfigRejection;
 use crate::row::WriteStamp;
+
+/// The maximum number of affected values of a change whose approvals are counted for a note.
+const TALLIED_VALUES_MAX: usize = 100_000;
 
 /// The problems of a waiting change, as sentences. Values that the caller may not see are hidden. `is_visible`: the caller may see
 /// all rows of the change, so that reasons can name them.
@@ -91,6 +95,44 @@ pub(crate) fn of_approvals(
     change: &ChangeId,
     values_max: usize,
 ) -> Result<Vec<String>, Rejection> {
+    Ok(tally(call, change, values_max)?.0.problems)
+}
+
+/// Whether a change needs more approvals than count for it.
+pub fn lacks_approvals(call: Call<'_>, set: &ChangeSet) -> Result<bool, Rejection> {
+    if set.break_glass || set.review.is_some() {
+        return Ok(false);
+    }
+    let (tally, restrictions) = tally(call, &set.id, TALLIED_VALUES_MAX)?;
+    Ok(restrictions.approvals.iter().any(|(name, needed)| tally.count(name) < *needed))
+}
+
+/// Whether a scheduled change cannot take effect because of its author, a conflict, or approvals
+/// that have lapsed or are overdue.
+pub fn is_blocked(call: Call<'_>, change: &ChangeId) -> Result<bool, Rejection> {
+    let Call { view, now_ms, .. } = call;
+    let reader = RowReader::of(view);
+    let (held, waiting) = read_waiting_row(&reader, change)?;
+    if reauthorization::of_author(view, &held, &waiting, now_ms)?.is_some()
+        || !waiting::conflicts(&reader, &waiting)?.is_empty()
+    {
+        return Ok(true);
+    }
+
+    // Until then, it is normal that approvals are still missing.
+    let Some(due_ms) = waiting.set.scheduled_ms() else { return Ok(false) };
+    let is_approval_expected = due_ms <= now_ms
+        || !reauthorization::of_approvers(view, &held, &waiting, now_ms)?.1.is_empty()
+        || !waiting.approvals.is_empty()
+            && !of_approvals(call, change, TALLIED_VALUES_MAX)?.is_empty();
+    Ok(is_approval_expected && lacks_approvals(call, &waiting.set)?)
+}
+
+fn tally(
+    call: Call<'_>,
+    change: &ChangeId,
+    values_max: usize,
+) -> Result<(Tally, Restrictions), Rejection> {
     let reader = RowReader::of(call.view);
     let (held, waiting) = read_waiting_row(&reader, change)?;
     let mut draft = Draft::over(&reader);
@@ -99,7 +141,7 @@ pub(crate) fn of_approvals(
 
     let impact = impact_within(&draft, &|_| false, values_max)?;
     let restrictions = protection::restrictions(&draft, &impact, call.now_ms)?;
-    Ok(Tally::of(&draft, &impact, &restrictions, &held, &waiting, call.now_ms)?.problems)
+    Ok((Tally::of(&draft, &impact, &restrictions, &held, &waiting, call.now_ms)?, restrictions))
 }
 
 /// Whether the rejection only says that a change which is applied when approved is not approved yet.
