@@ -57,7 +57,7 @@ pub(crate) struct Instance {
     pub(super) has_flat_names: bool,
     /// Whether a secret that the program may not read concerns only its flag, and not the whole document.
     pub(crate) evaluates_flags: bool,
-    /// Whether it follows a secret or a manifest, which are not reported.
+    /// Whether it follows a secret or a manifest. Only a confirmed manifest is reported.
     pub(super) is_for_secrets: bool,
 }
 

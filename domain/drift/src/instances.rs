@@ -85,7 +85,8 @@ pub struct ComparedDocument {
 }
 
 impl Read for InstanceStates<'_> {
-    /// For each report, its documents; none if the caller may not read the document.
+    /// For each report, its documents; none if the caller may not read the document, and for
+    /// the entry of its secrets, which only rotations examine.
     type Answer = Vec<Vec<Option<ComparedDocument>>>;
 
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
@@ -163,7 +164,9 @@ impl Comparison<'_> {
     ) -> Result<Option<ComparedDocument>, Rejection> {
         let InstanceReport { application, instance, .. } = &known.report;
         let ReportedDocument { document, target, .. } = reported;
-        if self.visibility.effective(application, document, target) != Disclosure::Full {
+        if reported.secrets_revision().is_some()
+            || self.visibility.effective(application, document, target) != Disclosure::Full
+        {
             return Ok(None);
         }
         let declared = self.declared.get(application, document, target)?;

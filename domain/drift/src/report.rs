@@ -4,7 +4,7 @@ use meridian_configuration::layer::Target;
 use meridian_configuration::name::{Application, Document};
 use meridian_core::revision::Revision;
 pub use meridian_instance::{
-    ContentDigest, DOCUMENTS_MAX, InstanceName, NAME_BYTES_MAX, PLACE_BYTES_MAX,
+    ContentDigest, DOCUMENTS_MAX, InstanceName, NAME_BYTES_MAX, PLACE_BYTES_MAX, SECRETS_DOCUMENT,
 };
 
 use crate::rejection::DriftRejection;
@@ -70,6 +70,14 @@ pub struct ReportedDocument {
     pub place: Box<str>,
     /// The time since which the status is the same, in milliseconds since 1970-01-01T00:00:00Z; zero if unknown.
     pub since_ms: u64,
+}
+
+impl ReportedDocument {
+    /// The revision of the secrets in use, if this is the entry [`SECRETS_DOCUMENT`].
+    pub fn secrets_revision(&self) -> Option<Revision> {
+        let is_for_secrets = self.document.as_str() == SECRETS_DOCUMENT && self.revision == 0;
+        is_for_secrets.then_some(self.prepared_revision)
+    }
 }
 
 /// All documents of an application that an instance uses.

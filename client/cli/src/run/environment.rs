@@ -45,6 +45,8 @@ pub(super) struct Environment {
     pub(super) variables: BTreeMap<String, String>,
     /// The number of each document's value that they come from.
     pub(super) numbers: Vec<(DocumentPath, u64)>,
+    /// The same for the manifest of each application whose secrets the command gets.
+    pub(super) manifest_numbers: BTreeMap<String, u64>,
     /// For each kind of surprise, the names that it concerns.
     notes: BTreeMap<&'static str, BTreeSet<String>>,
 }
@@ -69,7 +71,11 @@ impl Environment {
             builder.add_document(&path.application, &path.document, &document.value)?;
         }
         for (application, manifest) in &sources.manifests {
-            builder.add_application(application, &manifest.get())?;
+            let manifest = manifest.get();
+            if manifest.secrets.keys().any(|key| !sources.is_excluded(application, key)) {
+                builder.found.manifest_numbers.insert((*application).to_owned(), manifest.number());
+            }
+            builder.add_application(application, &manifest)?;
         }
 
         let mut found = builder.found;

@@ -30,7 +30,7 @@ pub(super) struct Restarter<'r> {
 impl Restarter<'_> {
     /// Returns the exit code of the command when it has ended for good.
     pub(super) async fn supervise(&mut self, supervisor: &mut Supervisor) -> Result<u8, Failure> {
-        self.sources.report_applied(&self.environment.numbers);
+        self.sources.report_applied(&self.environment);
         loop {
             let changed = tokio::select! {
                 code = supervisor.wait() => return Ok(code),
@@ -50,7 +50,7 @@ impl Restarter<'_> {
             // The start can fail because all variables together are too long.
             match supervisor.start(self.run.build_command(&changed)?) {
                 Ok(()) => {
-                    self.sources.report_applied(&changed.numbers);
+                    self.sources.report_applied(&changed);
                     self.environment = changed;
                 }
                 Err(failure) => {
@@ -75,7 +75,7 @@ impl Restarter<'_> {
             let (planned, printed) = (restart_at.take(), last_problem.take());
             match read {
                 Ok(same) if same.variables == self.environment.variables => {
-                    self.sources.report_applied(&same.numbers);
+                    self.sources.report_applied(&same);
                 }
                 Ok(changed) if planned.is_some_and(|at| at <= Instant::now()) => return changed,
                 Ok(_) => restart_at = Some(planned.unwrap_or_else(|| self.schedule_restart())),

@@ -17,6 +17,7 @@ use meridian_domain::drift::report::EXITED_PLACE;
 use meridian_domain::flags;
 use serde::Deserialize;
 
+use super::environment::Environment;
 use super::follow::is_left_behind;
 use super::{DocumentPath, DocumentValue, Follower, Target};
 use crate::failure::Failure;
@@ -227,8 +228,14 @@ impl<'s> Sources<'s> {
         }
     }
 
-    /// Reports that the command runs with the values that have these numbers.
-    pub(super) fn report_applied(&self, numbers: &[(DocumentPath, u64)]) {
+    /// Reports that the command runs with the values from which these variables come.
+    pub(super) fn report_applied(&self, environment: &Environment) {
+        let Environment { numbers, manifest_numbers, .. } = environment;
+        for (application, live) in &self.manifests {
+            if let Some(number) = manifest_numbers.get(*application) {
+                live.report_value(*number, Usage::Applied, "");
+            }
+        }
         for (path, live) in &self.documents {
             if let Some((_, number)) = numbers.iter().find(|(used, _)| used == path) {
                 live.report_value(*number, Usage::Applied, "");
@@ -268,8 +275,8 @@ async fn open_manifest<'a>(
     application: &'a str,
     target: &Target,
 ) -> Result<(&'a str, Live<Manifest>), Failure> {
-    let manifest = follower.manifest(application, target)?;
-    let failure = match follower.open(manifest.live_from(Manifest::read), application).await {
+    let manifest = follower.manifest(application, target)?.live_from(Manifest::read).confirmed();
+    let failure = match follower.open(manifest, application).await {
         Ok(live) => return Ok((application, live)),
         Err(failure) => failure,
     };

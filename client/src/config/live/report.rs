@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use meridian_api::v1::instance_service_client::InstanceServiceClient;
 use meridian_instance::{ContentDigest, InstanceName};
-use meridian_instance::{DOCUMENTS_MAX, PLACE_BYTES_MAX};
+use meridian_instance::{DOCUMENTS_MAX, PLACE_BYTES_MAX, SECRETS_DOCUMENT};
 use meridian_runtime::clock::unix_time;
 use meridian_runtime::task;
 use tokio::sync::Notify;
@@ -23,6 +23,7 @@ use tonic::metadata::MetadataValue;
 use crate::config::api;
 use crate::config::document::Address;
 use crate::config::live::feed::EffectiveDocument;
+use crate::config::secret::MANIFESTS;
 use crate::config::watch::PROCESS;
 use crate::connect::{Call, Client, WeakClient};
 use crate::error::{Error, Kind, Result};
@@ -139,13 +140,18 @@ impl Reports {
         document: &EffectiveDocument,
         confirms: bool,
     ) -> Option<ReportedValue> {
-        if address.instance.name.is_empty() || address.instance.is_for_secrets {
+        let is_manifest = confirms && address.application == MANIFESTS;
+        if address.instance.name.is_empty() || address.instance.is_for_secrets && !is_manifest {
             return None;
         }
         // The same document is reported once, whatever the form of its live values.
         let mut address = address.clone();
         address.instance.has_flat_names = false;
         address.instance.evaluates_flags = false;
+        if is_manifest {
+            address.application = std::mem::replace(&mut address.document, SECRETS_DOCUMENT.into());
+            address.instance.is_committed_only = true;
+        }
         let value = self.insert(&address, document, confirms);
         if !std::mem::replace(&mut self.state().is_running, true) {
             let (client, reports) = (client.downgrade(), Arc::clone(self));
@@ -306,6 +312,16 @@ impl Entry {
     }
 
     fn message(&self) -> api::ReportedDocument {
+        if self.address.instance.is_for_secrets {
+            // Without the hash, with which their values could be guessed.
+            return api::ReportedDocument {
+                document: self.address.document.clone(),
+                target: Some(self.address.target()),
+                prepared_revision: self.content.map_or(0, |(revision, _)| revision),
+                ..api::ReportedDocument::default()
+            };
+        }
+
         // A program that cannot use the last value still uses the one before.
         let last = self.received.as_ref().and_then(|received| received.content.as_ref());
         let unusable = last.filter(|_| self.usage == Usage::Failed).map_or(0, |last| last.0);
@@ -408,7 +424,9 @@ impl Reports {
             let mut addresses = documents.keys();
             let takes_part = addresses.any(|address| !address.instance.is_committed_only);
             let mut documents: Vec<&Entry> = documents.into_values().collect();
-            documents.sort_by_key(|entry| std::cmp::Reverse(entry.severity()));
+            documents.sort_by_key(|entry| {
+                std::cmp::Reverse((entry.address.instance.is_for_secrets, entry.severity()))
+            });
             let documents = documents.into_iter().take(DOCUMENTS_MAX);
             api::ReportInstanceRequest {
                 application,

@@ -44,6 +44,10 @@ pub const PAGE_MAX: u32 = 5_000;
 /// The size of a response after which it ends, in bytes: half of what members accept from each other.
 const RESPONSE_BYTES: usize = 8 * 1024 * 1024;
 
+/// Before the key of an instance: its last report, which is kept for rotations. They must tell an
+/// instance that has ended from one whose report is lost. No application begins like this.
+pub(super) const FAREWELL: &str = "~";
+
 /// The `place` of an applied document that the process cannot follow.
 const STALE_PLACE: &str = "stream";
 /// How long such a report shows that its process runs, in milliseconds: three of the longest intervals.
@@ -64,6 +68,9 @@ pub struct Page {
     pub sound: usize,
     /// The keys of instances whose processes have all ended as planned.
     pub ended: Vec<String>,
+    /// The keys of instances of which a process has sent a last report, each with the age of that
+    /// in milliseconds. Only for a question without a prefix, in a tenant with rotations.
+    pub farewells: Vec<(String, u64)>,
 }
 
 /// An instance with the newest reports of its processes.
@@ -199,6 +206,10 @@ fn merge(answers: Vec<(String, Option<peer::InstanceAnswer>)>) -> Page {
         if page.next.as_ref().is_some_and(|next| key > *next) {
             break;
         }
+        if let Some(key) = key.strip_prefix(FAREWELL) {
+            page.farewells.extend(processes.values().map(|entry| (key.to_owned(), entry.age_ms)));
+            continue;
+        }
         page.sound += processes.values().filter(|entry| is_sound(entry)).count();
         if !processes.is_empty() && processes.values().all(|it| is_sound(it) && !it.is_connected) {
             page.ended.push(key.clone());
@@ -240,7 +251,27 @@ fn follow_identities(instances: &mut Processes) {
 }
 
 /// The instance of some processes. `None` if all have ended, or none has reported.
-fn combine(key: String, mut processes: Vec<peer::InstanceEntry>) -> Option<Instance> {
+///
+/// A `meridian run` that has only secrets shows no stream, and its command may report under the
+/// same name. Neither must hide the other.
+fn combine(key: String, processes: Vec<peer::InstanceEntry>) -> Option<Instance> {
+    if processes.len() == 1 {
+        return combine_running(key, processes);
+    }
+    let (parents, others): (Vec<_>, Vec<_>) = processes.into_iter().partition(|entry| {
+        let report = read(entry.report.clone());
+        report.is_some_and(|it| it.documents.iter().all(|it| it.secrets_revision().is_some()))
+    });
+
+    let parent = combine_running(key.clone(), parents);
+    let Some(mut instance) = combine_running(key, others) else { return parent };
+    if let Some(parent) = parent.filter(|it| instance.known.is_silent || !it.known.is_silent) {
+        instance.known.report.add_process(parent.known.report);
+    }
+    Some(instance)
+}
+
+fn combine_running(key: String, mut processes: Vec<peer::InstanceEntry>) -> Option<Instance> {
     processes.sort_by_key(|entry| std::cmp::Reverse(entry.number));
     let is_unbroken = processes.len() > 1 && processes.iter().all(is_sound);
     let is_connected = processes.iter().any(|entry| entry.is_connected);
@@ -348,6 +379,26 @@ mod tests {
         assert_eq!(revision(&[(1, old), (2, new), (2, None)], &[1]), old);
         assert_eq!(revision(&[(1, old), (2, new), (2, None)], &[]), None);
         assert_eq!(revision(&[], &[1]), None);
+    }
+
+    #[test]
+    fn the_secrets_of_run_and_the_documents_of_its_command_do_not_hide_each_other() {
+        let secrets = ReportedDocument {
+            document: meridian_domain::drift::report::SECRETS_DOCUMENT.into(),
+            prepared_revision: 7,
+            ..ReportedDocument::default()
+        };
+        for number in [1, 3] {
+            let mut parent = peer::InstanceEntry { process: 1, ..entry("web", number, None) };
+            let mut report = ReportInstanceRequest::decode(parent.report).unwrap();
+            report.documents.push(secrets.clone());
+            parent.report = report.encode_to_vec().into();
+
+            let instance = combine(String::new(), vec![parent, entry("web", 2, Some(9))]).unwrap();
+            let found =
+                instance.known.report.documents.iter().map(|it| it.secrets_revision() == Some(7));
+            assert_eq!(found.collect::<Vec<_>>(), [false, true]);
+        }
     }
 
     #[test]

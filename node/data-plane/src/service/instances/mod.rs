@@ -19,6 +19,7 @@ use meridian_domain::config::name::{Application, Document, Environment};
 use meridian_domain::drift::instances::{CheckReport, ComparedDocument, InstanceStates};
 use meridian_domain::drift::state::REPORT_INTERVAL_MS;
 use meridian_domain::drift::{DocumentState, InstanceName};
+use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::rejection::Rejection;
 use meridian_domain::rollout::rows::next_due_ms;
 use meridian_member::audience::Topic;
@@ -40,7 +41,7 @@ use prost::Message as _;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response};
 
-use self::collect::{Instance, PAGE_MAX};
+use self::collect::{FAREWELL, Instance, PAGE_MAX};
 use self::pattern::NamePattern;
 use crate::service::Answer;
 
@@ -269,6 +270,12 @@ impl InstanceService for Instances {
             address,
             report: Bytes::from(wire::write_report(&report).encode_to_vec()),
         };
+
+        if entry.is_last && Space::ROTATION.count(&tenant.view(), KeyRange::all())? > 0 {
+            let (key, entry) = (format!("{FAREWELL}{key}"), Entry { process: 0, ..entry.clone() });
+            // If the registry is full, a rotation only waits longer.
+            let _ = registry.store_beside_others(tenant.id(), &key, entry, true);
+        }
 
         // A rollout must find the last report of a job or a replaced worker, or the next start counts
         // as a restart. The report alone is no proof: many programs close their client as they fail.
