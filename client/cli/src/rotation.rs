@@ -354,7 +354,9 @@ async fn run(
             }
             Some(_) => {
                 return Ok(format!(
-                    "{name} has a new value; earlier ones are revoked, and their connections have ended. \
+                    "{name} has a new value; earlier passwords of the target's `roles` are \
+                     revoked, and their connections have ended. Meridian never changes the login \
+                     of the target's `owner`: if the secret has had it, end it in the database. \
                      This switch does not wait for equal rights: `meridian status --cluster` names any difference"
                 ));
             }
@@ -477,8 +479,11 @@ fn show(out: &mut Out, rotation: &Rotation) -> Result<(), Failure> {
         }
         if let Some(problem) = &rotation.problem {
             let (failures, at) = (rotation.failures, rfc3339(problem.time));
-            let text =
-                format!("{}, last at {at}: {}", counted(failures, "failure"), problem.explanation);
+            let why = &problem.explanation;
+            let text = match failures {
+                0 => format!("Waiting, last checked at {at}: {why}"),
+                _ => format!("{}, last at {at}: {why}", counted(failures, "failure")),
+            };
             let text = out.colour(&text, false);
             out.line(text)?;
         }

@@ -104,9 +104,7 @@ impl Cause {
                 "a role may be in use outside Meridian; if it is not, repeat \
                  `meridian rotation set` with --take-over"
             }
-            Self::OldInstances => {
-                "instances have the previous value; see `meridian instances list`"
-            }
+            Self::OldInstances => "the revocation waits for instances with the previous value",
             Self::Locked => "the leader cannot open the secrets of the tenant; unlock its keyring",
             Self::Rejected => {
                 "the secret cannot get a new version; the log of the leader has the reason"

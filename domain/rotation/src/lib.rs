@@ -53,6 +53,8 @@ pub use request::{
     RollBack,
 };
 pub use rows::StoredRotation;
-pub use state::{NEVER, OPERATOR_FAILURES, Phase, Problem, Revocation, Rotation, Run};
+pub use state::{
+    AWAITED_MAX, Holders, NEVER, OPERATOR_FAILURES, Phase, Problem, Revocation, Rotation, Run,
+};
 pub use step::{Answer, Progress, Step, next_step};
 pub use transition::{Labels, Resolution, SecretEdit, Transition};

@@ -7,19 +7,33 @@ use meridian_access::request::{Call, Read, Required};
 use meridian_configuration::layer::Target;
 use meridian_configuration::name::{Application, Document, SecretName};
 use meridian_configuration::outcome::Outcome;
+use meridian_configuration::reader::RowReader;
+use meridian_configuration::resolve::Resolver;
+use meridian_configuration::secret::{Label, Selector, resolve};
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::system_only;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
-/// A document, as an instance asks for it.
-pub type DocumentUse<'a> = (&'a Application, &'a Document, &'a Target);
+/// A document, as an instance asks for it. Without one: all secrets of the application.
+pub type DocumentUse<'a> = (&'a Application, Option<&'a Document>, &'a Target);
 
 /// Selects the uses that get the value of exactly this secret. Only for the cluster itself.
 #[derive(Debug)]
 pub struct UsesWithSecret<'a> {
     pub secret: &'a SecretName,
     pub uses: BTreeSet<DocumentUse<'a>>,
+}
+
+impl UsesWithSecret<'_> {
+    /// Whether a target gets this value of the secret, and not that of another environment.
+    fn applies_to(&self, view: &dyn View, target: &Target) -> Result<bool, Rejection> {
+        let rows = RowReader::of(view);
+        let environments = Resolver::new(&rows).lineage(target.environment.as_ref())?;
+        let (name, current) = (self.secret.at(None), Selector::Label(Label::Current));
+        let found = resolve::find(&rows, &environments, &name, current)?;
+        Ok(found.is_some_and(|it| it.name == *self.secret))
+    }
 }
 
 impl<'a> Read for UsesWithSecret<'a> {
@@ -31,6 +45,10 @@ impl<'a> Read for UsesWithSecret<'a> {
 
     fn answer(&self, call: Call<'_>) -> Result<Self::Answer, Rejection> {
         let has_secret = |(application, document, target): &DocumentUse<'_>| {
+            let Some(document) = document else {
+                return **application == self.secret.application
+                    && self.applies_to(call.view, target).unwrap_or(false);
+            };
             let outcome = Outcome::of(call.view, application, document, target);
             let found = outcome.secrets();
             found.is_some_and(|found| found.secrets.iter().any(|it| it.name == *self.secret))

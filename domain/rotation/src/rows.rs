@@ -23,7 +23,7 @@ use meridian_core::view::View;
 use crate::cause::Cause;
 use crate::policy::{Alphabet, Policy, Rotator};
 use crate::rejection::RotationRejection;
-use crate::state::{Phase, Problem, Revocation, Rotation, Run};
+use crate::state::{Holders, Phase, Problem, Revocation, Rotation, Run};
 use crate::transition::Labels;
 
 /// A stored rotation with the labels of its secret.
@@ -138,8 +138,9 @@ encoding! {
     struct Rotation {
         policy, is_paused, phase, fence, next_ms, is_requested, rotated_ms, rotations, failures, refusals, problem,
         kept_ms as kept, reason as reason, revocation as revocation,
-        takes_over as takes_over, is_retiring as is_retiring
+        takes_over as takes_over, is_retiring as is_retiring, holders as holders
     }
+    struct Holders { awaited, switched, revoked_before }
     struct Revocation { grace_seconds, is_replaced }
     struct Policy { rotator, interval_seconds, at_minute, grace_seconds }
     enum Rotator {
@@ -221,9 +222,9 @@ macro_rules! tagged {
     )+};
 }
 
-tagged!(reason = 1, revocation = 2);
+tagged!(reason = 1, revocation = 2, holders = 5);
 
-/// Flags that follow these fields. One that is set is only the zero and its tag.
+/// Flags among these fields. One that is set is only the zero and its tag.
 macro_rules! flags {
     ($($field:ident = $tag:literal),+) => {$(
         #[allow(clippy::trivially_copy_pass_by_ref, reason = "like all encodings")]
@@ -285,6 +286,7 @@ mod tests {
             revocation: None,
             takes_over: false,
             is_retiring: false,
+            holders: None,
         }
     }
 
@@ -303,6 +305,7 @@ mod tests {
     #[test]
     fn the_fields_of_later_levels_follow_the_others() {
         let revocation = Some(Revocation { grace_seconds: 10, is_replaced: true });
+        let holders = Holders { awaited: vec!["a".into()], switched: Some(9), revoked_before: 7 };
         for (rotation, end) in [
             (Rotation { revocation, ..sample() }, &b"\0\x02\x0a\x01"[..]),
             (
@@ -310,6 +313,7 @@ mod tests {
                 b"\x03\0\x01\x01x\0\x02\x0a\x01",
             ),
             (Rotation { is_retiring: true, ..sample() }, b"\0\x04"),
+            (Rotation { holders: Some(holders), ..sample() }, b"\0\x05\x01\x01a\x01\x09\x07"),
             (
                 Rotation { revocation, takes_over: true, is_retiring: true, ..sample() },
                 b"\0\x02\x0a\x01\0\x03\0\x04",

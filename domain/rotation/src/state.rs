@@ -1,5 +1,6 @@
 //! The state of a rotation, which is replicated.
 
+use meridian_core::revision::Revision;
 use meridian_core::time::DAY_MS;
 
 use crate::cause::Cause;
@@ -15,6 +16,10 @@ pub const OPERATOR_FAILURES: u32 = 10;
 /// How long a routine revocation waits for instances after the grace period: long enough for
 /// somebody to look at a rotation of the night.
 const POSTPONEMENT_MS_MAX: u64 = DAY_MS;
+
+/// The maximum number of instances that a rotation stores. It waits for further ones only while
+/// members have their reports.
+pub const AWAITED_MAX: usize = 64;
 
 /// The rotation of a secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,7 +43,7 @@ pub struct Rotation {
     pub failures: u32,
     /// How often the target refused the present value.
     pub refusals: u32,
-    /// The last failure; none after a success.
+    /// The last failure, or the reason for a wait; none after a success.
     pub problem: Option<Problem>,
     /// When an operator last decided to keep the value, from which the schedule counts then; zero: not since the last rotation.
     /// Only from level 3 on.
@@ -52,6 +57,21 @@ pub struct Rotation {
     /// Whether the leader may be revoking the credential that CURRENT does not have. A rollback to
     /// that credential is too late then. From level 7 on.
     pub is_retiring: bool,
+    /// From level 7 on, and from the first grace period.
+    pub holders: Option<Holders>,
+}
+
+/// Who has earlier values. Members keep reports only in memory, and a lost one is no evidence that
+/// its instance has switched.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Holders {
+    /// The keys of the instances that had the old value at the last check.
+    pub awaited: Vec<Box<str>>,
+    /// The revision of the secret at the beginning of the present grace period.
+    pub switched: Option<Revision>,
+    /// The same for the last one that has ended. Waiting does not help an instance with older
+    /// content, because its credential has been revoked.
+    pub revoked_before: Revision,
 }
 
 /// The response to a leak: a run with a short grace period, after which only the new credential has connections.
@@ -131,6 +151,7 @@ impl Rotation {
             revocation: None,
             takes_over: false,
             is_retiring: false,
+            holders: None,
         }
     }
 
@@ -172,6 +193,11 @@ impl Rotation {
         let limit_ms = until_ms.saturating_add(POSTPONEMENT_MS_MAX);
         (is_routine && run.former.is_some())
             .then(|| limit_ms.min(self.scheduled_ms().unwrap_or(NEVER)))
+    }
+
+    /// The keys of the instances that had the old value at the last check.
+    pub fn awaited(&self) -> &[Box<str>] {
+        self.holders.as_ref().map_or(&[], |holders| holders.awaited.as_slice())
     }
 
     /// Whether a credential other than that of CURRENT may end at any moment, or has leaked.

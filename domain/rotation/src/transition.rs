@@ -46,6 +46,8 @@ pub enum Transition {
     Restored,
     /// The target still accepts CURRENT.
     Checked,
+    /// The grace period is over, but instances still have the previous credential.
+    Postpone,
     /// Nothing needs the previous credential any more, so the leader is about to revoke it.
     BeginRetirement,
     /// The grace period is over.
@@ -129,8 +131,15 @@ impl Rotation {
                 None => return self.abandon(run, labels, now_ms),
             },
             (Transition::Checked, Phase::Grace { until_ms, .. }) => {
-                let pause = now_ms.saturating_sub(self.rotated_ms).max(CHECK_MS_MIN);
+                let longest = if self.awaited().is_empty() { NEVER } else { PAUSE_MS_MAX };
+                let pause = now_ms.saturating_sub(self.rotated_ms).clamp(CHECK_MS_MIN, longest);
                 self.succeed(now_ms.saturating_add(pause).min(until_ms));
+            }
+            (Transition::Postpone, Phase::Grace { until_ms, .. }) => {
+                let pause = (now_ms.saturating_sub(until_ms) / 4).clamp(pause_ms(1), PAUSE_MS_MAX);
+                let limit_ms = self.postponement_limit_ms().unwrap_or(now_ms);
+                self.succeed(now_ms.saturating_add(pause).min(limit_ms));
+                self.problem = Some(Problem { cause: Cause::OldInstances, at_ms: now_ms });
             }
             (Transition::BeginRetirement, Phase::Grace { .. }) => {
                 self.is_retiring = true;
@@ -140,6 +149,10 @@ impl Rotation {
                 // Both roles are Meridian's now. The confirmation must not cover later ones.
                 self.takes_over = false;
                 self.is_retiring = false;
+                if let Some(holders) = &mut self.holders {
+                    holders.awaited.clear();
+                    holders.revoked_before = holders.switched.take().unwrap_or_default();
+                }
                 self.revocation.take_if(|revocation| revocation.is_replaced);
                 self.phase = Phase::Idle;
                 self.succeed(self.due_ms(now_ms));
@@ -330,7 +343,7 @@ impl Rotation {
             Phase::Idle | Phase::Restoring { .. } | Phase::Grace { .. } => None,
         };
         match (resolution, run) {
-            (Resolution::Retry, _) if self.failures > 0 => {
+            (Resolution::Retry, _) if self.failures > 0 || self.problem.is_some() => {
                 self.is_requested |= self.phase == Phase::Idle;
                 self.succeed(now_ms);
                 Ok(SecretEdit::None)
@@ -443,6 +456,28 @@ mod tests {
         // An ordinary run that follows at once has the usual grace period.
         rotation.request("shop/db", true, 6_000).unwrap();
         assert_eq!(rotation.after(Transition::Finish, labels, 6_000).0.revocation, None);
+    }
+
+    #[test]
+    fn waiting_for_instances_is_no_failure_and_ends_at_its_limit() {
+        let phase = Phase::Grace { run: Run { new: 2, former: Some(1) }, until_ms: 5_000 };
+        let awaited = vec!["shop/web-1/ann".into()];
+        let holders = Some(crate::Holders { awaited, switched: Some(9), revoked_before: 4 });
+        let mut rotation = Rotation { phase, holders, next_ms: 5_000, ..rotation(None) };
+        let labels = Labels { current: Some(2), pending: None, previous: Some(1) };
+        while rotation.next_ms < 5_000 + DAY_MS {
+            let now_ms = rotation.next_ms;
+            (rotation, _) = rotation.after(Transition::Postpone, labels, now_ms);
+            assert!(rotation.failures == 0 && rotation.problem.is_some());
+            assert!((now_ms + 1..=now_ms + PAUSE_MS_MAX).contains(&rotation.next_ms));
+        }
+        assert_eq!(rotation.next_ms, 5_000 + DAY_MS);
+        // That would finish the rotation without a revocation.
+        assert!(rotation.resolve("shop/db", Resolution::KeepCurrent, labels, DAY_MS).is_err());
+
+        let (finished, _) = rotation.after(Transition::Finish, labels, rotation.next_ms);
+        let expected = crate::Holders { awaited: vec![], switched: None, revoked_before: 9 };
+        assert_eq!(finished.holders, Some(expected));
     }
 
     #[test]

@@ -1,64 +1,147 @@
 //! The instances that are known to have an earlier value of a rotated secret.
 //!
-//! Instances report documents, so a program that reads the secret directly is not known. One that
-//! has fallen silent counts until the members forget it: it may only have lost its connection.
+//! Instances report documents, and `meridian run` also its secrets. A program that reads the secret
+//! directly is not known. One that has fallen silent may only have lost its connection, so it
+//! counts until it reports again or says that it ends, even if the members lose its report.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use meridian_data_plane::service::instances::collect::{self, Instance, PAGE_MAX};
 use meridian_domain::drift::instances::{ComparedDocument, InstanceStates};
+use meridian_domain::drift::report::EXITED_PLACE;
 use meridian_domain::drift::{DocumentState, ReportedDocument};
 use meridian_domain::name::TenantName;
 use meridian_domain::revision::Revision;
 use meridian_domain::rotation::{StoredRotation, UsesWithSecret};
+use meridian_domain::secret::SecretName;
+use meridian_domain::text::counted;
+use meridian_domain::time::{MINUTE_MS, rfc3339};
+use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::status::RequestError;
 use meridian_proto::peer;
 
 /// The maximum number of pages of instances that are examined.
 const PAGES_MAX: usize = 20;
+/// The maximum number of instances that an explanation names.
+const NAMES_MAX: usize = 5;
+/// An instance that has not reported for this time before a rotation has probably ended.
+const SILENCE_MS_MAX: u64 = 5 * MINUTE_MS;
 
-/// Their names, as `application/instance`.
+/// What the members know now, by the keys of instances. Times are the ages of reports.
+#[derive(Default)]
+struct Evidence {
+    /// The instances whose report has the old value.
+    behind: BTreeMap<String, u64>,
+    /// Those that are not silent.
+    heard: BTreeSet<String>,
+    /// Those whose report does not have it.
+    others: BTreeSet<String>,
+    farewells: BTreeMap<String, u64>,
+}
+
+impl Evidence {
+    /// `earlier` is the result of the last check, and `rotated_ms` the age of the new value.
+    fn awaited(&self, earlier: &[Box<str>], rotated_ms: u64) -> Vec<Box<str>> {
+        let has_ended = |key: &str, within_ms: u64| {
+            !self.heard.contains(key) && self.farewells.get(key).is_some_and(|age| *age < within_ms)
+        };
+        let known = self.behind.iter().filter(|(key, age_ms)| {
+            **age_ms <= rotated_ms.saturating_add(SILENCE_MS_MAX) && !has_ended(key, **age_ms)
+        });
+        let lost = earlier.iter().filter(|key| {
+            let key: &str = key;
+            let is_reported = self.behind.contains_key(key) || self.others.contains(key);
+            !is_reported && !has_ended(key, rotated_ms)
+        });
+
+        // Only the first ones are stored, so those that may never report again come first.
+        let mut known: Vec<(&String, &u64)> = known.collect();
+        known.sort_by_key(|(key, _)| self.heard.contains(*key));
+        lost.cloned().chain(known.into_iter().map(|(key, _)| key.as_str().into())).collect()
+    }
+}
+
+/// Their keys.
 pub(super) async fn with_old_value(
     pipeline: &Pipeline,
     tenant: &TenantName,
     stored: &StoredRotation,
-) -> Result<BTreeSet<String>, RequestError> {
+) -> Result<Vec<Box<str>>, RequestError> {
     let mut question = peer::InstanceQuestion {
         tenant: pipeline.known_tenant(&pipeline.system_context(tenant.clone()))?.id().0,
         prefix: String::new(),
         after: String::new(),
         limit: PAGE_MAX,
     };
-    let mut names = BTreeSet::new();
+    let mut evidence = Evidence::default();
     for _ in 0..PAGES_MAX {
         let page = collect::page(pipeline, &question).await;
-        if !page.instances.is_empty() {
-            names.extend(select(pipeline, tenant, stored, &page.instances).await?);
+        let behind = select(pipeline, tenant, stored, &page.instances).await?;
+        for Instance { key, known, age_ms, .. } in &page.instances {
+            if !known.is_silent {
+                evidence.heard.insert(key.clone());
+            }
+            if behind.contains(key.as_str()) {
+                evidence.behind.insert(key.clone(), *age_ms);
+            } else {
+                evidence.others.insert(key.clone());
+            }
         }
+        evidence.farewells.extend(page.farewells);
         let Some(next) = page.next else { break };
         question.after = next;
     }
-    Ok(names)
+
+    let rotation = &stored.rotation;
+    Ok(evidence.awaited(rotation.awaited(), unix_ms().saturating_sub(rotation.rotated_ms)))
 }
 
-async fn select(
+/// For whom a revocation waits, and how a person ends that.
+pub(super) fn explain(secret: &SecretName, awaited: &[Box<str>], limit_ms: u64) -> Box<str> {
+    // Without the identity that has reported.
+    let name = |key: &str| key.split('/').take(2).collect::<Vec<_>>().join("/");
+    let names: Vec<String> = awaited.iter().take(NAMES_MAX).map(|key| name(key)).collect();
+    let text = format!(
+        "the old value stays valid for {} without the new one ({}), at most until {}; to revoke \
+         it now and rotate again, run `meridian rotation run {secret} --end-grace`",
+        counted(awaited.len(), "instance"),
+        names.join(", "),
+        rfc3339(limit_ms),
+    );
+    text.into()
+}
+
+/// The keys of the instances whose report has the old value.
+async fn select<'i>(
     pipeline: &Pipeline,
     tenant: &TenantName,
     stored: &StoredRotation,
-    instances: &[Instance],
-) -> Result<Vec<String>, RequestError> {
+    instances: &'i [Instance],
+) -> Result<BTreeSet<&'i str>, RequestError> {
+    if instances.is_empty() {
+        return Ok(BTreeSet::new());
+    }
     let ctx = pipeline.system_context(tenant.clone());
     let states = InstanceStates { reports: instances.iter().map(|it| &it.known).collect() };
     let states = pipeline.read(&ctx, &states, Consistency::Serializable).await?.content;
 
+    let revoked = 1..stored.rotation.holders.as_ref().map_or(0, |it| it.revoked_before);
     let mut behind = vec![];
     for (instance, documents) in instances.iter().zip(states) {
         let report = &instance.known.report;
         for (reported, compared) in report.documents.iter().zip(documents) {
-            if compared.is_some_and(|it| is_behind(reported, &it, stored.secret_revision)) {
-                let used = (&report.application, &reported.document, &reported.target);
-                behind.push((report.instance.as_str(), used));
+            let secrets = reported.secrets_revision();
+            let is_old = match secrets {
+                Some(revision) => (1..stored.secret_revision).contains(&revision),
+                None => compared.is_some_and(|it| is_behind(reported, &it, stored.secret_revision)),
+            };
+            if is_old && !revoked.contains(&secrets.unwrap_or(reported.revision)) {
+                let document = secrets.is_none().then_some(&reported.document);
+                behind.push((
+                    instance.key.as_str(),
+                    (&report.application, document, &reported.target),
+                ));
             }
         }
     }
@@ -67,18 +150,39 @@ async fn select(
     let read = UsesWithSecret { secret: &stored.secret, uses };
     let with_secret = pipeline.read(&ctx, &read, Consistency::Serializable).await?.content;
     behind.retain(|(_, used)| with_secret.contains(used));
-    Ok(behind.iter().map(|(name, (application, ..))| format!("{application}/{name}")).collect())
+    Ok(behind.iter().map(|(key, _)| *key).collect())
 }
 
 /// Whether the program may use content from before a revision.
 fn is_behind(reported: &ReportedDocument, compared: &ComparedDocument, revision: Revision) -> bool {
     let is_old = match compared.last_state {
-        // The content that they report has not reached the program.
-        DocumentState::Failed | DocumentState::Edited => true,
+        // The content that they report has not reached the program, unless that has ended.
+        DocumentState::Failed | DocumentState::Edited => &*reported.place != EXITED_PLACE,
         DocumentState::Updating | DocumentState::Outdated | DocumentState::Rejected => {
             !compared.is_in_rollout && (1..revision).contains(&reported.revision)
         }
         _ => false,
     };
     is_old && compared.exception.is_none()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_instance_is_awaited_until_there_is_evidence_that_it_needs_no_old_value() {
+        let ages = |all: &[(&str, u64)]| -> BTreeMap<String, u64> {
+            all.iter().map(|(key, minutes)| ((*key).to_owned(), minutes * MINUTE_MS)).collect()
+        };
+        let evidence = Evidence {
+            behind: ages(&[("failed", 0), ("silent", 8), ("long-gone", 10), ("moved", 3)]),
+            heard: ["failed".into(), "switched".into()].into(),
+            others: ["switched".into()].into(),
+            farewells: ages(&[("ended", 1), ("moved", 1), ("restarted", 5), ("failed", 0)]),
+        };
+        let earlier = ["lost", "switched", "ended", "restarted", "silent"].map(Box::from);
+        let awaited = evidence.awaited(&earlier, 4 * MINUTE_MS);
+        assert_eq!(awaited.join(" "), "lost restarted silent failed");
+    }
 }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use meridian_domain::drift::state::REPORT_INTERVAL_MS;
 use meridian_domain::intent::Intent;
 use meridian_domain::level;
 use meridian_domain::name::TenantName;
@@ -13,8 +12,6 @@ use meridian_domain::rotation::{
 };
 use meridian_domain::secret::SecretName;
 use meridian_domain::secret::write::SealedWith;
-use meridian_domain::text::counted;
-use meridian_domain::time::rfc3339;
 use meridian_domain::view::ClusterView as _;
 use meridian_keyring::tenant::SecretBytes;
 use meridian_member::authn::unix_ms;
@@ -31,8 +28,6 @@ use super::{instances, metrics};
 
 /// The maximum number of steps without a pause. A rotation without problems has about ten.
 const STEPS_MAX: usize = 64;
-/// The maximum number of instances that a problem names.
-const NAMES_MAX: usize = 5;
 
 const RESTORED: &str = "the cluster was restored, and the target may have a newer value; run `meridian rotation resolve SECRET \
     keep-current`, and then `meridian rotation run SECRET`";
@@ -125,6 +120,12 @@ impl Run {
 
         let is_outdated = self.may_be_outdated(&stored);
         let step = next_step(&stored.rotation, stored.labels, known.progress, unix_ms());
+        match self.wait_for_instances(&stored, step).await {
+            Ok(Some(write)) => return self.commit(write).await.map(|()| true),
+            Ok(None) => {}
+            Err(error) => return self.fail(&stored, locked(&error)).await,
+        }
+
         let (transition, value) = match step {
             Step::Wait => return Ok(false),
             // These would set an earlier value with a new fence, although it may have been revoked.
@@ -163,7 +164,7 @@ impl Run {
             }
         };
 
-        let written = self.commit(&stored, transition, value, None).await;
+        let written = self.commit(AdvanceRotation { value, ..advance(&stored, transition) }).await;
         if let Err(RequestError::Rejection(rejection)) = &written
             && matches!(transition, Transition::Stage { .. })
         {
@@ -178,7 +179,8 @@ impl Run {
         let (tenant, secret, cause) = (&self.tenant, &self.secret, failure.cause.name());
         tracing::warn!(%tenant, %secret, cause, detail = %failure, "a step of a rotation failed");
         metrics::FAILED.with_label_values(&[cause]).inc();
-        self.commit(stored, Transition::Failed(failure.cause), None, failure.reason).await?;
+        let write = advance(stored, Transition::Failed(failure.cause));
+        self.commit(AdvanceRotation { reason: failure.reason, ..write }).await?;
         Ok(true)
     }
 
@@ -273,7 +275,7 @@ impl Run {
             && self.pipeline.store.cluster().level() >= level::ROTATION_ROLES
     }
 
-    /// Fails while a current value or an instance needs a credential other than that of `current`.
+    /// Fails while a current value needs a credential other than that of `current`.
     async fn check_unused(&self, stored: &StoredRotation, current: u32) -> Result<(), Failure> {
         let (rotator, call) = (self.rotator(stored)?, describe(&self.tenant, stored));
         if !rotator.keeps_previous() {
@@ -281,36 +283,39 @@ impl Run {
         }
         let (current, own) = (self.value(current).await?, self.values_of_run(stored).await?);
         let change = Change::Retire { current: current.expose() };
-        self.logins(&rotator, &call).check(change, &own).await?;
+        self.logins(&rotator, &call).check(change, &own).await
+    }
 
-        let (rotation, now_ms) = (&stored.rotation, unix_ms());
-        let limit_ms = rotation.postponement_limit_ms();
-        let Some(limit_ms) =
-            limit_ms.filter(|limit_ms| now_ms < *limit_ms && !rotation.is_retiring)
-        else {
-            return Ok(());
+    /// The write that takes the place of a step, because instances have the old value or have had
+    /// it until now. They are noted at each check, since their reports may be lost by the end.
+    async fn wait_for_instances(
+        &self,
+        stored: &StoredRotation,
+        step: Step,
+    ) -> Result<Option<AdvanceRotation>, RequestError> {
+        let is_over = match step {
+            Step::Retire { .. } => true,
+            Step::Commit(Transition::Checked) => false,
+            _ => return Ok(None),
         };
-        let names = instances::with_old_value(&self.pipeline, &self.tenant, stored).await;
-        let names = names.map_err(|error| locked(&error))?;
-        if names.is_empty() {
-            // A member that has just started lacks the reports for which the rotation has waited.
-            let has_waited = rotation.problem.is_some_and(|it| it.cause == Cause::OldInstances);
-            if has_waited && now_ms < self.started_ms + REPORT_INTERVAL_MS {
-                let reason = rotation.reason.as_deref().unwrap_or_default();
-                return Err(Failure::explained(Cause::OldInstances, reason));
-            }
-            return Ok(());
-        }
+        let rotation = &stored.rotation;
+        let can_wait =
+            !rotation.is_retiring && self.rotator(stored).is_ok_and(|it| it.keeps_previous());
+        let limit_ms = rotation.postponement_limit_ms();
+        let Some(limit_ms) = limit_ms.filter(|limit_ms| can_wait && unix_ms() < *limit_ms) else {
+            return Ok(None);
+        };
 
-        let named: Vec<&str> = names.iter().take(NAMES_MAX).map(String::as_str).collect();
-        let reason = format!(
-            "the old value stays valid for {} without the new one ({}), at most until {}; \
-             see `meridian instances list`",
-            counted(names.len(), "instance"),
-            named.join(", "),
-            rfc3339(limit_ms),
-        );
-        Err(Failure::explained(Cause::OldInstances, reason))
+        let awaited = instances::with_old_value(&self.pipeline, &self.tenant, stored).await?;
+        if awaited.is_empty() && rotation.awaited().is_empty() {
+            return Ok(None);
+        }
+        let mut write = advance(stored, Transition::Checked);
+        if is_over && !awaited.is_empty() {
+            write.transition = Transition::Postpone;
+            write.reason = Some(instances::explain(&self.secret, &awaited, limit_ms));
+        }
+        Ok(Some(AdvanceRotation { awaited: Some(awaited), ..write }))
     }
 
     /// Calls the target.
@@ -343,21 +348,8 @@ impl Run {
         }
     }
 
-    async fn commit(
-        &self,
-        stored: &StoredRotation,
-        transition: Transition,
-        value: Option<SealedWith>,
-        reason: Option<Box<str>>,
-    ) -> Result<(), RequestError> {
-        let advance = AdvanceRotation {
-            secret: self.secret.clone(),
-            transition,
-            value,
-            reason,
-            revision: stored.revision,
-            secret_revision: stored.secret_revision,
-        };
+    async fn commit(&self, advance: AdvanceRotation) -> Result<(), RequestError> {
+        let transition = advance.transition;
         let ctx = self.context();
         let written = self.pipeline.write(&ctx, Intent::feature(advance));
         match written.await {
@@ -372,6 +364,19 @@ impl Run {
             tracing::info!(%tenant, %secret, "a secret has a new credential");
         }
         Ok(())
+    }
+}
+
+/// The write of a transition that follows from this state.
+fn advance(stored: &StoredRotation, transition: Transition) -> AdvanceRotation {
+    AdvanceRotation {
+        secret: stored.secret.clone(),
+        transition,
+        value: None,
+        reason: None,
+        awaited: None,
+        revision: stored.revision,
+        secret_revision: stored.secret_revision,
     }
 }
 

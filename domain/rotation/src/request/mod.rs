@@ -41,7 +41,7 @@ use crate::account::{self, Account};
 use crate::policy::{Policy, Rotator};
 use crate::rejection::RotationRejection;
 use crate::rows::{self, StoredRotation};
-use crate::state::{Phase, Rotation};
+use crate::state::{AWAITED_MAX, Phase, Rotation};
 use crate::transition::{Resolution, SecretEdit, Transition};
 
 /// The maximum number of rotations of a tenant. The leader looks at all of them once a second.
@@ -116,8 +116,10 @@ pub struct AdvanceRotation {
     pub transition: Transition,
     /// The new value, for [`Transition::Stage`].
     pub value: Option<SealedWith>,
-    /// The explanation for tenants, for [`Transition::Failed`].
+    /// The explanation for tenants, for [`Transition::Failed`] and [`Transition::Postpone`].
     pub reason: Option<Box<str>>,
+    /// The keys of the instances that have the old value, if the leader has examined them.
+    pub awaited: Option<Vec<Box<str>>>,
     /// The revisions of the rotation and of the secret from which the step follows.
     pub revision: Revision,
     pub secret_revision: Revision,
@@ -436,6 +438,19 @@ impl AdvanceRotation {
         let new = staged.written.unwrap_or_default();
         Ok(Transition::Stage { new, former })
     }
+
+    /// Stores who has the old value during a grace period.
+    fn note_holders(&self, rotation: &mut Rotation) {
+        let is_in_grace = matches!(rotation.phase, Phase::Grace { .. });
+        if !is_in_grace || !rotation.policy.rotator.has_exclusive_target() {
+            return;
+        }
+        let holders = rotation.holders.get_or_insert_default();
+        holders.switched.get_or_insert(self.secret_revision);
+        if let Some(awaited) = &self.awaited {
+            holders.awaited = awaited.iter().take(AWAITED_MAX).cloned().collect();
+        }
+    }
 }
 
 impl LeaderWrite for AdvanceRotation {
@@ -451,6 +466,7 @@ impl LeaderWrite for AdvanceRotation {
             Transition::Restore { .. } => ("restore an earlier value in", ""),
             Transition::Restored => ("record the restored value in", ""),
             Transition::Checked => ("record a check in", ""),
+            Transition::Postpone => ("wait for instances in", ""),
             Transition::BeginRetirement => ("begin to revoke the previous value in", ""),
             Transition::Finish => ("finish", ""),
             Transition::Failed(cause) => ("record a failure of", cause.name()),
@@ -476,16 +492,21 @@ impl LeaderWrite for AdvanceRotation {
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
         let secret = &self.secret;
-        let before = existing(call.view, secret)?;
+        let mut before = existing(call.view, secret)?;
         if (before.revision, before.secret_revision) != (self.revision, self.secret_revision) {
             return Err(RotationRejection::Moved { secret: secret.to_string() }.into());
         }
         let (labels, now_ms) = (before.labels, call.now_ms);
         let transition = self.numbered(call)?;
+        let present = call.view.cluster().level();
+        if present >= level::ROTATION_ROLES {
+            self.note_holders(&mut before.rotation);
+        }
         let (mut rotation, edit) = before.rotation.after(transition, labels, now_ms);
-        if let (Transition::Failed(cause), Some(problem)) = (transition, &mut rotation.problem) {
-            let present = call.view.cluster().level();
-            problem.cause = cause.at_level(present);
+        if let (Transition::Failed(_) | Transition::Postpone, Some(problem)) =
+            (transition, &mut rotation.problem)
+        {
+            problem.cause = problem.cause.at_level(present);
             if present >= level::ROTATION_DETAILS {
                 rotation.reason.clone_from(&self.reason);
             }

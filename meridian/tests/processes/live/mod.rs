@@ -3,5 +3,5 @@
 
 mod endpoint;
 pub mod member;
-mod programs;
+pub mod programs;
 mod values;

@@ -1,6 +1,7 @@
 //! Rotation of a credential while the member is killed at every step, or restored.
 
 mod database;
+mod instances;
 mod roles;
 mod sequences;
 

@@ -119,7 +119,8 @@ fn an_instance_holds_up_only_a_routine_revocation(database: &Database) {
     database.wait_for_problem("1 instance without the new one (shop/web-1)");
     assert!(database.works(&old));
 
-    member.run_ok(&format!("rotation run {SECRET} --end-connections=1s --wait 1m"));
+    let answer = member.run_ok(&format!("rotation run {SECRET} --end-connections=1s --wait 1m"));
+    assert!(answer.contains("never changes the login of the target's `owner`"), "{answer}");
     assert!(!database.works(&old) && !database.works(&leaked));
 
     // The next deployment replaces the instance.

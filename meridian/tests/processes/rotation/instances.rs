@@ -1,0 +1,72 @@
+//! A routine revocation waits for the instances that have the old value.
+
+use std::io::{BufRead as _, BufReader};
+use std::process::{Command, Stdio};
+
+use serde_json::Value;
+
+use super::{Service, current, member_with_target};
+use crate::live::member::{Member, wait_until};
+use crate::live::programs::Running;
+
+/// Starts an instance that gets the secret as a variable, and restarts only after a long time.
+fn start(member: &Member, name: &str) -> Running {
+    let mut command = member.command();
+    command.args("run shop --restart-on-change --splay 10000h --instance".split(' '));
+    command.args([name, "--", "sh", "-c", "echo started; exec sleep 600"]);
+    let mut run = Running(command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap());
+    let mut lines = BufReader::new(run.0.stdout.take().unwrap()).lines();
+    assert_eq!(lines.next().unwrap().unwrap(), "started");
+    run
+}
+
+fn rotation(member: &Member) -> Value {
+    serde_json::from_str(&member.run("rotation show shop/token -o json").1).unwrap_or_default()
+}
+
+/// Waits for a further check that finds these instances.
+fn wait_for(member: &Member, names: &str) {
+    let before = rotation(member)["problem"]["time"].clone();
+    wait_until(names, || {
+        let shown = rotation(member);
+        let problem = &shown["problem"];
+        problem["time"] != before && problem.to_string().contains(names) && shown["failures"] == 0
+    });
+}
+
+#[test]
+fn a_command_keeps_its_credential_until_it_ends_or_a_person_gives_it_up() {
+    let service = Service::start();
+    let mut member = member_with_target(&service);
+    service.state.lock().unwrap().accepted.insert("first".into());
+    wait_until("the secret is stored", || {
+        member.run_with_input("secret put shop/token", "first").0
+    });
+    member.run_ok("rotation set shop/token --target billing --grace 3s");
+
+    // The application has no document.
+    let (cut_off, ending) = (start(&member, "web-1"), start(&member, "web-2"));
+    member.run_ok("secret rotate shop/token");
+    wait_for(&member, "2 instances without the new one (shop/web-1, shop/web-2)");
+    assert!(Command::new("kill").arg(ending.0.id().to_string()).status().unwrap().success());
+    wait_for(&member, "(shop/web-1)");
+
+    // The member loses the report, and the instance sends no other.
+    drop(cut_off);
+    member.kill();
+    member.spawn();
+    let second = current(&member);
+    wait_for(&member, "(shop/web-1)");
+    assert!(service.accepts("first"));
+    let shown = member.run_ok("rotation show shop/token");
+    assert!(shown.contains("Waiting") && shown.contains("run shop/token --end-grace"), "{shown}");
+
+    // Each time, the instance that a person has given up does not hold up the next revocation.
+    let _stuck = start(&member, "web-3");
+    member.run_ok("rotation run shop/token --end-grace --wait 1m");
+    wait_for(&member, "1 instance without the new one (shop/web-3)");
+    assert!(!service.accepts("first") && service.accepts(&second));
+    let third = current(&member);
+    member.run_ok("rotation run shop/token --end-grace --wait 1m");
+    wait_until("the last value is revoked", || !service.accepts(&third));
+}
