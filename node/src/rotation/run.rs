@@ -287,15 +287,16 @@ impl Run {
     }
 
     /// The write that takes the place of a step, because instances have the old value or have had
-    /// it until now. They are noted at each check, since their reports may be lost by the end.
+    /// it until now. They are noted from the beginning of the grace period and at each check, since
+    /// their reports may be lost by its end.
     async fn wait_for_instances(
         &self,
         stored: &StoredRotation,
         step: Step,
     ) -> Result<Option<AdvanceRotation>, RequestError> {
-        let is_over = match step {
-            Step::Retire { .. } => true,
-            Step::Commit(Transition::Checked) => false,
+        let (transition, is_over) = match step {
+            Step::Retire { .. } => (Transition::Checked, true),
+            Step::Commit(it @ (Transition::BeginGrace | Transition::Checked)) => (it, false),
             _ => return Ok(None),
         };
         let rotation = &stored.rotation;
@@ -310,7 +311,7 @@ impl Run {
         if awaited.is_empty() && rotation.awaited().is_empty() {
             return Ok(None);
         }
-        let mut write = advance(stored, Transition::Checked);
+        let mut write = advance(stored, transition);
         if is_over && !awaited.is_empty() {
             write.transition = Transition::Postpone;
             write.reason = Some(instances::explain(&self.secret, &awaited, limit_ms));

@@ -35,6 +35,37 @@ fn wait_for(member: &Member, names: &str) {
 }
 
 #[test]
+fn a_restart_of_the_member_early_in_the_grace_period_forgets_no_instance() {
+    let service = Service::start();
+    let mut member = member_with_target(&service);
+    service.state.lock().unwrap().accepted.insert("first".into());
+    wait_until("the secret is stored", || {
+        member.run_with_input("secret put shop/token", "first").0
+    });
+    member.run_ok("rotation set shop/token --target billing --grace 1h");
+
+    // Only an instance with a document is listed.
+    member.run_ok("config set shop/limits /max 1");
+    let cut_off = start(&member, "web-1");
+    wait_until("it reports", || {
+        member.run("instances list shop -o json").1.contains("\"current\"")
+    });
+    member.run_ok("secret rotate shop/token");
+    drop(cut_off);
+    wait_until("the grace period has begun", || {
+        rotation(&member)["grace_until"].as_str().is_some_and(|time| time.starts_with("20"))
+    });
+    member.kill();
+    member.spawn();
+
+    wait_until("the grace period is shortened", || {
+        member.run("rotation set shop/token --target billing --grace 1s").0
+    });
+    wait_for(&member, "(shop/web-1)");
+    assert!(service.accepts("first"));
+}
+
+#[test]
 fn a_command_keeps_its_credential_until_it_ends_or_a_person_gives_it_up() {
     let service = Service::start();
     let mut member = member_with_target(&service);
