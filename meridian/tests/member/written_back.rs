@@ -317,6 +317,16 @@ async fn an_outdated_checkout_does_not_bring_its_secret_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_export_of_a_team_has_no_conflict_after_a_change_of_others() {
+    let shop = Shop::start().await;
+    let team = join(&shop.secured, "tia", &["meridian:editor/shop"]).await;
+    shop.succeed(&shop.secured.root, "m env create staging").await;
+    let edit = "m export conf; sed -i s/fast/slow/ $(grep -rl fast conf); m plan -f conf";
+    let output = shop.succeed(&team, edit).await;
+    assert!(output.contains("slow"), "{output}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_revealed_secret_does_not_replace_its_reference() {
     let shop = Shop::start().await;
     let (root, before) = (&*shop.secured.root, shop.state().await);

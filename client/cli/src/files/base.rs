@@ -115,7 +115,7 @@ pub(super) async fn find(
     current: &ClusterState,
     recorded: &Recorded,
 ) -> BTreeMap<ConfigObject, Base> {
-    let exported = exported.revision(client).await;
+    let (export, exported) = (exported, exported.revision(client).await);
     let mut found = BTreeMap::new();
     for (object, stored) in current.tree.digests() {
         let Some(stamp) = current.stamps.get(&object) else { continue };
@@ -123,7 +123,10 @@ pub(super) async fn find(
         let recorded_at = record.map_or(0, |(_, revision)| *revision);
         let is_own = current.is_written_by(prefix, stamp) && stamp.revision > recorded_at;
         let is_exported = exported >= recorded_at.max(1);
-        let digest = if is_own || is_exported && stamp.revision <= exported {
+        // The caller may be unable to find the last change of the export in the history.
+        let is_as_exported =
+            record.is_none() && export.of(&object).is_some_and(|it| it.has_values_of(&stored));
+        let digest = if is_own || is_as_exported || is_exported && stamp.revision <= exported {
             Some(stored)
         } else if is_exported && let ConfigObject::Document(key) = &object {
             let when = Some(api::ConfigWhen { when: Some(api::When::Revision(exported)) });
