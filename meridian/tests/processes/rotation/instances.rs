@@ -45,6 +45,7 @@ fn a_restart_of_the_member_early_in_the_grace_period_forgets_no_instance() {
     member.run_ok("rotation set shop/token --target billing --grace 1h");
 
     // Only an instance with a document is listed.
+    member.run_ok("app create shop");
     member.run_ok("config set shop/limits /max 1");
     let cut_off = start(&member, "web-1");
     wait_until("it reports", || {
