@@ -53,6 +53,7 @@ mod requests;
 mod rest;
 mod rollouts;
 mod rotation;
+mod schedules;
 mod sdk;
 mod second_sdk;
 mod secrets;

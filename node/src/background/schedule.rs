@@ -11,13 +11,17 @@
 //! A due change that does not take effect is a problem: it is logged once for each reason, `meridian change list` shows the
 //! reason, and the leader counts these changes in a metric. Each also has an alert ([`meridian_domain::pending`]).
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
+use meridian_domain::change::set::Edit;
 use meridian_domain::change::{ChangeOperation, ConfigIntent, WaitingChange};
+use meridian_domain::config::layer::Layer;
 use meridian_domain::config::name::ChangeId;
+use meridian_domain::config::pointer::Pointer;
 use meridian_domain::config::query::AllWaiting;
+use meridian_domain::config::stop::Switch;
 use meridian_domain::incident::halt::ReadHalts;
 use meridian_domain::intent::Intent;
 use meridian_domain::limits;
@@ -47,6 +51,8 @@ const RETRY_PAUSE: Duration = Duration::from_secs(15);
 const APPROVAL_PAUSE: Duration = Duration::from_mins(5);
 /// The code of changes that became due during a halt.
 const MISSED: &str = "AUTOMATION_HALTED";
+/// The code of changes that a freeze holds up.
+const FROZEN: &str = "FROZEN";
 
 #[allow(clippy::expect_used, reason = "the name is registered once, here")]
 static OVERDUE: LazyLock<IntGauge> = LazyLock::new(|| {
@@ -72,6 +78,17 @@ struct Refusal {
 /// Differs whenever a change is proposed again or gets an approval.
 fn last_step_ms(waiting: &WaitingChange) -> u64 {
     waiting.approvals.last().map_or(waiting.at_ms, |last| last.at_ms)
+}
+
+/// The values that a change sets or removes. Switches are left out: stopping a flag waits for nothing.
+fn values_of(waiting: &WaitingChange) -> impl Iterator<Item = (&Layer, &Pointer)> {
+    let values = waiting.set.edits.iter().filter_map(|edit| match edit {
+        Edit::SetPath { layer, pointer, .. } | Edit::UnsetPath { layer, pointer } => {
+            Some((layer, pointer))
+        }
+        _ => None,
+    });
+    values.filter(|(layer, pointer)| Switch::at(layer, pointer).is_none())
 }
 
 /// The leader applies due changes.
@@ -130,20 +147,34 @@ impl Schedule {
     ) -> Vec<((TenantName, ChangeId), Refusal)> {
         let mut waiting = vec![];
         let mut tries = 0;
-        for (change, is_missed) in in_order(&self.pipeline, name, due).await {
-            let (key, last_step_ms) =
-                ((name.clone(), change.set.id.clone()), last_step_ms(&change));
+        let due = in_order(&self.pipeline, name, due).await;
+        // The values of earlier changes that a freeze holds up.
+        let mut frozen = HashSet::new();
+        for (change, is_missed) in &due {
+            let (key, last_step_ms) = ((name.clone(), change.set.id.clone()), last_step_ms(change));
             let known = self.refused.get(&key).copied();
+            // The end of a sale changes nothing before its start, so the freeze would let it pass, and the sale would never end.
+            if !change.set.break_glass && values_of(change).any(|value| frozen.contains(&value)) {
+                frozen.extend(values_of(change));
+                let retry_at = Instant::now();
+                let behind = Refusal { code: FROZEN, retry_at, is_expected: false, last_step_ms };
+                waiting.push((key, behind));
+                continue;
+            }
+
             // Rejected changes pause, so that they do not delay those behind them.
             let is_paused = known.is_some_and(|known| {
                 known.retry_at > Instant::now() && known.last_step_ms == last_step_ms
             });
             if is_paused || tries >= limits::DUE_CHANGES_TRIED_MAX {
+                if known.is_some_and(|known| known.code == FROZEN) {
+                    frozen.extend(values_of(change));
+                }
                 waiting.extend(known.map(|known| (key, known)));
                 continue;
             }
             tries += usize::from(!is_missed);
-            let code = if is_missed {
+            let code = if *is_missed {
                 Some(MISSED)
             } else {
                 try_apply(&self.pipeline, &key, now_ms).await
@@ -151,6 +182,10 @@ impl Schedule {
             let Some(code) = code else {
                 continue;
             };
+            if code == FROZEN {
+                frozen.extend(values_of(change));
+            }
+
             let is_expected = awaits_people(&change.set, code);
             if !is_expected && known.is_none_or(|known| known.code != code) {
                 let (tenant, change) = &key;
