@@ -20,8 +20,7 @@ use meridian_domain::change::{ChangeOperation, ConfigIntent, WaitingChange};
 use meridian_domain::config::layer::Layer;
 use meridian_domain::config::name::ChangeId;
 use meridian_domain::config::pointer::Pointer;
-use meridian_domain::config::query::AllWaiting;
-use meridian_domain::config::stop::Switch;
+use meridian_domain::config::query::{AllWaiting, Waiting};
 use meridian_domain::incident::halt::ReadHalts;
 use meridian_domain::intent::Intent;
 use meridian_domain::limits;
@@ -51,8 +50,8 @@ const RETRY_PAUSE: Duration = Duration::from_secs(15);
 const APPROVAL_PAUSE: Duration = Duration::from_mins(5);
 /// The code of changes that became due during a halt.
 const MISSED: &str = "AUTOMATION_HALTED";
-/// The code of changes that a freeze holds up.
-const FROZEN: &str = "FROZEN";
+/// The code of changes that would change nothing, because an earlier change of their value has not taken effect yet.
+const BEHIND: &str = "EARLIER_CHANGE_WAITS";
 
 #[allow(clippy::expect_used, reason = "the name is registered once, here")]
 static OVERDUE: LazyLock<IntGauge> = LazyLock::new(|| {
@@ -80,15 +79,14 @@ fn last_step_ms(waiting: &WaitingChange) -> u64 {
     waiting.approvals.last().map_or(waiting.at_ms, |last| last.at_ms)
 }
 
-/// The values that a change sets or removes. Switches are left out: stopping a flag waits for nothing.
+/// The values that a change sets or removes.
 fn values_of(waiting: &WaitingChange) -> impl Iterator<Item = (&Layer, &Pointer)> {
-    let values = waiting.set.edits.iter().filter_map(|edit| match edit {
+    waiting.set.edits.iter().filter_map(|edit| match edit {
         Edit::SetPath { layer, pointer, .. } | Edit::UnsetPath { layer, pointer } => {
             Some((layer, pointer))
         }
         _ => None,
-    });
-    values.filter(|(layer, pointer)| Switch::at(layer, pointer).is_none())
+    })
 }
 
 /// The leader applies due changes.
@@ -148,43 +146,37 @@ impl Schedule {
         let mut waiting = vec![];
         let mut tries = 0;
         let due = in_order(&self.pipeline, name, due).await;
-        // The values of earlier changes that a freeze holds up.
-        let mut frozen = HashSet::new();
+        // The values of the earlier changes that are still waiting.
+        let mut held_up = HashSet::new();
         for (change, is_missed) in &due {
             let (key, last_step_ms) = ((name.clone(), change.set.id.clone()), last_step_ms(change));
             let known = self.refused.get(&key).copied();
-            // The end of a sale changes nothing before its start, so the freeze would let it pass, and the sale would never end.
-            if !change.set.break_glass && values_of(change).any(|value| frozen.contains(&value)) {
-                frozen.extend(values_of(change));
-                let retry_at = Instant::now();
-                let behind = Refusal { code: FROZEN, retry_at, is_expected: false, last_step_ms };
-                waiting.push((key, behind));
-                continue;
-            }
-
+            let follows_another = values_of(change).any(|value| held_up.contains(&value));
             // Rejected changes pause, so that they do not delay those behind them.
             let is_paused = known.is_some_and(|known| {
-                known.retry_at > Instant::now() && known.last_step_ms == last_step_ms
+                known.retry_at > Instant::now()
+                    && known.last_step_ms == last_step_ms
+                    && (known.code != BEHIND || follows_another)
             });
             if is_paused || tries >= limits::DUE_CHANGES_TRIED_MAX {
-                if known.is_some_and(|known| known.code == FROZEN) {
-                    frozen.extend(values_of(change));
-                }
+                held_up.extend(values_of(change));
                 waiting.extend(known.map(|known| (key, known)));
                 continue;
             }
+
             tries += usize::from(!is_missed);
             let code = if *is_missed {
                 Some(MISSED)
+            } else if follows_another && changes_nothing(&self.pipeline, &key, now_ms).await {
+                // The end of a sale would pass every guard before its start, and the sale would then never end.
+                Some(BEHIND)
             } else {
                 try_apply(&self.pipeline, &key, now_ms).await
             };
             let Some(code) = code else {
                 continue;
             };
-            if code == FROZEN {
-                frozen.extend(values_of(change));
-            }
+            held_up.extend(values_of(change));
 
             let is_expected = awaits_people(&change.set, code);
             if !is_expected && known.is_none_or(|known| known.code != code) {
@@ -216,6 +208,18 @@ async fn in_order(
     due.sort_by_key(|waiting| waiting.set.not_before_ms);
     let due = due.into_iter().map(|waiting| (halts.has_missed(&waiting), waiting));
     due.map(|(is_missed, change)| (change, is_missed)).collect()
+}
+
+/// Whether applying a change now would leave all values as they are.
+async fn changes_nothing(
+    pipeline: &Pipeline,
+    (tenant, change): &(TenantName, ChangeId),
+    now_ms: u64,
+) -> bool {
+    let ctx = pipeline.system_context(tenant.clone()).at(now_ms);
+    let query = Waiting { change: change.clone() };
+    let preview = pipeline.read(&ctx, &query, Consistency::Serializable).await;
+    preview.is_ok_and(|preview| preview.content.items.is_empty())
 }
 
 /// Applies a change. Returns the code of its rejection; `None` if it took effect, or if the cluster could not decide.
