@@ -146,12 +146,13 @@ impl Schedule {
         let mut waiting = vec![];
         let mut tries = 0;
         let due = in_order(&self.pipeline, name, due).await;
-        // The values of the earlier changes that are still waiting.
-        let mut held_up = HashSet::new();
+        // The values of all earlier changes, because an attempt without a rejection may also have stayed undecided.
+        let mut earlier = HashSet::new();
         for (change, is_missed) in &due {
             let (key, last_step_ms) = ((name.clone(), change.set.id.clone()), last_step_ms(change));
             let known = self.refused.get(&key).copied();
-            let follows_another = values_of(change).any(|value| held_up.contains(&value));
+            let follows_another = values_of(change).any(|value| earlier.contains(&value));
+            earlier.extend(values_of(change));
             // Rejected changes pause, so that they do not delay those behind them.
             let is_paused = known.is_some_and(|known| {
                 known.retry_at > Instant::now()
@@ -159,7 +160,6 @@ impl Schedule {
                     && (known.code != BEHIND || follows_another)
             });
             if is_paused || tries >= limits::DUE_CHANGES_TRIED_MAX {
-                held_up.extend(values_of(change));
                 waiting.extend(known.map(|known| (key, known)));
                 continue;
             }
@@ -176,8 +176,6 @@ impl Schedule {
             let Some(code) = code else {
                 continue;
             };
-            held_up.extend(values_of(change));
-
             let is_expected = awaits_people(&change.set, code);
             if !is_expected && known.is_none_or(|known| known.code != code) {
                 let (tenant, change) = &key;
