@@ -244,8 +244,14 @@ impl Known {
             listed_ms: look.now_ms,
             last: sighting,
         };
-        // An earlier leader has counted the losses of its time.
-        if !known.is_present(look.now_ms) && (look.is_inherited || !is_of_stage) {
+        // An earlier leader has counted the losses of its time, but not a failure after its last look.
+        let Sighting { name, target, takes_part, usage, reported_ms, .. } = &known.last;
+        let is_uncounted = usage.has_exited
+            && *takes_part
+            && *reported_ms > rollout.roster.losses.last_ms
+            && rollout.delivery(name, target) != Delivery::Committed;
+        let is_counted = look.is_inherited && !is_uncounted;
+        if !known.is_present(look.now_ms) && (is_counted || !is_of_stage) {
             known.presence = Presence::Gone;
         }
         known
@@ -355,7 +361,9 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use super::*;
+    use crate::observation::Usage;
     use crate::plan::Plan;
+    use crate::state::Stage;
 
     fn look(fleet: &mut Fleet, instances: u64, requests: u64, now_ms: u64) {
         let rollout = Rollout::start("sale", Plan::named("canary").unwrap(), 0).unwrap();
@@ -371,6 +379,21 @@ mod tests {
             look(&mut fleet, 2, requests, now_ms);
         }
         assert_eq!(fleet.trend, Some(1.0));
+    }
+
+    #[test]
+    fn a_new_leader_counts_a_failure_that_the_last_one_has_not_seen() {
+        for (last_loss_ms, expected) in [(0, 1), (4_000, 1), (6_000, 0)] {
+            let mut rollout = Rollout::start("sale", Plan::named("canary").unwrap(), 0).unwrap();
+            rollout.stage = Stage::Bake;
+            rollout.roster.losses.last_ms = last_loss_ms;
+            let usage = Usage { has_exited: true, ..Usage::default() };
+            let failed =
+                Sighting { takes_part: true, reported_ms: 5_000, usage, ..Sighting::default() };
+            let look = Look { now_ms: 8_000, is_inherited: true, is_disturbed: false };
+            let losses = Fleet::default().add(&rollout, vec![failed], &[], look);
+            assert_eq!(losses.failed, expected, "last loss at {last_loss_ms}");
+        }
     }
 
     #[test]
