@@ -132,7 +132,7 @@ alerts! {
     RunNotUndone,
 }
 
-/// The pieces of one kind, whoever the caller is; see [`Piece::visible_to`].
+/// The pieces of one kind, not filtered by the caller's permissions; see [`Piece::visible_to`].
 pub fn list(call: Call<'_>, kind: Kind, scope: Scope<'_>) -> Result<Vec<Piece>, Rejection> {
     let call = call.by_system();
     let mut found = match kind {

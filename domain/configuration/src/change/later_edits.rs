@@ -103,7 +103,7 @@ impl<'v> LaterEdits<'v> {
     }
 
     /// Whether a change that restores the value of its proposal may replace all edits of a path.
-    /// It was scheduled to undo the first one, such as the start of a sale, whoever makes that.
+    /// It was scheduled to undo the first edit by any author, such as the start of a sale.
     pub fn may_be_undone(&self, waiting: &WaitingChange, layer: &Bytes, path: &Pointer) -> bool {
         let edits = self.of_path(layer, path).filter(|edit| !edit.is_of_forecast);
         edits.collect::<Vec<_>>().into_iter().rev().skip(1).all(|edit| edit.yields_to(waiting))

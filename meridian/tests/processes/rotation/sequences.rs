@@ -68,6 +68,7 @@ impl Sequence {
                 database.member.spawn();
                 "killed".into()
             }
+
             5 | 6 => {
                 let (value, version) = self.current();
                 let edited = format!("{value}&application_name=v{version}");
@@ -83,6 +84,7 @@ impl Sequence {
                 database.set_grace("1h");
                 "ended the grace period".into()
             }
+
             // A person who copies a value during its replacement may store one that is revoked.
             10 if database.rotation()["next"].is_null() => {
                 format!("copied: {}", database.put(COPY, &database.value(SECRET)))
