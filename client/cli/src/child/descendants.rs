@@ -1,6 +1,7 @@
 //! Finds the processes that descend from this one.
 
 use std::collections::{HashMap, HashSet};
+use std::iter::successors;
 
 use rustix::process::{Pid, getpid};
 
@@ -34,6 +35,18 @@ pub(super) fn with_parents(known: &HashSet<Pid>, foreign: &HashSet<Pid>) -> Hash
         found.extend(own);
     }
     found
+}
+
+/// Orders processes so that each comes after its ancestors.
+pub(super) fn parents_first(mut processes: Vec<Pid>) -> Vec<Pid> {
+    if processes.len() > 1 {
+        let parents: HashMap<Pid, Pid> = running().into_iter().collect();
+        processes.sort_by_cached_key(|process| {
+            // The list is not read at one moment, so reused ids could form a circle.
+            successors(Some(process), |child| parents.get(child)).take(parents.len()).count()
+        });
+    }
+    processes
 }
 
 /// Parses an id, and the text `STATE PARENT`. A process that has ended only waits for its parent.

@@ -244,9 +244,11 @@ impl Drop for Supervisor {
     }
 }
 
+/// Signals parents before their children. A parent that first sees its child end takes that for a
+/// crash or for finished work: it starts another child, or exits without its own shutdown.
 fn send<'p>(processes: impl IntoIterator<Item = &'p Pid>, signal: Signal) {
-    for process in processes {
+    for process in descendants::parents_first(processes.into_iter().copied().collect()) {
         // It may have ended meanwhile.
-        let _ = kill_process(*process, signal);
+        let _ = kill_process(process, signal);
     }
 }
