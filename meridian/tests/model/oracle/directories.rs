@@ -38,7 +38,7 @@ impl Directories {
         };
         let content = |place: &str| {
             let layer = json!({"application": "shop", "document": "flags", "place": place});
-            switches::content(interval.tenant, &layer)
+            switches::content(interval.tenant, &layer, interval.after)
         };
         if list(&call.request["arguments"]).contains(&"--prune".into()) {
             for place in self.unedited.iter().filter(|place| !files.contains_key(*place)) {

@@ -247,7 +247,7 @@ fn own_switches(tenant: &Tenant<'_>, switch: &Switch, view: &View) -> Vec<String
         let can_keep = layer["document"] == "flags"
             && overrides(&place, &switch.place, view)
             && (is_of_environment(&place) || !is_of_environment(&switch.place));
-        can_keep && switches::content(tenant, layer)["flags"][&switch.flag]["enabled"] == true
+        can_keep && switches::content(tenant, layer, view)["flags"][&switch.flag]["enabled"] == true
     };
     let listed =
         tenant.call("Config.Documents", &json!({"application": "shop"})).unwrap_or_default();

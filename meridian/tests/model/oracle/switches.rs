@@ -95,9 +95,11 @@ pub fn check_off(
     judge(&reader, name, is_on(tenant, &reader, flag))
 }
 
-/// The values of a layer; none if it has no content.
-pub fn content(tenant: &Tenant<'_>, layer: &Value) -> Value {
-    parse(&tenant.call("Config.Content", &json!({"layer": layer})).unwrap_or_default()["body"])
+/// The values of a layer at the time of a view, after which the leader may have written. None if
+/// it had no content.
+pub fn content(tenant: &Tenant<'_>, layer: &Value, view: &View) -> Value {
+    let request = json!({"layer": layer, "when": {"revision": view.revision}});
+    parse(&tenant.call("Config.Content", &request).unwrap_or_default()["body"])
 }
 
 impl Reader {
