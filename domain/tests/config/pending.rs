@@ -95,6 +95,24 @@ fn a_write_of_the_old_value_overrules_a_scheduled_change_until_it_is_rebased() {
 }
 
 #[test]
+fn a_value_that_a_person_sets_back_still_overrules_a_scheduled_change() {
+    let file = content(PROD, r#"{"max":500,"retry":{"wait":7}}"#);
+    for edit in [path(PROD, "/max", "500"), file] {
+        let mut fixture = ConfigFixture::with_newest_level();
+        fixture.schedule_in(1, "sale", vec![edit]);
+        fixture.schedule_in(1, "other", vec![path(PROD, "/other", "5")]);
+        for value in ["200", "100"] {
+            fixture.commit("ann", vec![path(PROD, "/max", value)]).unwrap();
+            assert_eq!(fixture.apply_an_hour_later("sale"), "CONFIG_MOVED", "{value}");
+        }
+
+        assert_eq!(fixture.apply_an_hour_later("other"), "accepted");
+        fixture.operation("sam", ChangeOperation::Rebase { change: change_id("sale") }).unwrap();
+        assert_eq!(fixture.apply_an_hour_later("sale"), "accepted");
+    }
+}
+
+#[test]
 fn repeating_the_start_of_a_sale_does_not_overrule_its_end() {
     let mut fixture = ConfigFixture::with_newest_level();
     fixture.schedule_in(1, "end", vec![path(PROD, "/max", "100")]);

@@ -10,6 +10,7 @@ use meridian_core::view::View;
 
 use crate::change::reapply::has_same_parents;
 use crate::change::row_history::RowHistory;
+use crate::change::set::ChangeSet;
 use crate::change::{WaitingChange, layer_states};
 use crate::key::Key;
 use crate::pointer::Pointer;
@@ -107,6 +108,12 @@ impl<'v> LaterEdits<'v> {
     pub fn may_be_undone(&self, waiting: &WaitingChange, layer: &Bytes, path: &Pointer) -> bool {
         let edits = self.of_path(layer, path).filter(|edit| !edit.is_of_forecast);
         edits.collect::<Vec<_>>().into_iter().rev().skip(1).all(|edit| edit.yields_to(waiting))
+    }
+
+    /// Whether a path of a layer has an edit, and the latest is neither scheduled nor a forecast's.
+    pub fn is_last_written_by_hand(&self, layer: &Bytes, path: &Pointer) -> bool {
+        let latest = self.of_path(layer, path).next();
+        latest.is_some_and(|it| it.not_before_ms <= ChangeSet::WHEN_APPROVED && !it.is_of_forecast)
     }
 
     /// The edits of a path of a layer, latest first.

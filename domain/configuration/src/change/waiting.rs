@@ -14,6 +14,7 @@ use bytes::Bytes;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 
+use crate::change::diff::diff;
 use crate::change::draft::{apply_each, apply_edits, complete, conflict, set, set_layer, set_path};
 use crate::change::later_edits::LaterEdits;
 use crate::change::layer_files::reapply_content;
@@ -353,10 +354,11 @@ impl<'m, 's, 'v> Repetition<'m, 's, 'v> {
                         && !self.moved.later.may_be_undone(self.waiting, bytes, path)
                 };
                 let mut scheduled = scheduled_paths(&self.waiting.set).filter(|it| it.0 == layer);
-                if let Some(path) = scheduled.find_map(|(_, path)| Some(path).filter(is_overruled))
+                let overruled = scheduled.find_map(|(_, path)| Some(path).filter(is_overruled));
+                if let Some(path) = overruled.cloned().or_else(|| self.taken_back(layer, sides))
                     && !is_replaced
                 {
-                    return Err(self.moved.later.conflict(key, path, base).into());
+                    return Err(self.moved.later.conflict(key, &path, base).into());
                 }
 
                 let is_next_step = |path: &Pointer| {
@@ -377,6 +379,22 @@ impl<'m, 's, 'v> Repetition<'m, 's, 'v> {
                 None => Err(conflict(key.to_string(), base, held.as_ref()).into()),
             },
         }
+    }
+
+    /// A path of a scheduled change that a person has changed, and then set to its old value again.
+    /// The values show no conflict, so an overdue change would follow that write within seconds.
+    fn taken_back(&self, layer: &Layer, sides: [Option<&Content>; 3]) -> Option<Pointer> {
+        self.waiting.set.scheduled_ms()?;
+        let [before, after, present] = sides.map(|side| Some(&side?.value));
+        let of_switches = self.edits.iter().filter(|edit| switches::named_by(edit).is_some());
+        let switches: Vec<Pointer> = of_switches.filter_map(|it| named_path(it, layer)).collect();
+
+        let key = Key::Content(layer.clone()).encode();
+        diff(before, after).into_iter().map(|difference| difference.pointer).find(|path| {
+            !switches.contains(path)
+                && before.and_then(|it| it.at(path)) == present.and_then(|it| it.at(path))
+                && self.moved.later.is_last_written_by_hand(&key, path)
+        })
     }
 }
 
