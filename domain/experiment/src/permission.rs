@@ -55,6 +55,16 @@ pub fn is_granted(
     }
 }
 
+/// Whether approvers have agreed to the experiment together with its guardrails.
+pub fn is_approved(
+    view: &dyn View,
+    name: &ExperimentName,
+    experiment: &Experiment,
+) -> Result<bool, Rejection> {
+    let stored = Table::Permission.get::<Permission>(view, Run::new(name, experiment), 0)?;
+    Ok(stored.is_some_and(|stored| !stored.approvals.is_empty()))
+}
+
 #[cfg(test)]
 mod tests {
     use meridian_configuration::name::Environment;

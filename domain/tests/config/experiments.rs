@@ -587,6 +587,48 @@ fn only_approvers_permit_guardrails_to_change_a_protected_environment() {
 }
 
 #[test]
+fn only_approvers_take_the_guardrails_from_a_split_that_they_have_approved_with_them() {
+    let stop = || Operation::Stop { keeps_rule: true };
+    let protected = || {
+        let mut fixture = ConfigFixture::with_flags();
+        fixture.tenant.level = level::NEWEST;
+        fixture.protect(1);
+        fixture
+    };
+    let mut fixture = protected();
+    fixture.propose_experiment("start", launch(HALVES));
+    fixture.pass("start").unwrap();
+    for operation in [stop(), Operation::Decide { variant: "on".into(), keeps_rule: true }] {
+        assert_eq!(code(fixture.experiment(operation)), "APPROVAL_NEEDED");
+    }
+    fixture.propose_experiment("end", stop());
+    let shown = fixture.plan(&change_id("end")).description.sentences(20).join("\n");
+    assert!(shown.contains("the rule still splits"), "{shown}");
+    fixture.pass("end").unwrap();
+
+    // Scripts for earlier releases have the rule approved by itself.
+    let mut fixture = protected();
+    fixture.set_rules(HALVES);
+    for operation in [Operation::Create(definition()), Operation::Start, stop()] {
+        fixture.experiment(operation).unwrap();
+    }
+}
+
+#[test]
+fn a_start_needs_no_approvals_of_a_child_with_other_rules() {
+    let mut fixture = ConfigFixture::with_flags();
+    fixture.tenant.level = level::NEWEST;
+    let rules = path("shop/flags@environment/prod-eu", "/flags/basket/rules", "[]");
+    fixture.commit("ann", vec![rules]).unwrap();
+    fixture.commit("ann", vec![environment("prod-eu", "prod", 1)]).unwrap();
+
+    fixture.experiment(Operation::Create(definition())).unwrap();
+    fixture.experiment(Operation::Start).unwrap();
+    assert!(fixture.is_enabled("prod"));
+    fixture.halt().unwrap();
+}
+
+#[test]
 fn guardrails_are_reported_as_blocked_by_the_protected_environments_that_a_halt_reaches() {
     for (protected, parent, has_own_rules, is_blocked) in [
         ("base", "", false, true),

@@ -122,6 +122,17 @@ pub fn orphans(view: &dyn View) -> Result<Vec<Orphan>, Rejection> {
     Ok(found)
 }
 
+/// Whether the rule splits its users under guardrails that were part of its approval.
+fn is_approved_split(view: &dyn View, stored: &StoredExperiment) -> Result<bool, Rejection> {
+    let StoredExperiment { name, experiment, .. } = stored;
+    if !is_guarded(experiment) || !permission::is_approved(view, name, experiment)? {
+        return Ok(false);
+    }
+    // An unreadable rule must not prevent a stop.
+    let rule = FlagRule::read(view, &name.application, &experiment.definition);
+    Ok(rule.is_ok_and(|rule| rule.served().len() > 1))
+}
+
 /// Checks that another experiment may run.
 fn check_running(view: &dyn View) -> Result<(), Rejection> {
     let all = rows::read_all(view, None)?;
@@ -231,10 +242,13 @@ impl ChangeExperiment {
             }
         }
 
-        let has_no_edits = edits.is_empty();
-        match self.run(call, &experiment, edits, rows.clone()) {
-            // The rule was approved by itself. It is measured, and `status` warns of the guardrails.
-            Err(rejection) if has_no_edits && is_refusal(&rejection) => Ok(rows),
+        let is_permission = self.lacks_permission(view, &experiment)?;
+        match self.run(call, &experiment, edits.clone(), rows.clone(), is_permission) {
+            // The rule was approved by itself, or its edit reaches no protected child. It is
+            // measured, and `status` warns if the guardrails are blocked.
+            Err(rejection) if is_permission && is_refusal(&rejection) => {
+                self.run(call, &experiment, edits, rows, false)
+            }
             planned => planned,
         }
     }
@@ -248,7 +262,7 @@ impl ChangeExperiment {
         let rows = Txn::guarded(vec![unchanged], owner.into_iter().collect());
 
         if self.lacks_permission(call.view, experiment)? {
-            return match self.run(call, experiment, vec![], rows.clone()) {
+            return match self.run(call, experiment, vec![], rows.clone(), true) {
                 // A takeover needs no approvals.
                 Err(rejection) if is_new_owner && is_refusal(&rejection) => Ok(rows),
                 planned => planned,
@@ -266,16 +280,16 @@ impl ChangeExperiment {
             && !permission::is_granted(view, &self.name, running)?)
     }
 
-    /// The change after which an experiment runs, with the permission of its guardrails.
+    /// The change after which an experiment runs. `is_permission`: it permits its guardrails.
     fn run(
         &self,
         call: Call<'_>,
         running: &Experiment,
         edits: Vec<Edit>,
         mut rows: Txn,
+        is_permission: bool,
     ) -> Result<Txn, Rejection> {
         let (view, name) = (call.view, &self.name);
-        let is_permission = self.lacks_permission(view, running)?;
         if is_permission {
             rows.success.push(permission::grant(view, name, running)?);
         }
@@ -287,7 +301,7 @@ impl ChangeExperiment {
             edits,
             rows,
             setting: setting::of(name, Phase::Draft, running, permits)?,
-            is_permission,
+            needs_approvals: is_permission,
         };
         change.plan(call)
     }
@@ -301,13 +315,19 @@ impl ChangeExperiment {
         edits: Vec<Edit>,
     ) -> Result<Txn, Rejection> {
         let what = if ended.decision.is_some() { "decision" } else { "end" };
+        let mut setting = setting::of(&self.name, before.experiment.phase, ended, false)?;
+        let is_unguarding = edits.is_empty() && is_approved_split(call.view, before)?;
+        if is_unguarding {
+            setting.after.push(("guardrails", "end, while the rule still splits its users".into()));
+        }
+
         let change = FeatureChange {
             id: self.change.clone(),
             summary: format!("{what} of the experiment {}", self.name),
             edits,
             rows: ended_rows(call.view, before, ended),
-            setting: setting::of(&self.name, before.experiment.phase, ended, false)?,
-            is_permission: false,
+            setting,
+            needs_approvals: is_unguarding,
         };
         change.plan(call)
     }

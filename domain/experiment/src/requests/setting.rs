@@ -35,8 +35,10 @@ pub(super) fn of(
         after.push(("stopped_because", format!("{variant} has violated the guardrail {metric}")));
     }
     if permits {
-        let what =
-            format!("may serve {control} to all users of the rule, without further approval");
+        let what = format!(
+            "may serve {control} to all users of the rule, without further approval and also \
+             during a freeze"
+        );
         after.push(("each_guardrail", what));
     }
 

@@ -30,17 +30,17 @@ pub struct FeatureChange {
     pub rows: Txn,
     /// What the rows mean, for approvers and the history.
     pub setting: Setting,
-    /// Whether the setting needs the approvals by itself, because it permits later changes.
-    pub is_permission: bool,
+    /// Whether the setting needs the approvals by itself, because it decides about later changes.
+    pub needs_approvals: bool,
 }
 
 impl FeatureChange {
     /// Commits or proposes the change, as the options of the call say.
     pub fn plan(self, call: Call<'_>) -> Result<Txn, Rejection> {
         let Call { view, principal, guard: options, .. } = call;
-        let Self { id, summary, mut edits, mut rows, setting, is_permission } = self;
+        let Self { id, summary, mut edits, mut rows, setting, needs_approvals } = self;
 
-        if is_permission || options.propose.is_some() {
+        if needs_approvals || options.propose.is_some() {
             view.cluster().require_level(level::EXPERIMENT_CHANGES)?;
             let prepared = PreparedWrite::of(view, view, &rows, Some(setting_row(&setting)))?;
             edits.push(Edit::Prepared(prepared));
