@@ -137,6 +137,14 @@ rejections! {
         #[error("meridian: change {id:?} was declined by {who}: {text}")]
         Declined { id: String, who: String, text: String } => Precondition "CHANGE_DECLINED",
             "change it and propose it again under the same name, or ask {who} to approve it; `meridian change comment {id}` answers";
+        /// Somebody has decided on a value of a scheduled change after its proposal.
+        #[error("meridian: change {id:?} was overruled by {who}: {text}")]
+        Overruled { id: String, who: String, text: String } => Precondition "CHANGE_DECLINED",
+            "delete it with `meridian change withdraw {id}`, or confirm it with `meridian change rebase {id}`";
+        /// The leader does not apply an overdue step whose value a later one would replace at once.
+        #[error("meridian: the time of change {id:?} is over: the later change {later:?} is due, and replaces its value")]
+        Superseded { id: String, later: String } => Precondition "CHANGE_SUPERSEDED",
+            "the cluster applies {later} instead; after a halt, run `meridian change apply {later}`";
         /// The author of a scheduled change may not change the configuration any more.
         #[error("meridian: the scheduled change {id:?} is suspended: its author {author} {why}")]
         Suspended { id: String, author: String, why: &'static str } => Precondition "CHANGE_SUSPENDED",

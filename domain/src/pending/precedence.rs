@@ -2,7 +2,7 @@
 //!
 //! | work | another value | the value that the path has already |
 //! |---|---|---|
-//! | a scheduled change | is its conflict | becomes an objection |
+//! | a scheduled change | is its conflict | holds it like a conflict |
 //! | a rollout | is its conflict, which aborts it | aborts it |
 //! | a forecast | suspends it, by its stamp | suspends it |
 //! | the step of a run | lets it wait for an approval | the same |

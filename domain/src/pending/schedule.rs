@@ -3,7 +3,7 @@
 use meridian_access::request::{Call, FeatureWrite as _, Read as _};
 use meridian_configuration::change::plan::read_waiting;
 use meridian_configuration::change::reauthorization::of_approvers;
-use meridian_configuration::change::review::standing_objections;
+use meridian_configuration::change::review::blocking_objection;
 use meridian_configuration::change::set::ChangeSet;
 use meridian_configuration::change::touched::Touched;
 use meridian_configuration::change::{ChangeOperation, ConfigIntent, WaitingChange, problems};
@@ -54,9 +54,9 @@ pub(super) fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rej
             Some(halts) => trouble(call, waiting, &touched, halts, position < PLANNED_MAX)?,
             None => None,
         };
-        let is_declined = !standing_objections(call.view, waiting)?.is_empty();
+        let is_declined = blocking_objection(call.view, waiting)?.is_some();
         let due = match waiting.set.scheduled_ms() {
-            _ if is_declined && !waiting.set.break_glass => Due::Held,
+            _ if is_declined => Due::Held,
             Some(at_ms) => Due::At(at_ms),
             None => Due::WhenApproved,
         };

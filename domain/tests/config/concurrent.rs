@@ -268,7 +268,7 @@ fn other_edits_between_the_steps_of_a_plan_are_conflicts() {
     let plan = plan_of_hours(&mut fixture, "ann", steps());
     fixture.tenant.now_ms += 2 * 3_600_000;
     apply(&mut fixture, &plan[1]).unwrap();
-    assert_eq!(code(apply(&mut fixture, &plan[0])), "CONFIG_MOVED");
+    assert_eq!(code(apply(&mut fixture, &plan[0])), "CONFIG_NOT_FOUND", "it was superseded");
     // The first step moves the element that the second one changes.
     let mut fixture = cart();
     let steps = vec![

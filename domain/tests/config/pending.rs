@@ -1,11 +1,13 @@
 //! The list of pending work: what plans, `explain` and alerts read, and the precedence of people.
 
+use meridian_domain::config::name::FreezeName;
 use meridian_domain::pending::{self, Alert, Kind, Piece, WorkNearWrite, WorkOnDocument};
 use meridian_domain::time::HOUR_MS;
 
 use super::*;
 
 const PROD: &str = "shop/limits@environment/prod";
+const FLAGS: &str = r#"{"flags":{"pay":{"variants":{"on":true,"off":false},"default":"on"}}}"#;
 
 impl ConfigFixture {
     fn with_newest_level() -> Self {
@@ -16,9 +18,33 @@ impl ConfigFixture {
 
     /// Schedules edits for some hours from now.
     pub(super) fn schedule_in(&mut self, hours: u64, id: &str, edits: Vec<Edit>) {
+        self.schedule_by("sam", hours, id, edits);
+    }
+
+    fn schedule_by(&mut self, author: &str, hours: u64, id: &str, edits: Vec<Edit>) {
         let not_before_ms = self.tenant.now_ms + hours * HOUR_MS;
         let set = ChangeSet { not_before_ms, ..ChangeSet::new(change_id(id), edits) };
-        self.operation("sam", ChangeOperation::Propose(set)).unwrap();
+        self.operation(author, ChangeOperation::Propose(set)).unwrap();
+    }
+
+    /// A freeze window whose bounds are hours from now.
+    fn freeze_of_prod(&self, from: u64, until: u64) -> Edit {
+        let state = FreezeState {
+            environment: Some(Environment::new("prod").unwrap()),
+            from_ms: self.tenant.now_ms + from * HOUR_MS,
+            until_ms: self.tenant.now_ms + until * HOUR_MS,
+            reason: "".into(),
+        };
+        let name = FreezeName::new("holidays").unwrap();
+        Edit::SetFreeze { name, state }
+    }
+
+    fn freeze_prod(&mut self, from: u64, until: u64) {
+        self.commit("ann", vec![self.freeze_of_prod(from, until)]).unwrap();
+    }
+
+    fn waiting_ids(&self) -> Vec<String> {
+        self.read(&query::AllWaiting).unwrap().iter().map(|it| it.set.id.to_string()).collect()
     }
 
     /// Applies a change like the leader, an hour later.
@@ -92,6 +118,113 @@ fn a_write_of_the_old_value_overrules_a_scheduled_change_until_it_is_rebased() {
     assert_eq!(fixture.apply_an_hour_later("retry"), "accepted");
     fixture.operation("sam", ChangeOperation::Rebase { change: change_id("sale") }).unwrap();
     assert_eq!(fixture.apply_an_hour_later("sale"), "accepted");
+}
+
+#[test]
+fn a_write_of_the_old_value_also_overrules_an_emergency_change() {
+    let mut fixture = ConfigFixture::with_newest_level();
+    let set = ChangeSet {
+        not_before_ms: fixture.tenant.now_ms + HOUR_MS,
+        break_glass: true,
+        reason: "the sale".into(),
+        ..ChangeSet::new(change_id("sale"), vec![path(PROD, "/max", "500")])
+    };
+    fixture.operation("sam", ChangeOperation::Propose(set)).unwrap();
+    fixture.commit("ann", vec![path(PROD, "/max", "100")]).unwrap();
+
+    let problems = fixture.plan(&change_id("sale")).problems;
+    assert!(problems.iter().any(|it| it.contains("overruled by as:ann")), "{problems:?}");
+    assert_eq!(fixture.apply_an_hour_later("sale"), "CHANGE_DECLINED");
+    fixture.operation("sam", ChangeOperation::Rebase { change: change_id("sale") }).unwrap();
+    assert_eq!(fixture.apply_an_hour_later("sale"), "accepted");
+}
+
+#[test]
+fn a_sale_that_is_over_does_not_start() {
+    let price = || path(PROD, "/retry/wait", "5");
+    for (author, start, end, is_withdrawn) in [
+        ("sam", vec![price()], "50", true),
+        ("sam", vec![price()], "60", true),
+        ("sam", vec![content(PROD, r#"{"max":100,"retry":{"wait":5}}"#)], "50", true),
+        ("sam", vec![path(PROD, "/retry", r#"{"wait":5,"times":9}"#)], "50", false),
+        ("sam", vec![price(), path(PROD, "/banner", "true")], "50", false),
+        ("ann", vec![price()], "50", false),
+    ] {
+        let (mut fixture, case) = (ConfigFixture::with_newest_level(), format!("{start:?} {end}"));
+        fixture.schedule_by(author, 1, "start", start);
+        fixture.schedule_in(2, "end", vec![path(PROD, "/retry/wait", end)]);
+        fixture.freeze_prod(0, 2);
+        assert_eq!(fixture.apply_an_hour_later("start"), "FROZEN", "{case}");
+        assert_eq!(fixture.apply_an_hour_later("start"), "CHANGE_SUPERSEDED", "{case}");
+        let problems = fixture.read(&query::WaitingProblems).unwrap();
+        assert!(problems[&change_id("start")][0].contains(r#""end" is due"#), "{problems:?}");
+
+        assert_eq!(fixture.apply_an_hour_later("end"), "accepted", "{case}");
+        assert_eq!(fixture.waiting_ids().is_empty(), is_withdrawn, "{case}");
+        if !is_withdrawn {
+            assert_eq!(fixture.apply_an_hour_later("start"), "CHANGE_DECLINED", "{case}");
+            assert_eq!(fixture.stuck(Kind::Schedule).len(), 1);
+        }
+        let values = fixture.get("shop/limits", "prod").unwrap();
+        assert!(values.contains(&format!(r#""wait":{end}"#)), "{values}");
+    }
+}
+
+#[test]
+fn a_return_to_the_present_share_overrules_the_step_that_a_freeze_holds_up() {
+    let rules = |percent| format!(r#"[{{"name":"rollout","percent":{percent},"serve":"on"}}]"#);
+    let share = |to| vec![path("shop/flags@environment/prod", "/flags/pay/rules", &rules(to))];
+    let mut fixture = ConfigFixture::with_newest_level();
+    fixture.commit("ann", vec![content("shop/flags@defaults", FLAGS)]).unwrap();
+    fixture.commit("ann", share(10)).unwrap();
+    for (hours, id, percent) in [(1, "first", 20), (2, "peak", 50), (3, "back", 20)] {
+        fixture.schedule_in(hours, id, share(percent));
+    }
+    fixture.freeze_prod(2, 4);
+
+    let outcomes = ["first", "peak", "back", "peak"].map(|id| fixture.apply_an_hour_later(id));
+    assert_eq!(outcomes, ["accepted", "FROZEN", "accepted", "CHANGE_DECLINED"]);
+}
+
+#[test]
+fn overdue_steps_keep_their_order_unless_the_later_one_replaces_them_at_once() {
+    let mut fixture = ConfigFixture::with_newest_level();
+    fixture.schedule_in(1, "first", vec![path(PROD, "/max", "200"), path(PROD, "/unit", "1")]);
+    fixture.schedule_in(2, "second", vec![path(PROD, "/max", "300")]);
+    fixture.tenant.now_ms += HOUR_MS;
+    for step in ["first", "second"] {
+        assert_eq!(fixture.apply_an_hour_later(step), "accepted");
+    }
+
+    // The next sale has no approval.
+    fixture.protect(1);
+    fixture.schedule_in(1, "end", vec![path(PROD, "/max", "100")]);
+    fixture.schedule_in(2, "next", vec![path(PROD, "/max", "400")]);
+    let change = change_id("end");
+    let hash = fixture.plan(&change).effect_hash.into();
+    fixture.operation("bob", ChangeOperation::Approve { change, hash }).unwrap();
+    fixture.tenant.now_ms += HOUR_MS;
+    assert_eq!(fixture.apply_an_hour_later("end"), "accepted");
+    assert_eq!(fixture.waiting_ids(), ["next"]);
+}
+
+#[test]
+fn only_the_planned_end_of_a_pause_cancels_an_overdue_stop() {
+    let switch = |to| vec![path("shop/flags@environment/prod", "/flags/pay/enabled", to)];
+    for (is_pause, expected) in [(true, "CHANGE_SUPERSEDED"), (false, "accepted")] {
+        let mut fixture = ConfigFixture::with_newest_level();
+        fixture.commit("ann", vec![content("shop/flags@defaults", FLAGS)]).unwrap();
+        let mut steps = [(1, "off", "false"), (2, "on", "true")];
+        if !is_pause {
+            steps.reverse();
+        }
+        for (hours, id, to) in steps {
+            fixture.schedule_in(hours, id, switch(to));
+            fixture.tenant.now_ms += 1;
+        }
+        fixture.tenant.now_ms += HOUR_MS;
+        assert_eq!(fixture.apply_an_hour_later("off"), expected);
+    }
 }
 
 #[test]

@@ -11,16 +11,13 @@
 //! A due change that does not take effect is a problem: it is logged once for each reason, `meridian change list` shows the
 //! reason, and the leader counts these changes in a metric. Each also has an alert ([`meridian_domain::pending`]).
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use meridian_domain::change::set::Edit;
 use meridian_domain::change::{ChangeOperation, ConfigIntent, WaitingChange};
-use meridian_domain::config::layer::Layer;
 use meridian_domain::config::name::ChangeId;
-use meridian_domain::config::pointer::Pointer;
-use meridian_domain::config::query::{AllWaiting, Waiting};
+use meridian_domain::config::query::AllWaiting;
 use meridian_domain::incident::halt::ReadHalts;
 use meridian_domain::intent::Intent;
 use meridian_domain::limits;
@@ -50,8 +47,6 @@ const RETRY_PAUSE: Duration = Duration::from_secs(15);
 const APPROVAL_PAUSE: Duration = Duration::from_mins(5);
 /// The code of changes that became due during a halt.
 const MISSED: &str = "AUTOMATION_HALTED";
-/// The code of changes that would change nothing, because an earlier change of their value has not taken effect yet.
-const BEHIND: &str = "EARLIER_CHANGE_WAITS";
 
 #[allow(clippy::expect_used, reason = "the name is registered once, here")]
 static OVERDUE: LazyLock<IntGauge> = LazyLock::new(|| {
@@ -77,16 +72,6 @@ struct Refusal {
 /// Differs whenever a change is proposed again or gets an approval.
 fn last_step_ms(waiting: &WaitingChange) -> u64 {
     waiting.approvals.last().map_or(waiting.at_ms, |last| last.at_ms)
-}
-
-/// The values that a change sets or removes.
-fn values_of(waiting: &WaitingChange) -> impl Iterator<Item = (&Layer, &Pointer)> {
-    waiting.set.edits.iter().filter_map(|edit| match edit {
-        Edit::SetPath { layer, pointer, .. } | Edit::UnsetPath { layer, pointer } => {
-            Some((layer, pointer))
-        }
-        _ => None,
-    })
 }
 
 /// The leader applies due changes.
@@ -146,18 +131,12 @@ impl Schedule {
         let mut waiting = vec![];
         let mut tries = 0;
         let due = in_order(&self.pipeline, name, due).await;
-        // The values of all earlier changes, because an attempt without a rejection may also have stayed undecided.
-        let mut earlier = HashSet::new();
         for (change, is_missed) in &due {
             let (key, last_step_ms) = ((name.clone(), change.set.id.clone()), last_step_ms(change));
             let known = self.refused.get(&key).copied();
-            let follows_another = values_of(change).any(|value| earlier.contains(&value));
-            earlier.extend(values_of(change));
             // Rejected changes pause, so that they do not delay those behind them.
             let is_paused = known.is_some_and(|known| {
-                known.retry_at > Instant::now()
-                    && known.last_step_ms == last_step_ms
-                    && (known.code != BEHIND || follows_another)
+                known.retry_at > Instant::now() && known.last_step_ms == last_step_ms
             });
             if is_paused || tries >= limits::DUE_CHANGES_TRIED_MAX {
                 waiting.extend(known.map(|known| (key, known)));
@@ -167,9 +146,6 @@ impl Schedule {
             tries += usize::from(!is_missed);
             let code = if *is_missed {
                 Some(MISSED)
-            } else if follows_another && changes_nothing(&self.pipeline, &key, now_ms).await {
-                // The end of a sale would pass every guard before its start, and the sale would then never end.
-                Some(BEHIND)
             } else {
                 try_apply(&self.pipeline, &key, now_ms).await
             };
@@ -206,18 +182,6 @@ async fn in_order(
     due.sort_by_key(|waiting| waiting.set.not_before_ms);
     let due = due.into_iter().map(|waiting| (halts.has_missed(&waiting), waiting));
     due.map(|(is_missed, change)| (change, is_missed)).collect()
-}
-
-/// Whether applying a change now would leave all values as they are.
-async fn changes_nothing(
-    pipeline: &Pipeline,
-    (tenant, change): &(TenantName, ChangeId),
-    now_ms: u64,
-) -> bool {
-    let ctx = pipeline.system_context(tenant.clone()).at(now_ms);
-    let query = Waiting { change: change.clone() };
-    let preview = pipeline.read(&ctx, &query, Consistency::Serializable).await;
-    preview.is_ok_and(|preview| preview.content.items.is_empty())
 }
 
 /// Applies a change. Returns the code of its rejection; `None` if it took effect, or if the cluster could not decide.

@@ -45,6 +45,7 @@
 //! | `later_switch` | the conflict of a waiting change with a later stop |
 //! | [`touched`] | the values and secrets that a write or pending work changes |
 //! | [`restatement`] | a write of the present value, which wins over a scheduled change |
+//! | `overdue_steps` | scheduled steps of one value that are due together |
 //! | [`review`] | declining a waiting change, and commenting on it |
 //! | [`protection`] | the approvals and freeze windows of environments |
 //! | [`guard`] | whether a write may take effect; exceptions |
@@ -112,6 +113,7 @@ pub mod layer_states;
 mod masks;
 mod named_list;
 pub mod outbound_permissions;
+mod overdue_steps;
 pub mod ownership;
 mod parent_secrets;
 mod past_difference;

@@ -32,8 +32,8 @@ use crate::change::record::{self, changed_rows};
 use crate::change::set::ChangeSet;
 use crate::change::{
     Approval, ChangeOperation, ConfigIntent, WaitingChange, applied_files, credentials, draft,
-    inherited_lists, layer_states, masks, ownership, revert, review, rollback, rule_intention,
-    secret, switches, waiting,
+    inherited_lists, layer_states, masks, overdue_steps, ownership, revert, review, rollback,
+    rule_intention, secret, switches, waiting,
 };
 use crate::key::{Key, KeySelector};
 use crate::name::{ChangeId, Environment};
@@ -158,7 +158,12 @@ pub fn withdraw(call: Call<'_>, change: &ChangeId) -> Result<Txn, Rejection> {
     guarded_txn(&reader, ops, &[])
 }
 
-fn withdrawals(view: &dyn View, changes: &[ChangeId], caller: &str, now_ms: u64) -> Vec<Op> {
+pub(super) fn withdrawals(
+    view: &dyn View,
+    changes: &[ChangeId],
+    caller: &str,
+    now_ms: u64,
+) -> Vec<Op> {
     let mut ops: Vec<Op> = changes.iter().map(|it| delete(&Key::Waiting(it.clone()))).collect();
     if !changes.is_empty() && view.cluster().level() >= level::WITHDRAWAL_MESSAGES {
         let stamps = changes.iter().take(1).map(|it| stamp(caller, now_ms, it)).collect();
@@ -206,6 +211,37 @@ fn apply(
     if now_ms < waiting.set.not_before_ms {
         return Err(not_yet(&waiting.set, now_ms));
     }
+    // A person may apply a step whose time is over.
+    if caller == Principal::System.name() {
+        overdue_steps::check(reader, &waiting, now_ms)?;
+    }
+
+    let mut planned =
+        commit_waiting(reader, (&held, &waiting), principal, caller, now_ms, may_see)?;
+    overdue_steps::end_earlier(reader, &waiting, now_ms, &mut planned.txn)?;
+    Ok(planned)
+}
+
+/// Fails if the leader could not apply a due change now, apart from later steps.
+pub(super) fn check_applicable(
+    reader: &RowReader<'_>,
+    change: &ChangeId,
+    now_ms: u64,
+) -> Result<(), Rejection> {
+    let (held, waiting) = read_waiting_row(reader, change)?;
+    reauthorization::check_author(reader.view(), &held, &waiting, now_ms)?;
+    let leader = &Principal::System;
+    commit_waiting(reader, (&held, &waiting), leader, leader.name(), now_ms, &|_| false).map(drop)
+}
+
+fn commit_waiting(
+    reader: &RowReader<'_>,
+    (held, waiting): (&DecodedRow, &WaitingChange),
+    principal: &Principal,
+    caller: &str,
+    now_ms: u64,
+    may_see: MaySee<'_>,
+) -> Result<PlannedCommit, Rejection> {
     // A comment also writes the row.
     revert::check_labels(reader, &waiting.set, held.written_at())?;
     let by = CommitContext {
@@ -217,7 +253,7 @@ fn apply(
         now_ms,
         may_see,
     };
-    commit(reader, &waiting.set, &by, Some((&held, &waiting)))
+    commit(reader, &waiting.set, &by, Some((held, waiting)))
 }
 
 /// Returns an error if instances already use the change, because only its rollout may replace or end it.

@@ -69,8 +69,7 @@ pub(crate) fn problems(
             }
         }));
     } else {
-        let objections = review::standing_objections(view, &waiting)?;
-        let objection = objections.first().filter(|_| !waiting.set.break_glass);
+        let objection = review::blocking_objection(view, &waiting)?;
         found.extend(objection.map(|it| sentence(&review::declined(&waiting, it).to_string())));
         let conflicts = waiting::conflicts(&reader, &waiting)?;
         if is_visible {

@@ -28,7 +28,6 @@ use meridian_secret_value::{Label, Versions};
 use crate::change::guard::exception_uses;
 use crate::change::history::{self, ChangedRow, HistoryEntry, Record};
 use crate::change::impact::Impact;
-use crate::change::review::Verdict;
 use crate::change::{WaitingChange, guard, past_impact, plan};
 use crate::derived;
 use crate::key::{Key, RowKind};
@@ -144,7 +143,7 @@ fn of_waiting(held: &DecodedRow) -> Option<News> {
     let (waiting, stamp) = (held.state::<WaitingChange>().ok()?, held.row.stamps.first()?);
     let (revision, change) = (held.revision, waiting.set.id.clone());
     if stamp.revision != 0 {
-        let last = waiting.remarks.last().filter(|last| last.verdict == Verdict::Declined)?.clone();
+        let last = waiting.remarks.last().filter(|last| last.is_objection())?.clone();
         let subject = Subject::Declined(waiting, last.text);
         return Some(News { revision, at_ms: last.at_ms, change, by: last.author, subject });
     }

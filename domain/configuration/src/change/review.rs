@@ -56,11 +56,20 @@ pub enum Verdict {
     Declined,
     /// The change was declined, and approved or proposed again since then.
     Settled,
+    /// A [later decision](super::restatement) about its values holds the change until it is
+    /// proposed again. No exception passes this, and it does not depend on its author.
+    Overruled,
+}
+
+impl Remark {
+    pub(super) fn is_objection(&self) -> bool {
+        matches!(self.verdict, Verdict::Declined | Verdict::Overruled)
+    }
 }
 
 encoding! {
     struct Remark { author, at_ms, text, verdict }
-    enum Verdict { 0 => Comment, 1 => Declined, 2 => Settled }
+    enum Verdict { 0 => Comment, 1 => Declined, 2 => Settled, 3 => Overruled }
 }
 
 /// Adds a remark to a waiting change.
@@ -189,7 +198,7 @@ pub(super) fn of_earlier_proposal(earlier: WaitingChange, set: &ChangeSet) -> Ve
     }
 
     for remark in &mut remarks {
-        if remark.verdict == Verdict::Declined {
+        if remark.is_objection() {
             remark.verdict = Verdict::Settled;
         }
     }
@@ -199,7 +208,20 @@ pub(super) fn of_earlier_proposal(earlier: WaitingChange, set: &ChangeSet) -> Ve
 /// The rejection of a change because of an objection.
 pub(super) fn declined(waiting: &WaitingChange, objection: &Remark) -> ConfigRejection {
     let (who, text) = (actor::name(&objection.author), objection.text.to_string());
-    ConfigRejection::Declined { id: waiting.set.id.to_string(), who, text }
+    let id = waiting.set.id.to_string();
+    if objection.verdict == Verdict::Overruled {
+        return ConfigRejection::Overruled { id, who, text };
+    }
+    ConfigRejection::Declined { id, who, text }
+}
+
+/// The first objection that holds a change up. An emergency change passes most of them.
+pub fn blocking_objection<'w>(
+    view: &dyn View,
+    waiting: &'w WaitingChange,
+) -> Result<Option<&'w Remark>, Rejection> {
+    let mut standing = standing_objections(view, waiting)?.into_iter();
+    Ok(standing.find(|it| !waiting.set.break_glass || it.verdict == Verdict::Overruled))
 }
 
 /// The objections that block a change.
@@ -217,6 +239,9 @@ pub fn standing_objections<'w>(
 /// Why the author of an objection cannot be asked any more. Losing a role or a token is no such
 /// reason: it must not silence a reviewer.
 pub(super) fn lapse_of(view: &dyn View, objection: &Remark) -> Result<Option<Lapse>, Rejection> {
+    if objection.verdict == Verdict::Overruled {
+        return Ok(None);
+    }
     let author = recorded(view, &objection.author)?;
     if Person::behind(view, &author)?.is_disabled() {
         return Ok(Some(Lapse::Disabled));
@@ -228,6 +253,6 @@ pub(super) fn lapse_of(view: &dyn View, objection: &Remark) -> Result<Option<Lap
 impl WaitingChange {
     /// Why others have declined it.
     pub fn objections(&self) -> impl Iterator<Item = &Remark> {
-        self.remarks.iter().filter(|remark| remark.verdict == Verdict::Declined)
+        self.remarks.iter().filter(|remark| remark.is_objection())
     }
 }

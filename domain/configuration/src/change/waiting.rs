@@ -210,21 +210,18 @@ pub(crate) fn conflicts(
     Ok(found)
 }
 
-/// Whether a change edits a layer, and was proposed when a path of it had its `present` value.
-pub(super) fn replaces(
+/// The values that a layer had when a change was proposed. For a layer whose revision the change
+/// has not noted, these are the present ones.
+pub(super) fn content_at_proposal(
     reader: &RowReader<'_>,
     waiting: &WaitingChange,
-    layer: &Layer,
-    path: &Pointer,
-    present: &Value,
-) -> Result<bool, Rejection> {
-    let key = Key::Content(layer.clone()).encode();
-    let moved = MovedRows::of(reader, waiting)?;
-    let Some(row) = moved.rows.get(&key) else {
-        return Ok(waiting.bases.iter().any(|(edited, _)| *edited == key));
+    layer: &Key,
+) -> Result<Option<Value>, Rejection> {
+    let state = match MovedRows::of(reader, waiting)?.rows.remove(&layer.encode()) {
+        Some(row) => row.was.flatten(),
+        None => reader.get(layer)?.map(|held| held.row.state.clone()),
     };
-    let was = content_of(row.was.as_ref().and_then(Option::as_ref))?;
-    Ok(was.is_some_and(|content| content.value.at(path) == Some(present)))
+    Ok(content_of(state.as_ref())?.map(|content| content.value))
 }
 
 /// The rows that were changed since a change was proposed, and that it edits.

@@ -61,6 +61,7 @@ use self::approvals::Tally;
 use self::exception_rights::ExceptionalWrite;
 use crate::change::impact::Impact;
 use crate::change::protection::{self, Restrictions};
+use crate::change::review::Verdict;
 use crate::change::{Approval, WaitingChange, reauthorization, record, review};
 use crate::name::Environment;
 use crate::reader::{DecodedRow, Draft};
@@ -109,6 +110,12 @@ pub fn decide(
     impact: &Impact,
     claim: &Claim<'_>,
 ) -> Result<Passage, Rejection> {
+    if let Some((_, waiting)) = claim.waiting
+        && let Some(remark) = waiting.objections().find(|it| it.verdict == Verdict::Overruled)
+    {
+        return Err(review::declined(waiting, remark).into());
+    }
+
     let restrictions = protection::restrictions(draft, impact, claim.now_ms)?;
     let tally = match claim.waiting {
         Some((row, waiting)) => {

@@ -1,0 +1,178 @@
+//! Scheduled steps of one value that are due together, as after a freeze or a late approval.
+//!
+//! Applied in order, they would show readers a value whose time is over, such as the price of a
+//! sale that has ended. So the leader does not apply a step while a later one that *supersedes* it
+//! can take effect. The transaction of the later step ends it:
+//!
+//! | the later step | the earlier one |
+//! |---|---|
+//! | has the same author, and replaces all of its values | is withdrawn |
+//! | restores one of its values, or its switch of a flag | is [overruled](super::restatement) |
+//!
+//! All other steps keep their order.
+
+use meridian_core::actor::Actor;
+use meridian_core::limits;
+use meridian_core::rejection::Rejection;
+use meridian_core::txn::Txn;
+
+use crate::change::plan::{check_applicable, read_waiting_row, withdrawals};
+use crate::change::set::Edit;
+use crate::change::touched::{NewValue, Touched, TouchedValue};
+use crate::change::{WaitingChange, restatement, waiting};
+use crate::key::{Key, RowKind};
+use crate::reader::{RowReader, Rows as _};
+use crate::rejection::ConfigRejection;
+use crate::value::Value;
+
+/// What a later step does to one that it supersedes.
+enum Fate {
+    Withdrawn,
+    Overruled,
+}
+
+/// Fails if a later step supersedes a change. One that is stuck does not: it must not hold up the
+/// end of a sale, or a stop.
+pub(super) fn check(
+    reader: &RowReader<'_>,
+    change: &WaitingChange,
+    now_ms: u64,
+) -> Result<(), Rejection> {
+    if change.set.not_before_ms == 0 {
+        return Ok(());
+    }
+    let reader = RowReader::of(reader.view());
+    let touched = Touched::of_waiting(&reader, change);
+
+    let all = due(&reader, now_ms)?;
+    let superseding = all.iter().filter(|later| {
+        precedes(change, later) && matches!(fate(&reader, change, &touched, later), Ok(Some(_)))
+    });
+    let mut planned = superseding.take(limits::DUE_CHANGES_TRIED_MAX).map(|later| &later.set.id);
+    let Some(later) = planned.find(|id| check_applicable(&reader, id, now_ms).is_ok()) else {
+        return Ok(());
+    };
+    Err(ConfigRejection::Superseded { id: change.set.id.to_string(), later: later.to_string() }
+        .into())
+}
+
+/// Adds the end of the steps that a change supersedes to the transaction that applies it.
+pub(super) fn end_earlier(
+    reader: &RowReader<'_>,
+    change: &WaitingChange,
+    now_ms: u64,
+    txn: &mut Txn,
+) -> Result<(), Rejection> {
+    if change.set.scheduled_ms().is_none() {
+        return Ok(());
+    }
+    let reader = RowReader::of(reader.view());
+
+    let mut withdrawn = vec![];
+    for earlier in due(&reader, now_ms)?.iter().filter(|other| precedes(other, change)) {
+        let touched = Touched::of_waiting(&reader, earlier);
+        let Some(fate) = fate(&reader, earlier, &touched, change)? else { continue };
+        let id = &earlier.set.id;
+        let (held, _) = read_waiting_row(&reader, id)?;
+        txn.compares.push(restatement::unchanged(id, &held));
+
+        match fate {
+            Fate::Withdrawn => withdrawn.push(id.clone()),
+            Fate::Overruled => {
+                let text = format!(
+                    "its time is over, because {} has taken effect; `meridian change withdraw \
+                     {id}` deletes it",
+                    change.set.id
+                );
+                let remark = restatement::overrule(&reader, &held, &change.author, &text, now_ms)?;
+                txn.success.extend(remark);
+            }
+        }
+    }
+    txn.success.extend(withdrawals(reader.view(), &withdrawn, &change.author, now_ms));
+    Ok(())
+}
+
+/// The changes that the leader tries to apply.
+fn due(reader: &RowReader<'_>, now_ms: u64) -> Result<Vec<WaitingChange>, Rejection> {
+    let rows = reader.peek(&RowKind::Waiting.prefix(), false)?;
+    // A damaged row must not hold up the others.
+    let all = rows.iter().filter_map(|(_, held)| held.state::<WaitingChange>().ok());
+    Ok(all.filter(|waiting| (1..=now_ms).contains(&waiting.set.not_before_ms)).collect())
+}
+
+/// A change that is applied when approved is meant for the time of its proposal.
+fn precedes(earlier: &WaitingChange, later: &WaitingChange) -> bool {
+    let meant_ms = earlier.set.scheduled_ms().unwrap_or(earlier.at_ms);
+    later.set.scheduled_ms().is_some_and(|later_ms| meant_ms < later_ms)
+}
+
+/// `None` if `later` does not supersede `earlier`, which touches `touched`.
+fn fate(
+    reader: &RowReader<'_>,
+    earlier: &WaitingChange,
+    touched: &Touched,
+    later: &WaitingChange,
+) -> Result<Option<Fate>, Rejection> {
+    // Only the end of a planned pause may cancel a stop; see `later_switch`.
+    if later.at_ms < earlier.at_ms && touched.values.iter().any(TouchedValue::switches_off) {
+        return Ok(None);
+    }
+
+    let planned = Touched::of_edits(reader, &later.set.edits).values;
+    let undoes = |value: &&TouchedValue| {
+        touched.values.iter().any(|own| {
+            value.contradicts(own) || own.after == NewValue::Unknown && contains(own, value)
+        })
+    };
+    let undoing: Vec<_> = planned.iter().filter(undoes).collect();
+    if undoing.is_empty() {
+        return Ok(None);
+    }
+
+    // Files and rules of flags are merged with what they find, so they replace nothing for certain.
+    let mut replaced: Vec<_> = later.set.edits.iter().filter_map(TouchedValue::named_by).collect();
+    replaced.retain(|value| {
+        !later.intentions.iter().any(|it| it.layer == value.layer && it.pointer() == value.path)
+    });
+    let is_replaced = |own: &TouchedValue| replaced.iter().any(|value| contains(value, own));
+    if earlier.set.scheduled_ms().is_some()
+        && Actor::parse(&earlier.author).person == Actor::parse(&later.author).person
+        && earlier.set.edits.iter().all(is_of_values)
+        && touched.values.iter().all(is_replaced)
+    {
+        return Ok(Some(Fate::Withdrawn));
+    }
+
+    // A step that changes nothing passes every guard, and could not undo the earlier one later.
+    for value in undoing {
+        let key = Key::Content(value.layer.clone());
+        let present = reader.get(&key)?.map(|held| held.content()).transpose()?;
+        if value.is_switch()
+            || has(present.as_deref(), value)
+            || has(waiting::content_at_proposal(reader, later, &key)?.as_ref(), value)
+        {
+            return Ok(Some(Fate::Overruled));
+        }
+    }
+    Ok(None)
+}
+
+/// Whether the content of a layer has the new value already.
+fn has(content: Option<&Value>, value: &TouchedValue) -> bool {
+    let found = content.and_then(|content| content.at(&value.path));
+    match &value.after {
+        NewValue::Set(wanted) => found == Some(wanted),
+        NewValue::Removed => found.is_none(),
+        NewValue::Unknown => false,
+    }
+}
+
+fn contains(outer: &TouchedValue, inner: &TouchedValue) -> bool {
+    outer.layer == inner.layer && outer.path.is_prefix_of(&inner.path)
+}
+
+/// Whether [`Touched`] describes all that an edit does.
+fn is_of_values(edit: &Edit) -> bool {
+    matches!(edit, Edit::SetPath { .. } | Edit::UnsetPath { .. } | Edit::SetContent { .. })
+}
