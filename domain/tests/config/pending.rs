@@ -228,6 +228,37 @@ fn only_the_planned_end_of_a_pause_cancels_an_overdue_stop() {
 }
 
 #[test]
+fn a_plan_names_the_freeze_that_will_hold_it_up() {
+    let mut fixture = ConfigFixture::with_newest_level();
+    fixture.freeze_prod(2, 4);
+    for (hours, layer, value, is_named) in [
+        (1, PROD, "500", false),
+        (3, PROD, "500", true),
+        (3, PROD, "100", true),
+        (3, "shop/limits@environment/dev", "500", false),
+        (4, PROD, "500", false),
+    ] {
+        fixture.schedule_in(hours, "step", vec![path(layer, "/max", value)]);
+        let hints = fixture.plan(&change_id("step")).description.hints;
+        let found = hints.iter().any(|hint| hint.text.contains("freeze window holidays"));
+        assert_eq!(found, is_named, "{hours} {layer} {value}: {hints:?}");
+    }
+}
+
+#[test]
+fn the_plan_of_a_freeze_names_the_changes_that_it_will_hold_up() {
+    let mut fixture = ConfigFixture::with_newest_level();
+    fixture.schedule_in(1, "start", vec![path(PROD, "/max", "500")]);
+    fixture.schedule_in(3, "end", vec![path(PROD, "/max", "100")]);
+    fixture.schedule_in(3, "dev", vec![path("shop/limits@environment/dev", "/max", "2")]);
+
+    let freeze = fixture.freeze_of_prod(2, 4);
+    let set = fixture.set(vec![freeze]);
+    let hints = fixture.read(&query::DryRun { set }).unwrap().description.hints;
+    assert!(hints.iter().any(|hint| hint.text.ends_with("scheduled changes: end")), "{hints:?}");
+}
+
+#[test]
 fn repeating_the_start_of_a_sale_does_not_overrule_its_end() {
     let mut fixture = ConfigFixture::with_newest_level();
     fixture.schedule_in(1, "end", vec![path(PROD, "/max", "100")]);

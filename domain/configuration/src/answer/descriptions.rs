@@ -69,7 +69,7 @@ impl Read for Written<'_> {
             None => (&[][..], Some(Impact::default())),
         };
         let selection = Selection::visible(view, rows, impact.as_ref(), visibility);
-        let mut description = selection.describe_for_author(view, visibility, edits);
+        let mut description = selection.describe_for_author(call, visibility, edits);
 
         if let (Self::Secret(_, revision), Some(_)) = (*self, &past) {
             description.hints.extend(bypassed(&reader, revision)?);

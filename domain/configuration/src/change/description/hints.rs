@@ -50,7 +50,7 @@ impl Selection<'_> {
         set: &ChangeSet,
         restrictions: &Restrictions,
     ) -> EffectDescription {
-        let mut description = self.describe_for_author(call.view, visibility, &set.edits);
+        let mut description = self.describe_for_author(call, visibility, &set.edits);
 
         // Its approvers have seen that nobody gets the feature, also if its launch is scheduled.
         if !restrictions.approvals.is_empty()
@@ -65,16 +65,19 @@ impl Selection<'_> {
                 command: String::new(),
             });
         }
+        description.hints.extend(self.freezes_ahead(call, set).unwrap_or_default());
         description
     }
 
-    /// The statements with hints. `view` is that before or after the write; `edits` are empty if they are not known any more.
+    /// The statements with hints. The view is that before or after the write; `edits` are empty if
+    /// they are not known any more.
     pub fn describe_for_author(
         &self,
-        view: &dyn View,
+        call: Call<'_>,
         visibility: Visibility<'_>,
         edits: &[Edit],
     ) -> EffectDescription {
+        let view = call.view;
         let found = self.impact.map(|impact| super::access::hints(&impact.readers, visibility));
         let effort = Effort::new(served::STEPS_MAX);
         let mut hints =
@@ -84,6 +87,7 @@ impl Selection<'_> {
         hints.found.extend(super::replacements::hints(self, view, visibility, edits));
         hints.found.extend(super::schemas::hints(self, edits));
         hints.found.extend(super::terraform::of_revert(self, view, edits));
+        hints.found.extend(self.frozen_schedules(call).unwrap_or_default());
         for (key, row, _) in self.rows.iter().take(EXAMINED_MAX) {
             hints.of_row(key, row);
             // The present secrets say nothing about the past creation of their environment.

@@ -24,6 +24,7 @@
 //! | `rollouts` | the rollouts that outlast a rollback or a swap |
 //! | `labels` | the secrets that pinned programs lack |
 //! | `touches` | the values that a write touches, for the hints about pending work |
+//! | `freezes` | scheduled changes whose time lies within a freeze window |
 //! | `stops` | the flags that stay stopped |
 //! | `swaps` | what a tenant loses or gets back in a swap |
 //!
@@ -34,6 +35,7 @@
 mod access;
 mod detail;
 mod flags;
+mod freezes;
 mod hints;
 mod labels;
 mod pinned_flags;
