@@ -283,6 +283,9 @@ features! {
 
     /// Stops of flags are rows of their own. Older members would serve a stopped flag.
     FLAG_STOPS = 7, "stops of flags that hold against rollouts, rollbacks, imports and labels: until then, `flag off` edits a layer";
+
+    /// A waiting change can have the verdict "overruled". Older members cannot read it.
+    OVERRULED_CHANGES = 7, "writes that also hold up a scheduled change with --break-glass";
 }
 
 /// The highest level that this program supports.

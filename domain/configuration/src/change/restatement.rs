@@ -24,8 +24,6 @@ use crate::row::{Row, RowState as _};
 
 /// The maximum number of edits of a write that are examined. A person names only a few paths.
 const EXAMINED_MAX: usize = 20;
-/// Older members cannot read [`Verdict::Overruled`]. Below this level, an objection stands in.
-const OVERRULED_LEVEL: u32 = level::FLAG_STOPS;
 
 /// The values that edits set although their layers have them. Switches of flags have stops instead.
 pub fn restated(reader: &RowReader<'_>, edits: &[Edit]) -> Result<Touched, Rejection> {
@@ -85,8 +83,12 @@ pub(super) fn overrule(
     now_ms: u64,
 ) -> Result<Option<Op>, Rejection> {
     let mut waiting: WaitingChange = held.state()?;
-    let verdict =
-        if reader.level() >= OVERRULED_LEVEL { Verdict::Overruled } else { Verdict::Declined };
+    // Until all members can read that verdict, an objection stands in.
+    let verdict = if reader.level() >= level::OVERRULED_CHANGES {
+        Verdict::Overruled
+    } else {
+        Verdict::Declined
+    };
     if reader.level() < level::CHANGE_COMMENTS
         || standing_objections(reader.view(), &waiting)?.iter().any(|it| it.verdict == verdict)
     {
