@@ -39,7 +39,7 @@ pub enum Obstacle {
     Frozen,
     /// Another change has modified what this one is based on.
     Overtaken,
-    /// The person behind the rollout may not apply the change any more. The text says who, and why.
+    /// The person behind the rollout may not apply the change any more, or an approval has lapsed.
     Suspended(Box<str>),
 }
 

@@ -8,7 +8,7 @@
 //! ```
 //!
 //! Approvals, freeze windows, schemas and conflicts are judged at the start like for a commit, and again when the change is
-//! committed at the end. An abort checks nothing but the permission, and needs no space in the store.
+//! committed at the end; approvals also in between. An abort checks nothing but the permission, and needs no space in the store.
 
 use std::collections::BTreeSet;
 
@@ -49,7 +49,7 @@ use crate::rows::{
     ACTIVE_MAX, DOCUMENTS_MAX, DocumentPlace, ENDED_KEPT, StoredRollout, active, delete, ended,
     find, find_active, has_room_for,
 };
-use crate::standing::lapse;
+use crate::standing::{lapse, missing_approval};
 use crate::state::{Rollout, Status};
 
 /// How long a repeated decision counts as the same one, in milliseconds.
@@ -479,7 +479,12 @@ impl FeatureWrite for ChangeRollout {
             return Ok(Txn::guarded(guards, vec![]));
         }
         let guards = match self.operation {
-            Operation::Resume => not_frozen(view, &stored, call.now_ms)?,
+            Operation::Resume => {
+                if let Some(why) = missing_approval(view, &self.change, call.now_ms)? {
+                    return Err(RolloutRejection::Suspended { why }.into());
+                }
+                not_frozen(view, &stored, call.now_ms)?
+            }
             Operation::Approve => {
                 check_standing(view, &stored, call.now_ms)?;
                 not_frozen(view, &stored, call.now_ms)?

@@ -142,6 +142,11 @@ impl Shop {
     fn roll_out(&mut self) -> ChangeId {
         self.tenant.level = level::NEWEST;
         let change = self.propose("dev", 0);
+        self.start_rollout(&change);
+        change
+    }
+
+    fn start_rollout(&mut self, change: &ChangeId) {
         let step = |audience| Step { audience, hold_ms: 0, gate: Gate::Open };
         let first = Audience { instances: ["web-1".into()].into(), ..Audience::default() };
         let start = StartRollout {
@@ -149,7 +154,6 @@ impl Shop {
             plan: Plan::new(vec![step(first), step(Audience::everyone())]),
         };
         assert!(self.tenant.write("ann", Intent::feature(start)).unwrap());
-        change
     }
 
     /// What the leader does each second, while instances report no problem. Returns the state of the rollout.
@@ -295,6 +299,31 @@ fn a_rollout_needs_the_person_who_started_or_resumed_it() {
         assert!(matches!(again.status, Status::Paused(PauseReason::Suspended(_))), "{again:?}");
         assert!(shop.decide("root", &change, RolloutOperation::Abort).unwrap());
     }
+}
+
+#[test]
+fn a_rollout_says_that_it_waits_for_an_approval_that_has_lapsed() {
+    let mut shop = Shop::open();
+    shop.tenant.level = level::NEWEST;
+    shop.add_user("eve", &["meridian:approver"]);
+    let change = shop.propose("prod", 0);
+    shop.approve("bob", &change);
+    shop.start_rollout(&change);
+    assert_eq!(shop.advance(&change, NOW_MS).stage, Stage::Step(1));
+
+    shop.delete_user("bob");
+    let suspended = shop.advance(&change, NOW_MS);
+    let why = suspended.explanation();
+    assert_eq!(suspended.stage, Stage::Step(1));
+    assert!(why.contains("0 of 1 required approvals for prod, because user:bob does not"), "{why}");
+    assert!(why.contains(&format!("`meridian change approve {change}`")), "{why}");
+    let early = shop.decide("ann", &change, RolloutOperation::Resume);
+    assert_eq!(early.unwrap_err().code(), "ROLLOUT_SUSPENDED");
+
+    shop.approve("eve", &change);
+    assert!(shop.decide("ann", &change, RolloutOperation::Resume).unwrap());
+    let baking = shop.advance(&change, NOW_MS + 1);
+    assert_eq!(shop.advance(&change, baking.due_ms()).status, Status::Completed);
 }
 
 #[test]

@@ -19,7 +19,8 @@ pub enum PauseReason {
     Requested,
     /// The change could not be committed. The text is the reason.
     Blocked(Box<str>),
-    /// The person who started or resumed it may not apply the change any more. The text says who, and why.
+    /// The person who started or resumed it may not apply the change any more, or an approval has
+    /// lapsed. The text says who, and why.
     Suspended(Box<str>),
 }
 
