@@ -6,6 +6,9 @@
 //! An instance that restarts with new values may do so again after the same time. It therefore has
 //! to use them for twice as long as it did before ([`required_ms`]). So a program that crashes
 //! every 12 seconds is no evidence for a step of 10 seconds, nor for a later one.
+//!
+//! Other changes and rotations also alter the content, and `meridian run` then restarts its command.
+//! That is no crash, so the time goes on.
 
 use crate::evidence::PROOF_MS_MAX;
 use crate::observation::Sighting;
@@ -14,24 +17,35 @@ use crate::observation::Sighting;
 /// instance, and messages need some time.
 const SAME_START_MS: u64 = 2_000;
 
-/// Since when an instance has certainly used its content, by the clock of the leader.
+/// Since when an instance has certainly used the old or the new values, by the clock of the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Endurance {
     pub began_ms: u64,
     /// Whether it could not use its content before, either.
     pub was_failing: bool,
+    /// The same time for its exact content, which other changes alter too.
+    content_ms: u64,
+    /// Whether it has taken the new values. Its reports do not show this just after another change.
+    has_new_values: bool,
 }
 
 impl Endurance {
     pub fn of(first: &Sighting) -> Self {
-        Self { began_ms: first.began_ms.unwrap_or(first.reported_ms), was_failing: false }
+        let began_ms = first.began_ms.unwrap_or(first.reported_ms);
+        let has_new_values = first.usage.is_applied;
+        Self { began_ms, was_failing: false, content_ms: began_ms, has_new_values }
     }
 
     /// Adds the next sighting. Returns whether the instance has restarted with the same content.
     pub fn add(&mut self, before: &Sighting, now: &Sighting) -> bool {
-        let began_ms = Self::of(now).began_ms;
+        let anew = Self::of(now);
         if before.content != now.content {
-            *self = Self { began_ms, was_failing: before.has_failure };
+            let has_run_on = before.is_connected
+                && !before.has_failure
+                && (now.is_unbroken || now.requests >= before.requests);
+            let is_switch = anew.has_new_values && !self.has_new_values;
+            let kept = if has_run_on && !is_switch { *self } else { anew };
+            *self = Self { was_failing: before.has_failure, content_ms: anew.content_ms, ..kept };
             return false;
         }
 
@@ -39,9 +53,18 @@ impl Endurance {
         if now.is_unbroken || now.began_ms.is_none() && now.requests >= before.requests {
             return false;
         }
-        let has_restarted = is_later(began_ms, self.began_ms);
-        self.began_ms = self.began_ms.max(began_ms);
+        let has_restarted = is_later(anew.content_ms, self.content_ms);
+        let has_other_change = self.began_ms < self.content_ms;
+        self.content_ms = self.content_ms.max(anew.content_ms);
+        if has_restarted || !has_other_change {
+            self.began_ms = self.content_ms;
+        }
         has_restarted
+    }
+
+    /// Notes that the rollout gives it the committed values.
+    pub fn withdraw(&mut self) {
+        self.has_new_values = false;
     }
 }
 

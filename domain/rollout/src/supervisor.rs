@@ -31,9 +31,7 @@ const COUNTS_SAVED: (u64, u64) = (30_000, 1_000);
 impl RolloutObservation {
     /// The numbers of instances, as far as one observation shows them.
     pub fn counts(&self, now_ms: u64) -> InstanceCounts {
-        let mut fleet = Fleet::default();
-        let look = Look { now_ms, is_inherited: true, is_disturbed: false };
-        fleet.add(&self.stored.rollout, self.sightings.clone(), &[], look);
+        let fleet = Fleet::of_present(&self.stored.rollout, self.sightings.clone(), now_ms);
         fleet.count(&self.stored, now_ms)
     }
 }
@@ -63,12 +61,21 @@ pub struct Supervisor {
     counters: Option<Counters>,
     current: Option<Current>,
     saved_ms: u64,
+    /// Whether all instances can have reported to this leader at some time.
+    has_met_all: bool,
 }
 
 impl Supervisor {
     pub fn new(leader_since_ms: u64) -> Self {
         let fleet = Fleet::default();
-        Self { leader_since_ms, fleet, counters: None, current: None, saved_ms: 0 }
+        Self {
+            leader_since_ms,
+            fleet,
+            counters: None,
+            current: None,
+            saved_ms: 0,
+            has_met_all: false,
+        }
     }
 
     /// Adds an observation. Returns the next state if it has to be stored now.
@@ -119,13 +126,23 @@ impl Supervisor {
 
         ended.sort_unstable();
         let look = Look { now_ms, is_inherited, is_disturbed };
-        let losses = self.fleet.add(&stored.rollout, sightings, &ended, look);
+        let mut losses = self.fleet.add(&stored.rollout, sightings, &ended, look);
+        let instances = self.fleet.count(&stored, now_ms);
+
+        // The last report of a crashed instance can have been lost with the last leader. A share
+        // shows this by a vacant seat, and other stages only by their size.
+        let is_roll_call = has_all_reports && !std::mem::replace(&mut self.has_met_all, true);
+        if is_roll_call && is_inherited && before.share().is_none() {
+            let known = instances.selected + before.roster.losses.selected;
+            losses.selected = losses.selected.max(before.roster.size.saturating_sub(known));
+        }
+
         let counters = self.counters.get_or_insert_with(|| Counters::after(&before.baseline));
         let increase = counters.add(&self.fleet.totals(), before.plan.false_alarms);
         let seats = before.seats.as_ref().filter(|_| before.share().is_some());
 
         let mut evidence = Evidence {
-            instances: self.fleet.count(&stored, now_ms),
+            instances,
             has_all_reports,
             losses,
             held: seats.map(|seats| self.fleet.held(seats, has_all_reports)),

@@ -94,6 +94,15 @@ pub struct Fleet {
 }
 
 impl Fleet {
+    /// The instances that one observation shows to be present.
+    pub fn of_present(rollout: &Rollout, sightings: Vec<Sighting>, now_ms: u64) -> Self {
+        let mut fleet = Self::default();
+        let look = Look { now_ms, is_inherited: true, is_disturbed: false };
+        fleet.add(rollout, sightings, &[], look);
+        fleet.known.retain(|_, known| known.presence == Presence::Present);
+        fleet
+    }
+
     /// Adds an observation, and returns the losses since the last one. `rollout` is the stored
     /// state. `ended` has the sorted ids of instances whose programs have exited with success.
     pub fn add(
@@ -216,7 +225,7 @@ impl Fleet {
     }
 }
 
-/// An uninterrupted use of one content.
+/// An uninterrupted use of the old or the new values.
 #[derive(Clone, Copy)]
 struct Life {
     began_ms: u64,
@@ -244,17 +253,24 @@ impl Known {
             listed_ms: look.now_ms,
             last: sighting,
         };
-        // An earlier leader has counted the losses of its time, but not a failure after its last look.
-        let Sighting { name, target, takes_part, usage, reported_ms, .. } = &known.last;
-        let is_uncounted = usage.has_exited
-            && *takes_part
-            && *reported_ms > rollout.roster.losses.last_ms
-            && rollout.delivery(name, target) != Delivery::Committed;
-        let is_counted = look.is_inherited && !is_uncounted;
+        let is_counted = look.is_inherited && known.was_counted(rollout);
         if !known.is_present(look.now_ms) && (is_counted || !is_of_stage) {
             known.presence = Presence::Gone;
         }
         known
+    }
+
+    /// Whether an earlier leader has stored the loss of this absent instance. Its last stored loss
+    /// says how far it has counted, for selected instances and for the others alike.
+    fn was_counted(&self, rollout: &Rollout) -> bool {
+        let Sighting { name, target, usage, reported_ms, .. } = &self.last;
+        let has_lost_seat =
+            usage.is_applied && rollout.delivery(name, target) == Delivery::Committed;
+        let unnoticed_ms =
+            if usage.has_exited { 0 } else { self.age_ms_max() + ABSENT_MS_MAX - SAME_REPORT_MS };
+        let losses = &rollout.roster.losses;
+        let counted_ms = rollout.since_ms.max(losses.last_ms).max(losses.others_last_ms);
+        has_lost_seat || reported_ms + unnoticed_ms <= counted_ms
     }
 
     /// Adds the next sighting. Returns whether the instance has restarted since the last one.
@@ -296,6 +312,9 @@ impl Known {
         if !self.is_selected() && delivery != Delivery::Committed && !usage.is_applied {
             self.selected_ms = now_ms;
         }
+        if delivery == Delivery::Committed {
+            self.endurance.withdraw();
+        }
         self.is_eligible = *takes_part && rollout.is_eligible(name, target);
         self.delivery = delivery;
     }
@@ -324,12 +343,15 @@ impl Known {
     }
 
     fn is_present(&self, now_ms: u64) -> bool {
-        let Sighting { is_connected, takes_part, reported_ms, usage, .. } = &self.last;
-        // Members know only the streams of programs that take part.
-        let age_ms_max = if *is_connected || !takes_part { SILENT_AFTER_MS } else { RECENT_MS };
         self.listed_ms == now_ms
-            && now_ms.saturating_sub(*reported_ms) <= age_ms_max
-            && !usage.has_exited
+            && now_ms.saturating_sub(self.last.reported_ms) <= self.age_ms_max()
+            && !self.last.usage.has_exited
+    }
+
+    /// How long its last report shows that it runs.
+    fn age_ms_max(&self) -> u64 {
+        // Members know only the streams of programs that take part.
+        if self.last.is_connected || !self.last.takes_part { SILENT_AFTER_MS } else { RECENT_MS }
     }
 
     fn is_selected(&self) -> bool {
@@ -393,6 +415,34 @@ mod tests {
             let look = Look { now_ms: 8_000, is_inherited: true, is_disturbed: false };
             let losses = Fleet::default().add(&rollout, vec![failed], &[], look);
             assert_eq!(losses.failed, expected, "last loss at {last_loss_ms}");
+        }
+    }
+
+    #[test]
+    fn a_new_leader_counts_an_instance_that_has_disappeared_unseen() {
+        let gone = |id, name: &str, is_applied| Sighting {
+            id,
+            name: name.into(),
+            takes_part: true,
+            reported_ms: 20_000,
+            usage: Usage { is_applied, ..Usage::default() },
+            ..Sighting::default()
+        };
+        let all = vec![gone(1, "seated", true), gone(2, "other", false), gone(3, "vacated", true)];
+
+        // The last leader would have noticed them after 45 seconds.
+        for (last_loss_ms, expected) in [(0, 1), (40_000, 1), (46_000, 0)] {
+            let mut rollout = Rollout::start("sale", Plan::named("canary").unwrap(), 0).unwrap();
+            rollout.seats = Some([seat("sale", "seated")].into_iter().collect());
+            rollout.roster.losses.last_ms = last_loss_ms;
+            let mut fleet = Fleet::default();
+            let [_, losses] = [50_000, 60_000].map(|now_ms| {
+                let look = Look { now_ms, is_inherited: true, is_disturbed: false };
+                fleet.add(&rollout, all.clone(), &[], look)
+            });
+            let found = (losses.selected, losses.named.len() as u64, losses.others);
+            assert_eq!(found, (expected, expected, expected), "last loss at {last_loss_ms}");
+            assert_eq!(Fleet::of_present(&rollout, all.clone(), 50_000).living().count(), 0);
         }
     }
 

@@ -15,7 +15,7 @@ use meridian_core::time::{DAY_MS, HOUR_MS, MINUTE_MS};
 use super::simulation::Random;
 use super::world::{Harm, Restart, Service, World};
 use super::*;
-use crate::observation::RolloutObservation;
+use crate::observation::{RolloutObservation, Sighting, Usage};
 use crate::rows::StoredRollout;
 use crate::supervisor::{Supervisor, Surroundings};
 
@@ -326,6 +326,76 @@ fn a_fleet_that_doubles_gives_the_new_seats_to_its_new_instances() {
     let rollout = &stored.rollout;
     let selected = old.iter().filter(|it| rollout.selects(rollout.stage, &it.name, &it.target));
     assert_eq!((selected.count(), rollout.seats.as_ref().map(Seats::count)), (10, Some(20)));
+}
+
+/// The status after the leader has seen these reports every five seconds, and when it was reached.
+fn status_after(
+    mut stored: StoredRollout,
+    leader_since_ms: u64,
+    sightings_at: impl Fn(u64) -> Vec<Sighting>,
+) -> (Status, u64) {
+    let mut supervisor = Supervisor::new(leader_since_ms);
+    let mut now_ms = START_MS;
+    while stored.rollout.status == Status::Running && now_ms < START_MS + DAY_MS {
+        now_ms += 5_000;
+        let sightings = sightings_at(now_ms);
+        let observation =
+            RolloutObservation { stored: stored.clone(), sightings, obstacle: None, slowed: None };
+        if let Some(next) = supervisor.look(observation, Surroundings::default(), now_ms) {
+            supervisor.saved(stored.revision, next.clone(), now_ms);
+            stored.rollout = next;
+        }
+    }
+    (stored.rollout.status, now_ms - START_MS)
+}
+
+fn baking() -> StoredRollout {
+    let mut stored = Scenario::calm(1, Harm::None, Restart::Never).start("sale");
+    stored.rollout.stage = Stage::Bake;
+    stored
+}
+
+/// An instance that has used the new values since the start.
+fn running(reported_ms: u64) -> Sighting {
+    Sighting {
+        takes_part: true,
+        is_connected: true,
+        reported_ms,
+        began_ms: Some(START_MS),
+        usage: Usage { is_applied: true, ..Usage::default() },
+        ..Sighting::default()
+    }
+}
+
+#[test]
+fn other_changes_of_the_content_put_no_instance_on_probation() {
+    // Two changes follow each other, so the content of the first is outdated when it is reported.
+    let duration_ms = |restart_ms: u64| {
+        let (status, duration_ms) = status_after(baking(), 0, |now_ms| {
+            let (version, began_ms) = match now_ms - START_MS {
+                ..20_000 => (0, 0),
+                20_000..25_000 => (1, 20_000),
+                ms => (2, if ms < restart_ms { 25_000 } else { restart_ms }),
+            };
+            let mut sighting = running(now_ms);
+            sighting.content = vec![(None, version)];
+            sighting.began_ms = Some(START_MS + began_ms);
+            sighting.usage.is_applied = version != 1;
+            vec![sighting]
+        });
+        assert_eq!(status, Status::Completed);
+        duration_ms
+    };
+    assert_eq!(duration_ms(u64::MAX), 40_000);
+    assert_eq!(duration_ms(35_000), 105_000, "a restart with the same content still counts");
+}
+
+#[test]
+fn instances_whose_reports_were_lost_with_the_last_leader_count_as_crashed() {
+    let mut stored = baking();
+    stored.rollout.roster.size = 3;
+    let (status, _) = status_after(stored, START_MS + 1, |now_ms| vec![running(now_ms)]);
+    assert_eq!(status, Status::Paused(PauseReason::Crash));
 }
 
 #[test]
