@@ -88,6 +88,8 @@ class Site:
         self.folder, self.program = folder, program
         self.hosts = [Host(name, region, folder, program) for name, region in regions.items()]
         self.members: list[Host] = []
+        self.further_settings = ""
+        """Tables that the founders get at the end of their settings files."""
         self.authority = folder / "meridian-setup/ca.pem"
         self.identity = folder / "identity"
         self._tls: ssl.SSLContext | None = None
@@ -150,6 +152,12 @@ class Site:
         """The first day."""
         self.members = [*voters, *learners]
         self._write_folders(learners)
+        if self.further_settings:
+            for host in self.members:
+                file = self.folder / "meridian-setup" / host.name / "node.toml"
+                file.write_text(file.read_text() + self.further_settings)
+            self.shell("meridian init")
+
         self._tls = ssl.create_default_context(cafile=self.authority)
         for host in self.members:
             self.install(host)

@@ -40,7 +40,7 @@ def start_program(site: Continents, name: str, only: Host | None = None) -> Adap
     return program
 
 
-def _ask(site: Continents, host: Host, path: str, body: object = None, seconds: float = 5 * PATIENCE) -> Response:
+def ask(site: Continents, host: Host, path: str, body: object = None, seconds: float = 5 * PATIENCE) -> Response:
     method = "GET" if body is None else "POST"
     token = site.key_token if path.startswith("/v3/") else site.token_file.read_text().strip()
     return site.exchange(host, method, path, body, token, seconds)
@@ -54,19 +54,19 @@ def wait_until_cut_off(site: Continents) -> None:
     """Gives the learners time to start, and to notice the cut. If they do not, the checks report it."""
     end = time.monotonic() + _NOTICE_SECONDS * PATIENCE
     for host in site.learners:
-        while time.monotonic() < end and not _is_marked(_ask(site, host, f"{_DOCUMENT}&serializable=true")):
+        while time.monotonic() < end and not _is_marked(ask(site, host, f"{_DOCUMENT}&serializable=true")):
             time.sleep(0.2)
 
 
 def _read_stale(site: Continents, host: Host, path: str, body: object, expected: str) -> None:
-    response = _ask(site, host, path, body)
+    response = ask(site, host, path, body)
     ensure(response.status == 200, f"status {response.status}: {response.text}")
     ensure(expected in "".join(response.text.split()), f"{response.text} lacks {expected}")
     ensure(_is_marked(response), "the answer is not marked as stale")
 
 
 def _read_linearizably(site: Continents, host: Host, path: str, body: object) -> None:
-    response = _ask(site, host, path, body, seconds=3)
+    response = ask(site, host, path, body, seconds=3)
     ensure(response.status in (0, 503, 504), f"must be unavailable, but has status {response.status}: {response.text}")
 
 

@@ -2,7 +2,7 @@
 """Upgrades a cluster on two continents under load, goes back, and upgrades it again. Needs root.
 
 The earlier program founds the cluster. A program beside the learners is never restarted, and must follow a change
-after each replaced member.
+after each replaced member. The work that the earlier program has begun must go on (`leftovers.py`).
 """
 
 import argparse
@@ -22,7 +22,9 @@ import continents
 import readers
 from adapter import PATIENCE, eventually, expect
 from continents import Continents
+from database import Database
 from hosts import Host
+from leftovers import Leftovers
 
 _READY = "/readyz?exclude=non_learner"
 _WRITE_INTERVAL_SECONDS = 0.1
@@ -108,21 +110,30 @@ class Scenario:
 
 
 def run(site: Continents, options: argparse.Namespace) -> None:
+    with contextlib.closing(Database(site.voters[2])) as database:
+        site.further_settings = database.settings()
+        _upgrade(site, database, options)
+
+
+def _upgrade(site: Continents, database: Database, options: argparse.Namespace) -> None:
     began, earlier, program = time.monotonic(), site.program, options.program.resolve()
     site.start(continents.far_link(options))
 
     with site.load(site.voters[1], options.rate), contextlib.closing(Writer(site)) as writer:
-        scenario = Scenario(site, writer)
+        scenario, leftovers = Scenario(site, writer), Leftovers(site, database)
         # The first voter leads, so the leader is newer than all others in one upgrade, and older in the other.
-        for step, hosts, target in [
+        passes = [
             ("upgrade, the leader first", site.hosts, program),
             ("go back", site.hosts, earlier),
             ("upgrade, the learners first", site.hosts[::-1], program),
-        ]:
-            print(f"{time.monotonic() - began:5.0f} s  {step}")
+        ]
+        for number, (name, hosts, target) in enumerate(passes, 1):
+            print(f"{time.monotonic() - began:5.0f} s  {name}")
             scenario.replace(hosts, target)
+            leftovers.check(number)
         print(f"{time.monotonic() - began:5.0f} s  finish")
         scenario.finish(program)
+        leftovers.finish()
 
     expect(writer.failures, 0, f"the failed writes beside {len(writer.acknowledged)} successful ones")
     print(f"{time.monotonic() - began:5.0f} s  passed with {len(writer.acknowledged)} checked writes")
