@@ -103,7 +103,19 @@ export function daily(visit) {
     await page.getByRole('button', { name: 'Rotate it on a schedule…' }).click();
     const dialog = page.getByRole('dialog');
     await dialog.getByLabel('Interval', { exact: true }).fill('30');
-    await dialog.getByRole('button', { name: 'Save' }).click();
+
+    // The confirmation for roles is sent only with a target.
+    async function save() {
+      const sent = page.waitForRequest('**/v1/rotations/set');
+      await dialog.getByRole('button', { name: 'Save' }).click();
+      return (await sent).postDataJSON();
+    }
+    await dialog.getByLabel('System that checks the value').fill('orders-db');
+    await dialog.getByLabel('Take over PostgreSQL roles').check();
+    assert.equal((await save()).take_over, true);
+    await dialog.getByText('no target orders-db').waitFor();
+    await dialog.getByLabel('System that checks the value').fill('');
+    assert.equal((await save()).take_over, undefined);
     await page.getByText('Every 30 days').waitFor();
     await page.getByRole('button', { name: 'Pause…' }).click();
     await dialog.getByRole('button', { name: 'Pause' }).click();

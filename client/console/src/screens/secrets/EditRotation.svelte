@@ -27,6 +27,7 @@
     names: policy?.certificate?.names.join(', ') ?? '',
     days: String(policy?.certificate?.valid_days || 90),
     graceHours: policy?.grace_seconds === undefined || policy.grace_seconds === null ? '' : String(policy.grace_seconds / HOUR_SECONDS),
+    takesOver: false,
   });
   const form = new Fields((() => `rotation ${secret}`)(), stored);
   const fields = $derived(form.values);
@@ -41,6 +42,10 @@
     return fields.at && canHaveTime ? hours * 60 + minutes : undefined;
   });
 
+  /** Only PostgreSQL has roles. The kind of a target is known once a rotation has it. */
+  const mayHaveRoles = $derived(!!fields.target.trim() && !fields.isCertificate && (policy?.target !== fields.target.trim() || policy.kind === 'postgresql'));
+  const takesOver = $derived(mayHaveRoles && fields.takesOver);
+
   const body = $derived(
     isComplete && (!policy || form.isTouched)
       ? {
@@ -53,6 +58,7 @@
             ...(minute !== undefined && { at_minute: minute }),
             ...(fields.graceHours.trim() && { grace_seconds: Math.round(Number(fields.graceHours) * HOUR_SECONDS) }),
           },
+          ...(takesOver && { take_over: true }),
         }
       : undefined,
   );
@@ -60,6 +66,7 @@
     ...(seconds > 0 ? ['--every', `${fields.number.trim()}${fields.unit.slice(0, 1)}`] : []),
     ...(minute !== undefined ? ['--at', fields.at] : []),
     ...(fields.target.trim() ? ['--target', fields.target.trim()] : []),
+    ...(takesOver ? ['--take-over'] : []),
   ]);
 </script>
 
@@ -106,6 +113,9 @@
     <label class="row">
       The old value stays valid for <input class="input short" bind:value={fields.graceHours} inputmode="decimal" placeholder="1" aria-label="Hours for which the old value stays valid" /> hours
     </label>
+    {#if mayHaveRoles}
+      <label class="row"><input type="checkbox" bind:checked={fields.takesOver} />Take over PostgreSQL roles that Meridian has never set; programs that use them lose their login</label>
+    {/if}
   {/if}
 </SecretAction>
 
