@@ -110,6 +110,7 @@ mod tests;
 
 pub use self::child::run_if_watchdog;
 pub use self::help::examples;
+pub use self::run::start_if_reporter;
 pub use self::synonyms::complete_error;
 pub use self::usage_error::report_usage;
 

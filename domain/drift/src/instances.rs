@@ -32,8 +32,9 @@ impl Read for CheckReport<'_> {
         if documents.is_empty() {
             return Ok(Requirements::from_iter([read_or_evaluate(caller, any_key(Verb::Read))]));
         }
-        let each = documents.iter().map(|ReportedDocument { document, target, .. }| {
-            report_on(caller, application, document, target)
+        let each = documents.iter().map(|reported| {
+            let document = reported.source().unwrap_or_else(|| reported.document.clone());
+            report_on(caller, application, &document, &reported.target)
         });
         Ok(each.collect())
     }

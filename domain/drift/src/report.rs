@@ -78,6 +78,14 @@ impl ReportedDocument {
         let is_for_secrets = self.document.as_str() == SECRETS_DOCUMENT && self.revision == 0;
         is_for_secrets.then_some(self.prepared_revision)
     }
+
+    /// The document that the instance has read. `None` for all secrets of the application.
+    pub fn source(&self) -> Option<Document> {
+        match self.secrets_revision() {
+            Some(_) => Document::new(self.place.strip_prefix('/')?).ok(),
+            None => Some(self.document.clone()),
+        }
+    }
 }
 
 /// All documents of an application that an instance uses.

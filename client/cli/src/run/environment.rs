@@ -16,6 +16,7 @@ use meridian_domain::config::format::variables::{self, Case, Naming, Separator};
 use meridian_domain::config::pointer::Pointer;
 use meridian_domain::config::value::{Object, Value};
 
+use super::holder::HeldSecrets;
 use super::sources::{Manifest, Sources};
 use super::{DocumentPath, Target};
 use crate::sdk_variables::{ENVIRONMENT, REGION};
@@ -47,6 +48,7 @@ pub(super) struct Environment {
     pub(super) numbers: Vec<(DocumentPath, u64)>,
     /// The same for the manifest of each application whose secrets the command gets.
     pub(super) manifest_numbers: BTreeMap<String, u64>,
+    pub(super) held: HeldSecrets,
     /// For each kind of surprise, the names that it concerns.
     notes: BTreeMap<&'static str, BTreeSet<String>>,
 }
@@ -68,12 +70,18 @@ impl Environment {
         for (path, live) in &sources.documents {
             let document = live.get();
             builder.found.numbers.push((path.clone(), document.number()));
+            if document.may_have_secrets {
+                let held = builder.found.held.entry(path.application.clone()).or_default();
+                held.push((Some(path.document.clone()), document.revision()));
+            }
             builder.add_document(&path.application, &path.document, &document.value)?;
         }
         for (application, manifest) in &sources.manifests {
             let manifest = manifest.get();
             if manifest.secrets.keys().any(|key| !sources.is_excluded(application, key)) {
                 builder.found.manifest_numbers.insert((*application).to_owned(), manifest.number());
+                let held = builder.found.held.entry((*application).to_owned()).or_default();
+                held.insert(0, (None, manifest.revision()));
             }
             builder.add_application(application, &manifest)?;
         }

@@ -89,7 +89,7 @@ impl Follower<'_> {
             let value = manifest.step("secrets").ok_or("its manifest is damaged")?.clone();
             Ok::<_, String>(DocumentValue { value, bytes: None, may_have_secrets: true })
         });
-        self.open(builder, application).await
+        self.open(builder.confirmed(), application).await
     }
 
     pub(super) fn manifest(&self, application: &str, target: &Target) -> Result<Document, Failure> {

@@ -7,6 +7,7 @@
 
 mod environment;
 mod follow;
+mod holder;
 mod overrides;
 mod problems;
 mod restart;
@@ -26,8 +27,10 @@ use tokio::time::Instant;
 
 pub(crate) use environment::secret_as_document;
 pub(crate) use follow::{CLUSTER_RESTORED, DocumentValue, Follower, any_changed, is_left_behind};
+pub use holder::start_if_reporter;
 
 use self::environment::{Environment, NamingOptions};
+use self::holder::Holder;
 use self::overrides::OverrideOptions;
 use self::restart::Restarter;
 use self::sources::{Source, Sources};
@@ -65,7 +68,7 @@ pub(super) struct Run {
     /// Directory for the last documents, to start from if no member is reachable
     #[arg(long, value_name = "DIR", env = "MERIDIAN_CACHE")]
     cache: Option<PathBuf>,
-    /// Name of this instance in `meridian instances list`, with --restart-on-change; default: the name of the host
+    /// Name of this instance for rotations and, with --restart-on-change, in `meridian instances list`; default: the name of the host
     #[arg(long, value_name = "NAME", env = "MERIDIAN_INSTANCE")]
     instance: Option<String>,
     #[command(flatten)]
@@ -91,16 +94,22 @@ fn note_replaced_path(variables: &BTreeMap<String, String>) {
 
 impl Run {
     pub(super) async fn run(&self, client: &Client) -> Result<ExitCode, Failure> {
+        let target = self.target.with_variables();
+        if let Some(holder) = Holder::of_reporter() {
+            holder.report_while_alive(client, &target.to_api()?).await;
+            return Ok(ExitCode::SUCCESS);
+        }
+
         let follower = Follower {
             client,
-            // Nobody could report that a command that replaces this process has ended, or uses old values.
+            // A command that is not restarted would be drift after each change.
             instance: if self.restart_on_change { self.instance.as_deref() } else { Some("") },
             cache: self.cache.as_ref(),
             // A command that is not restarted would keep the variables of an aborted rollout.
             takes_part: self.restart_on_change,
             problems: &Arc::default(),
         };
-        let (target, overrides) = (self.target.with_variables(), self.overrides.read()?);
+        let overrides = self.overrides.read()?;
         let sources = Sources::open(&follower, &target, &self.sources, &self.exclude).await;
         let mut sources = sources.map_err(|failure| advise_environment(failure, &target))?;
         let environment = self.first_environment(&mut sources, &overrides).await?;
@@ -108,12 +117,17 @@ impl Run {
         note_replaced_path(&environment.variables);
 
         let mut command = self.build_command(&environment)?;
+        let holder = Holder::new(self.instance.as_deref(), &environment.held);
         if !self.restart_on_change && !needs_init(&command) {
+            if let Some(Err(error)) = holder.as_ref().map(Holder::start_reporter) {
+                eprintln!("meridian: rotations cannot wait for this command: {error}");
+            }
             // `exec` returns only if it fails.
             let error = command.exec();
             return Err(Failure::start(command.get_program(), &error));
         }
 
+        let reported_target = target.to_api()?;
         let mut supervisor = Supervisor::new(self.grace)?;
         supervisor.start(command)?;
         let (ended, sources) = if self.restart_on_change {
@@ -122,7 +136,11 @@ impl Run {
             (restarter.supervise(&mut supervisor).await, Some(restarter.sources))
         } else {
             drop(sources);
-            (Ok(supervisor.wait().await), None)
+            let code = match holder {
+                Some(it) => it.report_until(client, &reported_target, supervisor.wait()).await,
+                None => supervisor.wait().await,
+            };
+            (Ok(code), None)
         };
         let stopped = supervisor.stop(self.grace).await;
 

@@ -313,11 +313,13 @@ impl Entry {
 
     fn message(&self) -> api::ReportedDocument {
         if self.address.instance.is_for_secrets {
+            // After an edit, programs can have any earlier value.
+            let content = self.content.filter(|_| self.usage != Usage::Edited);
             // Without the hash, with which their values could be guessed.
             return api::ReportedDocument {
                 document: self.address.document.clone(),
                 target: Some(self.address.target()),
-                prepared_revision: self.content.map_or(0, |(revision, _)| revision),
+                prepared_revision: content.map_or(0, |(revision, _)| revision),
                 ..api::ReportedDocument::default()
             };
         }
