@@ -50,11 +50,12 @@ pub use readers::{DocumentUse, UsesWithSecret};
 pub use rejection::RotationRejection;
 pub use request::{
     AdvanceRotation, ChangeRotation, Due, DueRotations, ListRotations, Operation, ReadRotation,
-    RollBack,
+    TriedWrite,
 };
 pub use rows::StoredRotation;
 pub use state::{
-    AWAITED_MAX, Holders, NEVER, OPERATOR_FAILURES, Phase, Problem, Revocation, Rotation, Run,
+    AWAITED_MAX, Awaited, Holders, NEVER, OPERATOR_FAILURES, Phase, Problem, Revocation, Rotation,
+    Run,
 };
 pub use step::{Answer, Progress, Step, next_step};
 pub use transition::{Labels, Resolution, SecretEdit, Transition};

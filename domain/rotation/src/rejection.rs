@@ -36,7 +36,7 @@ rejections! {
         /// The rotation would end a login that programs may use.
         #[error("meridian: {secret} cannot be rotated: {why}")]
         LoginInUse { secret: String, why: String } => Precondition "ROTATION_LOGIN_IN_USE";
-        /// A rollback would leave programs without a login.
+        /// A rollback or a copy would leave programs without a login.
         #[error("meridian: programs could not rely on version {version} of {secret}: {why}")]
         Retired { secret: String, version: u32, why: String } => Precondition "ROTATION_VERSION_RETIRED",
             "nothing was changed. Store a corrected value with `meridian secret put`, or get a \

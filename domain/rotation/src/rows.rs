@@ -23,7 +23,7 @@ use meridian_core::view::View;
 use crate::cause::Cause;
 use crate::policy::{Alphabet, Policy, Rotator};
 use crate::rejection::RotationRejection;
-use crate::state::{Holders, Phase, Problem, Revocation, Rotation, Run};
+use crate::state::{Awaited, Holders, Phase, Problem, Revocation, Rotation, Run};
 use crate::transition::Labels;
 
 /// A stored rotation with the labels of its secret.
@@ -141,6 +141,7 @@ encoding! {
         takes_over as takes_over, is_retiring as is_retiring, holders as holders
     }
     struct Holders { awaited, switched, revoked_before }
+    struct Awaited { key, heard_ms }
     struct Revocation { grace_seconds, is_replaced }
     struct Policy { rotator, interval_seconds, at_minute, grace_seconds }
     enum Rotator {
@@ -305,7 +306,8 @@ mod tests {
     #[test]
     fn the_fields_of_later_levels_follow_the_others() {
         let revocation = Some(Revocation { grace_seconds: 10, is_replaced: true });
-        let holders = Holders { awaited: vec!["a".into()], switched: Some(9), revoked_before: 7 };
+        let awaited = vec![Awaited { key: "a".into(), heard_ms: 8 }];
+        let holders = Holders { awaited, switched: Some(9), revoked_before: 7 };
         for (rotation, end) in [
             (Rotation { revocation, ..sample() }, &b"\0\x02\x0a\x01"[..]),
             (
@@ -313,7 +315,7 @@ mod tests {
                 b"\x03\0\x01\x01x\0\x02\x0a\x01",
             ),
             (Rotation { is_retiring: true, ..sample() }, b"\0\x04"),
-            (Rotation { holders: Some(holders), ..sample() }, b"\0\x05\x01\x01a\x01\x09\x07"),
+            (Rotation { holders: Some(holders), ..sample() }, b"\0\x05\x01\x01a\x08\x01\x09\x07"),
             (
                 Rotation { revocation, takes_over: true, is_retiring: true, ..sample() },
                 b"\0\x02\x0a\x01\0\x03\0\x04",

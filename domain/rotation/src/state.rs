@@ -65,13 +65,21 @@ pub struct Rotation {
 /// its instance has switched.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Holders {
-    /// The keys of the instances that had the old value at the last check.
-    pub awaited: Vec<Box<str>>,
+    /// The instances that had the old value at the last check.
+    pub awaited: Vec<Awaited>,
     /// The revision of the secret at the beginning of the present grace period.
     pub switched: Option<Revision>,
     /// The same for the last one that has ended. Waiting does not help an instance with older
     /// content, because its credential has been revoked.
     pub revoked_before: Revision,
+}
+
+/// An instance for which a revocation waits.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Awaited {
+    pub key: Box<str>,
+    /// The time of its last known report.
+    pub heard_ms: u64,
 }
 
 /// The response to a leak: a run with a short grace period, after which only the new credential has connections.
@@ -195,8 +203,8 @@ impl Rotation {
             .then(|| limit_ms.min(self.scheduled_ms().unwrap_or(NEVER)))
     }
 
-    /// The keys of the instances that had the old value at the last check.
-    pub fn awaited(&self) -> &[Box<str>] {
+    /// The instances that had the old value at the last check.
+    pub fn awaited(&self) -> &[Awaited] {
         self.holders.as_ref().map_or(&[], |holders| holders.awaited.as_slice())
     }
 

@@ -461,7 +461,7 @@ mod tests {
     #[test]
     fn waiting_for_instances_is_no_failure_and_ends_at_its_limit() {
         let phase = Phase::Grace { run: Run { new: 2, former: Some(1) }, until_ms: 5_000 };
-        let awaited = vec!["shop/web-1/ann".into()];
+        let awaited = vec![crate::Awaited { key: "shop/web-1/ann".into(), heard_ms: 1 }];
         let holders = Some(crate::Holders { awaited, switched: Some(9), revoked_before: 4 });
         let mut rotation = Rotation { phase, holders, next_ms: 5_000, ..rotation(None) };
         let labels = Labels { current: Some(2), pending: None, previous: Some(1) };

@@ -193,6 +193,23 @@ impl Rotator {
         matches!(&self.0, Variant::PostgreSql(target) if target.is_named_by(value))
     }
 
+    /// Whether a value can have a credential that rotations end. Connects to nothing.
+    pub fn may_have_issued(&self, other: OtherValue<'_>) -> bool {
+        match &self.0 {
+            Variant::PostgreSql(target) => target.ended_login(Change::Any, &[], other).is_some(),
+            Variant::Webhook(_) => other.has_same_name,
+            Variant::Random(_) | Variant::Certificate(_) => false,
+        }
+    }
+
+    /// Whether two values have the same credential, in whichever form.
+    pub fn is_same_login(&self, one: &[u8], other: &[u8]) -> bool {
+        match &self.0 {
+            Variant::PostgreSql(target) => target.is_same_login(one, other),
+            _ => one == other,
+        }
+    }
+
     /// Whether a change can make the target refuse any credential.
     pub fn can_end_logins(&self, change: Change<'_>) -> bool {
         match change {

@@ -1,8 +1,9 @@
 //! The instances that are known to have an earlier value of a rotated secret.
 //!
-//! Instances report documents, and `meridian run` also its secrets. A program that reads the secret
-//! directly is not known. One that has fallen silent may only have lost its connection, so it
-//! counts until it reports again or says that it ends, even if the members lose its report.
+//! Instances report documents, and `meridian run` and the agent also their secrets. A program that
+//! reads the secret directly is not known. One that has fallen silent may only have lost its
+//! connection, so it counts for a while, even if the members lose its report. A longer silence is
+//! the only sign that it was killed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +13,7 @@ use meridian_domain::drift::report::EXITED_PLACE;
 use meridian_domain::drift::{DocumentState, ReportedDocument};
 use meridian_domain::name::TenantName;
 use meridian_domain::revision::Revision;
-use meridian_domain::rotation::{StoredRotation, UsesWithSecret};
+use meridian_domain::rotation::{Awaited, StoredRotation, UsesWithSecret};
 use meridian_domain::secret::SecretName;
 use meridian_domain::text::counted;
 use meridian_domain::time::{MINUTE_MS, rfc3339};
@@ -25,8 +26,8 @@ use meridian_proto::peer;
 const PAGES_MAX: usize = 20;
 /// The maximum number of instances that an explanation names.
 const NAMES_MAX: usize = 5;
-/// An instance that has not reported for this time before a rotation has probably ended.
-const SILENCE_MS_MAX: u64 = 5 * MINUTE_MS;
+/// An instance that could have reported for this time, and has not, is taken for dead.
+const SILENCE_MS_MAX: u64 = 15 * MINUTE_MS;
 
 /// What the members know now, by the keys of instances. Times are the ages of reports.
 #[derive(Default)]
@@ -38,43 +39,50 @@ struct Evidence {
     /// Those whose report does not have it.
     others: BTreeSet<String>,
     farewells: BTreeMap<String, u64>,
+    /// For how long instances could have been heard. Zero while a member does not answer.
+    listened_ms: u64,
 }
 
 impl Evidence {
-    /// `earlier` is the result of the last check, and `rotated_ms` the age of the new value.
-    fn awaited(&self, earlier: &[Box<str>], rotated_ms: u64) -> Vec<Box<str>> {
+    /// `earlier` is the result of the last check, and `rotated_ms` the time of the new value.
+    fn awaited(&self, earlier: &[Awaited], rotated_ms: u64, now_ms: u64) -> Vec<Awaited> {
         let has_ended = |key: &str, within_ms: u64| {
             !self.heard.contains(key) && self.farewells.get(key).is_some_and(|age| *age < within_ms)
         };
-        let known = self.behind.iter().filter(|(key, age_ms)| {
-            **age_ms <= rotated_ms.saturating_add(SILENCE_MS_MAX) && !has_ended(key, **age_ms)
-        });
-        let lost = earlier.iter().filter(|key| {
-            let key: &str = key;
+        let known = self.behind.iter().filter(|(key, age_ms)| !has_ended(key, **age_ms));
+        let lost = earlier.iter().filter(|it| {
+            let key: &str = &it.key;
             let is_reported = self.behind.contains_key(key) || self.others.contains(key);
-            !is_reported && !has_ended(key, rotated_ms)
+            let is_dead = now_ms.saturating_sub(it.heard_ms).min(self.listened_ms) > SILENCE_MS_MAX;
+            !is_reported && !is_dead && !has_ended(key, now_ms.saturating_sub(rotated_ms))
         });
 
         // Only the first ones are stored, so those that may never report again come first.
         let mut known: Vec<(&String, &u64)> = known.collect();
         known.sort_by_key(|(key, _)| self.heard.contains(*key));
-        lost.cloned().chain(known.into_iter().map(|(key, _)| key.as_str().into())).collect()
+        let known = known.into_iter().map(|(key, age_ms)| Awaited {
+            key: key.as_str().into(),
+            heard_ms: now_ms.saturating_sub(*age_ms),
+        });
+        lost.cloned().chain(known).collect()
     }
 }
 
-/// Their keys.
+/// `started_ms` is when this member started: before that, the whole cluster may have been down.
 pub(super) async fn with_old_value(
     pipeline: &Pipeline,
     tenant: &TenantName,
     stored: &StoredRotation,
-) -> Result<Vec<Box<str>>, RequestError> {
+    started_ms: u64,
+) -> Result<Vec<Awaited>, RequestError> {
     let mut question = peer::InstanceQuestion {
         tenant: pipeline.known_tenant(&pipeline.system_context(tenant.clone()))?.id().0,
         prefix: String::new(),
         after: String::new(),
         limit: PAGE_MAX,
     };
-    let mut evidence = Evidence::default();
+    let listened_ms = unix_ms().saturating_sub(started_ms);
+    let mut evidence = Evidence { listened_ms, ..Evidence::default() };
     for _ in 0..PAGES_MAX {
         let page = collect::page(pipeline, &question).await;
         let behind = select(pipeline, tenant, stored, &page.instances).await?;
@@ -88,20 +96,23 @@ pub(super) async fn with_old_value(
                 evidence.others.insert(key.clone());
             }
         }
+        if !page.unheard.is_empty() {
+            evidence.listened_ms = 0;
+        }
         evidence.farewells.extend(page.farewells);
         let Some(next) = page.next else { break };
         question.after = next;
     }
 
     let rotation = &stored.rotation;
-    Ok(evidence.awaited(rotation.awaited(), unix_ms().saturating_sub(rotation.rotated_ms)))
+    Ok(evidence.awaited(rotation.awaited(), rotation.rotated_ms, unix_ms()))
 }
 
 /// For whom a revocation waits, and how a person ends that.
-pub(super) fn explain(secret: &SecretName, awaited: &[Box<str>], limit_ms: u64) -> Box<str> {
+pub(super) fn explain(secret: &SecretName, awaited: &[Awaited], limit_ms: u64) -> Box<str> {
     // Without the identity that has reported.
     let name = |key: &str| key.split('/').take(2).collect::<Vec<_>>().join("/");
-    let names: Vec<String> = awaited.iter().take(NAMES_MAX).map(|key| name(key)).collect();
+    let names: Vec<String> = awaited.iter().take(NAMES_MAX).map(|it| name(&it.key)).collect();
     let text = format!(
         "the old value stays valid for {} without the new one ({}), at most until {}; to revoke \
          it now and rotate again, run `meridian rotation run {secret} --end-grace`",
@@ -133,24 +144,24 @@ async fn select<'i>(
         for (reported, compared) in report.documents.iter().zip(documents) {
             let secrets = reported.secrets_revision();
             let is_old = match secrets {
-                Some(revision) => (1..stored.secret_revision).contains(&revision),
+                Some(revision) => revision < stored.secret_revision,
                 None => compared.is_some_and(|it| is_behind(reported, &it, stored.secret_revision)),
             };
             if is_old && !revoked.contains(&secrets.unwrap_or(reported.revision)) {
-                let document = secrets.is_none().then_some(&reported.document);
-                behind.push((
-                    instance.key.as_str(),
-                    (&report.application, document, &reported.target),
-                ));
+                let (key, application) = (instance.key.as_str(), &report.application);
+                behind.push((key, application, reported.source(), &reported.target));
             }
         }
     }
 
+    let behind = behind.iter().map(|(key, application, document, target)| {
+        (*key, (*application, document.as_ref(), *target))
+    });
+    let behind: Vec<_> = behind.collect();
     let uses = behind.iter().map(|(_, used)| *used).collect();
     let read = UsesWithSecret { secret: &stored.secret, uses };
     let with_secret = pipeline.read(&ctx, &read, Consistency::Serializable).await?.content;
-    behind.retain(|(_, used)| with_secret.contains(used));
-    Ok(behind.iter().map(|(key, _)| *key).collect())
+    Ok(behind.iter().filter(|(_, used)| with_secret.contains(used)).map(|(key, _)| *key).collect())
 }
 
 /// Whether the program may use content from before a revision.
@@ -175,14 +186,25 @@ mod tests {
         let ages = |all: &[(&str, u64)]| -> BTreeMap<String, u64> {
             all.iter().map(|(key, minutes)| ((*key).to_owned(), minutes * MINUTE_MS)).collect()
         };
-        let evidence = Evidence {
-            behind: ages(&[("failed", 0), ("silent", 8), ("long-gone", 10), ("moved", 3)]),
+        let mut evidence = Evidence {
+            behind: ages(&[("failed", 0), ("silent", 8), ("moved", 3)]),
             heard: ["failed".into(), "switched".into()].into(),
             others: ["switched".into()].into(),
-            farewells: ages(&[("ended", 1), ("moved", 1), ("restarted", 5), ("failed", 0)]),
+            farewells: ages(&[("ended", 1), ("moved", 1), ("restarted", 25), ("failed", 0)]),
+            listened_ms: 0,
         };
-        let earlier = ["lost", "switched", "ended", "restarted", "silent"].map(Box::from);
-        let awaited = evidence.awaited(&earlier, 4 * MINUTE_MS);
-        assert_eq!(awaited.join(" "), "lost restarted silent failed");
+        let earlier = ["lost", "killed", "switched", "ended", "restarted", "silent"].map(|key| {
+            let minute = if key == "killed" { 84 } else { 90 };
+            Awaited { key: key.into(), heard_ms: minute * MINUTE_MS }
+        });
+
+        for (listened, expected) in
+            [(60, "lost restarted silent failed"), (14, "lost killed restarted silent failed")]
+        {
+            evidence.listened_ms = listened * MINUTE_MS;
+            let awaited = evidence.awaited(&earlier, 80 * MINUTE_MS, 100 * MINUTE_MS);
+            let keys: Vec<&str> = awaited.iter().map(|it| &*it.key).collect();
+            assert_eq!(keys.join(" "), expected);
+        }
     }
 }

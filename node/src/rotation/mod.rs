@@ -33,9 +33,7 @@ use meridian_domain::rotation::{Due, DueRotations, StoredRotation, rows};
 use meridian_domain::secret::SecretName;
 use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::Pipeline;
-use meridian_member::request::RequestContext;
 use meridian_member::status::RequestError;
-use tokio::time::Instant;
 use tokio_util::task::JoinMap;
 
 use self::restored::TargetCheck;
@@ -171,12 +169,6 @@ async fn stored(
     let ctx = pipeline.system_context(tenant.clone());
     pipeline.barrier(&ctx).await?;
     Ok(rows::read(&pipeline.known_tenant(&ctx)?.view(), secret)?)
-}
-
-/// Until when a request waits for a target. The rest of its time is for its write and its answer.
-fn deadline_for_target(ctx: &RequestContext) -> Instant {
-    let now = Instant::now();
-    now + ctx.deadline.saturating_duration_since(now) * 3 / 4
 }
 
 async fn execute(pipeline: Arc<Pipeline>, tenant: TenantName, work: Work, started_ms: u64) {

@@ -9,13 +9,14 @@ use meridian_domain::secret::SecretName;
 use meridian_keyring::tenant::SecretBytes;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::request::RequestContext;
+use meridian_member::secrets::revoked::deadline_for_target;
 use meridian_member::status::RequestError;
 use meridian_rotator::{Call, Change, Failure, Rotator};
 use tokio::time::timeout_at;
 
 use super::current::{self, locked};
 use super::logins::Logins;
-use super::{deadline_for_target, stored};
+use super::stored;
 
 /// Rejects a policy that would not keep the form of the value, or would end a login that is in use.
 pub async fn check(

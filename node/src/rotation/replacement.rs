@@ -5,23 +5,22 @@ use std::time::Duration;
 use meridian_domain::access::Action;
 use meridian_domain::answer::Answer;
 use meridian_domain::intent::Intent;
-use meridian_domain::name::TenantName;
 use meridian_domain::rotation::{
-    Alphabet, Cause, ChangeRotation, ListRotations, Operation, RollBack, RotationRejection,
-    Rotator as Kind, StoredRotation,
+    Alphabet, ChangeRotation, Operation, RotationRejection, Rotator as Kind, StoredRotation,
+    TriedWrite,
 };
 use meridian_domain::secret::SecretName;
 use meridian_domain::secret::write::{SecretOperation, SecretWrite, required_to_set};
 use meridian_keyring::tenant::SecretBytes;
-use meridian_member::pipeline::{Consistency, Pipeline};
+use meridian_member::pipeline::Pipeline;
 use meridian_member::request::RequestContext;
+use meridian_member::secrets::Secrets;
+use meridian_member::secrets::revoked::{deadline_for_target, has_moved};
 use meridian_member::status::RequestError;
-use meridian_rotator::{Change, Failure, OtherValue, Rotator};
-use tokio::time::{Instant, timeout_at};
+use meridian_rotator::Rotator;
+use tokio::time::Instant;
 
-use super::current::{self, locked};
-use super::run::describe;
-use super::{deadline_for_target, stored};
+use super::{current, stored};
 
 /// How often a request looks whether its rotation has a new value.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -107,27 +106,19 @@ pub async fn roll_back(
     pipeline.permit(ctx, &tenant, Action::Write(&Intent::feature(write.clone()))).await?;
 
     for _ in 0..ROLLBACKS_MAX {
-        let Some((found, wanted)) = rotation_of(pipeline, &ctx.tenant, secret, version).await?
-        else {
+        let Some((found, wanted)) = rotation_of(pipeline, ctx, secret, version).await? else {
             return pipeline.write_answered(ctx, write).await;
         };
 
-        let tried = obstacle(pipeline, &ctx.tenant, &found, &wanted);
-        let why = match timeout_at(deadline_for_target(ctx), tried).await {
-            Ok(Ok(why)) => why.map(str::to_owned),
-            Ok(Err(failure)) => Some(format!("it cannot be tried: {}", failure.explanation())),
-            Err(_) => Some("it cannot be tried: the target does not answer".into()),
-        };
-        if let Some(why) = why {
+        if let Some(why) = Secrets::new(pipeline).obstacle(ctx, &found, &wanted).await? {
             let secret = secret.to_string();
             return Err(RotationRejection::Retired { secret, version, why }.into());
         }
 
         let (rotated, rotation) = (found.secret, found.revision);
-        let guarded = RollBack { write: write.clone(), rotated, rotation };
+        let guarded = TriedWrite { write: write.clone(), rotated, rotation };
         match pipeline.write_answered(ctx, guarded).await {
-            Err(RequestError::Rejection(rejection))
-                if matches!(rejection.feature(), Some(RotationRejection::Moved { .. })) => {}
+            Err(error) if has_moved(&error) => {}
             written => return written,
         }
     }
@@ -138,10 +129,11 @@ pub async fn roll_back(
 /// rotation, or the one whose role the version names.
 async fn rotation_of(
     pipeline: &Pipeline,
-    tenant: &TenantName,
+    ctx: &RequestContext,
     secret: &SecretName,
     version: u32,
 ) -> Result<Option<(StoredRotation, SecretBytes)>, RequestError> {
+    let tenant = &ctx.tenant;
     let targets = &pipeline.settings.rotation.targets;
     let own = stored(pipeline, tenant, secret).await?;
     let own = own.filter(|own| own.rotation.policy.rotator.has_exclusive_target());
@@ -157,40 +149,8 @@ async fn rotation_of(
         return Ok(Some((own, value)));
     }
 
-    let (ctx, read) = (pipeline.system_context(tenant.clone()), ListRotations::default());
-    let mut all = pipeline.read(&ctx, &read, Consistency::Serializable).await?.content;
-    all.retain(|other| matches!(other.rotation.policy.rotator, Kind::PostgreSql { .. }));
-    let found = all.into_iter().find(|other| {
-        let has_same_name = other.secret.at(None) == secret.at(None);
-        let value = OtherValue { value: value.expose(), has_same_name };
-        let rotator = Rotator::new(&other.rotation.policy.rotator, tenant.as_str(), targets);
-        rotator.is_ok_and(|rotator| rotator.ended_login(Change::Any, &[], value).is_some())
-    });
-    Ok(found.map(|found| (found, value)))
-}
-
-/// Why programs could not log in with a value.
-async fn obstacle(
-    pipeline: &Pipeline,
-    tenant: &TenantName,
-    stored: &StoredRotation,
-    wanted: &SecretBytes,
-) -> Result<Option<&'static str>, Failure> {
-    let targets = &pipeline.settings.rotation.targets;
-    let rotator = Rotator::new(&stored.rotation.policy.rotator, tenant.as_str(), targets)?;
-    match rotator.test(&describe(tenant, stored), wanted.expose()).await {
-        Ok(true) => {}
-        Ok(false) => return Ok(Some("the target does not accept it any more")),
-        // It is from before the rotation, and has none of its credentials.
-        Err(failure) if failure.cause == Cause::Unreadable => return Ok(None),
-        Err(failure) => return Err(failure),
-    }
-
-    let current =
-        current::versions(pipeline, tenant, &stored.secret, &[stored.labels.current]).await;
-    let role = rotator.role(wanted.expose());
-    let is_kept = current.map_err(|error| locked(&error))?.iter().any(|current| {
-        wanted == current || role.is_some() && role == rotator.role(current.expose())
-    });
-    Ok((stored.rotation.is_ending_others() && !is_kept).then_some("its credential is about to end"))
+    let mut found = Secrets::new(pipeline).rotation_of(ctx, secret, value.expose()).await?;
+    // A webhook's values have no role. Another environment may have its own, for another system.
+    found.take_if(|it| !matches!(it.stored.rotation.policy.rotator, Kind::PostgreSql { .. }));
+    Ok(found.map(|found| (found.stored, value)))
 }

@@ -18,6 +18,7 @@ use meridian_member::authn::unix_ms;
 use meridian_member::jobs::Job;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::request::RequestContext;
+use meridian_member::secrets::revoked::describe_call;
 use meridian_member::secrets::{Secrets, is_other_keys};
 use meridian_member::status::RequestError;
 use meridian_rotator::{Call, Change, Failure, Rotator};
@@ -249,7 +250,7 @@ impl Run {
     async fn prepare(&self, stored: &StoredRotation) -> Result<(Transition, SealedWith), Failure> {
         let rotator = self.rotator(stored)?;
         let current = self.current(stored, &rotator).await?;
-        let call = describe(&self.tenant, stored);
+        let call = describe_call(&self.tenant, stored);
         let prepared = rotator.prepare(&call, current.as_ref().map(SecretBytes::expose)).await?;
 
         // A run does not begin if it could not finish. After a leak, it goes as far as it can.
@@ -277,7 +278,7 @@ impl Run {
 
     /// Fails while a current value needs a credential other than that of `current`.
     async fn check_unused(&self, stored: &StoredRotation, current: u32) -> Result<(), Failure> {
-        let (rotator, call) = (self.rotator(stored)?, describe(&self.tenant, stored));
+        let (rotator, call) = (self.rotator(stored)?, describe_call(&self.tenant, stored));
         if !rotator.keeps_previous() {
             return Ok(());
         }
@@ -307,7 +308,8 @@ impl Run {
             return Ok(None);
         };
 
-        let awaited = instances::with_old_value(&self.pipeline, &self.tenant, stored).await?;
+        let (pipeline, tenant) = (&self.pipeline, &self.tenant);
+        let awaited = instances::with_old_value(pipeline, tenant, stored, self.started_ms).await?;
         if awaited.is_empty() && rotation.awaited().is_empty() {
             return Ok(None);
         }
@@ -321,7 +323,7 @@ impl Run {
 
     /// Calls the target.
     pub async fn call(&self, stored: &StoredRotation, step: Step) -> Result<bool, Failure> {
-        let (rotator, call) = (self.rotator(stored)?, describe(&self.tenant, stored));
+        let (rotator, call) = (self.rotator(stored)?, describe_call(&self.tenant, stored));
         match step {
             Step::Test(number) => {
                 let value = self.value(number).await?;
@@ -378,18 +380,5 @@ fn advance(stored: &StoredRotation, transition: Transition) -> AdvanceRotation {
         awaited: None,
         revision: stored.revision,
         secret_revision: stored.secret_revision,
-    }
-}
-
-/// What the target learns about a step.
-pub(super) fn describe(tenant: &TenantName, stored: &StoredRotation) -> Call {
-    Call {
-        tenant: tenant.to_string(),
-        secret: stored.secret.to_string(),
-        fence: stored.rotation.fence,
-        // A restored value is the one that programs use.
-        ends_connections: stored.rotation.revocation.is_some()
-            && !matches!(stored.rotation.phase, Phase::Restoring { .. }),
-        takes_over: stored.rotation.takes_over,
     }
 }

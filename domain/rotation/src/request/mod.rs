@@ -9,7 +9,7 @@
 //! change of the secret.
 
 mod reach;
-mod rollback;
+mod tried;
 
 use std::cell::Cell;
 
@@ -36,12 +36,12 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 use meridian_secret::write::{SealedWith, SecretOperation, SecretWrite};
 
-pub use self::rollback::RollBack;
+pub use self::tried::TriedWrite;
 use crate::account::{self, Account};
 use crate::policy::{Policy, Rotator};
 use crate::rejection::RotationRejection;
 use crate::rows::{self, StoredRotation};
-use crate::state::{AWAITED_MAX, Phase, Rotation};
+use crate::state::{AWAITED_MAX, Awaited, Phase, Rotation};
 use crate::transition::{Resolution, SecretEdit, Transition};
 
 /// The maximum number of rotations of a tenant. The leader looks at all of them once a second.
@@ -118,8 +118,8 @@ pub struct AdvanceRotation {
     pub value: Option<SealedWith>,
     /// The explanation for tenants, for [`Transition::Failed`] and [`Transition::Postpone`].
     pub reason: Option<Box<str>>,
-    /// The keys of the instances that have the old value, if the leader has examined them.
-    pub awaited: Option<Vec<Box<str>>>,
+    /// The instances that have the old value, if the leader has examined them.
+    pub awaited: Option<Vec<Awaited>>,
     /// The revisions of the rotation and of the secret from which the step follows.
     pub revision: Revision,
     pub secret_revision: Revision,

@@ -1,6 +1,7 @@
 //! A routine revocation waits for the instances that have the old value.
 
 use std::io::{BufRead as _, BufReader};
+use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Command, Stdio};
 
 use serde_json::Value;
@@ -11,8 +12,12 @@ use crate::live::programs::Running;
 
 /// Starts an instance that gets the secret as a variable, and restarts only after a long time.
 fn start(member: &Member, name: &str) -> Running {
+    start_with(member, "shop --restart-on-change --splay 10000h", name)
+}
+
+fn start_with(member: &Member, options: &str, name: &str) -> Running {
     let mut command = member.command();
-    command.args("run shop --restart-on-change --splay 10000h --instance".split(' '));
+    command.arg("run").args(options.split(' ')).arg("--instance");
     command.args([name, "--", "sh", "-c", "echo started; exec sleep 600"]);
     let mut run = Running(command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap());
     let mut lines = BufReader::new(run.0.stdout.take().unwrap()).lines();
@@ -101,4 +106,56 @@ fn a_command_keeps_its_credential_until_it_ends_or_a_person_gives_it_up() {
     let third = current(&member);
     member.run_ok("rotation run shop/token --end-grace --wait 1m");
     wait_until("the last value is revoked", || !service.accepts(&third));
+}
+
+/// Starts an agent that cannot write its object, so that pods keep what they have.
+fn start_agent(member: &Member) -> Running {
+    let (config, authority) = (member.dir.path().join("agent"), member.dir.path().join("ca"));
+    let certificate = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
+    std::fs::write(&authority, certificate.cert.pem()).unwrap();
+    let (server, authority) = (test_support::ports::url("https"), authority.display());
+    let settings = format!(
+        "instance = 'agent'\nsecret = [{{name = 'all', secrets_of = ['shop']}}]\n\
+         [kubernetes]\nowner = 'shop'\nnamespace = 'shop'\nserver = '{server}'\n\
+         ca_file = '{authority}'\ntoken_file = '{authority}.missing'"
+    );
+    std::fs::write(&config, settings).unwrap();
+
+    let mut command = member.command();
+    Running(command.args(["agent", "--config"]).arg(config).stderr(Stdio::null()).spawn().unwrap())
+}
+
+#[test]
+fn a_revocation_waits_for_an_agent_and_for_commands_that_have_replaced_run() {
+    let service = Service::start();
+    let member = member_with_target(&service);
+    service.state.lock().unwrap().accepted.insert("first".into());
+    wait_until("the secret is stored", || {
+        member.run_with_input("secret put shop/token", "first").0
+    });
+    for line in ["app create shop", "env create prod"] {
+        member.run_ok(line);
+    }
+    member.set("shop/billing", "prod", r#"{"token": "${secret:shop/token}"}"#);
+    member.set("shop/limits", "prod", r#"{"max": 1}"#);
+    member.run_ok("rotation set shop/token --target billing --grace 1h");
+
+    let agent = start_agent(&member);
+    let sources = ["shop", "shop/billing --env prod", "shop/limits --env prod"];
+    let [mut whole, document, _other] = sources.map(|it| start_with(&member, it, "web"));
+    member.run_ok("secret rotate shop/token");
+    let _later = [sources[0], sources[1]].map(|it| start_with(&member, it, "web"));
+    member.run_ok("rotation set shop/token --target billing --grace 6s");
+    wait_for(&member, "3 instances without the new one (shop/agent, shop/web.");
+    assert!(!member.run_ok("instances list shop").contains("web"));
+
+    // Signals and the exit status are the command's own.
+    whole.0.kill().unwrap();
+    assert_eq!(whole.0.wait().unwrap().signal(), Some(9));
+    assert!(Command::new("kill").arg(agent.0.id().to_string()).status().unwrap().success());
+    wait_for(&member, &format!("(shop/web.{})", document.0.id()));
+    assert!(service.accepts("first"));
+
+    drop(document);
+    wait_until("the old value ends", || !service.accepts("first"));
 }

@@ -224,6 +224,8 @@ fn secret_rotate_runs_the_rotation_and_replaces_no_url() {
     member.run_ok("rotation set shop/token --target billing --grace 0s");
     wait_until("the new credential is retired", || !service.accepts(&second));
     assert!(member.run("secret rollback shop/token 2").1.contains("does not accept it any more"));
+    let refusal = member.run_with_input("secret put shop/token", &second).1;
+    assert!(refusal.contains("does not accept it any more"), "{refusal}");
     assert!(current(&member) == "first" && service.accepts("first"));
 }
 

@@ -72,6 +72,11 @@ fn an_edit_does_not_save_the_old_password(database: &Database) {
     // Version 3 is the old value, and version 4 the new one before its edit.
     let refusal = refusal(database, &format!("secret rollback {SECRET} 3"));
     assert!(refusal.contains("does not accept it any more"), "{refusal}");
+    for secret in [SECRET, "shop/reports@staging"] {
+        let edited = format!("{old}&application_name=reports");
+        let refusal = database.member.run_with_input(&format!("secret put {secret}"), &edited).1;
+        assert!(refusal.contains("does not accept it any more"), "{refusal}");
+    }
     database.member.run_ok(&format!("secret rollback {SECRET} 4"));
     assert_eq!(database.value(SECRET), new);
 }

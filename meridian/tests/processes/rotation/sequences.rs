@@ -53,7 +53,7 @@ impl Sequence {
     /// Does something that the member may refuse. Returns what happened.
     fn step(&mut self) -> String {
         let database = &mut self.database;
-        match self.random.random_range(0..13) {
+        match self.random.random_range(0..15) {
             0..3 => {
                 // A rotation that is held up makes this fail after the time.
                 database.member.run(&format!("rotation run {SECRET} --end-grace --wait 3s")).1
@@ -85,11 +85,17 @@ impl Sequence {
                 "ended the grace period".into()
             }
 
-            // A person who copies a value during its replacement may store one that is revoked.
-            10 if database.rotation()["next"].is_null() => {
-                format!("copied: {}", database.put(COPY, &database.value(SECRET)))
+            10 => {
+                database.member.run(&format!("rotation run {SECRET} --end-grace"));
+                let value = database.value(SECRET);
+                std::thread::sleep(Duration::from_millis(self.random.random_range(0..1_200)));
+                format!("copied during a rotation: {}", database.put(COPY, &value))
             }
             11 => database.member.run(&format!("secret rollback {COPY}")).1,
+            12 if !self.seen.is_empty() => {
+                let value = self.seen.iter().nth(self.random.random_range(0..self.seen.len()));
+                format!("copied an earlier value: {}", database.put(COPY, value.unwrap()))
+            }
             _ => {
                 self.remove_copy();
                 "removed the copy".into()

@@ -11,6 +11,7 @@
 //! | [`recipient`] | who gets an error instead of a mask |
 //! | [`flags`] | feature flags with secrets that the caller may not read |
 //! | `masks` | masks that are written back as values |
+//! | [`revoked`] | logins that a rotation has revoked |
 //! | [`object`] | several secrets that a client of Vault writes together |
 //! | [`keys`] | the keys of a tenant |
 //! | [`tokens`] | tokens that stand for values |
@@ -29,6 +30,7 @@ pub mod keys;
 mod masks;
 pub mod object;
 pub mod recipient;
+pub mod revoked;
 pub mod subjects;
 pub mod tokens;
 
@@ -39,6 +41,7 @@ use meridian_domain::access::Action;
 use meridian_domain::answer::Answer;
 use meridian_domain::encryption::root_key;
 use meridian_domain::name::TenantId;
+use meridian_domain::rotation::TriedWrite;
 use meridian_domain::secret::object::value::ReadKey;
 use meridian_domain::secret::read::{ReadMasked, ReadValue, StoredValue};
 use meridian_domain::secret::resolve::AppliedSecret;
@@ -52,6 +55,7 @@ use meridian_keyring::tenant::{SecretBytes, TenantCipher, ValuePlace};
 use meridian_storage::store::Tenant;
 use tokio::time::Instant;
 
+use self::revoked::{RotatedLogin, has_moved};
 use crate::keyring::Locked;
 use crate::pipeline::{Consistency, Pipeline};
 use crate::request::RequestContext;
@@ -59,6 +63,8 @@ use crate::status::{EtcdError, RequestError};
 
 /// How often a value is sealed if the keys of the tenant keep changing.
 pub(crate) const SEALS_MAX: usize = 4;
+/// The same if a rotation keeps changing: more than the writes of one run.
+const MOVES_MAX: usize = 16;
 
 /// How long a request waits for the keys of the cluster, which are available a moment after the start of a member.
 const KEYS_WAIT: Duration = Duration::from_secs(5);
@@ -189,6 +195,7 @@ impl<'a> Secrets<'a> {
             return Err(SecretRejection::TooLarge { size }.into());
         }
         self.reject_mask(ctx, name, value).await?;
+        Box::pin(self.reject_revoked(ctx, name, value)).await?;
         let tenant = self.pipeline.tenant(ctx).await?;
         self.until_keys_are_ready().await;
         for _ in 0..SEALS_MAX {
@@ -226,6 +233,9 @@ impl<'a> Secrets<'a> {
         self.pipeline.permit(ctx, &tenant, Action::Prepare(&required_to_set(name))).await?;
         let mut attempts = 0;
         loop {
+            // A proposal would be outdated by the next check of the rotation.
+            let rotated = Box::pin(self.rotation_of(ctx, name, value)).await?;
+            let rotated = rotated.filter(|_| ctx.propose.is_none());
             let owner = match subject {
                 "" => self.subject_of_secret(&tenant, name).await?,
                 _ => Some(subject.to_owned()),
@@ -234,8 +244,20 @@ impl<'a> Secrets<'a> {
                 None => self.seal(ctx, name, value).await?,
                 Some(subject) => self.seal_personal(ctx, name, &subject, value).await?,
             };
-            match self.write_secret(ctx, name, operation(sealed)).await {
+
+            // Sealing has checked the login, which holds only until the leader's next step.
+            let write = SecretWrite { name: name.clone(), operation: operation(sealed) };
+            let written = match rotated {
+                Some(RotatedLogin { stored, .. }) => {
+                    let (rotated, rotation) = (stored.secret, stored.revision);
+                    let write = TriedWrite { write, rotated, rotation };
+                    Box::pin(self.pipeline.write_answered(ctx, write)).await
+                }
+                None => self.pipeline.write_answered(ctx, write).await,
+            };
+            match written {
                 Err(error) if attempts < SEALS_MAX && is_other_keys(&error) => attempts += 1,
+                Err(error) if attempts < MOVES_MAX && has_moved(&error) => attempts += 1,
                 written => return written,
             }
         }

@@ -77,6 +77,7 @@ impl Secrets<'_> {
             return Err(SecretRejection::TooLarge { size }.into());
         }
         self.reject_mask(ctx, name, value).await?;
+        Box::pin(self.reject_revoked(ctx, name, value)).await?;
         let tenant = self.pipeline.tenant(ctx).await?;
         self.until_keys_are_ready().await;
         for _ in 0..ATTEMPTS_MAX {

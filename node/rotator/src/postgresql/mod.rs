@@ -66,6 +66,12 @@ impl PostgreSql {
         self.credential(value).ok().map(|credential| credential.role)
     }
 
+    /// See [`crate::Rotator::is_same_login`].
+    pub fn is_same_login(&self, one: &[u8], other: &[u8]) -> bool {
+        let both = self.credential(one).ok().zip(self.credential(other).ok());
+        both.is_some_and(|(one, other)| one.role == other.role && one.password == other.password)
+    }
+
     /// See [`crate::Rotator::is_named_by`].
     pub fn is_named_by(&self, value: &[u8]) -> bool {
         names_target(value, &self.settings)

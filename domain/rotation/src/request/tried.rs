@@ -1,4 +1,4 @@
-//! The rollback to a credential of a rotation, after a member has tried it at the target.
+//! A rollback or a new value with a credential of a rotation, after a member has checked it.
 //!
 //! The leader writes the rotation before each call that ends a credential. So the result of that
 //! attempt holds as long as the rotation has not changed.
@@ -17,17 +17,17 @@ use meridian_secret::write::SecretWrite;
 use crate::rejection::RotationRejection;
 use crate::rows;
 
-/// A rollback that takes effect only if a rotation has not changed.
+/// A write that takes effect only if a rotation has not changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RollBack {
+pub struct TriedWrite {
     pub write: SecretWrite,
-    /// The secret with the rotation. It is another one if the version is a copy.
+    /// The secret with the rotation. It is another one if the value is a copy.
     pub rotated: SecretName,
     /// The revision of the rotation before the attempt.
     pub rotation: Revision,
 }
 
-impl FeatureWrite for RollBack {
+impl FeatureWrite for TriedWrite {
     fn describe(&self) -> Description {
         self.write.describe()
     }
@@ -42,6 +42,10 @@ impl FeatureWrite for RollBack {
 
     fn reach(&self, view: &dyn View) -> Reach {
         self.write.reach(view)
+    }
+
+    fn is_allowed_for_system(&self) -> bool {
+        self.write.is_allowed_for_system()
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
@@ -59,7 +63,7 @@ impl FeatureWrite for RollBack {
     }
 }
 
-impl AnsweredWrite for RollBack {
+impl AnsweredWrite for TriedWrite {
     type Answer = u32;
 
     fn answer_at(&self, view: &dyn View, revision: Revision) -> Result<u32, Rejection> {
