@@ -140,19 +140,25 @@ fn a_revocation_waits_for_an_agent_and_for_commands_that_have_replaced_run() {
     member.set("shop/limits", "prod", r#"{"max": 1}"#);
     member.run_ok("rotation set shop/token --target billing --grace 1h");
 
+    // No list shows when the others have reported, so this one holds the revocation until then.
+    let listed = start_with(&member, "shop --env prod --restart-on-change --splay 10000h", "api");
+    wait_until("it reports", || member.run("instances list shop").1.contains("api"));
+
     let agent = start_agent(&member);
     let sources = ["shop", "shop/billing --env prod", "shop/limits --env prod"];
     let [mut whole, document, _other] = sources.map(|it| start_with(&member, it, "web"));
     member.run_ok("secret rotate shop/token");
     let _later = [sources[0], sources[1]].map(|it| start_with(&member, it, "web"));
-    member.run_ok("rotation set shop/token --target billing --grace 6s");
-    wait_for(&member, "3 instances without the new one (shop/agent, shop/web.");
+    member.run_ok("rotation set shop/token --target billing --grace 1s");
+    wait_for(&member, "4 instances without the new one (shop/agent, shop/api, shop/web.");
     assert!(!member.run_ok("instances list shop").contains("web"));
 
-    // Signals and the exit status are the command's own.
+    // Even a killed command is reported as ended.
     whole.0.kill().unwrap();
     assert_eq!(whole.0.wait().unwrap().signal(), Some(9));
-    assert!(Command::new("kill").arg(agent.0.id().to_string()).status().unwrap().success());
+    for process in [&agent, &listed] {
+        assert!(Command::new("kill").arg(process.0.id().to_string()).status().unwrap().success());
+    }
     wait_for(&member, &format!("(shop/web.{})", document.0.id()));
     assert!(service.accepts("first"));
 
