@@ -47,6 +47,7 @@ pub(super) type HeldSecrets = BTreeMap<String, Vec<(Option<String>, i64)>>;
 
 /// A command with secrets. It contains none of their values.
 #[derive(Deserialize, Serialize)]
+#[allow(clippy::unsafe_derive_deserialize, reason = "only in the expansion of `select!`")]
 pub(super) struct Holder {
     process: u32,
     instance: String,
