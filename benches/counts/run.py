@@ -103,7 +103,7 @@ def compare(table: Table, stored: Table) -> bool:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("program", type=Path, help="target/debug/meridian or target/release/meridian")
+    parser.add_argument("program", type=Path, help="target/debug/meridian or target/dist/meridian")
     parser.add_argument("--update", action="store_true", help="store the counts")
     parser.add_argument("--profiles", type=Path, help="a folder for callgrind's profile of each operation")
     options = parser.parse_args()
