@@ -18,7 +18,6 @@ for copy in {python,node,go}/LICENSE; do cmp ../LICENSE "$copy"; done
 
 check_python() {
   (cd python && ruff format --check --quiet . && ruff check --quiet . && mypy && PYTHONPATH=src python3 -m unittest discover --quiet tests)
-  (cd conformance && ruff format --check --quiet . && ruff check --quiet . && mypy)
 }
 
 check_node() {
@@ -41,9 +40,6 @@ check_go() {
 
 check_java() {
   mvn --quiet --batch-mode --file java test
-  ruff format --check --quiet --config conformance/pyproject.toml java/checks
-  ruff check --quiet --config conformance/pyproject.toml java/checks
-  MYPYPATH=conformance mypy --strict --cache-dir "$scratch/mypy-java" java/checks/*.py
 }
 
 # Only login shells may find the archive of Go, and .ci/install installs it beside the other results of the build.

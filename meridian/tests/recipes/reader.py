@@ -86,5 +86,5 @@ class Reader(Terminal):
         left = {page: list(unread) for page, unread in self._unread.items() if unread}
         assert not left, f"the scenario leaves out {left}"
         if any(self.folder.glob("*.py")):
-            self.run(f"ruff check --quiet --no-cache --config {shlex.quote(str(HERE))}/pyproject.toml *.py")
+            self.run(f"ruff check --quiet --no-cache --config {shlex.quote(str(HERE))}/ruff.toml *.py")
             self.run(f"mypy --strict --python-executable python3 --cache-dir {shlex.quote(sys.prefix)}/mypy *.py")
