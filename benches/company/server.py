@@ -2,15 +2,12 @@
 
 import ctypes
 import os
-import signal
-import subprocess
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
-from adapter import with_variables
-from cluster import Cluster, Ports, Refused
+from cluster import Cluster, Ports
 from connection import PATIENCE_SECONDS, Connection
 
 PASSWORD = "only-for-benchmarks"
@@ -23,6 +20,7 @@ class Server:
     def __init__(self, cluster: Cluster) -> None:
         self.program, self.folder, self.member = cluster.program, cluster.folder, cluster.members[0]
         self.port = self.member.port
+        self.member.patience_seconds = PATIENCE_SECONDS
         self.root, self.editor, self.approver = (Connection(self.port) for _ in range(3))
         self._renew_at = 0.0
 
@@ -47,12 +45,8 @@ class Server:
 
     def command(self, line: str, person: Connection | None = None) -> None:
         """Runs a command of the member's own version in its folder, by default as the editor."""
-        variables = {"MERIDIAN_ENDPOINTS": self.member.url, "MERIDIAN_TOKEN": (person or self.editor).token}
-        words = [str(self.program), *line.split(), f"--timeout={PATIENCE_SECONDS}s"]
-        environment = with_variables(variables)
-        done = subprocess.run(words, input="", capture_output=True, text=True, cwd=self.folder, env=environment)
-        if done.returncode != 0:
-            raise Refused(f"meridian {line}: {done.stderr.strip()}")
+        variables = {"MERIDIAN_TOKEN": (person or self.editor).token}
+        self.member.run(*line.split(), f"--timeout={PATIENCE_SECONDS}s", variables=variables, cwd=self.folder)
 
     def seconds_of(self, operation: Callable[[], object]) -> float:
         """The member's processor time for an operation, including the work that follows its answer."""
@@ -82,10 +76,7 @@ class Server:
         """Shuts down in order, so that the next start has nothing to recover."""
         for person in (self.root, self.editor, self.approver):
             person.close()
-        os.kill(self.member.pid(), signal.SIGTERM)
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while not self.member.has_ended() and time.monotonic() < deadline:
-            time.sleep(0.05)
+        self.member.stop()
 
 
 @contextmanager

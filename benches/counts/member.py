@@ -9,10 +9,12 @@ import tempfile
 import time
 from collections import Counter
 from collections.abc import Iterator
-from dataclasses import dataclass
 from pathlib import Path
 
-from wire import PATIENCE_SECONDS, request
+sys.path.append(str(Path(__file__).resolve().parents[2] / "chaos/python"))
+
+import launcher
+from wire import PATIENCE_SECONDS
 
 ALLOCATORS = ("mi_malloc_aligned", "mi_zalloc_aligned", "mi_realloc_aligned")
 # These depend on the order in which threads run, or are system calls only under valgrind. `syscall` is for futexes, `write` wakes the
@@ -20,29 +22,17 @@ ALLOCATORS = ("mi_malloc_aligned", "mi_zalloc_aligned", "mi_realloc_aligned")
 UNSTEADY_CALLS = ("syscall", "read", "write", "epoll_pwait", "sched_yield", "clock_gettime", "madvise")
 
 
-@dataclass
-class Member:
+class Member(launcher.Member):
     """A cluster of one member."""
 
-    program: Path
-    folder: Path
-    port: int
-    process: subprocess.Popen[bytes]
-    interposer: socket.socket
+    def __init__(self, program: Path, folder: Path, interposer: socket.socket) -> None:
+        super().__init__(program, folder)
+        self.flags = ["--heartbeat-interval=5000", "--election-timeout=50000"]
+        self.environment, self.patience_seconds = {}, PATIENCE_SECONDS
+        self.interposer = interposer
 
     def command(self, *words: str) -> None:
-        """Runs a command of the command line."""
-        options = ["--endpoints", f"http://127.0.0.1:{self.port}", "--timeout", f"{PATIENCE_SECONDS}s"]
-        subprocess.run([self.program, *words, *options], check=True, stdout=subprocess.DEVNULL, env={})
-
-    def wait_until_ready(self) -> None:
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while self.process.poll() is None and time.monotonic() < deadline:
-            with contextlib.suppress(OSError):
-                request(self.port, "GET", "/readyz")
-                return
-            time.sleep(0.5)
-        raise SystemExit("the member has not started")
+        self.run(*words, f"--timeout={PATIENCE_SECONDS}s")
 
     def wait_until_idle(self) -> None:
         """Waits until all threads sleep, so that the work of one operation never joins that of the next."""
@@ -93,19 +83,10 @@ def _read_profile(path: Path, program: Path) -> Counter[str]:
 
 
 @contextlib.contextmanager
-def _reserved_port() -> Iterator[int]:
-    """Under callgrind, a member needs many seconds until it listens. No other test may get its port meanwhile."""
-    with socket.socket() as reservation:
-        reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        reservation.bind(("127.0.0.1", 0))
-        yield int(reservation.getsockname()[1])
-
-
-@contextlib.contextmanager
 def start(program: Path) -> Iterator[Member]:
     """Runs a member until the block ends."""
     ours, theirs = socket.socketpair()
-    with tempfile.TemporaryDirectory() as name, ours, _reserved_port() as port:
+    with tempfile.TemporaryDirectory() as name, ours:
         folder = Path(name)
         library, source = folder / "interposer.so", Path(__file__).with_name("interposer.c")
         warnings = ["-Wall", "-Wextra", "-Werror"]
@@ -115,24 +96,18 @@ def start(program: Path) -> Iterator[Member]:
             *("--instr-atstart=no", "--collect-systime=yes", "--separate-recs=1", "--fair-sched=yes"),
             *("--compress-strings=no", "--compress-pos=no"),
         ]
-        server = [
-            *("server", "--log-level=error", f"--data-dir={folder}/data"),
-            *(f"--listen-client-urls=http://127.0.0.1:{port}", "--listen-peer-urls=http://127.0.0.1:0"),
-            *("--heartbeat-interval=5000", "--election-timeout=50000"),
-        ]
         environment = {
             "PATH": os.environ["PATH"],
             "LD_PRELOAD": str(library),
             "COUNTS_SOCKET": str(theirs.fileno()),
             "TOKIO_WORKER_THREADS": "1",
         }
+        member = Member(program, folder, ours)
         with theirs:
-            process = subprocess.Popen([*callgrind, program, *server], env=environment, pass_fds=[theirs.fileno()])
+            member.start(*callgrind, env=environment, pass_fds=[theirs.fileno()])
         try:
             ours.settimeout(PATIENCE_SECONDS)
-            member = Member(program, folder, port, process, ours)
             member.wait_until_ready()
             yield member
         finally:
-            process.kill()
-            process.wait()
+            member.kill()

@@ -58,9 +58,9 @@ def _revision(store: Store) -> int:
     return int(store.request("POST", "/v3/kv/range", {"key": "AA=="})["header"]["revision"])
 
 
-def _verify(member: Member, program: Path) -> None:
+def _verify(member: Member) -> None:
     """Waits until the member has the whole trail, and verifies all records."""
-    store, file = Store([member], program), member.folder / f"{member.name}.audit"
+    store, file = Store([member]), member.folder / f"{member.name}.audit"
 
     def export() -> bool:
         try:
@@ -100,7 +100,7 @@ def _join_seconds(cluster: Cluster, ports: Ports, number: int) -> float:
     try:
         seconds = _seconds_until_served(learner, _revision(cluster.store))
         if number == 0:
-            _verify(learner, cluster.program)
+            _verify(learner)
     finally:
         learner.kill()
     cluster.store.request("POST", "/v3/cluster/member/remove", {"ID": added["member"]["ID"]})

@@ -31,7 +31,7 @@ def _received_bytes(member: Member) -> float:
 
 
 def measure(cluster: Cluster, ports: Ports, changes: int, seconds: float) -> None:
-    store = Store([cluster.leader()], cluster.program)
+    store = Store([cluster.leader()])
     store.create("shop")
     store.put("shop/limits", {f"field-{number}": number for number in range(26)})
     learner = _add_learner(cluster, ports)

@@ -10,6 +10,7 @@ import shlex
 import shutil
 import ssl
 import subprocess
+import sys
 import time
 import tomllib
 from collections.abc import Sequence
@@ -19,8 +20,11 @@ from http.client import HTTPException, HTTPSConnection
 from pathlib import Path
 from typing import Any
 
+sys.path.append(str(Path(__file__).resolve().parents[2] / "chaos/python"))
+
 import network
-from adapter import PATIENCE, Failed, eventually, with_variables
+from adapter import PATIENCE, Failed, eventually
+from launcher import Process, with_variables
 
 CLIENT_PORT = 21379
 _ADMIT_LOAD = """
@@ -52,16 +56,15 @@ class Host:
         self.data = self.folder / "var/lib/meridian"
         self.data.mkdir(parents=True)
         self.variables: dict[str, str] = {}
-        self._process: subprocess.Popen[bytes] | None = None
+        self._process: Process | None = None
 
     def is_running(self) -> bool:
         return self._process is not None and self._process.poll() is None
 
     def start(self) -> None:
         if not self.is_running():
-            with (self.folder / "log").open("ab") as log:
-                command = [*network.at(self.name), str(self.program), "server", "--config", str(self.settings)]
-                self._process = subprocess.Popen(command, stdout=log, stderr=log, env=with_variables(self.variables))
+            command = [*network.at(self.name), str(self.program), "server", "--config", str(self.settings)]
+            self._process = Process(command, self.folder / "log", env=with_variables(self.variables))
             (self.folder / "pid").write_text(f"{self._process.pid}\n")
 
     def restart_after_failure(self) -> None:

@@ -5,6 +5,7 @@ import json
 import os
 import signal
 import subprocess
+import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -12,15 +13,16 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
+sys.path.append(str(Path(__file__).resolve().parents[2] / "chaos/python"))
+
+from launcher import Failed as Failed
+from launcher import with_variables as with_variables
+
 T = TypeVar("T")
 
 # On a busy host everything takes longer. All time limits are multiplied by this.
 PATIENCE = float(os.environ.get("CONFORMANCE_PATIENCE", "1"))
 _ANSWER_SECONDS = 30.0
-
-
-class Failed(AssertionError):
-    """A client behaves differently than a scenario expects."""
 
 
 class NotApplicable(Exception):
@@ -51,11 +53,6 @@ class Language:
         if "build" in described:
             subprocess.run(filled(described["build"]), cwd=file.parent, check=True)
         return cls(file.parent.name, file.parent, filled(described["run"]), described.get("exceptions", {}), scratch)
-
-
-def with_variables(variables: dict[str, str]) -> dict[str, str]:
-    """The environment of a child process, without the settings of the person who runs the scenarios."""
-    return {name: value for name, value in os.environ.items() if not name.startswith("MERIDIAN_")} | variables
 
 
 class Adapter:

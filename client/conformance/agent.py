@@ -5,6 +5,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
 
+from adapter import PATIENCE
 from processes import Process
 
 
@@ -25,7 +26,7 @@ class Agent:
 
     def start(self) -> None:
         self._process = Process(self._command, self._folder, {}, self._folder / "agent.log")
-        self._process.wait_for_port(self.port)
+        self._process.wait_for_port(self.port, 10 * PATIENCE)
 
     def kill(self) -> None:
         if self._process is not None:

@@ -1,134 +1,29 @@
 """Real members for the scenarios, with the faults that can happen to them."""
 
 import json
-import os
-import signal
-import socket
-import ssl
-import subprocess
-import threading
+import sys
 import time
 import uuid
 from base64 import b64encode
-from http.client import HTTPConnection, HTTPException, HTTPSConnection
+from http.client import HTTPException
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-from adapter import with_variables
+sys.path.append(str(Path(__file__).resolve().parents[2] / "chaos/python"))
+
+from launcher import Member, Ports, Refused
 from relay import Relay
 
-_READY_SECONDS = 120.0
-
-
-class Ports:
-    """Free ports below those that the system gives to outgoing connections."""
-
-    def __init__(self, first: int) -> None:
-        self._next = first
-        self._lock = threading.Lock()
-
-    def take(self) -> int:
-        with self._lock:
-            while True:
-                self._next += 1
-                with socket.socket() as probe:
-                    probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-                    try:
-                        probe.bind(("127.0.0.1", self._next))
-                    except OSError:
-                        continue
-                    return self._next
-
-
-class Member:
-    """A member process with its own data directory."""
-
-    def __init__(self, program: Path, folder: Path, name: str, ports: Ports) -> None:
-        self.name = name
-        self.folder = folder
-        self.port = ports.take()
-        self.peer_port = ports.take()
-        self.data = folder / name
-        self.tls: ssl.SSLContext | None = None
-        """How the scenarios connect to a member with TLS."""
-        self.flags: list[str] = []
-        self.is_paused = False
-        self._program = program
-        self._process: subprocess.Popen[bytes] | None = None
-        folder.mkdir(parents=True, exist_ok=True)
-
-    @property
-    def url(self) -> str:
-        return f"{'https' if self.tls else 'http'}://127.0.0.1:{self.port}"
-
-    def connection(self, seconds: float) -> HTTPConnection:
-        if self.tls:
-            return HTTPSConnection("127.0.0.1", self.port, timeout=seconds, context=self.tls)
-        return HTTPConnection("127.0.0.1", self.port, timeout=seconds)
-
-    def is_ready(self, query: str = "") -> bool:
-        """Whether the member serves requests, secrets included."""
-        connection = self.connection(2.0)
-        try:
-            connection.request("GET", f"/readyz{query}")
-            return connection.getresponse().status == 200
-        except (OSError, HTTPException):
-            return False
-        finally:
-            connection.close()
-
-    def has_ended(self) -> bool:
-        return self._process is None or self._process.poll() is not None
-
-    def pid(self) -> int:
-        return self._process.pid if self._process else 0
-
-    def start(self) -> None:
-        """Starts the process and returns at once."""
-        command = [
-            str(self._program),
-            "server",
-            f"--name={self.name}",
-            f"--data-dir={self.data}",
-            f"--listen-client-urls={self.url}",
-            f"--listen-peer-urls=http://127.0.0.1:{self.peer_port}",
-            "--log-level=warn",
-            *self.flags,
-        ]
-        with (self.folder / f"{self.name}.log").open("ab") as log:
-            self._process = subprocess.Popen(command, stdout=log, stderr=log, env=with_variables({}))
-
-    def kill(self) -> None:
-        """Ends the process as a power failure does."""
-        if self._process is not None:
-            self._process.send_signal(signal.SIGCONT)
-            self._process.kill()
-            self._process.wait()
-            self._process = None
-            self.is_paused = False
-
-    def pause(self) -> None:
-        """Stops the process; its sockets stay open."""
-        self.is_paused = True
-        os.kill(self.pid(), signal.SIGSTOP)
-
-    def resume(self) -> None:
-        os.kill(self.pid(), signal.SIGCONT)
-        self.is_paused = False
-
-
-class Refused(Exception):
-    """A member has refused a request of a scenario."""
+__all__ = ["Cluster", "Member", "Ports", "Refused", "Store"]
 
 
 class Store:
     """What the scenarios write to a cluster."""
 
-    def __init__(self, members: list[Member], program: Path, tenant: str = "") -> None:
+    def __init__(self, members: list[Member], tenant: str = "") -> None:
         self._tenant = tenant
         self._members = members
-        self._program = program
         self.token = ""
 
     def request(self, method: str, path: str, body: object = None) -> Any:
@@ -193,18 +88,7 @@ class Store:
             variables["MERIDIAN_TOKEN"] = self.token
         if self._tenant:
             variables["MERIDIAN_TENANT"] = self._tenant
-        done = subprocess.run(
-            [self._program, *arguments],
-            input=given,
-            capture_output=True,
-            text=True,
-            timeout=60,
-            env=with_variables(variables),
-            check=False,
-        )
-        if done.returncode != 0:
-            raise Refused(f"meridian {' '.join(arguments)}: {done.stderr.strip()}")
-        return done.stdout.strip()
+        return self._members[0].run(*arguments, given=given, variables=variables).strip()
 
 
 class Cluster:
@@ -222,7 +106,7 @@ class Cluster:
         self.program = program
         self.folder = folder
         self.members = [Member(program, folder, f"m{number + 1}", ports) for number in range(size)]
-        self.store = Store(self.members, program)
+        self.store = Store(self.members)
         self._relays: dict[str, Relay] = {}
         self._ports = ports
         self._learners: list[Member] = []
@@ -271,12 +155,8 @@ class Cluster:
         return learner
 
     def wait(self) -> None:
-        deadline = time.monotonic() + _READY_SECONDS
         for member in self.members:
-            while not member.is_ready("?exclude=non_learner" if member in self._learners else ""):
-                if member.has_ended() or time.monotonic() > deadline:
-                    raise Refused(f"{member.name} is not ready: see {member.folder}")
-                time.sleep(0.05)
+            member.wait_until_ready("?exclude=non_learner" if member in self._learners else "")
 
     def close(self) -> None:
         for member in self.members:
@@ -300,7 +180,7 @@ class Cluster:
         """Makes another member the leader."""
         status = self.store.request("GET", "/v1/cluster")
         target = next(found["id"] for found in status["members"] if found["id"] != status["leader_id"])
-        leader = Store([self.leader()], self.program)
+        leader = Store([self.leader()])
         leader.request("POST", "/v3/maintenance/transfer-leadership", {"targetID": str(int(target, 16))})
 
     def leader(self) -> Member:

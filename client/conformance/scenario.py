@@ -155,7 +155,7 @@ class Run:
         """A tenant with the name of the application at the shared member, for compactions and quotas."""
         cluster = self.clusters.open()
         cluster.store.run("tenant", "create", self.application)
-        store = Store(cluster.members, cluster.program, self.application)
+        store = Store(cluster.members, self.application)
         store.prepare()
         return self._prepared(store, None)
 

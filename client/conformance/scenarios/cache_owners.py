@@ -23,7 +23,7 @@ def tenant(run: Run, name: str, max_items: int, cluster: Cluster | None = None) 
     """A tenant with a document, a secret and a key that have the same names as those of the others."""
     cluster = cluster or run.clusters.open()
     cluster.store.run("tenant", "create", f"{run.application}-{name}")
-    store = Store(cluster.members, cluster.program, f"{run.application}-{name}")
+    store = Store(cluster.members, f"{run.application}-{name}")
     store.prepare()
     store.create(run.application)
     store.put(run.limits, {"max_items": max_items})

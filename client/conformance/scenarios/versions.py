@@ -22,7 +22,7 @@ class Service:
 
     def __init__(self, run: Run, cluster: Cluster, administrator: Store) -> None:
         administrator.run("tenant", "create", run.application)
-        self.store = Store(cluster.members, cluster.program, run.application)
+        self.store = Store(cluster.members, run.application)
         secure(self.store)
         self.token_file = token_file(run, self.store)
         self.store.run("access", "grant", "add", run.application, "read,watch,write,delete", "--path", "svc")

@@ -13,7 +13,6 @@ import json
 import logging
 import random
 import statistics
-import subprocess
 import sys
 import tempfile
 import time
@@ -22,7 +21,9 @@ from pathlib import Path
 from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "src"))
+sys.path.append(str(Path(__file__).resolve().parents[3] / "chaos/python"))
 
+from launcher import Member, Ports
 from openfeature import api
 from openfeature.evaluation_context import EvaluationContext
 
@@ -47,12 +48,12 @@ _CLAUSES: list[list[tuple[str, str, list[Any]]]] = [
 ]
 
 
-def define(program: str, endpoint: str, folder: Path) -> None:
+def define(member: Member) -> None:
     rules = [{"name": f"r{number}", "if": condition, "serve": "on"} for number, condition in enumerate(_CONDITIONS)]
     split = {"name": "split", "split": [["on", 20], ["off", 80]]}
     flag = {"variants": {"on": True, "off": False}, "default": "off", "rules": [*rules, split]}
-    for command in (["app", "create", "shop"], ["config", "set", "shop/flags", "/flags", json.dumps({"basket": flag})]):
-        subprocess.run([program, *command, "--endpoints", endpoint], check=True, stdout=subprocess.DEVNULL, cwd=folder)
+    member.run("app", "create", "shop")
+    member.run("config", "set", "shop/flags", "/flags", json.dumps({"basket": flag}))
 
 
 def launchdarkly(folder: Path) -> Any:
@@ -116,18 +117,12 @@ def compare(title: str, shop: meridian.Configuration, theirs: Any, is_unique: bo
         print(f"  {name:<22}{statistics.median(seconds) * 1e6:6.1f} µs  {ratio:4.2f}")
 
 
-def main(program: str, port: int, folder: Path) -> None:
-    endpoint, peer = f"http://127.0.0.1:{port}", f"http://127.0.0.1:{port + 1}"
-    addresses = [f"--listen-client-urls={endpoint}", f"--listen-peer-urls={peer}"]
-    command = [program, "server", f"--data-dir={folder / 'data'}", "--log-level=error", *addresses]
-    with subprocess.Popen(command) as member, meridian.Client(endpoint, timeout=60) as client:
-        try:
-            client.kv.get("ready")
-            define(program, endpoint, folder)
-            shop, theirs = client.config("shop", environment="", cache=""), launchdarkly(folder)
-            compare("connected", shop, theirs)
-        finally:
-            member.kill()
+def main(program: Path, port: int, folder: Path) -> None:
+    with Member(program, folder, ports=Ports(port - 1)) as member, meridian.Client(member.url, timeout=60) as client:
+        define(member)
+        shop, theirs = client.config("shop", environment="", cache=""), launchdarkly(folder)
+        compare("connected", shop, theirs)
+        member.kill()
         compare("without members", shop, theirs)
         compare("without members, and no number or version repeats", shop, theirs, is_unique=True)
 
@@ -137,4 +132,4 @@ if __name__ == "__main__":
         sys.exit(__doc__)
     logging.disable(logging.WARNING)
     with tempfile.TemporaryDirectory() as scratch:
-        main(str(Path(sys.argv[1]).resolve()), int(sys.argv[2]), Path(scratch))
+        main(Path(sys.argv[1]).resolve(), int(sys.argv[2]), Path(scratch))

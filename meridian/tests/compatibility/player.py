@@ -19,7 +19,7 @@ from datetime import date, timedelta
 
 import fields
 from record import Facts
-from sandbox import PATIENCE_SECONDS, Background, Outcome, Sandbox
+from sandbox import PATIENCE_SECONDS, Background, Outcome, Sandbox, reserve_ports
 from script import Step
 
 
@@ -155,7 +155,7 @@ class Player:
     def _variable(self, name: str) -> str:
         kind, _, owner = name.partition("_")
         if name not in self._variables and kind in ("port", "url", "peer"):
-            port = self._sandbox.reserve_ports()
+            port = reserve_ports(2)
             self._variables[f"port_{owner}"] = str(port)
             self._variables[f"url_{owner}"] = f"http://127.0.0.1:{port}"
             self._variables[f"peer_{owner}"] = f"http://127.0.0.1:{port + 1}"

@@ -1,14 +1,18 @@
-"""Runs the program in a temporary folder, with its own environment and reserved loopback ports."""
+"""Runs the program in a temporary folder, with its own environment."""
 
 import os
-import signal
-import socket
 import subprocess
+import sys
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
+
+sys.path.append(str(Path(__file__).resolve().parents[3] / "chaos/python"))
+
+from launcher import Process
+from launcher import reserve_ports as reserve_ports
 
 # Only a broken program reaches this limit, so it can be generous.
 PATIENCE_SECONDS = 180
@@ -25,7 +29,7 @@ class Outcome:
 class Background:
     """A process that runs beside the steps. Its output goes to files."""
 
-    process: subprocess.Popen[bytes]
+    process: Process
     stdout: Path
     stderr: Path
 
@@ -68,51 +72,23 @@ class Sandbox:
     def start(self, name: str, arguments: Sequence[str]) -> Background:
         """Starts a process, which ends with the sandbox at the latest."""
         stdout, stderr = self.folder / f"{name}.out", self.folder / f"{name}.log"
-        with stdout.open("wb") as out, stderr.open("wb") as log:
-            process = subprocess.Popen(
+        stderr.unlink(missing_ok=True)
+        with stdout.open("wb") as out:
+            process = Process(
                 [self._program, *arguments],
-                stdin=subprocess.DEVNULL,
+                stderr,
                 stdout=out,
-                stderr=log,
                 cwd=self.folder,
                 env=self._environment,
                 start_new_session=True,
             )
-        self._cleanup.callback(_end, process)
+
+        # SIGTERM comes first, so that it can end the processes that it started.
+        self._cleanup.callback(process.stop)
         return Background(process, stdout, stderr)
-
-    def reserve_ports(self) -> int:
-        """Reserves two consecutive ports until the sandbox ends, and returns the first one.
-
-        Linux gives a bound port to nobody who asks for a free one. A member can still listen on
-        it, because both sockets have SO_REUSEADDR and this one does not listen.
-        """
-        while True:
-            first = self._bind(0)
-            with suppress(OSError, OverflowError):
-                self._bind(first + 1)
-                return first
-
-    def _bind(self, port: int) -> int:
-        holder = self._cleanup.enter_context(socket.socket())
-
-        # The option is set afterwards, so that a port which another test has reserved is refused.
-        holder.bind(("127.0.0.1", port))
-        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        return int(holder.getsockname()[1])
 
 
 @contextmanager
 def create(program: Path) -> Iterator[Sandbox]:
     with TemporaryDirectory(prefix="compatibility-") as folder, ExitStack() as cleanup:
         yield Sandbox(program.resolve(), Path(folder).resolve(), cleanup)
-
-
-def _end(process: subprocess.Popen[bytes]) -> None:
-    """Ends a process. SIGTERM comes first, so that it can end the processes that it started."""
-    process.terminate()
-    try:
-        process.wait(20)
-    except subprocess.TimeoutExpired:
-        os.killpg(process.pid, signal.SIGKILL)
-        process.wait()

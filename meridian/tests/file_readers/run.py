@@ -7,20 +7,21 @@ it got from the file, or the import must have named that line. The exit code is 
 """
 
 import io
-import os
 import pathlib
 import re
-import socket
-import subprocess
 import sys
 import tempfile
-import time
 from collections.abc import Iterator
 
 import dotenv
 import yaml
 
-SECONDS = 120
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[3] / "chaos/python"))
+
+from launcher import Member
+
+# The default is too short for a busy machine.
+TIMEOUT = "--timeout=2m"
 SCALARS = """
     no Yes OFF on y n true False ~ null Null 0 -0 +1 010 0644 089 0o17 0x1F 0b101 10_000 1,000 12:30 190:20:30.15 1.10 .5 5. 1e3 1e-08
     1.5e3 1.5e+3 1_0.5 .inf -.INF 12345678901234567890 1.2.3 2024-01-31 2024-01-31T10:00:00Z 2024-1-31 "no" '0644' "2024-01-31" [no,1] {}
@@ -41,28 +42,6 @@ ENV_LINES = [
 ]
 
 
-def free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
-
-
-class Member:
-    """A member without data, and its command line."""
-
-    def __init__(self, program: str, folder: pathlib.Path) -> None:
-        url, peer = f"http://127.0.0.1:{free_port()}", f"http://127.0.0.1:{free_port()}"
-        self.environment = {name: value for name, value in os.environ.items() if not name.startswith(("MERIDIAN_", "ETCD_"))}
-        self.command = [program, "--endpoints", url, "--timeout", f"{SECONDS}s"]
-        self.process = subprocess.Popen([
-            program, "server", "--name", "m", "--data-dir", str(folder / "m"), "--listen-client-urls", url, "--advertise-client-urls", url,
-            "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", f"m={peer}",
-        ], env=self.environment, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-
-    def run(self, *arguments: str) -> subprocess.CompletedProcess[str]:
-        return subprocess.run([*self.command, *arguments], env=self.environment, capture_output=True, text=True, check=False, timeout=SECONDS)
-
-
 def from_yaml(text: str) -> str:
     """The values as text, in which 1 and True differ, and 1 and 1.0 do not."""
     try:
@@ -76,13 +55,13 @@ def differences(member: Member, folder: pathlib.Path) -> Iterator[str]:
     for number, (extension, first, line) in enumerate(cases):
         text, document, file = f"{first}\n{line}\n", f"shop/d{number}", folder / f"file.{extension}"
         file.write_text(text)
-        imported = member.run("import", document, "--file", str(file))
+        imported = member.attempt(TIMEOUT, "import", document, "--file", str(file))
         if re.search(r"line 2\b", imported.stderr):
             continue
         if extension == "yaml":
-            expected, found = from_yaml(text), from_yaml(member.run("config", "get", document).stdout)
+            expected, found = from_yaml(text), from_yaml(member.attempt(TIMEOUT, "config", "get", document).stdout)
         else:
-            variables = member.run("run", document, "--pristine", "--keep-case", "--", "/usr/bin/env", "-0").stdout
+            variables = member.attempt(TIMEOUT, "run", document, "--pristine", "--keep-case", "--", "/usr/bin/env", "-0").stdout
             found = repr(sorted(tuple(one.split("=", 1)) for one in variables.split("\0") if one))
             expected = repr(sorted(dotenv.dotenv_values(stream=io.StringIO(text)).items()))
         if found != expected:
@@ -92,17 +71,9 @@ def differences(member: Member, folder: pathlib.Path) -> Iterator[str]:
 def main() -> None:
     with tempfile.TemporaryDirectory(prefix="meridian-readers-") as scratch:
         folder = pathlib.Path(scratch)
-        member = Member(sys.argv[1], folder)
-        try:
-            end = time.monotonic() + SECONDS
-            while member.run("app", "create", "shop").returncode != 0:
-                if time.monotonic() > end or member.process.poll() is not None:
-                    sys.exit("the member does not start")
-                time.sleep(0.2)
+        with Member(pathlib.Path(sys.argv[1]), folder) as member:
+            member.run(TIMEOUT, "app", "create", "shop")
             found = list(differences(member, folder))
-        finally:
-            member.process.terminate()
-            member.process.wait(SECONDS)
     print(*found, f"{len(YAML_LINES) + len(ENV_LINES)} files, {len(found)} differences that the import has not named", sep="\n")
     sys.exit(1 if found else 0)
 

@@ -6,15 +6,17 @@ the address GATEWAY: the proxy, and services of the company.
 
 import json
 import os
-import socket
 import subprocess
-import time
-from collections.abc import Callable
+import sys
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
+sys.path.append(str(Path(__file__).resolve().parents[3] / "chaos/python"))
+
 from internet import Internet, serve
+from launcher import Process
+from launcher import until as until
 
 GATEWAY, HOST = "10.77.0.1", "10.77.0.2"
 PROXY = f"http://member:open-sesame@{GATEWAY}:23128"
@@ -25,21 +27,6 @@ OUTBOUND = {
     "MERIDIAN_OUTBOUND_CA_FILE": "ca.pem",
 }
 CLIENT_PORT, PEER_PORT = 24000, 24010
-
-
-def until(what: str, condition: Callable[[], object], seconds: float = 120) -> None:
-    deadline = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < deadline, f"waited in vain for {what}"
-        time.sleep(0.3)
-
-
-def wait_for_port(host: str, port: int) -> None:
-    def is_open() -> bool:
-        with socket.socket() as probe:
-            return probe.connect_ex((host, port)) == 0
-
-    until(f"port {port}", is_open)
 
 
 def write_private(name: str, text: str) -> None:
@@ -53,7 +40,7 @@ class Company:
     def __init__(self, program: Path, stack: ExitStack) -> None:
         self.program, self.stack = str(program), stack
         self.variables = dict(OUTBOUND)
-        self.members: list[subprocess.Popen[bytes]] = []
+        self.members: list[Process] = []
         stack.push(self._show_logs)
 
         holder = self.start("namespace", ["unshare", "--net", "sleep", "infinity"])
@@ -68,17 +55,14 @@ class Company:
         self.internet = Internet()
         serve(GATEWAY, 28080, self.internet.answer)
         Path("proxy.conf").write_text(f"Listen {GATEWAY}\nPort 23128\nBasicAuth member open-sesame\nLogLevel Connect\n")
-        self.start("proxy", ["tinyproxy", "-d", "-c", "proxy.conf"])
-        wait_for_port(GATEWAY, 23128)
+        self.start("proxy", ["tinyproxy", "-d", "-c", "proxy.conf"]).wait_for_port(23128, host=GATEWAY)
 
     def _show_logs(self, failure: type[BaseException] | None, *_: object) -> None:
         for log in Path().glob("*.log") if failure else []:
             print(f"--- {log}", *log.read_text().splitlines()[-12:], sep="\n")
 
-    def start(self, name: str, command: list[str], **variables: str) -> subprocess.Popen[bytes]:
-        with Path(f"{name}.log").open("ab") as log:
-            process = subprocess.Popen(command, env=self._environment(variables), stdout=log, stderr=log)
-        self.stack.callback(process.wait)
+    def start(self, name: str, command: list[str], **variables: str) -> Process:
+        process = Process(command, Path(f"{name}.log"), env=self._environment(variables))
         self.stack.callback(process.kill)
         return process
 
@@ -89,7 +73,6 @@ class Company:
         """Replaces the running members."""
         for member in self.members:
             member.kill()
-            member.wait()
         for number in range(count):
             client = f"http://{HOST}:{CLIENT_PORT + number}"
             command = [*self.inside, self.program, "server", *self.identity(number, count, data), *flags]

@@ -11,7 +11,7 @@ from dataclasses import replace
 from pathlib import Path
 from urllib.parse import urlencode
 
-from company import Company, wait_for_port, write_private
+from company import Company, write_private
 from internet import Request, Response, send
 
 PROGRAMS = Path(__file__).resolve().parents[3] / "target/emulators"
@@ -41,8 +41,7 @@ def _with_old_orphan(response: Response) -> Response:
 
 
 def start_s3(company: Company) -> str:
-    company.start("moto", [sys.executable, "-m", "moto.server", "-H", "127.0.0.1", "-p", "25000"])
-    wait_for_port("127.0.0.1", 25000)
+    company.start("moto", [sys.executable, "-m", "moto.server", "-H", "127.0.0.1", "-p", "25000"]).wait_for_port(25000)
 
     def service(request: Request) -> Response:
         # The emulator would take the host in China for the name of a bucket.
@@ -72,8 +71,7 @@ def start_azure(company: Company) -> None:
     command = [str(PROGRAMS / "node_modules/.bin/azurite-blob"), "--blobHost", "127.0.0.1", "--blobPort", "25001"]
     command += ["--cert", "server.pem", "--key", "server.key", "--oauth", "basic"]
     command += ["--inMemoryPersistence", "--disableTelemetry"]
-    company.start("azurite", command, AZURITE_ACCOUNTS=f"company:{AZURE_KEY}")
-    wait_for_port("127.0.0.1", 25001)
+    company.start("azurite", command, AZURITE_ACCOUNTS=f"company:{AZURE_KEY}").wait_for_port(25001)
     assert azure(Request("PUT", f"/backups?restype=container&{azure_signature()}")).status == 201
     company.internet.services[AZURE] = azure
 
@@ -95,6 +93,5 @@ def google(request: Request) -> Response:
 
 def start_google(company: Company) -> None:
     options = ["-scheme=http", "-host=127.0.0.1", "-port=25002", "-backend=memory", f"-public-host={GOOGLE}"]
-    company.start("gcs", [str(PROGRAMS / "fake-gcs-server"), *options])
-    wait_for_port("127.0.0.1", 25002)
+    company.start("gcs", [str(PROGRAMS / "fake-gcs-server"), *options]).wait_for_port(25002)
     assert send(Request("POST", "/storage/v1/b", body=b'{"name": "backups"}'), "127.0.0.1", 25002).status == 200

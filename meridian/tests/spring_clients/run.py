@@ -9,16 +9,17 @@ Spring's server writes 1.1 for 1.10. The exit code is 1 if something is differen
 
 import argparse
 import json
-import os
 import pathlib
-import socket
 import subprocess
 import sys
 import tempfile
-import time
 import urllib.error
 import urllib.request
 from urllib.parse import quote
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[3] / "chaos/python"))
+
+from launcher import Member, Process, reserve_ports, with_variables
 
 HERE = pathlib.Path(__file__).resolve().parent
 INSTALL_SECONDS, PROGRAM_SECONDS, START_SECONDS = 900, 600, 180
@@ -41,44 +42,11 @@ def install(folder):
     return ["java", "-XX:TieredStopAtLevel=1", "-cp", f"{classes}:{libraries}"]
 
 
-def free_ports(count):
-    sockets = [socket.socket() for _ in range(count)]
-    for each in sockets:
-        each.bind(("127.0.0.1", 0))
-    ports = [each.getsockname()[1] for each in sockets]
-    for each in sockets:
-        each.close()
-    return ports
-
-
-def wait_for(port, process):
-    end = time.monotonic() + START_SECONDS
-    while True:
-        try:
-            return socket.create_connection(("127.0.0.1", port), 1).close()
-        except OSError:
-            if process.poll() is not None or time.monotonic() > end:
-                sys.exit(f"{process.args[0]} does not accept connections")
-            time.sleep(0.1)
-
-
-def start_reference(java, environment, repository, log):
-    (port,) = free_ports(1)
-    process = subprocess.Popen([
+def start_reference(java, environment, repository, port, log):
+    return Process([
         *java, "ConfigServer", "--spring.profiles.active=native", "--server.address=127.0.0.1", f"--server.port={port}",
         f"--spring.cloud.config.server.native.search-locations=file:{repository}",
-    ], env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-    return process, port
-
-
-def start_member(program, environment, scratch, log):
-    port, peer_port = free_ports(2)
-    url, peer_url = f"http://127.0.0.1:{port}", f"http://127.0.0.1:{peer_port}"
-    process = subprocess.Popen([
-        program, "server", "--name", "m", "--data-dir", scratch / "m", "--listen-client-urls", url, "--advertise-client-urls", url,
-        "--listen-peer-urls", peer_url, "--initial-advertise-peer-urls", peer_url, "--initial-cluster", f"m={peer_url}",
-    ], env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-    return process, port
+    ], log, env=environment)
 
 
 def properties(java, environment, url, services):
@@ -156,33 +124,26 @@ def main():
         paths = [path.relative_to(given.repository) for path in given.repository.rglob("*") if path.is_file()]
         given.files = [str(path) for path in paths if not path.parts[0].startswith(".git")]
 
-    names = ("SPRING_", "MERIDIAN_", "ETCD_")
-    environment = {name: value for name, value in os.environ.items() if not name.startswith(names)}
-    processes = []
-    with tempfile.TemporaryDirectory(prefix="meridian-spring-") as scratch, open(pathlib.Path(scratch) / "log", "w") as log:
+    environment = with_variables({}, without=("SPRING_",))
+    with tempfile.TemporaryDirectory(prefix="meridian-spring-") as scratch:
         scratch = pathlib.Path(scratch)
         try:
             java = install((given.folder or scratch / "spring").resolve())
         except (OSError, subprocess.SubprocessError) as error:
             raise SystemExit(f"Spring cannot be installed: {error}") from error
-        try:
-            reference, reference_port = start_reference(java, environment, given.repository.resolve(), log)
-            processes.append(reference)
-            program = given.program.resolve()
-            member, port = start_member(program, environment, scratch, log)
-            processes.append(member)
-            wait_for(port, member)
-            target = ["--endpoints", f"http://127.0.0.1:{port}", "--timeout", f"{START_SECONDS}s"]
-            command = [program, *target, "import", "spring", given.repository, "-o", "json"]
-            report = json.loads(subprocess.run(command, env=environment, check=True, stdout=subprocess.PIPE).stdout)
-            subprocess.run([*command, "--apply"], env=environment, check=True, stdout=log, stderr=log)
-            wait_for(reference_port, reference)
-            expected = received(java, environment, f"http://127.0.0.1:{reference_port}", given)
-            found = received(java, environment, f"http://127.0.0.1:{port}/spring", given)
-        finally:
-            for process in processes:
-                process.terminate()
-                process.wait(60)
+
+        port = reserve_ports()
+        with (
+            start_reference(java, environment, given.repository.resolve(), port, scratch / "reference.log") as reference,
+            Member(given.program.resolve(), scratch) as member,
+        ):
+            command = [f"--timeout={START_SECONDS}s", "import", "spring", given.repository, "-o", "json"]
+            report = json.loads(member.run(*command))
+            member.run(*command, "--apply")
+            reference.wait_for_port(port, START_SECONDS)
+            expected = received(java, environment, f"http://127.0.0.1:{port}", given)
+            found = received(java, environment, f"{member.url}/spring", given)
+
     different = list(differences(found, expected))
     unnamed = [line for service, name, line in different if not is_named(report, service, name)]
     for line in unnamed:

@@ -159,7 +159,7 @@ def spring(setting: Setting) -> None:
 
 
 def compared(setting: Setting) -> None:
-    comparison.run(setting.conda() / "bin/vault", setting.variables, lambda change: setting.meridian(f"change apply {change}"))
+    comparison.run(setting.conda() / "bin/vault", setting.scratch, setting.variables, lambda change: setting.meridian(f"change apply {change}"))
 
 
 CLIENTS: dict[str, Callable[[Setting], None]] = {

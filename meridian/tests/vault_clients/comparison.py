@@ -11,14 +11,15 @@ import os
 import random
 import re
 import ssl
-import subprocess
-import time
+import sys
 import urllib.parse
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from member import START_SECONDS, free_ports, stop
+sys.path.append(str(Path(__file__).resolve().parents[3] / "chaos/python"))
+
+from launcher import Process, reserve_ports
 
 SEQUENCES, REQUESTS = int(os.environ.get("VAULT_SEQUENCES", "20")), 100
 PATHS = ["", "/a", "/a/b", "/a/b/c", "/ab", "/d/e"]
@@ -165,25 +166,19 @@ def check_proposals(member: Server, apply: Callable[[str], object]) -> None:
         assert readable == live, (sent, readable, live)
 
 
-def run(program: Path, variables: dict[str, str], apply: Callable[[str], object]) -> None:
-    port = free_ports(1)[0]
+def run(program: Path, scratch: Path, variables: dict[str, str], apply: Callable[[str], object]) -> None:
+    port = reserve_ports()
     command = [str(program), "server", "-dev", "-dev-no-store-token", "-dev-root-token-id=root", f"-dev-listen-address=127.0.0.1:{port}"]
     own = {name: value for name, value in variables.items() if not name.startswith("VAULT_")}
-    process = subprocess.Popen(command, env=own, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    try:
+    with Process(command, scratch / "vault.log", env=own) as process:
         vault = Server(http.client.HTTPConnection("127.0.0.1", port), "/v1/secret/", "root")
-        end = time.monotonic() + START_SECONDS
-        while not is_ready(vault):
-            assert process.poll() is None and time.monotonic() < end, "Vault does not start"
-            time.sleep(0.5)
+        process.wait_until("its readiness", lambda: is_ready(vault))
         tls = ssl.create_default_context(cafile=variables["VAULT_CACERT"])
         connection = http.client.HTTPSConnection(urllib.parse.urlsplit(variables["VAULT_ADDR"]).netloc, context=tls)
         member = Server(connection, "/v1/secret/", Path(variables["JWT_FILE"]).read_text())
         compare(member, vault, apply)
         check_inheritance(member)
         check_proposals(member, apply)
-    finally:
-        stop(process)
 
 
 def is_ready(vault: Server) -> bool:

@@ -13,7 +13,7 @@ import tempfile
 from pathlib import Path
 
 from clients import CLIENTS, Setting
-from member import Member, stop
+from member import Member
 
 
 def main() -> None:
@@ -23,19 +23,15 @@ def main() -> None:
     parser.add_argument("--only", action="append", choices=list(CLIENTS), help="run only this client; can be repeated")
     given = parser.parse_args()
     failed = []
-    with tempfile.TemporaryDirectory(prefix="meridian-vault-") as scratch:
-        member = Member(given.program.resolve(), Path(scratch))
-        try:
-            setting = Setting((given.folder or Path(scratch)).resolve(), Path(scratch), member.prepare(), member.run)
-            for name in given.only or CLIENTS:
-                try:
-                    CLIENTS[name](setting)
-                    print(f"{name}: all requests have the expected answers", flush=True)
-                except (AssertionError, OSError, subprocess.SubprocessError) as error:
-                    print(f"{name}: FAILED {error}", flush=True)
-                    failed.append(name)
-        finally:
-            stop(member.process)
+    with tempfile.TemporaryDirectory(prefix="meridian-vault-") as scratch, Member(given.program.resolve(), Path(scratch)) as member:
+        setting = Setting((given.folder or Path(scratch)).resolve(), Path(scratch), member.prepare(), member.command)
+        for name in given.only or CLIENTS:
+            try:
+                CLIENTS[name](setting)
+                print(f"{name}: all requests have the expected answers", flush=True)
+            except (AssertionError, OSError, subprocess.SubprocessError) as error:
+                print(f"{name}: FAILED {error}", flush=True)
+                failed.append(name)
     if failed:
         sys.exit(1)
 

@@ -13,19 +13,19 @@ import json
 import os
 import re
 import shutil
-import socket
 import subprocess
 import sys
 import tarfile
 import tempfile
-import time
 import tomllib
 from pathlib import Path
 from typing import Any
 
-import tutorial
+sys.path.append(str(Path(__file__).resolve().parents[3] / "chaos/python"))
 
-START_SECONDS = 60
+import tutorial
+from launcher import Member
+
 REPOSITORY = Path(__file__).resolve().parents[3]
 
 
@@ -37,39 +37,21 @@ def only(folder: Path, pattern: str) -> Path:
     return found[0]
 
 
-def free_urls(count: int) -> list[str]:
-    """Addresses of the loopback interface that nobody uses."""
-    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
-    urls = [f"http://127.0.0.1:{one.getsockname()[1]}" for one in sockets]
-    for one in sockets:
-        one.close()
-    return urls
-
-
 def serve(program: list[str], data: str) -> None:
-    """Starts a member, uses it, and stops it as systemd and Kubernetes do."""
-    client, peer = free_urls(2)
-    environment = {"PATH": os.environ["PATH"], "MERIDIAN_ENDPOINTS": client}
-    flags = [f"--data-dir={data}", f"--listen-client-urls={client}", f"--listen-peer-urls={peer}"]
-    flags += ["--name=m", f"--initial-advertise-peer-urls={peer}", f"--initial-cluster=m={peer}", "--log-level=error"]
-
-    def run(*words: str) -> subprocess.CompletedProcess[str]:
-        return subprocess.run([*program, *words], env=environment, check=False, capture_output=True, text=True)
-
-    member = subprocess.Popen([*program, "server", *flags], env=environment)
-    try:
-        deadline = time.monotonic() + START_SECONDS
-        while (written := run("kv", "put", "greeting", "hello")).returncode != 0:
-            if member.poll() is not None or time.monotonic() > deadline:
-                sys.exit(f"the member accepts no write: {written.stderr}")
-            time.sleep(0.1)
-        if "hello" not in (read := run("kv", "get", "greeting")).stdout:
-            sys.exit(f"the member does not have the key: {read.stdout}{read.stderr}")
-    finally:
-        member.terminate()
-        status = member.wait(timeout=START_SECONDS)
-    if status != 0:
-        sys.exit(f"the member ends with {status} after SIGTERM")
+    """Starts a member, uses it, and stops it as systemd and Kubernetes do. The last word of `program` is its path."""
+    with tempfile.TemporaryDirectory() as folder:
+        member = Member(Path(program[-1]), Path(folder))
+        member.data, member.environment = Path(data), {"PATH": os.environ["PATH"], "MERIDIAN_ENDPOINTS": member.url}
+        member.start(*program[:-1])
+        try:
+            member.wait_until_ready()
+            subprocess.check_output([*program, "kv", "put", "greeting", "hello", "--timeout=1m"], env=member.environment)
+            if b"hello" not in (read := subprocess.check_output([*program, "kv", "get", "greeting"], env=member.environment)):
+                sys.exit(f"the member does not have the key: {read!r}")
+        finally:
+            status = member.stop()
+        if status != 0:
+            raise member.process.failure(f"ends with {status} after SIGTERM")
 
 
 def check_license(folder: Path) -> None:

@@ -3,15 +3,16 @@
 import os
 import re
 import shutil
-import socket
 import sys
 import time
 from collections.abc import Callable
-from contextlib import closing, suppress
+from contextlib import closing
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[3] / "meridian/tests/recipes"))
+sys.path.append(str(Path(__file__).resolve().parents[3] / "chaos/python"))
 
+from launcher import reserve_ports
 from page import Check, steps
 from terminal import Terminal
 
@@ -19,14 +20,6 @@ REPOSITORY = Path(__file__).resolve().parents[3]
 PATIENCE_SECONDS = 60
 # The lines of the program in the background stand below the command that causes them.
 BACKGROUND_LINE = re.compile(r"^shop\.py: .*\n", re.MULTILINE)
-
-
-def free_ports() -> int:
-    """The first of two adjacent ports, as `meridian dev` needs them."""
-    for port in range(27200, 27300, 2):
-        with suppress(OSError), socket.create_server(("127.0.0.1", port)), socket.create_server(("127.0.0.1", port + 1)):
-            return port
-    sys.exit("the tutorial finds no free ports")
 
 
 def expect(check: Check, printed: Callable[[], str], seconds: float = 0) -> None:
@@ -56,7 +49,7 @@ def follow(programs: Path, folder: Path) -> None:
         shutil.copytree(REPOSITORY / part, folder / part)
     (folder / "shop.log").touch()
     blocks = re.findall(r"^```console\n.*?^```\n", (REPOSITORY / "docs/tutorial.md").read_text(), re.MULTILINE | re.DOTALL)
-    port = free_ports()
+    port = reserve_ports(2)
     variables = {"PATH": f"{programs}:{os.environ['PATH']}", "HOME": str(folder), "MERIDIAN_ENDPOINTS": f"http://127.0.0.1:{port}"}
     with closing(Terminal(folder, variables)) as terminal:
         terminal.run(f"meridian dev --port {port} &")

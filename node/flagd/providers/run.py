@@ -8,21 +8,22 @@ Languages that are not installed are skipped. The exit code is 1 if a provider h
 """
 
 import argparse
-import contextlib
 import functools
 import hashlib
 import json
 import os
 import pathlib
 import shutil
-import socket
 import subprocess
 import sys
 import tempfile
 import time
 import urllib.request
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[3] / "chaos/python"))
+
 import cases
+from launcher import Member, reserve_ports, with_variables
 
 HERE = pathlib.Path(__file__).resolve().parent
 PYTHON = ["openfeature-sdk==0.10.0", "openfeature-provider-flagd==0.6.1", "openfeature-provider-ofrep==0.3.0"]
@@ -50,6 +51,7 @@ JAVA_FLAG_COUNT = 100
 # Evaluations that send a request take about a millisecond.
 REMOTE_EVALUATIONS = 2_000
 INSTALL_SECONDS, PROGRAM_SECONDS = 1_200, 1_200
+TIMEOUT = "--timeout=60s"
 
 
 def run(command, folder=None):
@@ -128,63 +130,15 @@ def install(language, folder):
     return command, None
 
 
-def free_ports(count):
-    with contextlib.ExitStack() as stack:
-        sockets = [stack.enter_context(socket.socket()) for _ in range(count)]
-        for each in sockets:
-            each.bind(("127.0.0.1", 0))
-        return [each.getsockname()[1] for each in sockets]
-
-
-@contextlib.contextmanager
-def member(program, scratch, client, flags):
-    """A member that serves the flags of `checkout` in `prod` at the port `flags`."""
-    [peer] = free_ports(1)
-    url, peer_url = f"http://127.0.0.1:{client}", f"http://127.0.0.1:{peer}"
-    log = scratch / "member.log"
-    with open(log, "w") as output:
-        process = subprocess.Popen([
-            program, "server", "--name", "providers", "--data-dir", scratch / "data",
-            "--listen-client-urls", url, "--advertise-client-urls", url,
-            "--listen-peer-urls", peer_url, "--initial-advertise-peer-urls", peer_url,
-            "--initial-cluster", f"providers={peer_url}", "--listen-flagd-urls", f"http://127.0.0.1:{flags}",
-            "--flagd-application", "checkout", "--flagd-environment", "prod",
-        ], stdin=subprocess.DEVNULL, stdout=output, stderr=output)
-    try:
-        end = time.monotonic() + 60
-        while True:
-            try:
-                urllib.request.urlopen(url + "/readyz", timeout=5).close()
-                break
-            except OSError:
-                if process.poll() is not None or time.monotonic() > end:
-                    sys.exit(f"the member is not ready: {log.read_text()[-2000:]}")
-                time.sleep(0.1)
-        yield
-    finally:
-        process.terminate()
-        try:
-            process.wait(30)
-        except subprocess.TimeoutExpired:
-            process.kill()
-            process.wait()
-
-
-def run_meridian(program, environment, *words):
-    done = subprocess.run([program, *words, "--timeout", "60s"], env=environment, capture_output=True, text=True)
-    if done.returncode != 0:
-        sys.exit(f"meridian {' '.join(map(str, words))}: {done.stderr or done.stdout}")
-
-
-def create_application(program, environment, scratch, client, name, definitions, contexts):
+def create_application(member, name, definitions, contexts):
     """Returns the cases of the application: its flags and contexts with the results of the server."""
     flags = list(definitions["flags"])
     definitions["flags"].update(TYPED)
-    file = scratch / "flags.json"
+    file = member.folder / "flags.json"
     file.write_text(json.dumps(definitions))
-    run_meridian(program, environment, "app", "create", name)
-    run_meridian(program, environment, "config", "set", f"{name}/flags", "--file", file)
-    results = [evaluate(client, name, context) for context in contexts]
+    member.run(TIMEOUT, "app", "create", name)
+    member.run(TIMEOUT, "config", "set", f"{name}/flags", "--file", file)
+    results = [evaluate(member.port, name, context) for context in contexts]
     return {
         "application": name, "flags": flags, "contexts": contexts,
         "expected": [[values[flag] for flag in flags] for values in results],
@@ -235,17 +189,18 @@ def main():
         folder = (given.folder or scratch).resolve()
         commands = {name: install(name, folder / name) for name in languages}
 
-        client, flags = free_ports(2)
-        environment = {
-            **{name: value for name, value in os.environ.items() if not name.startswith(("FLAGD_", "OFREP_", "MERIDIAN_"))},
-            "MERIDIAN": str(program), "MERIDIAN_ENDPOINTS": f"http://127.0.0.1:{client}",
-            "FLAGS_PORT": str(flags), "CLIENT_PORT": str(client), "CASES": str(scratch / "cases.json"),
+        member, flags = Member(program, scratch), reserve_ports()
+        member.flags = [f"--listen-flagd-urls=http://127.0.0.1:{flags}", "--flagd-application=checkout", "--flagd-environment=prod"]
+        environment = with_variables({
+            "MERIDIAN": str(program), "MERIDIAN_ENDPOINTS": member.url,
+            "FLAGS_PORT": str(flags), "CLIENT_PORT": str(member.port), "CASES": str(scratch / "cases.json"),
             "no_proxy": "127.0.0.1", "NO_PROXY": "127.0.0.1",
-        }
+        }, without=("FLAGD_", "OFREP_"))
+        member.environment = environment
         os.environ["no_proxy"] = "127.0.0.1"
-        with member(program, scratch, client, flags):
-            run_meridian(program, environment, "env", "create", "prod")
-            create = functools.partial(create_application, program, environment, scratch, client)
+        with member:
+            member.run(TIMEOUT, "env", "create", "prod")
+            create = functools.partial(create_application, member)
             generator = cases.Generator(given.seed)
             count = max(1, given.evaluations // (FLAG_COUNT * CONTEXT_COUNT))
             applications = [
