@@ -189,7 +189,7 @@ async fn a_signal_stops_the_command_and_releases_the_lock() {
 #[tokio::test(flavor = "multi_thread")]
 async fn neither_a_waiter_nor_a_program_of_a_holder_outlives_its_signal() {
     let member = TestMember::start().await;
-    let start = |script| {
+    let start = |script: &str| {
         let mut lock = command(&member.authority(), &["lock", "l", "--", "sh", "-c", script]);
         lock.stdout(Stdio::piped()).spawn().unwrap()
     };
@@ -198,9 +198,17 @@ async fn neither_a_waiter_nor_a_program_of_a_holder_outlives_its_signal() {
         kill_process(Pid::from_raw(id).unwrap(), signal).unwrap();
     };
     let queued = || run(&member, "kv get l/ --prefix --count-only");
-    let mut holder = start("sleep 600 & echo runs; wait");
-    let mut out = holder.stdout.take().unwrap();
-    out.read_exact(&mut [0; 5]).await.unwrap();
+    // A command can print before `lock` has learned its id. A forwarded signal proves that it has.
+    let hold = async |programs: &str| {
+        let script = format!("trap 'echo sees' USR1; {programs} echo runs; wait; wait");
+        let mut holder = start(&script);
+        let mut out = holder.stdout.take().unwrap();
+        out.read_exact(&mut [0; 5]).await.unwrap();
+        signal(&holder, Signal::USR1);
+        out.read_exact(&mut [0; 5]).await.unwrap();
+        (holder, out)
+    };
+    let (holder, mut out) = hold("sleep 600 &").await;
 
     let mut waiter = start("true");
     crate::access::within_timeout(async { while queued().await.ok() != "2\n" {} }).await;
@@ -213,9 +221,7 @@ async fn neither_a_waiter_nor_a_program_of_a_holder_outlives_its_signal() {
     crate::access::within_timeout(out.read_to_end(&mut vec![])).await.unwrap();
 
     // Without a handler, also with a program that ignores SIGTERM and one in another session.
-    let mut holder = start("trap '' TERM; setsid sleep 600 & sleep 600 & echo runs; wait");
-    let mut out = holder.stdout.take().unwrap();
-    out.read_exact(&mut [0; 5]).await.unwrap();
+    let (holder, mut out) = hold("trap '' TERM; setsid sleep 600 & sleep 600 &").await;
     signal(&holder, Signal::KILL);
     crate::access::within_timeout(out.read_to_end(&mut vec![])).await.unwrap();
     member.stop().await;

@@ -3,7 +3,8 @@
 //! Otherwise a job would go on without its lock, and a server would keep the port of its successor.
 //! The supervisor writes the ids of its processes into a pipe, which the kernel closes however the
 //! supervisor ends. Linux can also signal a child when its parent dies, but that would miss the
-//! programs of a shell.
+//! programs of a shell. The id of a command is known only once it runs, so a kill in that instant
+//! leaves it running.
 
 use std::collections::HashSet;
 use std::io::{self, BufRead as _, Write as _};
