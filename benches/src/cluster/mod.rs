@@ -5,12 +5,13 @@ mod production;
 pub mod usage;
 
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use meridian_proto::etcdserverpb as pb;
 use meridian_proto::etcdserverpb::kv_client::KvClient;
 use meridian_proto::etcdserverpb::maintenance_client::MaintenanceClient;
+use test_support::launcher::Process;
 
 use self::production::Setup;
 use crate::access::{Access, Channel};
@@ -76,13 +77,12 @@ struct Variant<'a> {
 }
 
 struct Member {
-    child: Option<Child>,
+    process: Process,
     /// The processor time that the process had used when the cluster was ready, in microseconds.
     start_cpu_us: u64,
     program: PathBuf,
     arguments: Vec<String>,
     client_url: String,
-    log: PathBuf,
 }
 
 /// The first line of `etcd --version`.
@@ -176,12 +176,11 @@ impl Cluster {
             let flags = flags.iter().chain(variant.flags).flat_map(|(flag, value)| [*flag, value]);
 
             members.push(Member {
-                child: None,
+                process: Process::new(dir.path().join(format!("m{i}.log"))),
                 start_cpu_us: 0,
                 program: program.clone(),
                 arguments: command.split(' ').chain(flags).map(String::from).collect(),
                 client_url: urls.client.clone(),
-                log: dir.path().join(format!("m{i}.log")),
             });
         }
 
@@ -213,8 +212,8 @@ impl Cluster {
         }
 
         for member in &mut cluster.members {
-            if let Some(child) = &member.child {
-                member.start_cpu_us = process::cpu_us(child.id())?;
+            if let Some(id) = member.process.id() {
+                member.start_cpu_us = process::cpu_us(id)?;
             }
         }
         Ok(cluster)
@@ -224,20 +223,13 @@ impl Cluster {
     pub fn spawn(&mut self, i: usize) -> Result<(), BenchError> {
         let processor = self.processor;
         let member = self.member_mut(i)?;
-        let log = std::fs::OpenOptions::new().create(true).append(true).open(&member.log)?;
         let mut command = Command::new(&member.program);
         if let Some(processor) = processor {
             command = Command::new("taskset");
             command.args(["-c", &processor.to_string()]).arg(&member.program);
         }
-        let child = command
-            .args(&member.arguments)
-            .stdin(Stdio::null())
-            .stdout(log.try_clone()?)
-            .stderr(log)
-            .spawn()
-            .map_err(|e| BenchError::new(format!("{}: {e}", member.program.display())))?;
-        member.child = Some(child);
+        let started = member.process.spawn(command.args(&member.arguments));
+        started.map_err(|e| BenchError::new(format!("{}: {e}", member.program.display())))?;
         member.start_cpu_us = 0;
         Ok(())
     }
@@ -245,11 +237,10 @@ impl Cluster {
     /// Kills a member with SIGKILL and reaps it.
     pub fn kill(&mut self, i: usize) -> Result<(), BenchError> {
         let member = self.member_mut(i)?;
-        if let Some(mut child) = member.child.take() {
-            usage::add(child.id(), member.start_cpu_us)?;
-            child.kill()?;
-            child.wait()?;
+        if let Some(id) = member.process.id() {
+            usage::add(id, member.start_cpu_us)?;
         }
+        member.process.kill();
         Ok(())
     }
 
@@ -261,12 +252,9 @@ impl Cluster {
                 return Ok(());
             }
             let member = self.member_mut(i)?;
-            if let Some(child) = &mut member.child
-                && let Some(status) = child.try_wait()?
-            {
-                let log = std::fs::read_to_string(&member.log).unwrap_or_default();
-                let tail: Vec<&str> = log.lines().rev().take(5).collect();
-                return Err(BenchError::new(format!("member {i} ended with {status}: {tail:?}")));
+            if let Some(status) = member.process.ended() {
+                let log = member.process.last_lines(5);
+                return Err(BenchError::new(format!("member {i} ended with {status}:\n{log}")));
             }
             if Instant::now() > deadline {
                 return Err(BenchError::new(format!("member {i} is not ready after two minutes")));
@@ -279,10 +267,8 @@ impl Cluster {
     pub async fn wait_for_end(&mut self, i: usize) -> Result<(), BenchError> {
         let deadline = Instant::now() + Duration::from_secs(60);
         while Instant::now() < deadline {
-            let Some(child) = &mut self.member_mut(i)?.child else {
-                return Ok(());
-            };
-            if child.try_wait()?.is_some() {
+            let process = &mut self.member_mut(i)?.process;
+            if process.ended().is_some() || !process.is_started() {
                 return Ok(());
             }
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -438,7 +424,7 @@ impl Cluster {
     }
 
     fn pids(&self) -> Vec<u32> {
-        self.members.iter().filter_map(|m| m.child.as_ref().map(Child::id)).collect()
+        self.members.iter().filter_map(|m| m.process.id()).collect()
     }
 
     fn member_mut(&mut self, i: usize) -> Result<&mut Member, BenchError> {
@@ -448,13 +434,9 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        for member in &mut self.members {
-            if let Some(mut child) = member.child.take() {
-                // These fail if the process has already ended.
-                let _ = usage::add(child.id(), member.start_cpu_us);
-                let _ = child.kill();
-                let _ = child.wait();
-            }
+        for i in 0..self.members.len() {
+            // This fails if the process has already ended.
+            let _ = self.kill(i);
         }
     }
 }

@@ -4,6 +4,8 @@ use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use test_support::launcher::Process;
+
 use super::certificate::CertificateAuthority;
 use super::endpoints::Endpoints;
 use super::flags::{self, MemberFlags};
@@ -101,7 +103,7 @@ impl Cluster {
             let secret_flags = target.iter().filter(|_| has_keys);
             let secret_flags = secret_flags.flat_map(|target| &target.flags);
             members.push(Member {
-                child: None,
+                process: Process::new(root.join(format!("m{i}.log"))),
                 paused: false,
                 program: config.program.clone(),
                 arguments: flags::flags(config.product, &member_flags)
@@ -109,7 +111,6 @@ impl Cluster {
                     .chain(secret_flags.cloned())
                     .collect(),
                 data,
-                log: root.join(format!("m{i}.log")),
                 segment_bytes: SEGMENT_BYTES,
                 volume: volume.transpose()?,
                 host: None,

@@ -22,12 +22,13 @@ mod volume;
 
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus};
 use std::time::{Duration, Instant};
 
 use meridian_proto::etcdserverpb as pb;
 use meridian_proto::etcdserverpb::kv_client::KvClient;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
+use test_support::launcher::{Process, SMALL_LOG};
 
 use self::certificate::CertificateAuthority;
 pub use self::config::{ClusterConfig, REGIONS, ROTATION_TARGET, region};
@@ -36,6 +37,9 @@ use self::interposer::Interposer;
 use self::links::Links;
 use self::volume::Volume;
 use crate::bed::{self, BedError, Network};
+
+/// How many lines of a log an error shows.
+const LOG_LINES: usize = 15;
 
 /// The product under test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -103,12 +107,11 @@ pub struct Cluster {
 }
 
 struct Member {
-    child: Option<Child>,
+    process: Process,
     paused: bool,
     program: PathBuf,
     arguments: Vec<String>,
     data: PathBuf,
-    log: PathBuf,
     /// The size of the files of its replicated log.
     segment_bytes: u32,
     volume: Option<Volume>,
@@ -191,23 +194,16 @@ impl Cluster {
         let Some(member) = self.members.get_mut(i) else {
             return ProcessState::NotRunning;
         };
-        let status = match &mut member.child {
-            None => return ProcessState::NotRunning,
-            Some(child) => child.try_wait(),
-        };
-        match status {
-            Ok(None) if member.paused => ProcessState::Paused,
-            Ok(None) => ProcessState::Running,
-            ended => {
-                member.child = None;
-                let status =
-                    ended.ok().flatten().map_or("unknown status".into(), |s| s.to_string());
-                self.unexpected_stops.push(format!(
-                    "member {i} stopped unexpectedly ({status}); its log ends with:\n{}",
-                    last_lines(&member.log)
-                ));
-                ProcessState::NotRunning
-            }
+        if let Some(status) = member.process.ended() {
+            self.unexpected_stops.push(format!(
+                "member {i} stopped unexpectedly ({status}); its log ends with:\n{}",
+                member.process.last_lines(LOG_LINES)
+            ));
+        }
+        match member.process.id() {
+            None => ProcessState::NotRunning,
+            Some(_) if member.paused => ProcessState::Paused,
+            Some(_) => ProcessState::Running,
         }
     }
 
@@ -238,15 +234,13 @@ impl Cluster {
 
     /// How many lines of a member's log contain a text.
     pub fn count_in_log(&self, i: usize, text: &str) -> usize {
-        let log = self.members.get(i).map(|member| &member.log);
-        let log = log.and_then(|log| std::fs::read_to_string(log).ok());
-        let log = log.unwrap_or_default();
+        let log = self.members.get(i).map(|member| member.process.whole_log()).unwrap_or_default();
         log.lines().filter(|line| line.contains(text)).count()
     }
 
     /// The process id of a member, if it has a process.
     pub fn process(&self, i: usize) -> Option<u32> {
-        Some(self.members.get(i)?.child.as_ref()?.id())
+        self.members.get(i)?.process.id()
     }
 
     /// The resident memory of a member's process, in bytes.
@@ -268,13 +262,7 @@ impl Cluster {
         let Some(member) = self.members.get_mut(i) else {
             return Ok(());
         };
-        let failed = |e| ClusterError::Io("log of a member", e);
-        let log = std::fs::OpenOptions::new()
-            .create(true)
-            .append(true)
-            .open(&member.log)
-            .map_err(failed)?;
-        let stdout = log.try_clone().map_err(failed)?;
+
         let mut command_line =
             member.volume.as_ref().map(Volume::command_prefix).unwrap_or_default();
         command_line.extend(member.host.as_deref().map(bed::command_prefix).unwrap_or_default());
@@ -283,50 +271,38 @@ impl Cluster {
         let (program, arguments) =
             command_line.split_first().ok_or(ClusterError::Machine("no program"))?;
         let mut command = Command::new(program);
-        command
-            .args(arguments)
-            .env("MERIDIAN_WAL_SEGMENT_BYTES", member.segment_bytes.to_string())
-            .stdin(Stdio::null())
-            .stdout(stdout)
-            .stderr(log);
+        command.args(arguments).env(SMALL_LOG.0, member.segment_bytes.to_string());
         if let Some(interposer) = &self.interposer {
             command.envs(interposer.variables(i, &member.data));
         }
-        let child = command.spawn().map_err(|e| ClusterError::Io("start of a member", e))?;
-        if let Some(links) = &self.links {
-            links.set_process(i, child.id());
+
+        member.process.spawn(&mut command).map_err(|e| ClusterError::Io("start of a member", e))?;
+        if let (Some(links), Some(id)) = (&self.links, member.process.id()) {
+            links.set_process(i, id);
         }
-        member.child = Some(child);
         member.paused = false;
         Ok(())
     }
 
     /// `kill -9`, and reaps the process.
     pub fn kill(&mut self, i: usize) {
-        if let Some(member) = self.members.get_mut(i)
-            && let Some(mut child) = member.child.take()
-        {
-            member.paused = false;
-            // This fails if the process has already ended.
-            let _ = child.kill();
-            let _ = child.wait();
+        if let Some(member) = self.members.get_mut(i) {
+            member.process.kill();
         }
     }
 
     /// Sends SIGTERM and waits for the end of the process. Returns a description if it did not stop cleanly.
     pub async fn terminate(&mut self, i: usize, timeout: Duration) -> Option<String> {
         self.signal(i, Signal::TERM, false);
-        let mut child = self.members.get_mut(i)?.child.take()?;
+        let process = &mut self.members.get_mut(i).filter(|it| it.process.is_started())?.process;
         let deadline = Instant::now() + timeout;
         while Instant::now() < deadline {
-            if let Ok(Some(status)) = child.try_wait() {
+            if let Some(status) = process.ended() {
                 return (!is_clean_stop(status)).then(|| format!("member {i} ended with {status}"));
             }
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
-        // This fails if the process has already ended.
-        let _ = child.kill();
-        let _ = child.wait();
+        process.kill();
         Some(format!("member {i} was still running {timeout:?} after SIGTERM"))
     }
 
@@ -345,9 +321,7 @@ impl Cluster {
             return;
         }
         if let Some(member) = self.members.get_mut(i)
-            && let Some(child) = &member.child
-            && let Some(pid) = Pid::from_raw(child.id() as i32)
-            && kill_process(pid, signal).is_ok()
+            && member.process.signal(signal).is_ok()
         {
             member.paused = paused;
         }
@@ -383,27 +357,12 @@ impl Cluster {
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
-        let log = self.members.get(i).map(|member| last_lines(&member.log)).unwrap_or_default();
-        Err(ClusterError::NotReady { member: i, seconds, log })
-    }
-}
-
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        for i in 0..self.len() {
-            self.kill(i);
-        }
+        let log = self.members.get(i).map(|member| member.process.last_lines(LOG_LINES));
+        Err(ClusterError::NotReady { member: i, seconds, log: log.unwrap_or_default() })
     }
 }
 
 /// Whether a member stopped cleanly after SIGTERM: etcd is terminated by the signal itself.
 fn is_clean_stop(status: ExitStatus) -> bool {
     status.success() || status.signal() == Some(Signal::TERM.as_raw())
-}
-
-/// The last lines of a log.
-fn last_lines(log: &Path) -> String {
-    let text = std::fs::read_to_string(log).unwrap_or_default();
-    let lines: Vec<&str> = text.lines().collect();
-    lines.get(lines.len().saturating_sub(15)..).unwrap_or_default().join("\n")
 }

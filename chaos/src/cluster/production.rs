@@ -7,6 +7,7 @@
 use std::path::Path;
 use std::{fs, io};
 
+use test_support::launcher::Process;
 use tokio::process::Command;
 
 use super::config::root;
@@ -88,12 +89,11 @@ fn member(config: &ClusterConfig, root: &Path, i: usize) -> io::Result<Member> {
     let settings = settings.to_string_lossy();
     let arguments = ["server", "--config", &settings, "--region", region(i, config.members)];
     Ok(Member {
-        child: None,
+        process: Process::new(root.join(format!("{name}.log"))),
         paused: false,
         program: config.program.clone(),
         arguments: arguments.map(String::from).into(),
         data,
-        log: root.join(format!("{name}.log")),
         segment_bytes: SEGMENT_BYTES,
         volume: None,
         host: Some(name),

@@ -8,6 +8,7 @@
 )]
 
 pub mod clock;
+pub mod launcher;
 pub mod methods;
 pub mod ports;
 pub mod postgres;

@@ -1,18 +1,16 @@
 //! The member under test: a process of the program.
 
-use std::fs::{File, OpenOptions};
+use std::fs::OpenOptions;
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 use meridian_domain::access::builtin::ROLES;
 use parking_lot::Mutex;
 use rcgen::SanType;
 use serde_json::json;
-use test_support::ports;
+use test_support::{launcher, ports};
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity};
 
 use crate::api::Api;
@@ -30,14 +28,13 @@ pub struct Member {
     pub provider: IdentityProvider,
     pub receiver: Receiver,
     tenants: AtomicU64,
-    process: Mutex<Child>,
+    server: Mutex<launcher::Member>,
     directory: tempfile::TempDir,
 }
 
 pub struct Urls {
     pub http: String,
     https: String,
-    peer: String,
 }
 
 impl Member {
@@ -45,10 +42,12 @@ impl Member {
         let (directory, receiver) = (tempfile::tempdir().unwrap(), Receiver::start());
         let authority = Authority::new();
         write_settings(directory.path(), &receiver.url, &authority);
-        let [http, https, peer] = ["http", "https", "http"].map(ports::url);
-        let urls = Urls { http, https, peer };
+
+        let mut server = prepare(directory.path());
+        let urls = Urls { http: server.client.clone(), https: ports::url("https") };
+        server.client = format!("{},{}", urls.http, urls.https);
         let member = Self {
-            process: Mutex::new(spawn(directory.path(), &urls)),
+            server: Mutex::new(server),
             urls,
             provider: IdentityProvider::new(),
             tenants: AtomicU64::new(0),
@@ -56,7 +55,7 @@ impl Member {
             receiver,
             directory,
         };
-        member.wait_until_ready();
+        member.restart();
 
         let api = Api::connect(&member.urls.http);
         tenant::secure(&member, &api, "default");
@@ -96,40 +95,12 @@ impl Member {
         format!("t{}", self.tenants.fetch_add(1, Ordering::Relaxed))
     }
 
-    /// Kills the process, and starts it again with its data and its ports.
+    /// Kills the process if it runs, and starts it with its data and its ports.
     pub fn restart(&self) {
-        self.kill();
-        *self.process.lock() = spawn(self.directory.path(), &self.urls);
-        self.wait_until_ready();
-    }
-
-    fn kill(&self) {
-        let mut process = self.process.lock();
-        // It may have ended by itself.
-        let _ = process.kill();
-        let _ = process.wait();
-    }
-
-    fn wait_until_ready(&self) {
-        for _ in 0..1200 {
-            let log = std::fs::read_to_string(self.directory.path().join("log")).unwrap();
-            let has_ended = self.process.lock().try_wait().unwrap().is_some();
-            assert!(!has_ended, "the member has ended:\n{log}");
-
-            let ready = || log.lines().filter(|it| it.contains("ready to serve client requests"));
-            let serves = |url: &String| ready().any(|line| line.contains(url));
-            if serves(&self.urls.http) && serves(&self.urls.https) {
-                return;
-            }
-            std::thread::sleep(Duration::from_millis(100));
-        }
-        panic!("the member did not become ready");
-    }
-}
-
-impl Drop for Member {
-    fn drop(&mut self) {
-        self.kill();
+        let mut server = self.server.lock();
+        server.process.kill();
+        server.launch(|command| command);
+        server.wait_until_ready();
     }
 }
 
@@ -164,22 +135,19 @@ fn write_settings(directory: &Path, receiver: &str, authority: &Authority) {
     write("ca.crt", &authority.pem());
 }
 
-fn spawn(directory: &Path, Urls { http, https, peer }: &Urls) -> Child {
+fn prepare(directory: &Path) -> launcher::Member {
     let files = [
         ("--cert-file", "tls.crt"),
         ("--key-file", "tls.key"),
         ("--trusted-ca-file", "ca.crt"),
-        ("--data-dir", "data"),
         ("--config", "settings.toml"),
         ("--encryption-key-file", "key"),
     ];
-    Command::new(program())
-        .args(["server", "--wal-segment-bytes", "4194304", "--client-cert-auth=true"])
-        .args(["--listen-client-urls", &format!("{http},{https}"), "--listen-peer-urls", peer])
-        .args(files.iter().flat_map(|(option, name)| [(*option).into(), directory.join(name)]))
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(File::create(directory.join("log")).unwrap())
-        .spawn()
-        .unwrap()
+    let files = files.map(|(flag, name)| format!("{flag}={}", directory.join(name).display()));
+
+    let mut server = launcher::Member::new(directory, "default");
+    server.program[0] = program();
+    server.set_flags(&["--client-cert-auth=true"]);
+    server.flags.extend(files);
+    server
 }

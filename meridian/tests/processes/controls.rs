@@ -33,7 +33,7 @@ fn a_wrong_clock_fails_and_a_stopped_member_does_not_hide_it() {
     };
     becomes(&cluster, "needs_attestation", "");
     cluster.kill(2);
-    cluster.members[2].clock_ahead = Some("1h");
+    cluster.members[2].variables.extend(test_support::clock::ahead_by("1h"));
     cluster.start_member(2);
     becomes(&cluster, "fail", "the clock of the member m2 differs");
     cluster.kill(2);

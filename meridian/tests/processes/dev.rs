@@ -1,11 +1,12 @@
 //! The commands that `meridian dev` suggests work as they are printed, and its cluster survives their faults.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::process::{Command, Stdio};
+
+use test_support::launcher::{PATIENCE, Process, output_of, within};
 
 /// The output of the suggested commands and of further ones. `None` if the ports were taken in between.
 fn try_suggestions(options: &[&str], further: &[&str]) -> Option<String> {
@@ -81,28 +82,19 @@ fn the_programs_of_the_demo_evaluate_its_flags() {
 
 /// `meridian dev` with all its files in one folder. It gets SIGKILL when dropped.
 struct Dev<'a> {
-    child: Child,
+    process: Process,
     folder: &'a Path,
     port: u16,
-}
-
-impl Drop for Dev<'_> {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
 }
 
 impl<'a> Dev<'a> {
     fn start(folder: &'a Path, options: &str) -> Self {
         let port = test_support::ports::consecutive(40);
-        let log = File::create(folder.join("output")).unwrap();
         let mut command = Self::command(folder, &format!("dev --port {port} {options}"));
-        command.envs([crate::SMALL_LOG]).stdout(log.try_clone().unwrap()).stderr(log);
-
-        let dev = Self { child: command.spawn().unwrap(), folder, port };
-        dev.wait_for_output("Ctrl-C");
-        dev
+        let mut process = Process::new(folder.join("output"));
+        process.spawn(command.envs([crate::SMALL_LOG])).unwrap();
+        process.wait_for_log("Ctrl-C");
+        Self { process, folder, port }
     }
 
     fn command(folder: &Path, line: &str) -> Command {
@@ -112,21 +104,10 @@ impl<'a> Dev<'a> {
         command
     }
 
-    fn output(&self) -> String {
-        fs::read_to_string(self.folder.join("output")).unwrap()
-    }
-
-    fn wait_for_output(&self, text: &str) {
-        assert!(eventually(|| self.output().contains(text)), "{text}: {}", self.output());
-    }
-
     /// Runs a command with the member of this number as its endpoint.
     fn run(&self, member: u16, line: &str) -> Result<String, String> {
         let endpoint = format!("127.0.0.1:{}", self.port + 10 * (member - 1));
-        let mut command = Self::command(self.folder, line);
-        let output = command.env("MERIDIAN_ENDPOINTS", endpoint).output().unwrap();
-        let text = |bytes| String::from_utf8(bytes).unwrap();
-        if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }
+        output_of(Self::command(self.folder, line).env("MERIDIAN_ENDPOINTS", endpoint))
     }
 
     /// Runs `meridian dev`, and returns the number of the leader that it names.
@@ -139,14 +120,6 @@ impl<'a> Dev<'a> {
         let error = self.run(1, &format!("dev {line}")).unwrap_err();
         assert!(error.contains(reason), "{line}: {error}");
     }
-}
-
-fn eventually(condition: impl Fn() -> bool) -> bool {
-    let deadline = Instant::now() + Duration::from_secs(90);
-    while !condition() && Instant::now() < deadline {
-        std::thread::sleep(Duration::from_millis(50));
-    }
-    condition()
 }
 
 /// The number of processes whose command line names the folder.
@@ -163,7 +136,7 @@ fn the_global_cluster_survives_faults_ends_with_dev_and_returns_from_a_snapshot(
     let put = |value| format!("--tenant acme kv put limits/rps {value}");
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
-    let dev = Dev::start(folder, "--global");
+    let mut dev = Dev::start(folder, "--global");
     dev.refuses("kill m9", "the members are m1, m2, m3, m4");
     dev.refuses("cut mars", "the regions are eu-west");
     dev.refuses("start", "every member runs already");
@@ -181,12 +154,12 @@ fn the_global_cluster_survives_faults_ends_with_dev_and_returns_from_a_snapshot(
         assert_eq!(dev.run(member, &format!("{GET} --serializable")).unwrap(), "100\n");
     }
     dev.inject("heal");
-    dev.wait_for_output("watcher in us-east: acme: limits/rps = 200");
+    dev.process.wait_for_log("watcher in us-east: acme: limits/rps = 200");
 
     let new = dev.inject("kill leader");
     assert_eq!(processes_in(folder), 3);
     dev.run(new, &put(300)).unwrap();
-    dev.wait_for_output("watcher in us-east: acme: limits/rps = 300");
+    dev.process.wait_for_log("watcher in us-east: acme: limits/rps = 300");
     dev.inject("start");
     for member in 1..=4 {
         assert_eq!(dev.run(member, GET).unwrap(), "300\n");
@@ -200,7 +173,7 @@ fn the_global_cluster_survives_faults_ends_with_dev_and_returns_from_a_snapshot(
     dev.run(new, "snapshot save saved").unwrap();
     assert_eq!(processes_in(folder), 4);
     drop(dev);
-    assert!(eventually(|| processes_in(folder) == 0));
+    within(PATIENCE, "the members end", || (processes_in(folder) == 0).then_some(()));
 
     let dev = Dev::start(folder, "--snapshot saved");
     assert_eq!(dev.run(1, GET).unwrap(), "300\n");

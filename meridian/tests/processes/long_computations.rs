@@ -75,7 +75,7 @@ fn a_plan_ends_when_its_caller_leaves() {
 fn a_member_with_little_memory_refuses_plans_instead_of_ending() {
     let mut member = Member::start();
     member.kill();
-    member.data_kib = Some(1 << 20);
+    member.limit("-d 1048576");
     member.spawn();
     create(&member, 100, 0);
     let members = (0..10_000).map(|n| (format!("k{n}"), json!(n)));

@@ -30,15 +30,4 @@ mod production;
 mod quickstart;
 mod rotation;
 
-use std::os::unix::fs::DirBuilderExt as _;
-
-/// A variable for every server. A new member writes the first file of its log before it is ready, and the default size takes
-/// seconds on a busy disk.
-pub const SMALL_LOG: (&str, &str) = ("MERIDIAN_WAL_SEGMENT_BYTES", "4194304");
-
-/// Lets a new member found its cluster at once. Otherwise it first listens for an existing one, for
-/// two election timeouts.
-pub fn permit_founding(data_dir: &std::path::Path) {
-    std::fs::DirBuilder::new().recursive(true).mode(0o700).create(data_dir).unwrap();
-    std::fs::write(data_dir.join("found-cluster"), "").unwrap();
-}
+use test_support::launcher::SMALL_LOG;

@@ -19,7 +19,7 @@ fn missing(cluster: &Processes, more: &[&str]) -> Vec<String> {
 }
 
 fn metrics(cluster: &Processes) -> String {
-    let mut socket = std::net::TcpStream::connect(&cluster.members[0].client).unwrap();
+    let mut socket = std::net::TcpStream::connect(&cluster.members[0].endpoint).unwrap();
     socket.write_all(b"GET /metrics HTTP/1.0\r\nHost: localhost\r\n\r\n").unwrap();
     let mut text = String::new();
     socket.read_to_string(&mut text).unwrap();

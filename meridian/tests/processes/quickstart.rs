@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 
 use meridian_proto::etcdserverpb::StatusRequest;
 use meridian_proto::etcdserverpb::maintenance_client::MaintenanceClient;
+use test_support::launcher::{Member, initial_cluster};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -304,20 +305,12 @@ fn created_certificates_start_a_member_in_production_mode() {
     create("member 127.0.0.1");
     create("client spiffe://prod.example/ann");
 
-    let (client, peer) = (test_support::ports::url("https"), test_support::ports::url("https"));
-    let mut server = Command::new(test_support::program())
-        .current_dir(dir.path().join("certificates"))
-        .args(["server", "--mode", "production", "--name", "m", "--data-dir", "../m"])
-        .args(["--initial-cluster", &format!("m={peer}"), "--initial-advertise-peer-urls", &peer])
-        .args(["--listen-peer-urls", &peer, "--listen-client-urls", &client])
-        .args(["--advertise-client-urls", &client])
-        .args(flags)
-        .envs([crate::SMALL_LOG])
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .spawn()
-        .unwrap();
+    let mut server = Member::new(dir.path(), "m");
+    server.use_tls();
+    server.set_flags(&["--mode", "production", "--initial-cluster", &initial_cluster([&server])]);
+    server.launch(|command| command.current_dir(dir.path().join("certificates")).args(flags));
+
+    let client = &server.client;
     let caller = "--cacert ca.pem --cert ann.pem --key ann-key.pem";
     let whoami = format!("--endpoints {client} {caller} access whoami");
     let deadline = Instant::now() + TIMEOUT;
@@ -331,8 +324,6 @@ fn created_certificates_start_a_member_in_production_mode() {
         answer = run(&whoami);
     }
     let anonymous = run(&format!("--endpoints {client} --cacert ca.pem kv get a"));
-    server.kill().unwrap();
-    server.wait().unwrap();
     assert!(has_role(&answer), "{answer:?}");
     assert!(!anonymous.status.success());
 }

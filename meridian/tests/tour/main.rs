@@ -56,7 +56,7 @@ async fn a_learner_catches_up_and_serves_programs_without_a_vote() {
 
     cluster.add_learner();
     let [voter, learner] = &cluster.members[..] else { unreachable!() };
-    let settings = follow_settings(vec![learner.endpoint.clone()]).await;
+    let settings = follow_settings(vec![learner.endpoint()]).await;
     wait_for_max_items(&settings, 50);
 
     learner.run_until_accepted("config set shop/settings /max_items 100");

@@ -1,10 +1,10 @@
 //! Learners that serve the streams, beside the three voters of the cluster.
 
-use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use meridian_proto::etcdserverpb as pb;
 use meridian_proto::etcdserverpb::kv_client::KvClient;
+use test_support::launcher::{Member, initial_cluster};
 
 use crate::Arguments;
 use crate::cluster::Cluster;
@@ -16,9 +16,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A running learner. It is killed on drop.
 pub struct Learner {
-    child: Child,
-    /// The address for clients.
-    pub address: String,
+    member: Member,
 }
 
 impl Learner {
@@ -31,27 +29,16 @@ impl Learner {
         let mut members = cluster.flag(0, "--initial-cluster")?;
         let mut learners = vec![];
         for n in 0..count {
-            let client = format!("127.0.0.1:{}", test_support::ports::free());
-            let peer = test_support::ports::url("http");
-            let name = format!("l{n}");
-            let add = ["member", "add", &name, "--learner", "--peer-urls", &peer];
+            let program = arguments.meridian.to_string_lossy();
+            let program = [&*program, "server", "--log-level", "warn"];
+            let mut member = Member::of(&program, cluster.dir(), &format!("l{n}"));
+            let add = ["member", "add", &member.name, "--learner", "--peer-urls", &member.peer_url];
             cluster.command(0, &add).await?;
-            members = format!("{members},{name}={peer}");
-            let url = format!("http://{client}");
-            let data = cluster.dir().join(&name);
-            let log = std::fs::File::create(cluster.dir().join(format!("{name}.log")))?;
-            let child = Command::new(&arguments.meridian)
-                .args(["server", "--log-level", "warn", "--name", &name, "--data-dir"])
-                .arg(data)
-                .args(["--listen-client-urls", &url, "--advertise-client-urls", &url])
-                .args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer])
-                .args(["--initial-cluster", &members, "--initial-cluster-state", "existing"])
-                .args(["--initial-cluster-token", "compare"])
-                .stdin(Stdio::null())
-                .stdout(log.try_clone()?)
-                .stderr(log)
-                .spawn()?;
-            let learner = Self { child, address: client };
+
+            members = format!("{members},{}", initial_cluster([&member]));
+            member.set_flags(&["--initial-cluster", &members, "--initial-cluster-state=existing"]);
+            member.launch(|command| command.args(["--initial-cluster-token", "compare"]));
+            let learner = Self { member };
             learner.wait_ready().await?;
             learners.push(learner);
         }
@@ -70,28 +57,29 @@ impl Learner {
     }
 
     async fn answers(&self) -> bool {
-        let Ok(mut kv) = KvClient::connect(format!("http://{}", self.address)).await else {
+        let Ok(mut kv) = KvClient::connect(self.member.client.clone()).await else {
             return false;
         };
         let read = pb::RangeRequest { key: "x".into(), serializable: true, ..Default::default() };
         kv.range(read).await.is_ok()
     }
 
+    /// The address for clients.
+    pub fn address(&self) -> String {
+        self.member.endpoint.clone()
+    }
+
+    fn id(&self) -> Result<u32, BenchError> {
+        self.member.process.id().ok_or_else(|| BenchError::new("a learner does not run"))
+    }
+
     /// Resident memory, in bytes.
     pub fn rss_bytes(&self) -> Result<u64, BenchError> {
-        process::rss_bytes(self.child.id())
+        process::rss_bytes(self.id()?)
     }
 
     /// The processor time used so far, in microseconds.
     pub fn cpu_us(&self) -> Result<u64, BenchError> {
-        process::cpu_us(self.child.id())
-    }
-}
-
-impl Drop for Learner {
-    fn drop(&mut self) {
-        // This fails if the process has already ended.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        process::cpu_us(self.id()?)
     }
 }

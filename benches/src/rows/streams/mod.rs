@@ -112,7 +112,7 @@ pub async fn run(
     // The streams of a lost learner need another one.
     let count = arguments.learners.max(if loses_learner { 2 } else { 1 });
     let mut learners = Learner::start_all(&cluster, count, arguments).await?;
-    let addresses: Vec<String> = learners.iter().map(|learner| learner.address.clone()).collect();
+    let addresses: Vec<String> = learners.iter().map(Learner::address).collect();
     let streams = arguments.streams as f64;
     tokio::time::sleep(SETTLE).await;
 

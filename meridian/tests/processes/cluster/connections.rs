@@ -104,7 +104,7 @@ async fn are_answered_and_kept(connections: usize) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_at_its_file_limit_rejects_connections_and_can_still_write() {
     let mut cluster = Cluster::prepare(1);
-    cluster.limit_open_files(400);
+    cluster.members[0].limit("-n 400");
     let initial = cluster.initial_cluster();
     cluster.run(0, &["--initial-cluster", &initial]);
     assert!(cluster.ready(0).await);
@@ -125,7 +125,7 @@ async fn a_slow_watcher_does_not_delay_others_and_receives_all_events() {
     const BYTES: usize = 1 << 20;
     let cluster = Cluster::start(1, &[]).await;
     // The stream window has HTTP/2's default size, so unread data stays on the member.
-    let url = format!("http://{}", cluster.members[0].endpoint);
+    let url = cluster.members[0].client.clone();
     let endpoint = Endpoint::from_shared(url).unwrap();
     let endpoint = endpoint.initial_stream_window_size(65_535);
     let mut reading = watch(cluster.connect(0).await.unwrap()).await;

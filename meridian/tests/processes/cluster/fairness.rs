@@ -34,7 +34,7 @@ async fn writes(cluster: &Cluster, i: usize) -> [i64; 2] {
 /// of an election would take as long.
 async fn patient_cluster() -> Cluster {
     let mut cluster = Cluster::prepare(3);
-    crate::permit_founding(&cluster.members[0].data);
+    cluster.members[0].permit_founding();
     let founder = cluster.members[0].peer_url.clone();
     for i in 0..3 {
         let join: &[&str] = if i == 0 { &[] } else { &["--join", &founder] };

@@ -39,8 +39,7 @@ pub async fn logs(cluster: &Cluster, i: usize, text: &str) {
 }
 
 async fn client(cluster: &Cluster, of: &[usize]) -> Client {
-    let urls: Vec<String> =
-        of.iter().map(|i| format!("http://{}", cluster.members[*i].endpoint)).collect();
+    let urls: Vec<String> = of.iter().map(|i| cluster.members[*i].client.clone()).collect();
     Client::connect(&urls, Options::default()).await.unwrap()
 }
 

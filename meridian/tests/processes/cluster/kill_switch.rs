@@ -55,7 +55,7 @@ async fn create_flag(client: &Client) -> api::Edit {
 async fn an_acknowledged_kill_switch_survives_the_death_of_the_leader() {
     let mut cluster = Cluster::start(3, &[]).await;
     let urls = cluster.members.iter();
-    let urls = urls.map(|member| format!("http://{}", member.endpoint));
+    let urls = urls.map(|member| member.client.clone());
     let mut urls: Vec<String> = urls.collect();
     let client = connect(&urls).await;
     let switch = create_flag(&client).await;

@@ -47,7 +47,7 @@ async fn meridian_moves_the_leader_through_any_member() {
     let cluster = Cluster::start(3, &[]).await;
     let leader = cluster.leader().await;
     let (follower, next) = ((leader + 1) % 3, (leader + 2) % 3);
-    let endpoint = format!("http://{}", cluster.members[follower].endpoint);
+    let endpoint = cluster.members[follower].client.clone();
     let name = &cluster.members[next].name;
     let mut command = Command::new(test_support::program());
     command.args(["member", "move-leader", name, "--endpoints", &endpoint]);
@@ -90,7 +90,7 @@ async fn etcdctl_may_name_endpoints_as_urls() {
     assert_eq!(health.code, 0, "{health:?}");
     let defragmented = etcdctl(&urls, &["defrag"]).await;
     assert_eq!(defragmented.ok().matches("Finished defragmenting").count(), 3);
-    let one = format!("http://{}", cluster.members[0].endpoint);
+    let one = cluster.members[0].client.clone();
     let whole = etcdctl(&one, &["endpoint", "status", "--cluster"]).await;
     assert_eq!(whole.ok().lines().count(), 3);
 }

@@ -10,7 +10,7 @@ use crate::cluster::members::{Cluster, until};
 fn client(cluster: &Cluster, member: usize, tenant: &str, name: &str) -> Client {
     let options =
         Options { tenant: Some(tenant.into()), acting_as: Some(name.into()), ..Options::default() };
-    Client::lazy([format!("http://{}", cluster.members[member].endpoint)], options).unwrap()
+    Client::lazy([cluster.members[member].client.clone()], options).unwrap()
 }
 
 fn maximum(max: u32) -> api::ChangeSet {

@@ -1,14 +1,12 @@
 //! Starts the members of a cluster as processes and kills them when the test ends.
 
-use std::fs::File;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use meridian_proto::etcdserverpb as pb;
 use meridian_proto::etcdserverpb::kv_client::KvClient;
 use meridian_proto::etcdserverpb::maintenance_client::MaintenanceClient;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
+use test_support::launcher::{Member, initial_cluster};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tonic::transport::{Channel, Endpoint};
@@ -20,19 +18,8 @@ pub const TIMEOUT: Duration = Duration::from_secs(60);
 pub struct Cluster {
     pub members: Vec<Member>,
     dir: tempfile::TempDir,
-    /// Limit of open files per member; none is the limit of the system.
-    files: Option<u32>,
     /// Variables of members that are started later.
     variables: Vec<(&'static str, String)>,
-}
-
-pub struct Member {
-    pub name: String,
-    /// The client address: `host:port`.
-    pub endpoint: String,
-    pub peer_url: String,
-    pub data: PathBuf,
-    child: Option<Child>,
 }
 
 impl Cluster {
@@ -40,7 +27,7 @@ impl Cluster {
     pub async fn start(count: usize, flags: &[&str]) -> Self {
         Self::start_with(count, |cluster, i| {
             if count == 1 {
-                crate::permit_founding(&cluster.members[i].data);
+                cluster.members[i].permit_founding();
             }
             let initial = cluster.initial_cluster();
             cluster.run(i, &[&["--initial-cluster", &initial], flags].concat());
@@ -64,21 +51,12 @@ impl Cluster {
 
     /// Prepares names, ports and directories without starting a process.
     pub fn prepare(count: usize) -> Self {
-        let mut cluster = Self {
-            members: vec![],
-            dir: tempfile::tempdir().unwrap(),
-            files: None,
-            variables: vec![],
-        };
+        let mut cluster =
+            Self { members: vec![], dir: tempfile::tempdir().unwrap(), variables: vec![] };
         for _ in 0..count {
             cluster.add_member();
         }
         cluster
-    }
-
-    /// Limits the number of open files of members that are started later.
-    pub fn limit_open_files(&mut self, files: u32) {
-        self.files = Some(files);
     }
 
     /// Sets variables of members that are started later.
@@ -89,52 +67,25 @@ impl Cluster {
     /// Prepares another member and returns its number.
     pub fn add_member(&mut self) -> usize {
         let i = self.members.len();
-        let [client, peer] = [(); 2].map(|()| test_support::ports::free());
-        self.members.push(Member {
-            name: format!("m{i}"),
-            endpoint: format!("127.0.0.1:{client}"),
-            peer_url: format!("http://127.0.0.1:{peer}"),
-            data: self.dir.path().join(format!("m{i}")),
-            child: None,
-        });
+        self.members.push(Member::new(self.dir.path(), &format!("m{i}")));
         i
     }
 
     /// `name=url` of every member.
     pub fn initial_cluster(&self) -> String {
-        let all: Vec<String> = self
-            .members
-            .iter()
-            .map(|member| format!("{}={}", member.name, member.peer_url))
-            .collect();
-        all.join(",")
+        initial_cluster(&self.members)
     }
 
     /// Starts the process of a member.
     pub fn run(&mut self, i: usize, flags: &[&str]) {
-        let log = self.dir.path().join(format!("m{i}.log"));
-        let log = File::options().create(true).append(true).open(log).unwrap();
-        let member = &mut self.members[i];
-        let client_url = format!("http://{}", member.endpoint);
-        let limit = self.files.map_or("true".into(), |n| format!("ulimit -n {n}"));
-        let child = Command::new("sh")
-            .args(["-c", &format!("{limit} && exec \"$0\" \"$@\"")])
-            .arg(test_support::program())
-            .args(["server", "--name", &member.name, "--data-dir"])
-            .arg(&member.data)
-            .args(["--listen-client-urls", &client_url])
-            .args(["--advertise-client-urls", &client_url])
-            .args(["--listen-peer-urls", &member.peer_url])
-            .args(["--initial-advertise-peer-urls", &member.peer_url])
-            .args(flags)
-            .envs([crate::SMALL_LOG])
-            .envs(self.variables.iter().cloned())
-            .stdin(Stdio::null())
-            .stdout(log.try_clone().unwrap())
-            .stderr(log)
-            .spawn()
-            .unwrap();
-        member.child = Some(child);
+        self.members[i].launch(|command| command.args(flags).envs(self.variables.clone()));
+    }
+
+    /// Starts the etcd in `PATH` as the only member, and waits until it answers.
+    pub async fn start_etcd(&mut self) {
+        self.members[0].program = vec!["etcd".into()];
+        self.run(0, &["--initial-cluster", &self.initial_cluster(), "--logger", "zap"]);
+        assert!(self.ready(0).await);
     }
 
     /// Waits until every member answers. Returns false if one of them exited.
@@ -151,8 +102,7 @@ impl Cluster {
     pub async fn ready(&mut self, i: usize) -> bool {
         let deadline = Instant::now() + TIMEOUT;
         while Instant::now() < deadline {
-            let child = self.members[i].child.as_mut().unwrap();
-            if let Some(status) = child.try_wait().unwrap() {
+            if let Some(status) = self.members[i].process.ended() {
                 eprintln!("member {i} ended with {status}: {}", self.log(i));
                 return false;
             }
@@ -163,46 +113,39 @@ impl Cluster {
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
-        panic!("m{i} did not become ready: {}", self.log(i));
+        panic!("m{i} did not become ready");
     }
 
     /// Waits until the process of a member exits by itself, and returns the exit code.
     pub async fn end(&mut self, i: usize) -> i32 {
         let deadline = Instant::now() + TIMEOUT;
         while Instant::now() < deadline {
-            let child = self.members[i].child.as_mut().unwrap();
-            if let Some(status) = child.try_wait().unwrap() {
-                self.members[i].child = None;
+            if let Some(status) = self.members[i].process.ended() {
                 return status.code().unwrap_or(-1);
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
-        panic!("m{i} did not exit: {}", self.log(i));
+        panic!("m{i} did not exit");
     }
 
     /// `kill -9`.
     pub fn kill(&mut self, i: usize) {
-        if let Some(mut child) = self.members[i].child.take() {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
+        self.members[i].process.kill();
     }
 
     /// Sends a signal to a running member.
     pub fn signal(&self, i: usize, signal: Signal) {
-        let process = Pid::from_raw(self.process(i) as i32).unwrap();
-        kill_process(process, signal).unwrap();
+        self.members[i].process.signal(signal).unwrap();
     }
 
     /// The process id of a running member.
     pub fn process(&self, i: usize) -> u32 {
-        self.members[i].child.as_ref().unwrap().id()
+        self.members[i].process.id().unwrap()
     }
 
     /// A new connection to a member.
     pub async fn connect(&self, i: usize) -> Result<Channel, tonic::transport::Error> {
-        let url = format!("http://{}", self.members[i].endpoint);
-        Endpoint::from_shared(url).unwrap().connect().await
+        Endpoint::from_shared(self.members[i].client.clone()).unwrap().connect().await
     }
 
     /// The KV service of a member.
@@ -241,7 +184,7 @@ impl Cluster {
             let mut leader = None;
             let mut leaders = vec![];
             for i in 0..self.members.len() {
-                if self.members[i].child.is_none() {
+                if !self.members[i].process.is_started() {
                     continue;
                 }
                 let status = self.status(i).await;
@@ -267,7 +210,7 @@ impl Cluster {
 
     /// The client addresses of all running members, separated by commas, without a scheme.
     pub fn endpoints(&self) -> String {
-        let running = self.members.iter().filter(|member| member.child.is_some());
+        let running = self.members.iter().filter(|member| member.process.is_started());
         let endpoints: Vec<&str> = running.map(|member| member.endpoint.as_str()).collect();
         endpoints.join(",")
     }
@@ -277,20 +220,9 @@ impl Cluster {
         self.dir.path().join(name).display().to_string()
     }
 
-    /// The log of a member.
+    /// The log of all starts of a member.
     pub fn log(&self, i: usize) -> String {
-        std::fs::read_to_string(Path::new(&self.path(&format!("m{i}.log")))).unwrap_or_default()
-    }
-}
-
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        for i in 0..self.members.len() {
-            if std::thread::panicking() {
-                eprintln!("the log of m{i}:\n{}", self.log(i));
-            }
-            self.kill(i);
-        }
+        self.members[i].process.whole_log()
     }
 }
 

@@ -47,7 +47,7 @@ async fn uses(live: &Live<Value>, max: u64) {
 async fn a_rollout_survives_the_death_of_its_leader() {
     let mut cluster = Cluster::start(3, &[]).await;
     let urls = cluster.members.iter();
-    let urls: Vec<String> = urls.map(|member| format!("http://{}", member.endpoint)).collect();
+    let urls: Vec<String> = urls.map(|member| member.client.clone()).collect();
     let client = Client::connect(&urls, Options::default()).await.unwrap();
     create_document(&client).await;
     let follow = |name: &str| {

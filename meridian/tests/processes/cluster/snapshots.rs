@@ -1,6 +1,5 @@
 //! Hashes of all members are equal; snapshots are restored by Meridian and etcd.
 
-use std::process::Stdio;
 use std::time::Instant;
 
 use meridian_proto::etcdserverpb::kv_client::KvClient;
@@ -10,8 +9,8 @@ use meridian_proto::etcdserverpb::{
     RangeRequest,
 };
 use meridian_proto::mvccpb::KeyValue;
-use tokio::process::{Child, Command};
-use tonic::transport::{Channel, Endpoint};
+use tokio::process::Command;
+use tonic::transport::Channel;
 
 use crate::cluster::ctl::{etcdctl, run};
 use crate::cluster::members::{Cluster, TIMEOUT, get, put, until};
@@ -94,7 +93,7 @@ async fn a_snapshot_etcdctl_saved_becomes_a_cluster_of_three() {
 async fn a_snapshot_comes_from_the_next_member_unless_that_is_cut_off() {
     let mut cluster = Cluster::start(3, &[]).await;
     let (file, all) = (cluster.path("saved.snapshot"), cluster.endpoints());
-    let [first, last] = [0, 2].map(|i| format!("http://{}", cluster.members[i].endpoint));
+    let [first, last] = [0, 2].map(|i| cluster.members[i].client.clone());
     let save = async |endpoints: &str| {
         let mut save = Command::new(test_support::program());
         run(save.args(["snapshot", "save", &file, "-o", "json", "--endpoints", endpoints])).await
@@ -176,35 +175,9 @@ async fn restore_to_three_members(old: &Cluster, last: i64, file: &str, raised: 
 }
 
 /// Starts etcd with the ports and the directory of the first member, and connects to it.
-async fn etcd(cluster: &Cluster) -> (Child, Channel) {
-    let member = &cluster.members[0];
-    let client_url = format!("http://{}", member.endpoint);
-    let mut child = Command::new("etcd")
-        .args(["--name", &member.name, "--data-dir"])
-        .arg(&member.data)
-        .args(["--listen-client-urls", &client_url])
-        .args(["--advertise-client-urls", &client_url])
-        .args(["--listen-peer-urls", &member.peer_url])
-        .args(["--initial-advertise-peer-urls", &member.peer_url])
-        .args(["--initial-cluster", &cluster.initial_cluster()])
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .kill_on_drop(true)
-        .spawn()
-        .unwrap();
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
-        assert!(child.try_wait().unwrap().is_none(), "etcd exited");
-        assert!(Instant::now() < deadline, "etcd did not become ready");
-        let endpoint = Endpoint::from_shared(client_url.clone()).unwrap();
-        if let Ok(channel) = endpoint.connect().await
-            && KvClient::new(channel.clone()).range(get("ready")).await.is_ok()
-        {
-            return (child, channel);
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    }
+async fn etcd(cluster: &mut Cluster) -> Channel {
+    cluster.start_etcd().await;
+    cluster.connect(0).await.unwrap()
 }
 
 /// Writes data with a lease, deletions and a compaction. Returns the compacted revision and the lease.
@@ -305,18 +278,18 @@ async fn etcd_restores_a_snapshot_of_meridian() {
     let status = run(Command::new(test_support::program()).args(status)).await;
     assert_eq!(status.json()["saved_from_meridian"], true);
     assert!(status.err.contains("Configuration, flags, secrets"), "{status:?}");
-    let new = Cluster::prepare(1);
+    let mut new = Cluster::prepare(1);
     let (data, initial) = (new.members[0].data.display().to_string(), new.initial_cluster());
     etcdctl("127.0.0.1:1", &restore(&new, &file, &data, &initial)).await.ok();
-    let (_etcd, after) = etcd(&new).await;
+    let after = etcd(&mut new).await;
     assert_equal_stores(&before, &after, from, lease).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "with tools: etcd and etcdctl"]
 async fn meridian_restores_a_snapshot_of_etcd() {
-    let old = Cluster::prepare(1);
-    let (_etcd, before) = etcd(&old).await;
+    let mut old = Cluster::prepare(1);
+    let before = etcd(&mut old).await;
     let (from, lease) = write_data(&before).await;
     let file = old.path("saved.db");
     etcdctl(&old.members[0].endpoint, &["snapshot", "save", &file]).await.ok();
@@ -359,8 +332,8 @@ async fn meridian_restores_a_snapshot_of_etcd() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "with tools: etcd and etcdctl"]
 async fn keys_of_an_etcd_with_authentication_are_never_open() {
-    let old = Cluster::prepare(1);
-    let (_etcd, _) = etcd(&old).await;
+    let mut old = Cluster::prepare(1);
+    old.start_etcd().await;
     let (endpoint, file) = (&old.members[0].endpoint, old.path("saved.db"));
     for command in ["put k private", "user add root:pw", "user grant-role root root", "auth enable"]
     {
@@ -397,8 +370,8 @@ async fn keys_of_an_etcd_with_authentication_are_never_open() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "with tools: etcd and etcdctl"]
 async fn revisions_of_an_etcd_snapshot_can_be_raised() {
-    let old = Cluster::prepare(1);
-    let (_etcd, before) = etcd(&old).await;
+    let mut old = Cluster::prepare(1);
+    let before = etcd(&mut old).await;
     let (from, _) = write_data(&before).await;
     let (expected, now, _) = states(&before, from).await;
     let file = old.path("saved.db");

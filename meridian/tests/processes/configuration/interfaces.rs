@@ -394,7 +394,7 @@ async fn documents_stay_valid_and_match_their_history_over_every_interface() {
     let mut all = Processes::start(3);
     let members = all.members.iter();
     let writer = Writer {
-        endpoints: members.map(|member| format!("http://{}", member.client)).collect(),
+        endpoints: members.map(|member| member.client.clone()).collect(),
         results: Arc::default(),
         stop: Arc::default(),
         serial: Arc::new(AtomicI64::new(1)),

@@ -18,85 +18,45 @@ mod upgrade;
 mod watches;
 
 use std::io::{BufRead, BufReader};
+use std::ops::{Deref, DerefMut};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, sync_channel};
-use std::time::Duration;
 
-use crate::live::member::{is_ready, wait_until};
+use crate::live;
+use crate::live::member::TIMEOUT;
 
-const TIMEOUT: Duration = Duration::from_secs(60);
+/// A cluster with one member, whose commands name their user.
+struct Member(live::member::Member);
 
-/// A cluster with one member, killed when this is dropped.
-struct Member {
-    dir: tempfile::TempDir,
-    client: String,
-    peer: String,
-    /// More flags of the server, from the next start on.
-    flags: &'static [&'static str],
-    child: Option<Child>,
+impl Deref for Member {
+    type Target = live::member::Member;
+
+    fn deref(&self) -> &Self::Target {
+        &self.0
+    }
 }
 
-impl Drop for Member {
-    fn drop(&mut self) {
-        self.kill();
+impl DerefMut for Member {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.0
     }
 }
 
 impl Member {
     fn start() -> Self {
-        let mut member = Self::planned();
-        crate::permit_founding(&member.dir.path().join("m"));
-        member.spawn();
-        member
+        Self(live::member::Member::start())
     }
 
-    /// A member that is not running yet.
-    fn planned() -> Self {
-        Self {
-            dir: tempfile::tempdir().unwrap(),
-            client: test_support::ports::url("http"),
-            // Not in use, because there is no other member.
-            peer: "http://127.0.0.1:2380".into(),
-            flags: &[],
-            child: None,
-        }
-    }
-
-    fn spawn(&mut self) {
-        let child = Command::new(test_support::program())
-            .args(["server", "--name", "m", "--data-dir"])
-            .arg(self.dir.path().join("m"))
-            .args(["--initial-cluster", &format!("m={}", self.peer)])
-            .args(["--initial-advertise-peer-urls", &self.peer])
-            .args(["--listen-peer-urls", "http://127.0.0.1:0"])
-            .args(["--listen-client-urls", &self.client])
-            .args(["--advertise-client-urls", &self.client])
-            .args(self.flags)
-            .envs([crate::SMALL_LOG])
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
-        self.child = Some(child);
-        wait_until("the member is ready", || is_ready(&self.client));
-    }
-
-    /// `kill -9`.
-    fn kill(&mut self) {
-        if let Some(mut child) = self.child.take() {
-            child.kill().unwrap();
-            child.wait().unwrap();
-        }
+    /// A member for stored data, not running yet. It does not listen at the peer URL of that data.
+    fn planned(peer_url: &str) -> Self {
+        let mut member = live::member::Member::planned();
+        member.listen_peer_url = Some(std::mem::replace(&mut member.peer_url, peer_url.into()));
+        Self(member)
     }
 
     fn command(&self, user: &str, arguments: &[&str]) -> Command {
-        let mut command = Command::new(test_support::program());
-        command
-            .env("MERIDIAN_ENDPOINTS", &self.client)
-            .args(["--as", user])
-            .args(arguments)
-            .stdin(Stdio::null());
+        let mut command = self.0.command();
+        command.args(["--as", user]).args(arguments);
         command
     }
 

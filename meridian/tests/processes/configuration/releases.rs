@@ -30,9 +30,7 @@ fn sample(name: &str) -> PathBuf {
 
 /// A member that is not running yet.
 fn member() -> Member {
-    let mut member = Member::planned();
-    member.peer = PEER.into();
-    member
+    Member::planned(PEER)
 }
 
 /// A member with the data directory of 0.1.0, not running yet.
@@ -49,7 +47,7 @@ fn member_of_0_1_0() -> Member {
 /// A member with the encrypted data directory of the second release, not running yet.
 pub(super) fn member_of_the_second_release() -> Member {
     let mut member = member();
-    member.flags = &["--encryption"];
+    member.set_flags(&["--encryption"]);
     let archive = sample("0.1.0-second.tar.gz");
     let tar = Command::new("tar").arg("xzf").arg(archive).arg("-C").arg(member.dir.path()).status();
     assert!(tar.unwrap().success());
@@ -89,7 +87,7 @@ fn the_data_directory_of_0_1_0_is_encrypted() {
     let data = member.dir.path().join("m");
     let is_readable = || !files_with(&data, &["good morning", "payment_timeout_ms"]).is_empty();
     assert!(is_readable());
-    member.flags = &["--encryption"];
+    member.set_flags(&["--encryption"]);
     member.spawn();
     member.run_ok("ann", "upgrade finish --yes");
     wait_until("everything is encrypted", || member.run("ann", &["keys", "status"]).0);
@@ -123,9 +121,8 @@ fn the_data_directory_of_the_second_release_opens() {
 
 /// A member with the files of 0.1.1, not running yet.
 pub(super) fn member_of_0_1_1() -> Member {
-    let mut member = Member::planned();
-    member.peer = "http://127.0.0.1:24211".into();
-    member.flags = &["--encryption"];
+    let mut member = Member::planned("http://127.0.0.1:24211");
+    member.set_flags(&["--encryption"]);
     let archive = sample("0.1.1.tar.gz");
     let tar = Command::new("tar").arg("xzf").arg(archive).arg("-C").arg(member.dir.path()).status();
     assert!(tar.unwrap().success());
@@ -191,9 +188,9 @@ fn the_data_directory_of_0_1_1_opens() {
 fn the_backup_of_0_1_1_is_restored() {
     let mut member = member_of_0_1_1();
     std::fs::remove_dir_all(member.dir.path().join("m")).unwrap();
-    member.peer = PEER.into();
+    member.peer_url = PEER.into();
     // Without its signing key, the leader does not record the restore in the audit trail.
-    member.flags = &["--encryption", "--audit-key-file", "missing.pem"];
+    member.set_flags(&["--encryption", "--audit-key-file", "missing.pem"]);
     let mut member = restore(member, "0.1.1.snapshot");
     expect(&member, "root", "kv get greeting", true, "good morning");
     expect(&member, "token ci", "change apply approved", true, "");
@@ -211,7 +208,7 @@ fn the_backup_of_0_1_1_is_restored() {
     assert!(!is_recorded(&member));
 
     member.kill();
-    member.flags = &["--encryption", "--audit-checkpoint-interval", "200ms"];
+    member.set_flags(&["--encryption", "--audit-checkpoint-interval", "200ms"]);
     member.spawn();
     wait_until("the restore is recorded", || is_recorded(&member));
     reports_the_gap(&member);
@@ -226,7 +223,7 @@ fn the_data_directory_of_the_preview_of_0_2_0_opens() {
 fn the_data_directory_of_0_2_0_opens_and_its_host_gets_a_record() {
     let mut member = opens_and_is_upgraded("0.2.0.tar.gz", "from level 5 to 7");
     member.kill();
-    member.flags = &["--encryption", "--region", "us"];
+    member.set_flags(&["--encryption", "--region", "us"]);
     member.spawn();
     let status = member.run_ok("ann", "status");
     assert!(status.contains("the host is recorded in region \"eu\""), "{status}");
@@ -246,7 +243,7 @@ fn the_data_directory_of_0_3_0_opens_and_its_audit_trail_continues() {
 
 fn opens_and_is_upgraded(archive: &str, upgrade: &str) -> Member {
     let mut member = member();
-    member.flags = &["--encryption", "--region", "eu"];
+    member.set_flags(&["--encryption", "--region", "eu"]);
     let archive = sample(archive);
     let tar = Command::new("tar").arg("xzf").arg(archive).arg("-C").arg(member.dir.path()).status();
     assert!(tar.unwrap().success());

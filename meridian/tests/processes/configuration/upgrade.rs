@@ -88,12 +88,12 @@ fn an_upgrade_finishes_by_itself_and_a_restart_does_not_delay_that() {
     assert_eq!(identity_format(&member), 1);
 
     member.kill();
-    member.flags = &["--encryption", "--finish-upgrade-after", "never"];
+    member.set_flags(&["--encryption", "--finish-upgrade-after", "never"]);
     member.spawn();
     assert!(status(&member)["finishes"].is_null());
 
     member.kill();
-    member.flags = &["--encryption", "--finish-upgrade-after", "1ms"];
+    member.set_flags(&["--encryption", "--finish-upgrade-after", "1ms"]);
     member.spawn();
     wait_until("the upgrade is finished", || status(&member)["finished"] == true);
     wait_until("earlier versions are excluded", || identity_format(&member) == 5);

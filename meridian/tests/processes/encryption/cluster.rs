@@ -12,7 +12,7 @@ use crate::live::member::wait_until;
 pub fn run(cluster: &Processes, at: usize, words: &str) -> (bool, String) {
     let output = Command::new(test_support::program())
         .args(words.split_whitespace())
-        .env("MERIDIAN_ENDPOINTS", &cluster.members[at].client)
+        .env("MERIDIAN_ENDPOINTS", &cluster.members[at].endpoint)
         .output()
         .unwrap();
     let text = [output.stdout, output.stderr].concat();
@@ -74,7 +74,7 @@ async fn a_member_without_encryption_serves_everything_but_secrets() {
     let (done, output) = run(&cluster, 2, "secret get shop/db");
     assert!(!done && output.contains("has no keys"), "{output}");
     // With all endpoints, a command begins with any of them.
-    let all: Vec<&str> = cluster.members.iter().map(|member| member.client.as_str()).collect();
+    let all: Vec<&str> = cluster.members.iter().map(|member| member.endpoint.as_str()).collect();
     for _ in 0..8 {
         let words = format!("secret get shop/db --endpoints {}", all.join(","));
         assert_eq!(run(&cluster, 2, &words).1.trim(), "secret canary");

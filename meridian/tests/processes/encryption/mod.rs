@@ -18,9 +18,9 @@ use crate::live::member::{Member, is_ready, wait_until};
 const CANARIES: [&str; 3] = ["canary-name", "canary-value", "canary-document"];
 const PASSPHRASE: &str = "correct horse battery staple\n";
 
-/// The files below a directory that contain one of the canaries.
+/// The files below a directory that contain one of the canaries, besides the member's output.
 fn readable_files(dir: &Path) -> Vec<PathBuf> {
-    files_with(dir, &CANARIES)
+    files_with(dir, &CANARIES).into_iter().filter(|file| !file.ends_with("m.log")).collect()
 }
 
 /// The files below a directory that contain one of these texts.

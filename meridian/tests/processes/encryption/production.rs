@@ -3,9 +3,10 @@
 use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
+use test_support::launcher::{Member, initial_cluster};
 
 use super::PASSPHRASE;
 use crate::live::member::wait_until;
@@ -16,31 +17,26 @@ const WARNING: &str = "need a second slot";
 const BIND: &str =
     "access bind add spiffe://prod.example/keeper meridian:cluster-key-custodian --cluster";
 
-struct Server(Child);
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        self.0.kill().unwrap();
-        self.0.wait().unwrap();
-    }
-}
-
 fn command(dir: &Path, words: &str) -> Command {
     let mut command = Command::new(test_support::program());
     command.current_dir(dir).args(words.split_whitespace()).stdin(Stdio::null());
-    command.envs([crate::SMALL_LOG]).stdout(Stdio::null()).stderr(Stdio::null());
+    command.stdout(Stdio::null()).stderr(Stdio::null());
     command
 }
 
-/// Starts a member with a client URL and a peer URL. Its log is in `NAME.log`.
-fn start(dir: &Path, name: &str, [client, peer]: [&str; 2], cluster: &str) -> Server {
-    let words = format!(
-        "server --mode production --initial-admin spiffe://prod.example/ann {TLS} --encryption-key-file key --name {name} \
-         --data-dir {name} --initial-advertise-peer-urls {peer} --listen-peer-urls {peer} --listen-client-urls {client} \
-         --advertise-client-urls {client} --initial-cluster {cluster}"
+/// A member in production mode that does not run yet.
+fn member(dir: &Path, name: &str) -> Member {
+    let mut member = Member::new(dir, name);
+    member.use_tls();
+    member
+}
+
+fn start(dir: &Path, member: &mut Member, cluster: &str) {
+    let flags = format!(
+        "--mode production --initial-admin spiffe://prod.example/ann {TLS} \
+         --encryption-key-file key --initial-cluster {cluster}"
     );
-    let log = File::create(dir.join(format!("{name}.log"))).unwrap();
-    Server(command(dir, &words).stderr(log).spawn().unwrap())
+    member.launch(|command| command.current_dir(dir).args(flags.split_whitespace()));
 }
 
 /// A folder with certificates and the common key file.
@@ -64,28 +60,28 @@ fn succeeds(dir: &Path, endpoint: &str, user: &str, words: &str, input: &str) ->
     command.stdin(File::open(dir.join("input")).unwrap()).status().unwrap().success()
 }
 
-fn has_warned(dir: &Path, name: &str) -> bool {
-    fs::read_to_string(dir.join(format!("{name}.log"))).unwrap().contains(WARNING)
+fn has_warned(member: &Member) -> bool {
+    member.process.log().contains(WARNING)
 }
 
 #[test]
 fn every_member_takes_secrets_as_soon_as_the_second_slot_is_added() {
     let folder = prepare();
     let dir = folder.path();
-    let url = || test_support::ports::url("https");
-    let members = ["a", "b", "c"].map(|name| (name, url(), url()));
-    let cluster = members.each_ref().map(|(name, _, peer)| format!("{name}={peer}")).join(",");
-    let _servers =
-        members.each_ref().map(|(name, client, peer)| start(dir, name, [client, peer], &cluster));
+    let mut members = ["a", "b", "c"].map(|name| member(dir, name));
+    let cluster = initial_cluster(&members);
+    for member in &mut members {
+        start(dir, member, &cluster);
+    }
 
-    let first = &members[0].1;
+    let first = &members[0].client;
     wait_until("the administrator has access", || succeeds(dir, first, "ann", BIND, ""));
-    wait_until("all members warn", || members.iter().all(|(name, ..)| has_warned(dir, name)));
+    wait_until("all members warn", || members.iter().all(has_warned));
     assert!(succeeds(dir, first, "ann", "app create shop", ""));
     assert!(!succeeds(dir, first, "ann", "secret put shop/db", "hidden"));
 
     assert!(succeeds(dir, first, "keeper", "keys slot add shamir --needed 2 --shares 3", ""));
-    for (name, client, _) in members.iter().rev() {
+    for Member { name, client, .. } in members.iter().rev() {
         assert!(succeeds(dir, client, "ann", "secret put shop/db", name), "{name}");
     }
 }
@@ -95,20 +91,22 @@ fn every_member_takes_secrets_as_soon_as_the_second_slot_is_added() {
 fn only_a_cluster_without_a_second_slot_warns_about_it() {
     let folder = prepare();
     let dir = folder.path();
-    let [client, peer, new_client, new_peer] = [(); 4].map(|()| test_support::ports::url("https"));
+    let [mut first, mut second] = ["a", "b"].map(|name| member(dir, name));
+    let [client, new_client] = [&first, &second].map(|member| member.client.clone());
+    let (alone, both) = (initial_cluster([&first]), initial_cluster([&first, &second]));
     let run = |endpoint, user, words: &str, input| succeeds(dir, endpoint, user, words, input);
 
-    let _first = start(dir, "a", [&client, &peer], &format!("a={peer}"));
+    start(dir, &mut first, &alone);
     wait_until("the administrator has access", || run(&client, "ann", BIND, ""));
-    wait_until("the first member warns", || has_warned(dir, "a"));
+    wait_until("the first member warns", || has_warned(&first));
     // A new member needs some time for them before it gets the slots.
     let value = "v".repeat(1_000_000);
     (0..30).for_each(|_| assert!(run(&client, "ann", "kv put large", &value)));
     assert!(run(&client, "keeper", "keys slot add passphrase", PASSPHRASE));
 
-    assert!(run(&client, "ann", &format!("member add b --learner --peer-urls {new_peer}"), ""));
-    let cluster = format!("a={peer},b={new_peer} --initial-cluster-state existing");
-    let _second = start(dir, "b", [&new_client, &new_peer], &cluster);
+    let add = format!("member add b --learner --peer-urls {}", second.peer_url);
+    assert!(run(&client, "ann", &add, ""));
+    start(dir, &mut second, &format!("{both} --initial-cluster-state existing"));
     wait_until("the new member has the keys", || run(&new_client, "keeper", "keys status", ""));
-    assert!(!has_warned(dir, "b"));
+    assert!(!has_warned(&second));
 }

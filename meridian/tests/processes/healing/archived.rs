@@ -379,7 +379,7 @@ async fn a_tenant_is_restored_beside_the_running_one() {
     let error = |arguments: &[&str]| {
         let failed = Command::new(test_support::program())
             .args(arguments)
-            .env("MERIDIAN_ENDPOINTS", &cluster.members[0].client)
+            .env("MERIDIAN_ENDPOINTS", &cluster.members[0].endpoint)
             .output()
             .unwrap();
         String::from_utf8(failed.stderr).unwrap()
@@ -459,7 +459,7 @@ async fn schemas_and_stops_hold_after_a_repeated_restore_and_a_swap() {
     run(&cluster, "--tenant shop flag off web/late");
 
     // This is what a killed command leaves behind.
-    let endpoint = cluster.members[0].client.clone();
+    let endpoint = cluster.members[0].endpoint.clone();
     let client = Client::connect([endpoint], Options::default()).await.unwrap();
     let begin = RestoreTenantRequest { name: "copy".into(), ..Default::default() };
     assert!(client.tenant_restore(begin).await.unwrap().is_incomplete);

@@ -16,7 +16,7 @@ fn run(cluster: &Processes, line: &str) -> (bool, String) {
     let done = Command::new(test_support::program())
         .args(line.split(' '))
         .current_dir(cluster.dir.path())
-        .env("MERIDIAN_ENDPOINTS", &cluster.members[0].client)
+        .env("MERIDIAN_ENDPOINTS", &cluster.members[0].endpoint)
         .output()
         .unwrap();
     (done.status.success(), String::from_utf8([done.stdout, done.stderr].concat()).unwrap())

@@ -26,7 +26,7 @@ fn status(cluster: &Processes, at: usize) -> Value {
     // The exit code says whether there are problems, which some tests cause.
     let done = Command::new(test_support::program())
         .args(["-o", "json", "backup", "status"])
-        .env("MERIDIAN_ENDPOINTS", &cluster.members[at].client)
+        .env("MERIDIAN_ENDPOINTS", &cluster.members[at].endpoint)
         .output()
         .unwrap();
     serde_json::from_slice(&done.stdout).unwrap_or_else(|_| panic!("{done:?}"))
@@ -140,7 +140,7 @@ async fn backups_begin_although_the_log_does_not() {
     let cluster = Processes::start(1);
     let folder = cluster.dir.path().join("backups");
     std::fs::create_dir(&folder).unwrap();
-    let client = Client::connect([&cluster.members[0].client], Options::default());
+    let client = Client::connect([&cluster.members[0].endpoint], Options::default());
     let client = client.await.unwrap();
     // More than the four files of the log that a member keeps behind a snapshot.
     let value = "v".repeat(4_000);
@@ -331,7 +331,7 @@ async fn every_second_can_be_restored_also_after_a_restore() {
     let set = |cluster: &Processes| {
         let mut set = Command::new(test_support::program());
         set.args(["backup", "set", "--location", &location, "--recipient", public.trim()]);
-        set.env("MERIDIAN_ENDPOINTS", &cluster.members[0].client).output().unwrap()
+        set.env("MERIDIAN_ENDPOINTS", &cluster.members[0].endpoint).output().unwrap()
     };
     let missing = set(&cluster);
     assert!(!missing.status.success() && !Path::new(&location).exists(), "{missing:?}");

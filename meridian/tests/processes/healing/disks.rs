@@ -23,7 +23,7 @@ fn a_compaction_frees_a_disk_that_the_store_has_filled() {
     let value = "x".repeat(120_000);
     for mib in [11, 20] {
         let mut cluster = Processes::prepare(1, "http");
-        cluster.members[0].disk_mib = Some(mib);
+        cluster.mount_disk(0, mib);
         cluster.flags(0, &[("wal-segment-bytes", "1048576")]);
         cluster.start_all();
         cluster.meridian(0, &["kv", "put", "kept", "yes"]);

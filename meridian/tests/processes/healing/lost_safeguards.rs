@@ -7,7 +7,7 @@ use crate::healing::processes::Processes;
 /// Runs a command, and returns its warnings.
 fn warnings(cluster: &Processes, line: &str) -> String {
     let mut command = Command::new(test_support::program());
-    command.args(line.split(' ')).env("MERIDIAN_ENDPOINTS", &cluster.members[0].client);
+    command.args(line.split(' ')).env("MERIDIAN_ENDPOINTS", &cluster.members[0].endpoint);
     let done = command.output().unwrap();
     assert!(done.status.success(), "{line}: {done:?}");
     String::from_utf8(done.stderr).unwrap()
@@ -79,7 +79,7 @@ fn the_stops_of_both_tenants_hold_after_a_swap() {
     let is_on = |flag: &str| {
         let line = format!("--tenant live flag evaluate shop/{flag} --env prod");
         let mut command = Command::new(test_support::program());
-        command.args(line.split(' ')).env("MERIDIAN_ENDPOINTS", &cluster.members[0].client);
+        command.args(line.split(' ')).env("MERIDIAN_ENDPOINTS", &cluster.members[0].endpoint);
         String::from_utf8(command.output().unwrap().stdout).unwrap()
     };
     assert_eq!(["pay", "dark"].map(is_on), ["false\n"; 2]);

@@ -4,20 +4,21 @@ use std::fs::{File, OpenOptions};
 use std::io::Read;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
 use meridian_proto::etcdserverpb as pb;
 use meridian_proto::etcdserverpb::kv_client::KvClient;
 use meridian_proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use meridian_proto::mvccpb;
+use rustix::process::Signal;
+use test_support::launcher::{Member, initial_cluster, output_of};
 use tonic::Status;
 use tonic::transport::{Channel, Endpoint};
 
 /// Timeout for everything that a test waits for.
 pub const TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-const READY: &str = "ready to serve client requests";
 
 /// The members of one cluster.
 pub struct Processes {
@@ -29,60 +30,24 @@ pub struct Processes {
     initial: String,
 }
 
-/// A member, running or stopped.
-pub struct Member {
-    pub name: String,
-    pub data: PathBuf,
-    pub peer_url: String,
-    /// The client address: `host:port`.
-    pub client: String,
-    /// Where it listens for other members, if not at its peer URL.
-    pub listen_peer_url: Option<String>,
-    /// The size of a disk in memory that only its process sees at its data directory, in MiB.
-    pub disk_mib: Option<u64>,
-    /// How far its clock is ahead, such as `1h`.
-    pub clock_ahead: Option<&'static str>,
-    flags: Vec<String>,
-    child: Option<Child>,
-}
-
-impl Drop for Processes {
-    fn drop(&mut self) {
-        for at in 0..self.members.len() {
-            if self.members[at].child.is_some() {
-                self.kill(at);
-            }
-        }
-    }
-}
-
 impl Processes {
     /// Prepares `count` members without starting them.
     pub fn prepare(count: usize, scheme: &'static str) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let members: Vec<Member> = (0..count)
-            .map(|at| Member {
-                name: format!("m{at}"),
-                data: dir.path().join(format!("m{at}")),
-                peer_url: test_support::ports::url(scheme),
-                client: format!("127.0.0.1:{}", test_support::ports::free()),
-                flags: vec![],
-                listen_peer_url: None,
-                disk_mib: None,
-                clock_ahead: None,
-                child: None,
-            })
-            .collect();
-        let initial: Vec<_> =
-            members.iter().map(|member| format!("{}={}", member.name, member.peer_url)).collect();
-        Self { initial: initial.join(","), members, dir, token: "healing", joins: false }
+        let prepare = |at| {
+            let mut member = Member::new(dir.path(), &format!("m{at}"));
+            member.peer_url = member.peer_url.replace("http", scheme);
+            member
+        };
+        let members: Vec<Member> = (0..count).map(prepare).collect();
+        Self { initial: initial_cluster(&members), members, dir, token: "healing", joins: false }
     }
 
     /// Starts `count` members and waits until all of them are ready.
     pub fn start(count: usize) -> Self {
         let mut cluster = Self::prepare(count, "http");
         if count == 1 {
-            crate::permit_founding(&cluster.members[0].data);
+            cluster.members[0].permit_founding();
         }
         cluster.start_all();
         cluster
@@ -99,7 +64,7 @@ impl Processes {
 
     /// Starts an initial member that founds its cluster although others are down.
     pub fn spawn_as_founder(&mut self, at: usize) {
-        crate::permit_founding(&self.members[at].data);
+        self.members[at].permit_founding();
         self.spawn(at);
     }
 
@@ -131,86 +96,58 @@ impl Processes {
 
     /// Makes one member the only initial one.
     pub fn found_alone(&mut self, at: usize) {
-        self.initial = format!("{}={}", self.members[at].name, self.members[at].peer_url);
+        self.initial = initial_cluster([&self.members[at]]);
     }
 
     /// Lists all members as the initial cluster.
     pub fn list_all(&mut self) {
-        let listed =
-            self.members.iter().map(|member| format!("{}={}", member.name, member.peer_url));
-        self.initial = listed.collect::<Vec<_>>().join(",");
+        self.initial = initial_cluster(&self.members);
     }
 
     /// Changes the data directory of a member; the old one stays.
     pub fn move_data(&mut self, at: usize, name: &str) {
         let member = &mut self.members[at];
-        assert!(member.child.is_none(), "{} runs", member.name);
+        assert!(!member.process.is_started(), "{} runs", member.name);
         member.data = self.dir.path().join(format!("{}-{name}", member.name));
     }
 
-    fn log(&self, at: usize) -> PathBuf {
-        self.dir.path().join(format!("{}.log", self.members[at].name))
+    /// Gives a member a disk in memory at its data directory, which only its process sees.
+    pub fn mount_disk(&mut self, at: usize, mib: u64) {
+        let mount = format!(
+            r#"mkdir -p "$0" && mount -t tmpfs -o size={mib}m,mode=700 tmpfs "$0" && exec "$@""#
+        );
+        let data = self.members[at].data.display().to_string();
+        self.members[at].wrap(&["unshare", "-rm", "sh", "-c", &mount, &data]);
     }
 
     /// The log of a member since its last start.
     pub fn log_text(&self, at: usize) -> String {
-        std::fs::read_to_string(self.log(at)).unwrap_or_default()
+        self.members[at].process.log()
+    }
+
+    /// The flags with which the members find each other.
+    fn cluster_flags(&self) -> Vec<String> {
+        let urls: Vec<&str> = self.members.iter().map(|member| member.peer_url.as_str()).collect();
+        let urls = urls.join(",");
+        let (flag, members) =
+            if self.joins { ("--join", &urls) } else { ("--initial-cluster", &self.initial) };
+        [flag, members, "--initial-cluster-token", self.token].map(str::to_owned).into()
     }
 
     /// The flags that determine the identity of a member.
     pub fn identity(&self, at: usize) -> Vec<String> {
-        let member = &self.members[at];
-        let urls: Vec<&str> = self.members.iter().map(|member| member.peer_url.as_str()).collect();
-        let urls = urls.join(",");
-        [
-            ("name", &member.name),
-            ("data-dir", &member.data.display().to_string()),
-            if self.joins { ("join", &urls) } else { ("initial-cluster", &self.initial) },
-            ("initial-cluster-token", &self.token.to_owned()),
-            ("initial-advertise-peer-urls", &member.peer_url),
-        ]
-        .into_iter()
-        .flat_map(|(flag, value)| [format!("--{flag}"), value.clone()])
-        .collect()
+        [self.members[at].identity(), self.cluster_flags()].concat()
     }
 
     /// All flags with which a member starts.
     pub fn server_flags(&self, at: usize) -> Vec<String> {
-        let member = &self.members[at];
-        let peers = member.listen_peer_url.as_ref().unwrap_or(&member.peer_url);
-        let clients = format!("http://{}", member.client);
-        let listen = ["--listen-peer-urls", peers, "--listen-client-urls", &clients];
-        [self.identity(at), listen.map(str::to_owned).to_vec(), member.flags.clone()].concat()
+        [self.members[at].arguments(), self.cluster_flags()].concat()
     }
 
     /// Starts the process of a member.
     pub fn spawn(&mut self, at: usize) {
-        let log = File::create(self.log(at)).unwrap();
-        let flags = self.server_flags(at);
-        let member = &mut self.members[at];
-        assert!(member.child.is_none(), "{} runs", member.name);
-        let mut command = Command::new(test_support::program());
-        if let Some(mib) = member.disk_mib {
-            let mount = format!(
-                r#"mkdir -p "$0" && mount -t tmpfs -o size={mib}m,mode=700 tmpfs "$0" && exec "$@""#
-            );
-            command = Command::new("unshare");
-            command
-                .args(["-rm", "sh", "-c", &mount])
-                .arg(&member.data)
-                .arg(test_support::program());
-        }
-        let child = command
-            .arg("server")
-            .args(flags)
-            .envs([crate::SMALL_LOG])
-            .envs(member.clock_ahead.into_iter().flat_map(test_support::clock::ahead_by))
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::from(log))
-            .spawn()
-            .unwrap();
-        member.child = Some(child);
+        let flags = self.cluster_flags();
+        self.members[at].launch(|command| command.args(flags));
     }
 
     /// Waits until the log of a member contains a text.
@@ -224,18 +161,12 @@ impl Processes {
 
     /// Whether a member has logged that it is ready.
     pub fn is_ready(&self, at: usize) -> bool {
-        self.log_text(at).contains(READY)
+        self.members[at].is_ready()
     }
 
     /// Waits until a member is ready.
     pub fn ready(&mut self, at: usize) {
-        let deadline = Instant::now() + TIMEOUT;
-        while !self.is_ready(at) {
-            let ended = self.members[at].child.as_mut().unwrap().try_wait().unwrap();
-            assert!(ended.is_none(), "{ended:?}: {}", self.log_text(at));
-            assert!(Instant::now() < deadline, "not ready: {}", self.log_text(at));
-            std::thread::sleep(POLL_INTERVAL);
-        }
+        self.members[at].wait_until_ready();
     }
 
     pub fn start_member(&mut self, at: usize) {
@@ -245,38 +176,26 @@ impl Processes {
 
     /// `kill -9`.
     pub fn kill(&mut self, at: usize) {
-        let mut child = self.members[at].child.take().unwrap();
-        child.kill().unwrap();
-        child.wait().unwrap();
+        self.members[at].process.kill();
     }
 
-    pub fn signal(&self, at: usize, signal: rustix::process::Signal) {
-        let child = self.members[at].child.as_ref().unwrap();
-        let process = rustix::process::Pid::from_child(child);
-        rustix::process::kill_process(process, signal).unwrap();
+    pub fn signal(&self, at: usize, signal: Signal) {
+        self.members[at].process.signal(signal).unwrap();
     }
 
     /// Stops a member with SIGTERM and waits until its process exits.
     pub fn stop(&mut self, at: usize) -> ExitStatus {
-        self.signal(at, rustix::process::Signal::TERM);
+        self.signal(at, Signal::TERM);
         self.ended(at)
     }
 
     /// Waits until the process of a member exits.
     pub fn ended(&mut self, at: usize) -> ExitStatus {
-        let deadline = Instant::now() + TIMEOUT;
-        loop {
-            if let Some(status) = self.members[at].child.as_mut().unwrap().try_wait().unwrap() {
-                self.members[at].child = None;
-                return status;
-            }
-            assert!(Instant::now() < deadline, "still running: {}", self.log_text(at));
-            std::thread::sleep(POLL_INTERVAL);
-        }
+        self.members[at].process.wait_for_end()
     }
 
     pub fn channel(&self, at: usize) -> Channel {
-        let url = format!("http://{}", self.members[at].client);
+        let url = self.members[at].client.clone();
         Endpoint::from_shared(url).unwrap().timeout(Duration::from_secs(10)).connect_lazy()
     }
 
@@ -337,7 +256,7 @@ impl Processes {
     }
 
     fn running(&self) -> Vec<usize> {
-        (0..self.members.len()).filter(|at| self.members[*at].child.is_some()).collect()
+        (0..self.members.len()).filter(|at| self.members[*at].process.is_started()).collect()
     }
 
     /// Waits for a leader among the running members.
@@ -394,18 +313,7 @@ impl Processes {
 
     /// As [`Processes::meridian`]. The error is all output of a command that fails.
     pub fn try_meridian(&self, at: usize, arguments: &[&str]) -> Result<String, String> {
-        let done = Command::new(test_support::program())
-            .args(arguments)
-            .env("MERIDIAN_ENDPOINTS", &self.members[at].client)
-            .stdin(Stdio::null())
-            .output()
-            .unwrap();
-        let printed = String::from_utf8(done.stdout).unwrap();
-        if done.status.success() {
-            Ok(printed)
-        } else {
-            Err(printed + &String::from_utf8_lossy(&done.stderr))
-        }
+        output_of(self.members[at].command().args(arguments))
     }
 }
 

@@ -17,7 +17,7 @@ const LONGER_THAN_BACKGROUND_WORK: Duration = Duration::from_secs(4);
 
 /// A command that asks these members whether they have a majority.
 fn command(cluster: &Processes, endpoints: &[usize], arguments: &[&str]) -> Command {
-    let endpoints = endpoints.iter().map(|at| cluster.members[*at].client.clone());
+    let endpoints = endpoints.iter().map(|at| cluster.members[*at].endpoint.clone());
     let mut command = Command::new(test_support::program());
     command
         .args(arguments)
@@ -171,7 +171,7 @@ async fn a_cluster_without_a_majority_continues_as_a_new_one() {
     cluster.fill(0, "kept", 20).await;
     let seen = cluster.put(1, "k", "before").await;
     cluster.converge().await;
-    let urls: Vec<String> = cluster.members.iter().map(|member| member.client.clone()).collect();
+    let urls: Vec<String> = cluster.members.iter().map(|member| member.endpoint.clone()).collect();
     let client = Client::connect(&urls, Options::default()).await.unwrap();
     let mut watch = client.watch("k").await.unwrap();
     let old: Vec<String> =

@@ -2,29 +2,33 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
-use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::ops::{Deref, DerefMut};
+use std::process::Stdio;
+use std::time::Duration;
 
 use meridian_client::{Client, Options};
+use test_support::launcher::{self, initial_cluster, within};
 
 pub const TIMEOUT: Duration = Duration::from_secs(60);
 pub const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A cluster with one member, killed when this is dropped.
 pub struct Member {
+    server: launcher::Member,
     pub dir: tempfile::TempDir,
-    pub client: String,
-    /// More flags of the server, from the next start on.
-    pub flags: Vec<String>,
-    /// The limit of its memory from the next start on.
-    pub data_kib: Option<u64>,
-    peer: String,
-    child: Option<Child>,
 }
 
-impl Drop for Member {
-    fn drop(&mut self) {
-        self.kill();
+impl Deref for Member {
+    type Target = launcher::Member;
+
+    fn deref(&self) -> &Self::Target {
+        &self.server
+    }
+}
+
+impl DerefMut for Member {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.server
     }
 }
 
@@ -34,97 +38,54 @@ impl Member {
     }
 
     pub fn start_with(flags: &[&str]) -> Self {
-        let mut member = Self {
-            dir: tempfile::tempdir().unwrap(),
-            client: test_support::ports::url("http"),
-            flags: flags.iter().map(|flag| (*flag).to_owned()).collect(),
-            data_kib: None,
-            peer: test_support::ports::url("http"),
-            child: None,
-        };
-        crate::permit_founding(&member.dir.path().join("m"));
+        let mut member = Self::planned();
+        member.set_flags(flags);
+        member.permit_founding();
         member.spawn();
         member
     }
 
-    /// The flags that determine the identity of the member.
-    fn identity(&self) -> [String; 8] {
-        [
-            "--name".into(),
-            "m".into(),
-            "--data-dir".into(),
-            self.dir.path().join("m").display().to_string(),
-            "--initial-cluster".into(),
-            format!("m={}", self.peer),
-            "--initial-advertise-peer-urls".into(),
-            self.peer.clone(),
-        ]
+    /// A member that is not running yet.
+    pub fn planned() -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        Self { server: launcher::Member::new(dir.path(), "m"), dir }
     }
 
     /// Kills the member, replaces its data with a backup, and starts it again.
     pub fn restore_backup(&mut self, backup: &str) {
         self.kill();
-        std::fs::remove_dir_all(self.dir.path().join("m")).unwrap();
-        self.run_ok(&format!("snapshot restore {backup} {}", self.identity().join(" ")));
+        std::fs::remove_dir_all(&self.data).unwrap();
+        let (identity, initial) = (self.identity().join(" "), initial_cluster([&self.server]));
+        self.run_ok(&format!("snapshot restore {backup} {identity} --initial-cluster {initial}"));
         self.spawn();
     }
 
     pub fn spawn(&mut self) {
         self.spawn_without_waiting();
-        wait_until("the member is ready", || is_ready(&self.client));
+        let launcher::Member { process, client, .. } = &mut self.server;
+        process.wait_until("the member is ready", |_| is_ready(client));
     }
 
     pub fn spawn_without_waiting(&mut self) {
-        let mut command =
-            Command::new(if self.data_kib.is_some() { "sh" } else { test_support::program() });
-        if let Some(kib) = self.data_kib {
-            command.args([
-                "-c",
-                &format!(r#"ulimit -d {kib} && exec "$0" "$@""#),
-                test_support::program(),
-            ]);
-        }
-        let child = command
-            .arg("server")
-            .args(self.identity())
-            .args(["--listen-peer-urls", &self.peer])
-            .args(["--listen-client-urls", &self.client])
-            .args(["--advertise-client-urls", &self.client])
-            .args(&self.flags)
-            .envs([crate::SMALL_LOG])
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
-        self.child = Some(child);
+        let initial = initial_cluster([&self.server]);
+        self.launch(|command| command.args(["--initial-cluster", &initial]));
     }
 
     /// The names of the threads of the process.
     pub fn threads(&self) -> Vec<String> {
-        let tasks = std::fs::read_dir(format!("/proc/{}/task", self.child.as_ref().unwrap().id()));
+        let tasks = std::fs::read_dir(format!("/proc/{}/task", self.process.id().unwrap()));
         let names = tasks.unwrap().map(|task| std::fs::read_to_string(task?.path().join("comm")));
         names.flatten().map(|name| name.trim().to_owned()).collect()
     }
 
     /// A file of the kernel about the process.
     pub fn process_file(&self, name: &str) -> String {
-        let process = self.child.as_ref().unwrap().id();
-        std::fs::read_to_string(format!("/proc/{process}/{name}")).unwrap()
+        std::fs::read_to_string(format!("/proc/{}/{name}", self.process.id().unwrap())).unwrap()
     }
 
     /// `kill -9`.
     pub fn kill(&mut self) {
-        if let Some(mut child) = self.child.take() {
-            child.kill().unwrap();
-            child.wait().unwrap();
-        }
-    }
-
-    pub fn command(&self) -> Command {
-        let mut command = Command::new(test_support::program());
-        command.env("MERIDIAN_ENDPOINTS", &self.client).stdin(Stdio::null());
-        command
+        self.process.kill();
     }
 
     /// Runs a command. Returns whether it succeeded, and its output.
@@ -183,15 +144,7 @@ pub fn is_ready(client: &str) -> bool {
 
 /// Waits until a condition is true.
 pub fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
-    const PAUSE_MAX: Duration = Duration::from_millis(250);
-    let deadline = Instant::now() + TIMEOUT;
-    let mut began = Instant::now();
-    while !is_so() {
-        assert!(Instant::now() < deadline, "timeout: {what}");
-        // Many conditions run a command, and must leave the processors to the members.
-        std::thread::sleep((4 * began.elapsed()).clamp(POLL_INTERVAL, PAUSE_MAX));
-        began = Instant::now();
-    }
+    within(TIMEOUT, what, || is_so().then_some(()));
 }
 
 /// Waits for a future.

@@ -1,6 +1,5 @@
 //! A `meridian server` in a separate process, with authentication enabled and the sessions of the bypass tests.
 
-use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use meridian_proto::api::v1::CreateTenantRequest;
@@ -11,6 +10,7 @@ use meridian_proto::etcdserverpb::auth_client::AuthClient;
 use meridian_proto::etcdserverpb::kv_client::KvClient;
 use meridian_proto::etcdserverpb::lease_client::LeaseClient;
 use serde_json::Value;
+use test_support::launcher::Member;
 use tonic::transport::{Channel, Endpoint};
 
 use super::super::protocols::{MemberAddress, Protocol, RequestResult};
@@ -19,36 +19,18 @@ use crate::requests::put;
 
 /// A server in a separate process, killed when this is dropped.
 pub(super) struct Server {
-    child: Child,
-    authority: String,
+    member: Member,
     _dir: tempfile::TempDir,
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
 }
 
 impl Server {
     async fn start() -> (Self, Channel) {
         let dir = tempfile::tempdir().unwrap();
-        let [peer, client] = [(); 2].map(|()| format!("127.0.0.1:{}", test_support::ports::free()));
-        let child = Command::new(test_support::program())
-            .arg("server")
-            .arg("--data-dir")
-            .arg(dir.path().join("data"))
-            .args(["--listen-client-urls", &format!("http://{client}")])
-            .args(["--listen-peer-urls", &format!("http://{peer}")])
-            .args(["--wal-segment-bytes", "4194304"])
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
-        let server = Self { child, authority: client.clone(), _dir: dir };
-        let endpoint = Endpoint::from_shared(format!("http://{client}")).unwrap();
+        let mut member = Member::new(dir.path(), "default");
+        member.launch(|command| command);
+        let endpoint = Endpoint::from_shared(member.client.clone()).unwrap();
+        let server = Self { member, _dir: dir };
+
         let channel = within_timeout(async {
             loop {
                 if let Ok(channel) = endpoint.connect().await {
@@ -108,7 +90,7 @@ impl BypassTest {
         enable_authentication(&mut auth, "other").await;
         let foreign = log_in(&mut auth, "other", "root").await.unwrap();
         let eve = log_in(&mut auth, "default", "eve").await.unwrap();
-        let member = MemberAddress { authority: server.authority.clone(), channel };
+        let member = MemberAddress { authority: server.member.endpoint.clone(), channel };
         Self { member, root, eve, foreign, _server: server }
     }
 
