@@ -95,17 +95,41 @@ async fn a_write_says_what_it_did_and_points_out_mistakes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_secrets_of_a_deleted_environment_are_named() {
+async fn the_secrets_of_an_environment_are_deleted_with_it() {
     let secured = start().await;
     let root = &*secured.root;
     let steps = [
         (root, "secret put shop/db --env dev --file build.rs", "ok"),
         (root, "secret put shop/key --env dev --file build.rs", "ok"),
         (root, "secret put shop/other --env prod --file build.rs", "ok"),
-        (root, "env delete dev --dry-run", "ok meridian secret delete shop/db --env dev"),
-        (root, "env delete dev", "ok dev leaves 2 secrets to the next environment"),
-        (root, "secret delete shop/db --env dev", "ok"),
-        (root, "env create dev", "ok 1 secret of a deleted environment with this name: shop/key"),
+        (root, "env delete dev --propose=close", "ok secret shop/db"),
+        (root, "secret put shop/late --env dev --file build.rs", "ok"),
+        (root, "change apply close", "ok secret shop/late"),
+        (root, "change revert close", "ok"),
+        (root, "secret get shop/db --env dev", "ok fn main"),
+        (root, "env delete dev", "ok secret shop/key"),
+        (root, "env create dev", "ok"),
+        (root, "secret get shop/db --env dev", "no"),
+        (root, "secret restore shop/db --env dev", "ok"),
+        (root, "secret get shop/db --env dev", "ok fn main"),
+        (root, "secret get shop/other --env prod", "ok fn main"),
+    ];
+    expect(&secured, &steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_secrets_that_outlive_an_undone_environment_are_named() {
+    let secured = start().await;
+    let root = &*secured.root;
+    let steps = [
+        (root, "env create qa --propose=open", "ok"),
+        (root, "change apply open", "ok"),
+        (root, "secret put shop/db --env qa --file build.rs", "ok"),
+        (root, "secret put shop/key --env qa --file build.rs", "ok"),
+        (root, "change revert open --dry-run", "ok meridian secret delete shop/db --env qa"),
+        (root, "change revert open", "ok qa leaves 2 secrets to the next environment"),
+        (root, "secret delete shop/db --env qa", "ok"),
+        (root, "env create qa", "ok 1 secret of a deleted environment with this name: shop/key"),
     ];
     expect(&secured, &steps).await;
 }

@@ -2,11 +2,12 @@
 
 use meridian_core::limits;
 use meridian_core::rejection::Rejection;
+use meridian_secret_value::Versions;
 
 use crate::change::{environment_rows, protection, schema_edit};
 use crate::key::{self, Key, RowKind};
 use crate::layer::{Layer, Place};
-use crate::name::{Application, Environment};
+use crate::name::{Application, Environment, SecretName};
 use crate::reader::{Draft, Rows};
 use crate::rejection::ConfigRejection;
 use crate::row::{ApplicationState, EnvironmentState};
@@ -42,7 +43,7 @@ pub(super) fn check(draft: &Draft<'_, '_>) -> Result<(), Rejection> {
             }
             Key::Binding(layer) | Key::Content(layer) if exists => check_layer(draft, &layer)?,
             Key::Switch(switch) if exists => check_layer(draft, &switch.layer)?,
-            Key::Secret(name) if exists => check_environment(draft, name.environment.as_ref())?,
+            Key::Secret(name) if exists => check_secret(draft, &name)?,
             Key::Refusals(name) if exists => check_environment(draft, Some(&name))?,
             _ => {}
         }
@@ -90,6 +91,15 @@ fn check_layer(draft: &Draft<'_, '_>, layer: &Layer) -> Result<(), Rejection> {
         Place::Environment(name) => check_environment(draft, Some(name)),
         _ => Ok(()),
     }
+}
+
+/// A secret that is deleted with its environment keeps its row, so that it can be restored.
+fn check_secret(draft: &Draft<'_, '_>, name: &SecretName) -> Result<(), Rejection> {
+    let versions = draft.state::<Versions>(&Key::Secret(name.clone()))?;
+    if versions.is_some_and(|it| it.is_deleted()) {
+        return Ok(());
+    }
+    check_environment(draft, name.environment.as_ref())
 }
 
 fn check_environment(
@@ -155,8 +165,8 @@ fn check_environments(draft: &Draft<'_, '_>, removed: &[Environment]) -> Result<
             return Err(in_use(name, format!("{layer} is bound to a schema")).into());
         }
 
-        // Secrets would lose their protection, and belong to the next environment with this name.
-        // Deleted ones could be restored there.
+        // Its secrets would lose their protection: they could be restored in the next environment
+        // with this name.
         if protection::approvals_in(draft.stored(), name)? > 0 && first(RowKind::Secret)?.is_some()
         {
             let by = "it is protected and has secrets, perhaps deleted ones; destroy them with \

@@ -86,6 +86,7 @@ pub(super) fn complete(
     switches::remove_remnants(draft, edits)?;
     switches::end_exceptions(draft, edits, now)?;
     flat_names::remove_unused_marks(draft, now)?;
+    secret::delete_with_environments(draft, edits, now)?;
     consistency::check(draft)
 }
 

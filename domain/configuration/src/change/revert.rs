@@ -75,14 +75,22 @@ pub(super) fn revert(
         return Err(ConfigRejection::ChangeState { id: change.to_string(), state }.into());
     }
     let is_value = |key: &Key| matches!(key, Key::Content(_) | Key::Switch(_) | Key::Secret(_));
-    let has_values = before.keys().any(is_value);
+    // Secrets that were deleted with their environment return with it.
+    let is_removed = |key: &Key| matches!((key, after.get(key)), (Key::Environment(_), Some(None)));
+    let has_left = |key: &Key| {
+        let Key::Secret(name) = key else { return false };
+        name.environment.clone().is_some_and(|it| is_removed(&Key::Environment(it)))
+    };
+    let needs_environments = before.keys().any(has_left);
+    let has_values = before.keys().any(|key| is_value(key) && !has_left(key));
     let keeps_secrets = keeps_secrets(draft, &before, &after)?;
 
     // Restored documents can refer to a secret that the change has deleted.
     let (secrets, others): (Vec<_>, Vec<_>) =
         before.iter().partition(|(key, _)| matches!(key, Key::Secret(_)));
     for (key, state) in secrets.into_iter().chain(others) {
-        if scope == Scope::Values && has_values && !is_value(key) {
+        let is_needed = is_value(key) || (needs_environments && is_removed(key));
+        if scope == Scope::Values && has_values && !is_needed {
             continue;
         }
         if let Key::Secret(name) = key {

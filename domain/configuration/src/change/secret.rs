@@ -22,10 +22,10 @@ use meridian_secret_value::{
     Versions,
 };
 
-use crate::change::WaitingChange;
 use crate::change::draft::{self, conflict};
 use crate::change::set::secret::SecretEdit;
 use crate::change::set::{ChangeSet, Edit};
+use crate::change::{WaitingChange, environment_rows};
 use crate::key::{Key, RowKind};
 use crate::name::SecretName;
 use crate::reader::{Draft, RowReader, Rows as _, state};
@@ -70,6 +70,34 @@ fn delete(draft: &mut Draft<'_, '_>, name: &SecretName, now: &WriteStamp) -> Res
         return Err(SecretRejection::Rotated { name: name.to_string() }.into());
     }
     draft::set(draft, &key, Some(present.delete(now.at_ms).versions.encode()), now)
+}
+
+/// Deletes the secrets of the environments that the edits remove, so that the next environment with
+/// such a name does not get them. A revert of the change restores them.
+pub(super) fn delete_with_environments(
+    draft: &mut Draft<'_, '_>,
+    edits: &[Edit],
+    now: &WriteStamp,
+) -> Result<(), Rejection> {
+    for edit in edits {
+        let Edit::RemoveEnvironment { name: environment } = edit else { continue };
+        if draft.get(&Key::Environment(environment.clone()))?.is_some() {
+            // A later edit has created it again.
+            continue;
+        }
+
+        for key in environment_rows::keys(draft, RowKind::Secret, environment)? {
+            let versions: Versions = draft.state(&key)?.unwrap_or_default();
+            // A rotation needs its value to revoke it.
+            if let Key::Secret(name) = key
+                && !versions.present().is_empty()
+                && !rows::is_rotated(draft.stored().view(), &name)?
+            {
+                delete(draft, &name, now)?;
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Applies the edits of one secret again, after they were checked with all others.

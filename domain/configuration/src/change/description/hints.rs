@@ -183,7 +183,8 @@ impl Hints<'_> {
         keys.collect()
     }
 
-    /// Secrets outlive their environment, so that its deletion can be reverted.
+    /// Secrets outlive their environment if they are rotated, if its creation is undone, or if an
+    /// earlier release has deleted it.
     fn of_remaining_secrets(&mut self, environment: &Environment, is_new: bool) {
         let reader = RowReader::of(self.view);
         let keys = environment_rows::keys(&Draft::over(&reader), RowKind::Secret, environment);
