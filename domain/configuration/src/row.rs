@@ -116,7 +116,7 @@ pub(crate) mod last_text {
 }
 
 /// An optional value at the end of a row. Without it, earlier versions can read the row.
-mod last_option {
+pub(crate) mod last_option {
     use super::{Encoding, Reader, Writer};
 
     #[expect(clippy::ref_option, reason = "`encoding!` passes a reference to the field")]

@@ -34,9 +34,10 @@ impl Read for query::OpenExceptions {
         for (key, held) in RowReader::of(call.view).peek(&RowKind::OpenException.prefix(), false)? {
             let Key::Exception { change, at_ms, .. } = key else { continue };
             let used: ExceptionUse = held.state()?;
-            let mut parts = used.required(Verb::ReadMeta).into_iter();
+            let required = |verb| used.required(verb, call.principal.caller());
+            let mut parts = required(Verb::ReadMeta).into_iter();
             if parts.any(|part| visibility.allows_all(&[part])) {
-                let may_review = visibility.allows_all(&used.required(Verb::Approve))
+                let may_review = visibility.allows_all(&required(Verb::Approve))
                     && used.check_reviewer(call).is_ok();
                 let revision = held.written_at();
                 found.push(OpenException { change, at_ms, revision, used, may_review });

@@ -263,6 +263,23 @@ pub(super) fn lineage(
     Ok(found)
 }
 
+/// The nearest protected ancestor of each of these environments that demands no approvals itself.
+/// Empty if roles do not cover children.
+pub(super) fn protectors(
+    draft: &Draft<'_, '_>,
+    environments: &BTreeSet<Environment>,
+) -> Result<BTreeMap<Environment, Environment>, Rejection> {
+    let mut found = BTreeMap::new();
+    if document::includes_child_environments(draft.stored().view())? {
+        for name in environments {
+            let nearest = lineage(draft, name)?.into_iter().find(|(_, approvals)| *approvals > 0);
+            let ancestor = nearest.map(|(it, _)| it).filter(|it| it != name);
+            found.extend(ancestor.map(|it| (name.clone(), it)));
+        }
+    }
+    Ok(found)
+}
+
 fn required_approvals(draft: &Draft<'_, '_>, environment: &Environment) -> Result<u32, Rejection> {
     Ok(lineage(draft, environment)?.iter().map(|(_, approvals)| *approvals).max().unwrap_or(0))
 }

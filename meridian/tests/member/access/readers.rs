@@ -254,6 +254,33 @@ async fn a_plan_names_the_programs_that_lose_access() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_exceptions_of_a_child_stay_with_the_approver_of_its_former_parent() {
+    let secured = start().await;
+    let author = &*join(&secured, "on", &["meridian:on-call"]).await;
+    let steps = [
+        "env create moved --parent prod",
+        "env create gone --parent prod",
+        "config set shop/limits /max 2 --env moved --break-glass -m hurry",
+        "env change moved --parent dev --break-glass -m leaves",
+        "env delete gone --break-glass -m over",
+    ];
+    expect(&secured, &steps.map(|line| (author, line, "ok"))).await;
+    let otto =
+        &*join(&secured, "otto", &["meridian:approver --config --path environment/prod"]).await;
+    let other = &*join(&secured, "ot", &["meridian:approver --config --path environment/qa"]).await;
+
+    let list = "change exceptions -o simple";
+    assert_eq!(run(&secured, other, list).await.1.trim(), "");
+    let (_, open) = run(&secured, otto, list).await;
+    assert_eq!(open.lines().count(), 3, "{open}");
+    for id in open.lines() {
+        let review = &*format!("change review {id} -m seen");
+        expect(&secured, &[(other, review, "no denied"), (otto, review, "ok")]).await;
+    }
+    assert_eq!(run(&secured, &secured.root, list).await.1.trim(), "");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_token_of_a_program_reads_no_changes() {
     let secured = start().await;
     let furnish = [

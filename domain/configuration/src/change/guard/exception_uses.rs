@@ -3,15 +3,17 @@
 //! An open record is independent of the history, so that neither its retention nor later changes hide it. A reviewed one is removed
 //! with the record of its change.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::slice::from_ref;
 
+use meridian_access::decide::is_allowed;
 use meridian_access::description::Description;
 use meridian_access::principal::Caller;
 use meridian_access::reach::{Exception, Reach};
 use meridian_access::request::{Call, FeatureWrite, Required};
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::rejection::Rejection;
-use meridian_core::requirement::Requirements;
+use meridian_core::requirement::{Requirement, Requirements};
 use meridian_core::txn::{Op, Txn};
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
@@ -26,10 +28,12 @@ use crate::name::{ChangeId, Environment};
 use crate::paths::{any_key, everything, path, row_path};
 use crate::reader::{RowReader, Rows};
 use crate::rejection::ConfigRejection;
-use crate::row::{Row, RowState, WriteStamp};
+use crate::row::{Row, RowState, WriteStamp, last_option};
 
 /// The maximum number of permission paths in a record. The review of a larger change needs `approve` on everything.
 const PATHS_MAX: usize = 64;
+/// Members below this level cannot read a record with protectors.
+const PROTECTORS_LEVEL: u32 = 7;
 
 /// One use of an exception.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,6 +49,8 @@ pub struct ExceptionUse {
     /// The permission paths of what was changed; empty if there are too many.
     pub paths: BTreeSet<Box<str>>,
     pub review: Option<Review>,
+    /// See [`Passage::protectors`]. `None` if there were none, and in records of earlier releases.
+    pub protectors: Option<BTreeMap<Environment, Environment>>,
 }
 
 /// Who has looked at the use of an exception afterwards.
@@ -57,7 +63,10 @@ pub struct Review {
 }
 
 encoding! {
-    struct ExceptionUse { exception, author, applied_by, reason, environments, bypassed, paths, review }
+    struct ExceptionUse {
+        exception, author, applied_by, reason, environments, bypassed, paths, review,
+        protectors as last_option
+    }
     struct Review { reviewer, at_ms, text }
 }
 
@@ -67,11 +76,34 @@ impl RowState for ExceptionUse {
 
 impl ExceptionUse {
     /// A verb on everything that was changed.
-    pub fn required(&self, verb: Verb) -> Requirements {
+    ///
+    /// A role on a protected environment covers a child only until that is moved or deleted. So the
+    /// verb on the same path in the child's [protector](Self::protectors) is also sufficient.
+    pub fn required(&self, verb: Verb, caller: Option<&Caller>) -> Requirements {
         if self.paths.is_empty() {
             return Requirements::from_iter([everything(verb)]);
         }
-        self.paths.iter().map(|at| path(verb, at.to_string())).collect()
+        let required_for = |at: &str| {
+            let own = path(verb, at.to_owned());
+            let inherited = self.in_protector(at).map(|at| path(verb, at));
+            let is_sufficient = |inherited: &Requirement| {
+                caller.is_some_and(|Caller { rights, .. }| {
+                    is_allowed(rights, from_ref(inherited))
+                        && !has_deny_grant(rights, from_ref(&own))
+                })
+            };
+            inherited.filter(is_sufficient).unwrap_or(own)
+        };
+        self.paths.iter().map(|at| required_for(at)).collect()
+    }
+
+    /// The same path in the protector, if it belongs to an environment that had one.
+    fn in_protector(&self, at: &str) -> Option<String> {
+        let (kind, below) = at.split_once("environment/")?;
+        let (name, rest) = below.split_at(below.find('/').unwrap_or(below.len()));
+        let protector = self.protectors.as_ref()?.get(&Environment::new(name).ok()?)?;
+        matches!(kind, "" | "secret/" | "binding/" | "credentials/")
+            .then(|| format!("{kind}environment/{protector}{rest}"))
     }
 
     /// Checks that a caller who has `approve` on what was changed may review it.
@@ -102,6 +134,8 @@ pub(in crate::change) fn put(
     let exception = passage.exception.filter(|_| view.cluster().level() >= level::GUARD_RECORDS)?;
     let paths = record.items.iter().filter_map(|item| row_path(&Key::decode(&item.key)?));
     let paths: BTreeSet<Box<str>> = paths.map(Into::into).collect();
+    let has_protectors =
+        !passage.protectors.is_empty() && view.cluster().level() >= PROTECTORS_LEVEL;
     let used = ExceptionUse {
         exception,
         author: record.author.clone(),
@@ -115,6 +149,7 @@ pub(in crate::change) fn put(
             at_ms: stamp.at_ms,
             text: review.to_string().into(),
         }),
+        protectors: has_protectors.then(|| passage.protectors.clone()),
     };
     // People have approved the range of a forecast, so its steps do not wait for a review.
     let is_reviewed = used.review.is_some() || exception == Exception::ForecastScaling;
@@ -164,10 +199,10 @@ impl FeatureWrite for ReviewException {
             .because(&self.text)
     }
 
-    fn required_permissions(&self, view: &dyn View, _: Option<&Caller>) -> Required {
+    fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
         let mut required = Requirements::from_iter([any_key(Verb::Approve)]);
         for (_, held) in RowReader::of(view).scan(&key::exceptions(false, &self.change))? {
-            required.extend(held.state::<ExceptionUse>()?.required(Verb::Approve));
+            required.extend(held.state::<ExceptionUse>()?.required(Verb::Approve, caller));
         }
         Ok(required)
     }
@@ -231,10 +266,18 @@ mod tests {
             bypassed: vec!["b".into()],
             paths: ["p".into()].into(),
             review: Some(Review { reviewer: "v".into(), at_ms: 300, text: "t".into() }),
+            protectors: None,
         };
         let frozen = b"\x01\x01a\0\x01r\x01\x04prod\x01\x01b\x01\x01p\x01\x01v\xac\x02\x01t";
         assert_eq!(used.encode(), &frozen[..]);
-        assert_eq!(ExceptionUse::decode(frozen), Ok(used));
+        assert_eq!(ExceptionUse::decode(frozen), Ok(used.clone()));
+
+        let [child, parent] = ["eu", "prod"].map(|name| Environment::new(name).unwrap());
+        let used = ExceptionUse { protectors: Some([(child, parent)].into()), ..used };
+        let frozen = [&frozen[..], b"\x01\x01\x02eu\x04prod"].concat();
+        assert_eq!(used.encode(), frozen);
+        assert_eq!(ExceptionUse::decode(&frozen), Ok(used));
+
         let change = || ChangeId::new("c").unwrap();
         for (key, frozen) in [
             (

@@ -50,7 +50,7 @@ pub use row_class::only_adds_protection;
 
 pub use crate::change::kill_switch::is_kill_switch;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use meridian_access::principal::Principal;
 use meridian_access::reach::{Barrier, Exception, RowClass};
@@ -92,6 +92,8 @@ pub struct Passage {
     pub bypassed: Vec<Box<str>>,
     /// The protected or frozen environments for which the exception was needed.
     pub environments: BTreeSet<Environment>,
+    /// For those that inherit their approvals, the ancestor that demands them, if its roles cover them.
+    pub protectors: BTreeMap<Environment, Environment>,
     /// The review that [`Exception::ReviewedElsewhere`] has accepted.
     pub review: Option<external_review::ExternalReview>,
 }
@@ -182,7 +184,8 @@ pub fn decide(
     environments.extend(found.iter().filter_map(|obstacle| obstacle.environment.clone()));
     let bypassed = found.into_iter().map(|obstacle| obstacle.description.into()).collect();
     let (approvals, exception) = (tally.approvals, Some(exception));
-    Ok(Passage { approvals, exception, bypassed, environments, review: None })
+    let protectors = protection::protectors(draft, &environments)?;
+    Ok(Passage { approvals, exception, bypassed, environments, protectors, review: None })
 }
 
 /// Fails with an obstacle unless the table of exceptions allows all of these rows, and passes all of these obstacles.
