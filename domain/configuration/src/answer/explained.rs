@@ -8,7 +8,7 @@ use meridian_access::request::{Call, Read, Required};
 use meridian_core::rejection::Rejection;
 use meridian_core::view::View;
 
-use super::query_at;
+use super::{former_parents, query_at};
 use crate::explain::{Explanation, Leaf, explain, hide};
 use crate::format::json;
 use crate::pointer::Pointer;
@@ -41,9 +41,10 @@ impl Read for query::ExplainedPage {
 
     fn answer(&self, call: Call<'_>) -> Result<LeafPage, Rejection> {
         let query::Effective { application, document, target, when, .. } = &self.document;
-        query_at(call.view, when, |rows, _| {
+        query_at(call.view, when, |rows, past| {
             let found = Resolver::new(rows).effective(application, document, target)?;
             let effective = found.ok_or_else(|| no_document(application, document))?;
+            former_parents::check(call, past, (application, document, target), &effective)?;
             let (leaves, count) = self.leaves(&effective, call.principal);
             Ok(LeafPage {
                 leaves,

@@ -10,6 +10,7 @@ mod exceptions;
 mod explained;
 mod flag_states;
 mod flags;
+mod former_parents;
 mod layers;
 mod lists;
 mod schemas;
@@ -83,6 +84,9 @@ impl Read for query::Effective {
             let resolver = Resolver::new(rows);
             let found = resolver.effective(&self.application, &self.document, &self.target)?;
             let effective = found.ok_or_else(|| no_document(&self.application, &self.document))?;
+            let named = (&self.application, &self.document, &self.target);
+            former_parents::check(call, past, named, &effective)?;
+
             let leaves =
                 if self.explain { explained::all(&effective, call.principal) } else { vec![] };
             let value = if self.flat_names {
@@ -170,6 +174,8 @@ impl Read for query::AllEffective {
             for document in documents {
                 let effective = resolver.effective(&self.application, &document, &self.target)?;
                 if let Some(effective) = effective {
+                    let named = (&self.application, &document, &self.target);
+                    former_parents::check(call, past, named, &effective)?;
                     found.push(ResolvedDocument {
                         document,
                         revision: effective.revision,

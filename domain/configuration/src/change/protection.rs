@@ -298,7 +298,7 @@ pub(super) fn stored_environments(
 }
 
 /// The approvals that an environment or one of its ancestors demands in one state of the rows.
-pub(super) fn approvals_in(rows: &dyn Rows, environment: &Environment) -> Result<u32, Rejection> {
+pub(crate) fn approvals_in(rows: &dyn Rows, environment: &Environment) -> Result<u32, Rejection> {
     let mut most = 0;
     for name in Resolver::new(rows).lineage_if_exists(Some(environment))?.unwrap_or_default() {
         let own: Option<EnvironmentState> = state(rows.get(&Key::Environment(name))?.as_ref())?;

@@ -349,6 +349,39 @@ async fn the_reader_of_a_child_counts_for_its_parent_until_the_secret_is_overrid
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_past_of_a_moved_child_does_not_show_the_values_of_a_protected_parent() {
+    let secured = start().await;
+    let author = &*join(&secured, "on", &["meridian:on-call"]).await;
+    let furnish = [
+        "config set shop/deal /margin 731 --env prod --break-glass -m setup",
+        "config set shop/own /n 5 --env dev",
+        "env create sandbox --parent prod",
+        "env create qa --parent dev",
+        "config set shop/own /n 6 --env sandbox --break-glass -m setup",
+        "label set start",
+    ];
+    expect(&secured, &furnish.map(|line| (author, line, "ok"))).await;
+    let root = &*secured.root;
+    let reader = |of| format!("meridian:reader/shop --config --path environment/{of}");
+    let agency = &*join(&secured, "ag", &[&reader("sandbox"), &reader("qa")]).await;
+
+    let past = "config get shop/deal --env sandbox --at start";
+    let steps = [
+        (agency, past, "ok 731"),
+        (author, "env change sandbox --parent dev --break-glass -m leaves", "ok"),
+        (root, "env create base", "ok"),
+        (root, "env change qa --parent base", "ok"),
+        (agency, past, "no environment/prod/shop/deal"),
+        (agency, &past.replace("get", "explain"), "no denied"),
+        (agency, "config get shop/own --env sandbox --at start", "ok 6"),
+        (agency, "config get shop/own --env qa --at start", "ok 5"),
+        (root, &format!("access bind add ag {}", reader("prod")), "ok"),
+        (agency, past, "ok 731"),
+    ];
+    expect(&secured, &steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_reorganisation_opens_no_protected_secret_unseen() {
     let secured = SecuredMember::with(&[("encryption", "true")]).await;
     let furnish = [
