@@ -55,7 +55,7 @@ pub struct Certificate {
     /// The members whose files are not all encrypted.
     pub plain: Vec<Box<str>>,
     /// The number of existing experiments that started before the erasure. The key of a user need
-    /// not be the name of the subject, so an erasure cannot find the subject's entries.
+    /// not be the name of the subject, so they can have entries that an erasure cannot find.
     pub experiments: usize,
 }
 

@@ -23,6 +23,7 @@ use meridian_core::revision::Revision;
 use meridian_core::txn::Txn;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
+use meridian_experiment::ledger::erasure::{self, UnitKey};
 use meridian_secret::destroyed_keys::are_subjects_restorable;
 use meridian_secret::destroyed_keys::keys_reach;
 use meridian_secret::write::stamp;
@@ -144,6 +145,8 @@ pub struct EraseSubject {
     pub id: SubjectId,
     /// The subject in the record.
     pub what: Erased,
+    /// Its name, which experiments may know as the key of a user.
+    pub unit: UnitKey,
 }
 
 /// The permissions for the erasure of a data subject.
@@ -199,6 +202,14 @@ impl FeatureWrite for EraseSubject {
                 count: versions.all().len() as u64,
             });
         }
+
+        let removal = erasure::remove(view, &self.unit)?;
+        ops.extend(removal.ops);
+        if removal.experiments > 0 {
+            let what = "the user with this key in experiments".into();
+            deleted.push(Deleted { what, count: removal.experiments });
+        }
+
         let erasure = Erasure {
             number: record::next_number(view)?,
             what: self.what,
@@ -211,6 +222,7 @@ impl FeatureWrite for EraseSubject {
         let mut guards =
             vec![rows::subject_unchanged(self.id, revision), record::unchanged(erasure.number, 0)];
         guards.extend(reader.guards()?);
+        guards.extend(removal.guards);
         Ok(Txn::guarded(guards, ops))
     }
 }

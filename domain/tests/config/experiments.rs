@@ -12,6 +12,7 @@ use meridian_domain::change::set::{Edit, Scope};
 use meridian_domain::experiment::collect::{
     Action, BatchId, Delivery, Entry, Event, EventKind, Fact, Measured, Outcome,
 };
+use meridian_domain::experiment::ledger::erasure::UnitKey;
 use meridian_domain::experiment::report::Report;
 use meridian_domain::experiment::warning::Warning;
 use meridian_domain::experiment::{
@@ -25,6 +26,8 @@ use meridian_domain::level;
 use meridian_domain::pending::{self, Alert, Kind};
 use meridian_domain::query::{Call, Read as _};
 use meridian_domain::rejection::Rejection;
+use meridian_domain::secret::SubjectId;
+use meridian_domain::subject::{EraseSubject, Erased, ListErasures, StoreSubject};
 use meridian_domain::txn::{Op, Txn};
 
 use super::limits::is_exact;
@@ -782,6 +785,42 @@ fn an_experiment_ignores_the_ledger_that_an_earlier_version_did_not_remove() {
     fixture.experiment(Operation::Start).unwrap();
     assert_eq!(fixture.deliver(vec![exposed(1, 0)]), [Outcome::Counted]);
     assert_eq!(fixture.results().arms[0].units, 1.0);
+}
+
+#[test]
+fn an_erasure_removes_the_exposure_and_the_held_events_of_its_subject() {
+    let mut fixture = ConfigFixture::with_guarded_rules("off", HALVES);
+    let stored = rows::read(&fixture.tenant, &name()).unwrap().unwrap();
+    let (flags, now_ms) = (fixture.flag_set(), fixture.tenant.now_ms);
+    let measured = Measured::new(&stored.name, &stored.experiment, &flags);
+    let entry = |kind, number| {
+        let event = Event { id: "".into(), kind, at_ms: 0, context: user(number) };
+        event.observe(&measured, now_ms).unwrap()
+    };
+    let sees = |user| entry(EventKind::Exposure { flag: "basket".into(), variant: None }, user);
+    let fails = |user| entry(EventKind::Tracked { name: "error".into(), value: 1.0 }, user);
+    fixture.deliver(vec![sees(1), sees(2), fails(3), fails(4)]);
+
+    for (number, experiments) in [(1, Some(1)), (3, Some(1)), (5, None)] {
+        let (id, subject) = (SubjectId([number; 16]), format!("user-{number}"));
+        let store = StoreSubject { id, sealed: "key".into(), replaces: 0, keys: 0 };
+        assert!(fixture.tenant.write("system", Intent::feature(store)).unwrap());
+        let what = Erased::subject([1; 16], &subject);
+        fixture.apply("as:ann", EraseSubject { id, what, unit: UnitKey(subject.into()) }).unwrap();
+        let newest = fixture.read(&ListErasures { number: None }).unwrap().remove(0).erasure;
+        assert_eq!(newest.deleted.get(1).map(|it| it.count), experiments);
+    }
+
+    // User 1 is new again, and only the error of user 4 is still held.
+    let outcomes = fixture.deliver(vec![sees(1), sees(2), sees(3), sees(4)]);
+    assert_eq!(
+        outcomes,
+        [Outcome::Counted, Outcome::Duplicate, Outcome::Counted, Outcome::Counted]
+    );
+    let report = fixture.results();
+    let means = report.metrics[1].values.iter().zip(&report.arms);
+    let errors: f64 = means.map(|(mean, arm)| mean.unwrap_or(0.0) * arm.units).sum();
+    assert_eq!(errors.round(), 1.0);
 }
 
 #[test]

@@ -9,6 +9,7 @@ use meridian_domain::config::key::{Key, RowKind};
 use meridian_domain::config::query::{Effective, When};
 use meridian_domain::config::reader::{RowReader, Rows as _};
 use meridian_domain::config::value::Value;
+use meridian_domain::experiment::ledger::erasure::UnitKey;
 use meridian_domain::intent::{FeatureWrite as _, Intent};
 use meridian_domain::level;
 use meridian_domain::query::ReadRequest;
@@ -646,7 +647,8 @@ impl ConfigFixture {
     }
 
     fn erase(&mut self, id: SubjectId) -> Result<bool, Rejection> {
-        let erase = EraseSubject { id, what: Erased::subject([1; 16], "ann") };
+        let erase =
+            EraseSubject { id, what: Erased::subject([1; 16], "ann"), unit: UnitKey("ann".into()) };
         // An erasure does not use the claimed name.
         self.tenant.write("as:not a valid name", Intent::feature(erase))
     }

@@ -61,7 +61,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("domain/secret", &["core", "access", "configuration", "secret-value"]),
     ("domain/secret-value", &["core"]),
     ("domain/segment", &["core", "access", "configuration", "flags"]),
-    ("domain/subject", &["core", "access", "audit", "configuration", "secret"]),
+    ("domain/subject", &["core", "access", "audit", "configuration", "secret", "experiment"]),
     ("proto/record", &["core", "access", "audit"]),
     ("proto/api", &["core", "access", "audit", "placement", "record"]),
     ("proto", &["domain", "api"]),

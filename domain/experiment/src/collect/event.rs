@@ -170,14 +170,17 @@ impl<'e> Measured<'e> {
         let later_split = split
             .filter(|(_, weights)| !has_split && weights.len() > 1 && definition.has_guardrails())
             .map(|(unit, weights)| (unit, xxh3_64(json!([unit, weights]).to_string().as_bytes())));
-        Self {
-            experiment,
-            flags,
-            has_split,
-            later_split,
-            seed: xxh3_64(name.to_string().as_bytes()) ^ experiment.started_ms,
-        }
+        Self { experiment, flags, has_split, later_split, seed: seed_of(name, experiment) }
     }
+}
+
+fn seed_of(name: &ExperimentName, experiment: &Experiment) -> u64 {
+    xxh3_64(name.to_string().as_bytes()) ^ experiment.started_ms
+}
+
+/// The hash that the events with this key have in [`Entry::Identified`].
+pub(crate) fn unit_hash(name: &ExperimentName, experiment: &Experiment, key: &str) -> u64 {
+    xxh3_64_with_seed(key.as_bytes(), seed_of(name, experiment))
 }
 
 /// The context of an event. The names of the attributes are all different, and their values are JSON; anything else is text.

@@ -14,6 +14,7 @@ use std::collections::HashMap;
 use meridian_core::name::TenantId;
 use xxhash_rust::xxh3::xxh3_64;
 
+pub(crate) use self::event::unit_hash;
 pub use self::event::{
     AGE_MAX_MS, AHEAD_MAX_MS, Action, Entry, Event, EventKind, Fact, Measured, Outcome, VALUE_MAX,
     context,

@@ -17,6 +17,7 @@
 //! Earlier versions have counted exposures without a ledger. In their experiments, the event of an
 //! unknown unit counts for the variant of its context, because its exposure may never be repeated.
 
+pub mod erasure;
 mod ring;
 mod units;
 

@@ -87,6 +87,14 @@ impl<'a> Units<'a> {
         Ok(())
     }
 
+    pub fn remove(&mut self, hash: u64) -> Result<(), Rejection> {
+        let (number, rest) = locate(hash);
+        if self.row(number)?.units.remove(&rest).is_some() {
+            self.changed.insert(number);
+        }
+        Ok(())
+    }
+
     pub fn puts(&self) -> Vec<Op> {
         let changed = self.rows.iter().filter(|(number, _)| self.changed.contains(number));
         changed.map(|(number, row)| Table::Units.put(self.run, *number, row)).collect()

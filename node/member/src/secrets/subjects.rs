@@ -10,6 +10,7 @@
 use std::sync::Arc;
 
 use meridian_domain::access::Action;
+use meridian_domain::experiment::ledger::erasure::UnitKey;
 use meridian_domain::intent::Intent;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::revision::Revision;
@@ -258,7 +259,7 @@ impl Secrets<'_> {
         self.pipeline.permit(ctx, &tenant, Action::Prepare(&required_to_erase())).await?;
         let id = self.find_subject(ctx, subject).await?;
         let what = Erased::subject(rand::random(), subject);
-        let erase = EraseSubject { id, what };
+        let erase = EraseSubject { id, what, unit: UnitKey(subject.into()) };
         let written = self.pipeline.write(ctx, Intent::feature(erase)).await;
         let is_missing =
             |rejection: &Rejection| matches!(rejection.feature(), Some(SubjectRejection::NotFound));
