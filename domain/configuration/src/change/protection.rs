@@ -263,6 +263,23 @@ pub(super) fn lineage(
     Ok(found)
 }
 
+/// The nearest protected ancestor of each of these environments that demands no approvals itself.
+/// Empty if roles do not cover children.
+pub(super) fn protectors(
+    draft: &Draft<'_, '_>,
+    environments: &BTreeSet<Environment>,
+) -> Result<BTreeMap<Environment, Environment>, Rejection> {
+    let mut found = BTreeMap::new();
+    if document::includes_child_environments(draft.stored().view())? {
+        for name in environments {
+            let nearest = lineage(draft, name)?.into_iter().find(|(_, approvals)| *approvals > 0);
+            let ancestor = nearest.map(|(it, _)| it).filter(|it| it != name);
+            found.extend(ancestor.map(|it| (name.clone(), it)));
+        }
+    }
+    Ok(found)
+}
+
 fn required_approvals(draft: &Draft<'_, '_>, environment: &Environment) -> Result<u32, Rejection> {
     Ok(lineage(draft, environment)?.iter().map(|(_, approvals)| *approvals).max().unwrap_or(0))
 }
@@ -281,7 +298,7 @@ pub(super) fn stored_environments(
 }
 
 /// The approvals that an environment or one of its ancestors demands in one state of the rows.
-pub(super) fn approvals_in(rows: &dyn Rows, environment: &Environment) -> Result<u32, Rejection> {
+pub(crate) fn approvals_in(rows: &dyn Rows, environment: &Environment) -> Result<u32, Rejection> {
     let mut most = 0;
     for name in Resolver::new(rows).lineage_if_exists(Some(environment))?.unwrap_or_default() {
         let own: Option<EnvironmentState> = state(rows.get(&Key::Environment(name))?.as_ref())?;

@@ -254,6 +254,33 @@ async fn a_plan_names_the_programs_that_lose_access() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_exceptions_of_a_child_stay_with_the_approver_of_its_former_parent() {
+    let secured = start().await;
+    let author = &*join(&secured, "on", &["meridian:on-call"]).await;
+    let steps = [
+        "env create moved --parent prod",
+        "env create gone --parent prod",
+        "config set shop/limits /max 2 --env moved --break-glass -m hurry",
+        "env change moved --parent dev --break-glass -m leaves",
+        "env delete gone --break-glass -m over",
+    ];
+    expect(&secured, &steps.map(|line| (author, line, "ok"))).await;
+    let otto =
+        &*join(&secured, "otto", &["meridian:approver --config --path environment/prod"]).await;
+    let other = &*join(&secured, "ot", &["meridian:approver --config --path environment/qa"]).await;
+
+    let list = "change exceptions -o simple";
+    assert_eq!(run(&secured, other, list).await.1.trim(), "");
+    let (_, open) = run(&secured, otto, list).await;
+    assert_eq!(open.lines().count(), 3, "{open}");
+    for id in open.lines() {
+        let review = &*format!("change review {id} -m seen");
+        expect(&secured, &[(other, review, "no denied"), (otto, review, "ok")]).await;
+    }
+    assert_eq!(run(&secured, &secured.root, list).await.1.trim(), "");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_token_of_a_program_reads_no_changes() {
     let secured = start().await;
     let furnish = [
@@ -319,6 +346,39 @@ async fn the_reader_of_a_child_counts_for_its_parent_until_the_secret_is_overrid
     assert!(!run(&secured, root, who).await.1.contains("user:con"));
     let (_, of_parent) = run(&secured, root, "access token issue --app shop --env prod").await;
     assert!(!of_parent.contains("inherits"), "{of_parent}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_past_of_a_moved_child_does_not_show_the_values_of_a_protected_parent() {
+    let secured = start().await;
+    let author = &*join(&secured, "on", &["meridian:on-call"]).await;
+    let furnish = [
+        "config set shop/deal /margin 731 --env prod --break-glass -m setup",
+        "config set shop/own /n 5 --env dev",
+        "env create sandbox --parent prod",
+        "env create qa --parent dev",
+        "config set shop/own /n 6 --env sandbox --break-glass -m setup",
+        "label set start",
+    ];
+    expect(&secured, &furnish.map(|line| (author, line, "ok"))).await;
+    let root = &*secured.root;
+    let reader = |of| format!("meridian:reader/shop --config --path environment/{of}");
+    let agency = &*join(&secured, "ag", &[&reader("sandbox"), &reader("qa")]).await;
+
+    let past = "config get shop/deal --env sandbox --at start";
+    let steps = [
+        (agency, past, "ok 731"),
+        (author, "env change sandbox --parent dev --break-glass -m leaves", "ok"),
+        (root, "env create base", "ok"),
+        (root, "env change qa --parent base", "ok"),
+        (agency, past, "no environment/prod/shop/deal"),
+        (agency, &past.replace("get", "explain"), "no denied"),
+        (agency, "config get shop/own --env sandbox --at start", "ok 6"),
+        (agency, "config get shop/own --env qa --at start", "ok 5"),
+        (root, &format!("access bind add ag {}", reader("prod")), "ok"),
+        (agency, past, "ok 731"),
+    ];
+    expect(&secured, &steps).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
