@@ -477,7 +477,7 @@ pub const ALL: &[Row] = &[
     },
     Row {
         name: "tenant-swap",
-        description: "restoring a tenant of 100,000 keys beside the running one and exchanging both; no etcd",
+        description: "restoring a tenant of 100,000 keys beside the running one and swapping both; no etcd",
         targets: &[
             ("restore s", "<= 30 (own)"),
             ("others' p99 during the restore / without", "<= 1.2 (own)"),

@@ -119,7 +119,7 @@ features! {
 
     /// Records of the guard: uses of exceptions, refusals, waiting direct writes, and the effect that an approver has
     /// seen.
-    GUARD_RECORDS = VERSION_0_2_0, "reviews of exceptions, approvals that are bound to an effect, and waiting changes of secrets, rotations and exchanges of tenants";
+    GUARD_RECORDS = VERSION_0_2_0, "reviews of exceptions, approvals that are bound to an effect, and waiting changes of secrets, rotations and swaps of tenants";
 
     /// Proposals contain their operation in words, from which every member derives the same audit record.
     AUDITED_OPERATIONS = VERSION_0_2_0, "descriptions of writes in the audit trail";
@@ -286,6 +286,9 @@ features! {
 
     /// A waiting change can have the verdict "overruled". Older members cannot read it.
     OVERRULED_CHANGES = 7, "writes that also hold up a scheduled change with --break-glass";
+
+    /// The use of an exception names the protected ancestors. Older members cannot read such rows.
+    EXCEPTION_PROTECTORS = 7, "exceptions of a child that its parent's approver can still review after a move";
 }
 
 /// The highest level that this program supports.

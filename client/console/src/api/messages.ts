@@ -954,7 +954,7 @@ export interface components {
         };
         /** @description One edit of a change. */
         ConfigEdit: {
-            /** @description Agrees for an hour to an exchange of the configuration with that of the tenant with this name. */
+            /** @description Agrees for an hour to a swap of the configuration with that of the tenant with this name. */
             allow_exchange?: string;
             /** @description Changes nothing for programs. Stores the state of a file of `owner`, if the caller may write its object. */
             applied_file?: components["schemas"]["AppliedFile"];

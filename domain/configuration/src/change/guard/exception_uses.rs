@@ -32,8 +32,6 @@ use crate::row::{Row, RowState, WriteStamp, last_option};
 
 /// The maximum number of permission paths in a record. The review of a larger change needs `approve` on everything.
 const PATHS_MAX: usize = 64;
-/// Members below this level cannot read a record with protectors.
-const PROTECTORS_LEVEL: u32 = 7;
 
 /// One use of an exception.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -135,7 +133,7 @@ pub(in crate::change) fn put(
     let paths = record.items.iter().filter_map(|item| row_path(&Key::decode(&item.key)?));
     let paths: BTreeSet<Box<str>> = paths.map(Into::into).collect();
     let has_protectors =
-        !passage.protectors.is_empty() && view.cluster().level() >= PROTECTORS_LEVEL;
+        !passage.protectors.is_empty() && view.cluster().level() >= level::EXCEPTION_PROTECTORS;
     let used = ExceptionUse {
         exception,
         author: record.author.clone(),
