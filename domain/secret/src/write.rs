@@ -404,6 +404,14 @@ impl FeatureWrite for SecretWrite {
         let held = reader.get(&Key::Secret(self.name.clone()))?;
         let versions: Versions = state(held.as_ref())?.unwrap_or_default();
         let is_missing = held.is_none() || versions.is_deleted();
+        if let (SecretOperation::Delete, Some(environment)) =
+            (&self.operation, &self.name.environment)
+            && versions.is_deleted()
+            && reader.get(&Key::Environment(environment.clone()))?.is_none()
+        {
+            // Scripts for earlier releases delete the secrets after their environment.
+            return Ok(Txn::default());
+        }
         self.check_exists(held.is_some(), &versions)?;
         if let SecretOperation::Purge { before_ms } = self.operation
             && versions.deleted_unix_ms().is_none_or(|deleted_ms| deleted_ms > before_ms)

@@ -108,6 +108,7 @@ async fn the_secrets_of_an_environment_are_deleted_with_it() {
         (root, "change revert close", "ok"),
         (root, "secret get shop/db --env dev", "ok fn main"),
         (root, "env delete dev", "ok secret shop/key"),
+        (root, "secret delete shop/key --env dev", "ok"),
         (root, "env create dev", "ok"),
         (root, "secret get shop/db --env dev", "no"),
         (root, "secret restore shop/db --env dev", "ok"),

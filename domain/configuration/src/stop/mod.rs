@@ -9,7 +9,7 @@
 //!
 //! An edit of exactly `/flags/NAME/enabled` or `/flags/NAME/killed` writes these rows
 //! (`change::switches`), and the resolver puts them above all layers (`overlay`). Files, rollbacks
-//! and exchanges of tenants replace layers, so none of them has to know that a flag is stopped.
+//! and swaps of tenants replace layers, so none of them has to know that a flag is stopped.
 //!
 //! A stop *spares* a higher layer in two cases: an environment had enabled the flag itself before
 //! the stop, or a later request has switched it on there. That ends for good when the layer loses
