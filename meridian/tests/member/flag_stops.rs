@@ -65,6 +65,9 @@ async fn a_stopper_reaches_the_instances_of_a_rollout() {
     ];
     expect(&secured, &steps).await;
     until(|| gets("pay")).await;
+    // Its first report follows its start after a random pause.
+    let listed = || run(&secured, &secured.root, "instances list shop");
+    within_timeout(async { while !listed().await.1.contains("web-1") {} }).await;
 
     // The instance has the values of the rollout, and confirms the stop of another flag.
     let other = "flag off shop/ads --env prod --break-glass -m crash --wait 20s";
