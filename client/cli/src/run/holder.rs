@@ -13,6 +13,7 @@
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::io;
+use std::os::fd::RawFd;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -36,7 +37,7 @@ const VARIABLE: &str = "SECRET_REPORTER_OF";
 /// Most commands are short, and need no report.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const LAST_REPORT_TIMEOUT: Duration = Duration::from_secs(1);
-/// The reporter inherits open files, such as locks, so it must end soon after the command.
+/// How often the reporter looks whether the command lives.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Leaves room for the id of the process in the name of an instance.
 const HOST_CHARACTERS_MAX: usize = 240;
@@ -155,8 +156,19 @@ pub fn start_if_reporter() {
     }
     // The reporter must neither get the signals of the terminal nor ask it for a password.
     let _ = rustix::process::setsid();
+    close_inherited_files();
     let started = own_program(REPORTER, words).and_then(|mut reporter| reporter.spawn());
     std::process::exit(i32::from(started.is_err()));
+}
+
+/// Locks, pipes and sockets of the command must end with it. This process has no files of its own yet.
+fn close_inherited_files() {
+    let entries = std::fs::read_dir("/dev/fd").into_iter().flatten().flatten();
+    let open: Vec<RawFd> = entries.filter_map(|it| it.file_name().to_str()?.parse().ok()).collect();
+    for descriptor in open.into_iter().filter(|descriptor| *descriptor > 2) {
+        // That of the listing is closed already.
+        let _ = nix::unistd::close(descriptor);
+    }
 }
 
 fn own_program(name: &str, arguments: impl Iterator<Item = OsString>) -> io::Result<Command> {

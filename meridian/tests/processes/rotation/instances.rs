@@ -165,3 +165,22 @@ fn a_revocation_waits_for_an_agent_and_for_commands_that_have_replaced_run() {
     drop(document);
     wait_until("the old value ends", || !service.accepts("first"));
 }
+
+#[test]
+fn the_reporter_keeps_no_file_of_the_command_open() {
+    let member = Member::start_with(&["--encryption"]);
+    member.run_ok("app create shop");
+    wait_until("the secret is stored", || member.run_with_input("secret put shop/token", "a").0);
+
+    // The command closes the pipe, and lives on until its input ends.
+    let script = r#"exec "$0" run shop -- sh -c 'echo $token >&3; exec cat 3>&-' 3>&1 >/dev/null"#;
+    let mut command = Command::new("sh");
+    command.args(["-c", script, test_support::program()]).env("MERIDIAN_ENDPOINTS", &member.client);
+    let mut run = Running(command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap());
+
+    let pipe = run.0.stdout.take().unwrap();
+    let reader = std::thread::spawn(|| std::io::read_to_string(pipe).unwrap());
+    wait_until("the pipe ends", || reader.is_finished());
+    assert_eq!(reader.join().unwrap(), "a\n");
+    assert!(run.0.try_wait().unwrap().is_none());
+}
