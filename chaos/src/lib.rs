@@ -35,10 +35,3 @@ pub mod simulate;
 #[cfg(feature = "simulation")]
 pub mod simulation;
 pub mod workload;
-
-// The simulator compiles some source files of `node`, such as its background tasks. They import
-// these modules from `meridian_member`, so this crate takes that name and supplies its own.
-#[cfg(feature = "simulation")]
-extern crate self as meridian_member;
-#[cfg(feature = "simulation")]
-use simulation::node::{authn, host_records, jobs, metrics, pipeline, status};

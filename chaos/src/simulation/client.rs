@@ -19,8 +19,8 @@ use meridian_simulated::random::SeededRng;
 use meridian_simulated::world;
 
 use super::member::ServingMember;
-use super::node::status::RequestError;
 use super::record::{Record, TENANTS};
+use super::request_error::RequestError;
 use super::requests;
 use crate::history::{Operation, OperationKind, Outcome, SerializableRead};
 use crate::invariant::tenants;

@@ -11,6 +11,7 @@ use meridian_domain::name::TenantName;
 use meridian_raft::{Expelled, MemberAddress, MembershipError, identity};
 use meridian_simulated::random::SeededRng;
 use meridian_simulated::world;
+use meridian_tasks::{Context, LocalMember as _};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
@@ -219,7 +220,7 @@ impl Cluster {
                     },
                     ..MemberRecord::default()
                 };
-                if !serving.pipeline.joining.is_complete() {
+                if !serving.parts.joining.is_complete() {
                     let written = self.record.last_revision(0);
                     let reads =
                         new_member_reader::read(Arc::clone(&self.record), serving.clone(), written);
@@ -395,12 +396,12 @@ async fn publish(serving: ServingMember, record: MemberRecord, caught_up: Arc<At
     let Ok(tenant) = TenantName::new(TenantName::DEFAULT) else {
         return;
     };
-    let pipeline = &serving.pipeline;
+    let parts = &*serving.parts;
     loop {
-        let ctx = pipeline.system_context(tenant.clone());
+        let ctx = Context::new(parts, tenant.clone());
         let intent = Intent::Admin(AdminCommand::MemberPublish(record.clone()));
-        if pipeline.write(&ctx, intent).await.is_ok() {
-            pipeline.joining.complete();
+        if parts.write(&ctx, intent).await.is_ok() {
+            parts.joining.complete();
             caught_up.store(true, Ordering::Relaxed);
             return;
         }

@@ -23,14 +23,15 @@ use meridian_storage::stored_state::{self, SnapshotDirectory};
 use meridian_storage::wal::offline::OfflineLog;
 use meridian_storage::wal::quarantine::Quarantine;
 use meridian_storage::wal::{self, Wal};
+use meridian_tasks::jobs::Jobs;
+use meridian_tasks::joining::{Joining, Phase};
+use meridian_tasks::leases::Lessor;
+use meridian_tasks::level::raise;
+use meridian_tasks::placement::Controller;
 use tokio::sync::mpsc;
 
 use super::disk::SlowDisk;
-use super::node::background::leases::Lessor;
-use super::node::background::level::raise;
-use super::node::background::placement::Controller;
-use super::node::joining::{Joining, Phase};
-use super::node::pipeline::{Ids, Pipeline, Timeouts};
+use super::parts::MemberParts;
 use super::plan::Sizes;
 use super::requests::{self, WallClock};
 
@@ -53,10 +54,10 @@ pub struct ServingMember {
     /// The state that the member has applied.
     pub store: Store,
     pub clock: WallClock,
-    /// The interface that the background tasks use.
-    pub pipeline: Arc<Pipeline>,
+    /// The parts that the background tasks share.
+    pub parts: Arc<MemberParts>,
     /// The lessor: renews and expires leases while this member is the leader.
-    pub lessor: Arc<Lessor>,
+    pub lessor: Arc<Lessor<MemberParts>>,
     /// The newest level of record formats that its program supports.
     pub level: u32,
 }
@@ -227,21 +228,21 @@ impl Member {
             let replica = Replica::start(settings, storage, sockets)
                 .await
                 .map_err(|error| StartError::Failed(error.to_string()))?;
-            let pipeline = Arc::new(Pipeline {
+            let parts = Arc::new(MemberParts {
+                id,
                 store: store.clone(),
                 leadership: replica.watch_state(),
                 replica: replica.clone(),
-                settings: Timeouts { election_timeout },
+                election_timeout,
                 clock: clock.clone(),
                 joining: Joining::default(),
-                ids: Ids { member: id },
-                jobs: Arc::default(),
+                jobs: Jobs::default(),
             });
-            pipeline.joining.begin(phase);
-            let lessor = Lessor::new(Arc::clone(&pipeline), CHECKPOINT_EVERY);
+            parts.joining.begin(phase);
+            let lessor = Lessor::new(Arc::clone(&parts), CHECKPOINT_EVERY);
             own_host.spawn(Arc::clone(&lessor).run());
-            own_host.spawn(raise(Arc::clone(&pipeline)));
-            own_host.spawn(Controller::new(Arc::clone(&pipeline)).run());
+            own_host.spawn(raise(Arc::clone(&parts)));
+            own_host.spawn(Controller::new(Arc::clone(&parts)).run());
             Ok(ServingMember {
                 number,
                 id,
@@ -250,7 +251,7 @@ impl Member {
                 replica,
                 store,
                 clock,
-                pipeline,
+                parts,
                 lessor,
                 level,
             })

@@ -29,7 +29,8 @@ mod cluster;
 mod disk;
 mod durable_vote;
 mod member;
-pub mod node;
+mod parts;
+mod request_error;
 mod requests;
 
 mod client;

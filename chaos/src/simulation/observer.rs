@@ -76,7 +76,7 @@ impl Observer {
         let level = serving.store.cluster().level();
         // The level may rise as soon as the last old member is removed, and the leader may still send it that entry.
         let is_member = || {
-            let status = serving.pipeline.replica.status();
+            let status = serving.replica.status();
             status.members.iter().any(|member| member.id == status.id)
         };
         if level > serving.level && is_member() {

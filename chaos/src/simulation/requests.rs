@@ -27,7 +27,7 @@ use meridian_write::{Author, View, Write, record, run};
 use tokio::time::Instant;
 
 use super::member::ServingMember;
-use super::node::status::{EtcdError, RequestError};
+use super::request_error::{EtcdError, RequestError};
 use crate::history::Time;
 
 /// The timeout of a request on the member.
@@ -72,7 +72,7 @@ pub async fn write(
     intent: Intent,
     request_id: Option<RequestId>,
 ) -> Result<Applied, RequestError> {
-    serving.pipeline.reject_while_joining()?;
+    serving.parts.reject_while_joining()?;
     let deadline = Instant::now() + REQUEST_TIMEOUT;
     execute(serving.request_target(), tenant, intent, request_id, deadline).await
 }
@@ -164,7 +164,7 @@ pub async fn read(
     range: KeyRange,
     linearizable: bool,
 ) -> Result<(i64, Vec<KeyValue>), RequestError> {
-    serving.pipeline.reject_while_joining()?;
+    serving.parts.reject_while_joining()?;
     if linearizable {
         let deadline = Instant::now() + REQUEST_TIMEOUT;
         serving.replica.read_barrier(deadline).await?;
@@ -190,7 +190,7 @@ pub async fn read_locally(
 
 /// As [`read_locally`], without keys. `None` if the member does not answer clients or does not know the tenant.
 pub fn read_revision(serving: &ServingMember, tenant: &str) -> Option<(i64, Option<Time>)> {
-    serving.pipeline.reject_while_joining().ok()?;
+    serving.parts.reject_while_joining().ok()?;
     let current_at = serving.replica.current_at();
     let revision = serving.store.tenant_named(tenant)?.view().revision();
     Some((revision, current_at.map(complete_until)))

@@ -122,7 +122,7 @@ fn watch_member(
     let shared: Shared = Arc::new(parking_lot::Mutex::new((watcher, next)));
     let own = Arc::clone(&shared);
     let watch = async move {
-        if serving.pipeline.reject_streams_while_joining().is_err() {
+        if serving.parts.joining.rejects_streams() {
             return;
         }
         let name = TENANTS.get(number).copied().unwrap_or_default();

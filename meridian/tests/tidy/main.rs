@@ -101,6 +101,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("node/notifier", &["runtime", "domain", "outbound"]),
     ("node/http", &[]),
     ("node/document-http", &["domain", "proto"]),
+    ("node/tasks", &["domain", "proto", "storage", "raft", "private-file"]),
     ("node/write", &["domain", "proto", "storage", "raft"]),
     (
         "node/member",
@@ -111,6 +112,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "storage",
             "keyring",
             "raft",
+            "tasks",
             "write",
             "http",
             "rotator",
@@ -127,6 +129,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "proto",
             "storage",
             "raft",
+            "tasks",
             "member",
             "http",
             "document-http",

@@ -14,6 +14,5 @@ pub mod connection;
 pub mod routes;
 pub mod service;
 
-mod deadlines;
 pub mod leases;
 pub mod members;

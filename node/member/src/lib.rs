@@ -38,13 +38,13 @@ pub mod journal_closing;
 pub mod logins;
 pub mod people;
 pub mod secrets;
+mod tasks;
 
 pub mod activity;
 pub mod audience;
 pub mod flag_usage;
 pub mod growth;
 pub mod instances;
-pub mod jobs;
 pub mod metering;
 pub mod request_counts;
 pub mod survey;
@@ -59,3 +59,5 @@ pub mod threads;
 pub mod tls;
 pub mod turns;
 pub mod version;
+
+pub use meridian_tasks::jobs;

@@ -3,7 +3,7 @@
 //! failures to [`meridian_member::jobs`].
 //!
 //! ```text
-//!   leases      expires leases and answers renewals ([`meridian_data_plane::leases`])
+//!   leases      expires leases and answers renewals ([`meridian_tasks::leases`])
 //!   compactor   compacts history by number of revisions, age and space
 //!   space       raises and ends the alarm NOSPACE (on every member)
 //!   writers     counts the tenants that write (on every member; proposes nothing)
@@ -14,7 +14,7 @@
 //!   schedule    applies scheduled configuration changes
 //!   halt        copies the halt of the cluster to all tenants
 //!   runs        executes the steps of runbooks and chaos experiments
-//!   level       gives a new cluster its level of the record formats
+//!   level       gives a new cluster its level of the record formats ([`meridian_tasks::level`])
 //!   upgrade     raises the level some days after an upgrade
 //!   departed    deletes the published records of removed members
 //!   elections   records elections for the console (on every member; proposes nothing)
@@ -25,7 +25,7 @@
 //!   encryption  shares the keyring, and encrypts existing data (on every member)
 //!   key_slots   tries and repairs the keys for the next start (on every member)
 //!   failures    exports the failing jobs as a metric (on every member; proposes nothing)
-//!   placement   moves votes and leadership according to the placement policy
+//!   placement   moves votes and leadership as the policy requires ([`meridian_tasks::placement`])
 //!   rotation    rotates credentials ([`crate::rotation`])
 //!   muted       reports that a restored cluster waits for its activation (on every member)
 //! ```
@@ -45,9 +45,7 @@ pub mod issuers;
 pub mod journal;
 pub mod key_slots;
 pub mod last_contact;
-pub mod level;
 pub mod muted;
-pub mod placement;
 pub mod retention;
 mod revision_ages;
 pub mod runs;
@@ -59,14 +57,15 @@ pub mod writers;
 
 use std::sync::Arc;
 
-use meridian_data_plane::leases::Lessor;
+use meridian_data_plane::leases::{self, Lessor};
 use meridian_member::people;
 use meridian_member::pipeline::Pipeline;
+use meridian_tasks::level;
+use meridian_tasks::placement::Controller;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use self::checkpoint::Signer;
-use self::placement::Controller;
 use crate::audit::checkpoints::CheckpointStore;
 use crate::audit::export::Exporter;
 use crate::audit::signing::publish_key;
@@ -77,7 +76,7 @@ pub fn start(
     pipeline: &Arc<Pipeline>,
     lessor: &Arc<Lessor>,
     heads: &Arc<CheckpointStore>,
-    controller: &Arc<Controller>,
+    controller: &Arc<Controller<Pipeline>>,
     stop: &CancellationToken,
     tasks: &TaskTracker,
 ) {
@@ -91,7 +90,7 @@ pub fn start(
             }
         });
     };
-    spawn(Box::pin(Arc::clone(lessor).run()));
+    spawn(leases::run(Arc::clone(lessor)));
     spawn(Box::pin(compactor::run(Arc::clone(pipeline))));
     spawn(Box::pin(space::watch(Arc::clone(pipeline))));
     spawn(Box::pin(writers::count(Arc::clone(pipeline))));

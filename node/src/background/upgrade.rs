@@ -25,8 +25,7 @@ use meridian_member::status::RequestError;
 use meridian_private_file as private_file;
 use meridian_proto::api::v1::UpgradeStatus;
 use meridian_runtime::task;
-
-use super::level::{raise_to, supported};
+use meridian_tasks::level::{raise_to, supported};
 
 const JOB: Job =
     Job::new("upgrade", "the upgrade does not finish by itself", "run `meridian upgrade finish`")
@@ -114,7 +113,7 @@ pub async fn finish_when_due(pipeline: Arc<Pipeline>) {
         }
         if let Some(level) = next
             && note.is_some_and(|note| is_due(&pipeline, note))
-            && let Err(refusal) = raise_to(&pipeline, level).await
+            && let Err(refusal) = raise_to(&*pipeline, level).await
         {
             pipeline.jobs.fail(&JOB, "", &refusal);
             tokio::time::sleep(RETRY_PAUSE).await;

@@ -31,13 +31,14 @@ use meridian_runtime::task;
 use meridian_storage::fault::Fault;
 use meridian_storage::store::Store;
 use meridian_storage::wal::Wal;
+use meridian_tasks::level;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::alerts;
-use crate::background::{self, level};
+use crate::background;
 use crate::rollout;
 use crate::run::identity::StartIdentity;
 use crate::run::own_files::OwnFiles;
@@ -613,7 +614,7 @@ async fn publish(
     }
     wait_for_vote(&pipeline).await;
     // In a new cluster this raises the level before the first client request.
-    level::raise_once(&pipeline).await;
+    level::raise_once(&*pipeline).await;
     administrator::wait_until_created(&pipeline, &data_dir).await;
     HostRecords::new(&pipeline).try_update().await;
     pipeline.joining.complete();

@@ -19,10 +19,10 @@ use meridian_member::status::{EtcdError, RequestError};
 use meridian_raft::join::ASK_ADMISSION;
 use meridian_raft::{Delegate, Unavailable};
 use meridian_storage::store::Store;
+use meridian_tasks::placement::Controller;
 use prost::Message as _;
 use tokio::time::Instant;
 
-use crate::background::placement::Controller;
 use crate::background::slot_trial::{self, ASK_SLOT_TRIAL};
 use crate::backup::{Backups, report};
 use crate::compliance;
@@ -43,7 +43,7 @@ pub struct MemberDelegate {
     audience: Arc<Audience>,
     instances: Arc<Registry>,
     backups: Arc<Backups>,
-    controller: Arc<Controller>,
+    controller: Arc<Controller<Pipeline>>,
     status: Arc<LocalStatus>,
     flag_usage: Arc<FlagUsage>,
     metering: Arc<Metering>,
@@ -63,7 +63,7 @@ impl MemberDelegate {
         pipeline: &Arc<Pipeline>,
         lease: Lease,
         backups: Arc<Backups>,
-        controller: Arc<Controller>,
+        controller: Arc<Controller<Pipeline>>,
         status: Arc<LocalStatus>,
         costs: Arc<Collector>,
         purge: Arc<Purge>,

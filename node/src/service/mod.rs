@@ -56,7 +56,7 @@ pub mod vault;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use meridian_data_plane::leases::{CHECKPOINT_EVERY, Lessor};
+use meridian_data_plane::leases::Lessor;
 use meridian_data_plane::routes::DataPlane;
 use meridian_data_plane::service::dispatch::{Grpc, Http};
 use meridian_data_plane::service::etcd::lease::Lease;
@@ -90,13 +90,14 @@ use meridian_proto::api::v1::service_level_service_server::ServiceLevelServiceSe
 use meridian_proto::api::v1::subject_service_server::SubjectServiceServer;
 use meridian_proto::api::v1::tenant_service_server::TenantServiceServer;
 use meridian_proto::health::health_server::HealthServer;
+use meridian_tasks::leases::CHECKPOINT_EVERY;
+use meridian_tasks::placement::Controller;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tonic::service::Routes;
 
 use crate::audit::checkpoints::CheckpointStore;
 use crate::background;
-use crate::background::placement::Controller;
 use crate::backup::Backups;
 use crate::cost::Collector;
 use crate::service::delegate::MemberDelegate;

@@ -27,11 +27,10 @@ use meridian_proto::api::v1::{
     SetPlacementResponse,
 };
 use meridian_raft::Unavailable;
+use meridian_tasks::placement::placed;
 use prost::Message as _;
 use tokio::time::Instant;
 use tonic::{Request, Response};
-
-use crate::background::placement::placed;
 
 /// The request to the leader for what its controller does now.
 pub const ASK_PLACEMENT: u16 = 8;

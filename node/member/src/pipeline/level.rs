@@ -1,6 +1,6 @@
 //! Requests to a new cluster that does not know yet which record formats its members support.
 //!
-//! Members serve clients before the leader has raised the level (`background::level`). Requests that need it wait for
+//! Members serve clients before the leader has raised the level (`meridian_tasks::level`). Requests that need it wait for
 //! a moment, because an error would ask the operator to upgrade members that are up to date.
 
 use std::time::Duration;

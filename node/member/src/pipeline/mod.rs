@@ -21,7 +21,6 @@ mod counting;
 mod halt;
 mod header;
 mod heavy;
-pub mod joining;
 mod level;
 mod memory_cap;
 mod permit;
@@ -41,6 +40,7 @@ use meridian_raft::status::MemberState;
 use meridian_raft::unavailable::{Delay, Unavailable};
 use meridian_runtime::task;
 use meridian_storage::store::{Store, Tenant};
+pub use meridian_tasks::joining::{self, Joining, Phase};
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tracing::Instrument;
@@ -48,7 +48,6 @@ use tracing::Instrument;
 pub use self::assurance::Assurance;
 use self::audit::Policies;
 pub use self::heavy::LongWork;
-pub use self::joining::{Joining, Phase};
 pub use self::read::{Consistency, DatedAnswer};
 pub use self::space::COMPACTIONS_AT_ONCE;
 use crate::activity::Activity;
@@ -288,6 +287,24 @@ impl Pipeline {
             is_urgent: false,
             fixed_ms: None,
         }
+    }
+
+    /// Rejects a request while this member is joining. The error is the one for which etcd's
+    /// clients send a read or a write again to another endpoint.
+    pub fn reject_while_joining(&self) -> Result<(), RequestError> {
+        if self.joining.rejects_requests() {
+            return Err(EtcdError::Joining.into());
+        }
+        Ok(())
+    }
+
+    /// Rejects a stream while this member is joining. The error is one after which etcd's clients
+    /// resume a watch on another endpoint.
+    pub fn reject_streams_while_joining(&self) -> Result<(), RequestError> {
+        if self.joining.rejects_streams() {
+            return Err(EtcdError::NotCaughtUp.into());
+        }
+        Ok(())
     }
 
     /// Whether this member has not received all data yet, so that clients must wait. Its own requests, such as health

@@ -1,4 +1,4 @@
-//! The errors of a request, with the names that the background tasks of `node` use.
+//! The errors of a request to a simulated member.
 
 use meridian_domain::name::InvalidTenantName;
 use meridian_domain::rejection::Rejection;
@@ -36,9 +36,6 @@ pub enum EtcdError {
     /// A client request was sent to a member that is joining.
     #[error("this member is joining the cluster and has not caught up")]
     Joining,
-    /// A client opened a stream on a member that is joining.
-    #[error("this member has not caught up")]
-    NotCaughtUp,
     /// The tenant does not exist in the state of this member.
     #[error("this member does not know the tenant")]
     NoTenant,

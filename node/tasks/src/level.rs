@@ -1,7 +1,7 @@
 //! Raises the level of the record formats.
 //!
 //! A new cluster has the first level, and gets the highest one that all its members support as soon as they have started. Every later
-//! rise ends an upgrade: see `upgrade.rs`.
+//! rise ends an upgrade: see `node/src/background/upgrade.rs`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,14 +9,13 @@ use std::time::Duration;
 use meridian_domain::command::{AdminCommand, MemberRecord};
 use meridian_domain::intent::Intent;
 use meridian_domain::level;
-use meridian_domain::name::TenantName;
 use meridian_domain::view::ClusterView;
-use meridian_member::jobs::Job;
-use meridian_member::pipeline::Pipeline;
-use meridian_member::status::RequestError;
 use meridian_raft::status::Peer;
 use meridian_storage::random;
 use meridian_storage::store::new_secret;
+
+use crate::jobs::Job;
+use crate::member::{Context, LocalMember};
 
 const JOB: Job = Job::new(
     "first-level",
@@ -30,35 +29,36 @@ const JOB: Job = Job::new(
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Runs until a new cluster has its level.
-pub async fn raise(pipeline: Arc<Pipeline>) {
-    while pipeline.store.cluster().level() == level::FIRST {
+pub async fn raise<M: LocalMember>(member: Arc<M>) {
+    while member.store().cluster().level() == level::FIRST {
         tokio::time::sleep(CHECK_INTERVAL).await;
-        raise_once(&pipeline).await;
+        raise_once(&*member).await;
     }
 }
 
 /// Raises the level of a new cluster if this member is the leader and every member has started.
-pub async fn raise_once(pipeline: &Pipeline) {
-    if !pipeline.leadership.borrow().is_leader || pipeline.store.cluster().level() != level::FIRST {
+pub async fn raise_once(member: &impl LocalMember) {
+    let (is_leader, _) = member.leadership();
+    if !is_leader || member.store().cluster().level() != level::FIRST {
         return;
     }
-    let reached = supported(pipeline);
+    let reached = supported(member);
     if reached > level::FIRST {
-        pipeline.record_job(&JOB, "", &raise_to(pipeline, reached).await);
+        member.record_request(&JOB, &raise_to(member, reached).await);
     }
 }
 
 /// The highest level that all members support.
-pub fn supported(pipeline: &Pipeline) -> u32 {
-    let members = pipeline.replica.status().members;
-    common_level(&members, &pipeline.store.cluster().members()).min(level::NEWEST)
+pub fn supported(member: &impl LocalMember) -> u32 {
+    let members = member.replica().status().members;
+    common_level(&members, &member.store().cluster().members()).min(level::NEWEST)
 }
 
 /// Raises the level. It never decreases.
-pub async fn raise_to(pipeline: &Pipeline, level: u32) -> Result<(), RequestError> {
-    let ctx = pipeline.system_context(TenantName::new(TenantName::DEFAULT)?);
-    let salt = new_secret(random_bytes(), pipeline.store.cluster().epoch().number);
-    pipeline.write(&ctx, Intent::Admin(AdminCommand::LevelRaise { level, salt })).await?;
+pub async fn raise_to<M: LocalMember>(member: &M, level: u32) -> Result<(), M::Error> {
+    let ctx = Context::of_cluster(member)?;
+    let salt = new_secret(random_bytes(), member.store().cluster().epoch().number);
+    member.write(&ctx, Intent::Admin(AdminCommand::LevelRaise { level, salt })).await?;
     tracing::info!(level, "raised the level of the record formats");
     Ok(())
 }

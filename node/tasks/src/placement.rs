@@ -17,21 +17,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use meridian_domain::access::verb::Verb;
-use meridian_domain::audit::record::AuditAction;
 use meridian_domain::host::{HostState, Hosts};
 use meridian_domain::intent::Intent;
-use meridian_domain::name::TenantName;
 use meridian_domain::placement::{
     Contacts, CurrentPlacement, Decision, Limits, Member, Placement, PlacementSteps, Policy,
     Reason, RecordStep, Situation, Step, StepHistory, StepRecord, next_step, return_vote, spares,
 };
-use meridian_member::authn::unix_ms;
-use meridian_member::host_records::HostRecords;
-use meridian_member::jobs::Job;
-use meridian_member::metrics;
-use meridian_member::pipeline::{Consistency, Pipeline, RequestContext};
-use meridian_member::status::RequestError;
 use meridian_proto::api::placement as wire;
 use meridian_proto::api::v1::PlacementProgress;
 use meridian_raft::{MemberProgress, MembershipError, Peer, VoteChange, VoteChangeError};
@@ -39,6 +30,10 @@ use meridian_storage::mutant;
 use parking_lot::Mutex;
 use prost::Message as _;
 use tokio::time::Instant;
+
+use crate::jobs::Job;
+use crate::member::{Context, LocalMember};
+use crate::metrics;
 
 const JOB: Job = Job::new(
     "placement",
@@ -51,8 +46,8 @@ const JOB: Job = Job::new(
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Decides and executes the steps while this member is the leader.
-pub struct Controller {
-    pipeline: Arc<Pipeline>,
+pub struct Controller<M> {
+    member: Arc<M>,
     /// What it does now; none unless this member is the leader and there is a policy.
     progress: Mutex<Option<PlacementProgress>>,
 }
@@ -97,10 +92,10 @@ impl Leadership {
     }
 }
 
-impl Controller {
-    pub fn new(pipeline: Arc<Pipeline>) -> Arc<Self> {
+impl<M: LocalMember> Controller<M> {
+    pub fn new(member: Arc<M>) -> Arc<Self> {
         let progress = Mutex::default();
-        Arc::new(Self { pipeline, progress })
+        Arc::new(Self { member, progress })
     }
 
     /// Runs until the task is aborted.
@@ -109,10 +104,7 @@ impl Controller {
         let mut members = vec![];
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
-            let (is_leader, term) = {
-                let leadership = self.pipeline.leadership.borrow();
-                (leadership.is_leader, leadership.term)
-            };
+            let (is_leader, term) = self.member.leadership();
             let spare_steps = self.spare_steps(&mut members);
             if !is_leader {
                 leadership = None;
@@ -120,12 +112,12 @@ impl Controller {
                 continue;
             }
             let checked = self.check(&mut leadership, term).await;
-            self.pipeline.jobs.record(&JOB, &checked);
+            self.member.jobs().record(&JOB, &checked);
 
             // Without a policy there are no spares, and no history.
             if leadership.is_some() {
                 for decision in &spare_steps {
-                    self.record(decision, None, unix_ms()).await;
+                    self.record(decision, None, self.member.unix_ms()).await;
                 }
             }
         }
@@ -134,9 +126,9 @@ impl Controller {
     /// The votes that have moved with the removal of a voter since the members were `known`.
     /// Followers keep that list as well, because the removed voter may have been the leader.
     fn spare_steps(&self, known: &mut Vec<Peer>) -> Vec<Decision> {
-        let status = self.pipeline.replica.status();
+        let status = self.member.replica().status();
         let find = |id: u64| status.members.iter().find(|peer| peer.id == id);
-        if status.leader.and_then(find).is_none() || self.pipeline.replica.is_changing_votes() {
+        if status.leader.and_then(find).is_none() || self.member.replica().is_changing_votes() {
             return vec![];
         }
 
@@ -160,29 +152,22 @@ impl Controller {
 
     fn clear(&self) {
         *self.progress.lock() = None;
-        self.pipeline.replica.set_spares(BTreeMap::new());
+        self.member.replica().set_spares(BTreeMap::new());
         metrics::PLACEMENT_UNMET.set(0);
         metrics::PLACEMENT_LEADER_OUTSIDE.set(0);
     }
 
-    async fn check(
-        &self,
-        leadership: &mut Option<Leadership>,
-        term: u64,
-    ) -> Result<(), RequestError> {
-        let ctx = self.context()?;
-        let pipeline = &self.pipeline;
-        let placement = pipeline.read(&ctx, &CurrentPlacement, Consistency::Serializable);
-        let placement = placement.await?.content;
-        if placement.is_none() && pipeline.store.cluster().hosts().stand_in().is_none() {
+    async fn check(&self, leadership: &mut Option<Leadership>, term: u64) -> Result<(), M::Error> {
+        let ctx = Context::of_cluster(&*self.member)?;
+        let placement = self.member.read(&ctx, &CurrentPlacement).await?.content;
+        if placement.is_none() && self.member.store().cluster().hosts().stand_in().is_none() {
             self.clear();
             return Ok(());
         }
 
         if leadership.as_ref().is_none_or(|earlier| earlier.term != term) {
-            let steps = pipeline.read(&ctx, &PlacementSteps, Consistency::Serializable);
-            let steps = steps.await?.content;
-            let began_unix_ms = unix_ms();
+            let steps = self.member.read(&ctx, &PlacementSteps).await?.content;
+            let began_unix_ms = self.member.unix_ms();
             *leadership = Some(Leadership {
                 term,
                 contacts: Contacts::default(),
@@ -200,7 +185,7 @@ impl Controller {
 
     /// Decides what to do now, and does it.
     async fn step(&self, leadership: &mut Leadership, placement: Option<&Placement>) {
-        let replica = &self.pipeline.replica;
+        let replica = self.member.replica();
         let seen = replica.member_progress();
         if seen.is_empty() {
             return;
@@ -209,15 +194,14 @@ impl Controller {
         let now_ms = leadership.now_ms();
         let answering = seen.iter().map(|member| (member.id, member.answers));
         leadership.contacts.update(answering, now_ms);
-        let (hosts, peers) = (self.pipeline.store.cluster().hosts(), replica.status().members);
+        let (hosts, peers) = (self.member.store().cluster().hosts(), replica.status().members);
         let members = seen.iter().filter_map(|seen| {
             let peer = peers.iter().find(|peer| peer.id == seen.id)?;
             Some(observed(peer, seen, &leadership.contacts, now_ms))
         });
         let members: Vec<Member> = members.collect();
 
-        let (leader, is_halted) =
-            (self.pipeline.ids.member, self.pipeline.cluster_halt().is_some());
+        let (leader, is_halted) = (self.member.id(), self.member.is_halted());
         let decision = if let Some(Placement { policy, paused, .. }) = placement {
             let awaits_voter = leadership.awaits_voter(policy, &hosts, &peers);
             Some(self.follow_policy(&Situation {
@@ -241,8 +225,7 @@ impl Controller {
         if decision.step == Step::Nothing {
             // The policy is met, so a stand-in that still votes is meant to.
             if let Some(host) = hosts.stand_in()
-                && let Err(error) =
-                    HostRecords::new(&self.pipeline).set_state(host.member, HostState::Active).await
+                && let Err(error) = self.member.set_host_state(host.member, HostState::Active).await
             {
                 tracing::debug!(%error, "could not record the role of a member");
             }
@@ -258,7 +241,7 @@ impl Controller {
 
     /// Tells the replica which members the policy prefers, and decides the next step.
     fn follow_policy(&self, situation: &Situation<'_>) -> Decision {
-        let (replica, Situation { policy, members, .. }) = (&self.pipeline.replica, situation);
+        let (replica, Situation { policy, members, .. }) = (self.member.replica(), situation);
         let ranks = members.iter();
         let ranks = ranks.map(|member| (member.id, policy.leader_rank(&member.region) as u32));
         replica.set_leader_ranks(ranks.collect());
@@ -272,7 +255,7 @@ impl Controller {
     /// Publishes the decision for the status and the metrics.
     fn report(&self, policy: &Policy, members: &[Member], decision: &Decision) {
         let missing = policy.shortfalls(members);
-        let own = self.pipeline.ids.member;
+        let own = self.member.id();
         let own = members.iter().find(|member| member.id == own);
         let leader_preferred = own.is_none_or(|own| policy.leader_rank(&own.region) == 0);
         metrics::PLACEMENT_UNMET.set(i64::from(!missing.is_empty()));
@@ -287,9 +270,9 @@ impl Controller {
     }
 
     /// Executes a step. The audit record with its reason is written before.
-    async fn execute(&self, decision: &Decision) -> Result<(), RequestError> {
-        let ctx = self.context()?;
-        let (replica, deadline) = (&self.pipeline.replica, ctx.deadline);
+    async fn execute(&self, decision: &Decision) -> Result<(), M::Error> {
+        let ctx = Context::of_cluster(&*self.member)?;
+        let (replica, deadline) = (self.member.replica(), ctx.deadline);
         let work = async {
             let change = match decision.step {
                 Step::Nothing | Step::Wait => return Ok(()),
@@ -305,21 +288,19 @@ impl Controller {
                 }
                 Step::MoveLeadership { to } => {
                     let moved = replica.transfer_leader(to, deadline).await;
-                    return moved.map_err(RequestError::from);
+                    return moved.map_err(M::Error::from);
                 }
             };
             let changed = replica.change_votes(change, deadline).await;
-            changed.map(drop).map_err(refusal)
+            changed.map(drop).map_err(refusal).map_err(M::Error::from)
         };
         let what = format!("placement: {}, because {}", decision.step, decision.reason);
         tracing::info!(step = %decision.step, reason = %decision.reason, "placement: next step");
-        self.pipeline
-            .audited_operation(&ctx, AuditAction::Member, Verb::ClusterMember, what, work)
-            .await
+        self.member.audit_member_change(&ctx, what, Box::pin(work)).await
     }
 
     /// Records a step in the cluster.
-    async fn record(&self, decision: &Decision, error: Option<RequestError>, unix_ms: u64) {
+    async fn record(&self, decision: &Decision, error: Option<M::Error>, unix_ms: u64) {
         let outcome = if error.is_none() { "done" } else { "failed" };
         metrics::PLACEMENT_STEPS.with_label_values(&[outcome]).inc();
         if let Some(error) = &error {
@@ -327,25 +308,20 @@ impl Controller {
         }
         let record = StepRecord {
             unix_ms,
-            leader: self.pipeline.ids.member,
+            leader: self.member.id(),
             step: decision.step.to_string().into(),
             reason: decision.reason.to_string().into(),
             is_transfer: matches!(decision.step, Step::MoveLeadership { .. }),
             error: error.map(|error| error.to_string().into()),
         };
         let recorded = async {
-            let ctx = self.context()?;
+            let ctx = Context::of_cluster(&*self.member)?;
             let intent = Intent::feature(RecordStep(record));
-            self.pipeline.write(&ctx, intent).await
+            self.member.write(&ctx, intent).await
         };
         if let Err(error) = recorded.await {
             tracing::warn!(%error, "placement: a step is missing in the history");
         }
-    }
-
-    fn context(&self) -> Result<RequestContext, RequestError> {
-        let tenant = TenantName::new(TenantName::DEFAULT)?;
-        Ok(self.pipeline.system_context(tenant))
     }
 }
 
@@ -370,10 +346,10 @@ pub fn placed(peer: &Peer) -> Member {
 }
 
 /// The membership has changed since the decision.
-fn refusal(error: VoteChangeError) -> RequestError {
+fn refusal(error: VoteChangeError) -> MembershipError {
     match error {
-        VoteChangeError::Membership(error) => error.into(),
-        VoteChangeError::NotVoter(_) => MembershipError::NotFound.into(),
-        VoteChangeError::Leader(_) => MembershipError::BadTransferee.into(),
+        VoteChangeError::Membership(error) => error,
+        VoteChangeError::NotVoter(_) => MembershipError::NotFound,
+        VoteChangeError::Leader(_) => MembershipError::BadTransferee,
     }
 }

@@ -23,9 +23,6 @@ use meridian_raft::settings::Start;
 use meridian_storage::mutant;
 use tokio::sync::watch;
 
-use crate::pipeline::Pipeline;
-use crate::status::{EtcdError, RequestError};
-
 /// The file that exists until the member has caught up.
 const MARK: &str = "joining";
 
@@ -74,28 +71,18 @@ impl Joining {
     pub fn changed(&self) -> watch::Receiver<Phase> {
         self.0.subscribe()
     }
-}
 
-impl Pipeline {
-    /// Rejects a request while this member is joining. The error is the one for which etcd's clients send a read or a
-    /// write again to another endpoint.
-    pub fn reject_while_joining(&self) -> Result<(), RequestError> {
+    /// Whether clients must send their requests to another member.
+    pub fn rejects_requests(&self) -> bool {
         if mutant::is_on("joining-member-serves") {
-            return Ok(());
+            return false;
         }
-        match self.joining.phase() {
-            Phase::Joining => Err(EtcdError::Joining.into()),
-            Phase::CatchingUp | Phase::Complete => Ok(()),
-        }
+        self.phase() == Phase::Joining
     }
 
-    /// Rejects a stream while this member is joining. The error is one after which etcd's clients resume a watch on
-    /// another endpoint.
-    pub fn reject_streams_while_joining(&self) -> Result<(), RequestError> {
-        match self.joining.phase() {
-            Phase::Joining => Err(EtcdError::NotCaughtUp.into()),
-            Phase::CatchingUp | Phase::Complete => Ok(()),
-        }
+    /// Whether clients must open their streams on another member.
+    pub fn rejects_streams(&self) -> bool {
+        self.phase() == Phase::Joining
     }
 }
 
