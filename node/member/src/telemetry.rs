@@ -20,7 +20,7 @@ use opentelemetry_otlp::WithTonicConfig;
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::propagation::TraceContextPropagator;
 use opentelemetry_sdk::trace::SdkTracerProvider;
-use tonic::transport::{Channel, ClientTlsConfig, Endpoint};
+use tonic::transport::{ClientTlsConfig, Endpoint};
 use tracing::{Level, Metadata, Span};
 use tracing_opentelemetry::OpenTelemetrySpanExt;
 use tracing_subscriber::filter::{EnvFilter, Targets};
@@ -46,6 +46,9 @@ pub enum TelemetryError {
     /// The collector cannot be used.
     #[error("--otlp-endpoint: {endpoint:?}: {what}")]
     Endpoint { endpoint: String, what: String },
+    /// The proxy for the collector cannot be used. The member runs without traces.
+    #[error("no traces are exported: {0}")]
+    Proxy(String),
     /// A logger is installed already.
     #[error("logging is already initialized: {0}")]
     AlreadyInitialized(#[from] tracing_subscriber::util::TryInitError),
@@ -79,14 +82,22 @@ pub fn start(settings: &Settings) -> Result<Telemetry, TelemetryError> {
     } else {
         lines.with_filter(filter).boxed()
     };
-    let provider = provider(settings)?;
+
+    let (provider, refusal) = match provider(settings) {
+        Err(refusal @ TelemetryError::Proxy(_)) => (None, Some(refusal)),
+        other => (other?, None),
+    };
     let traces = provider.as_ref().map(|provider| {
         // The stages are spans of level debug, so they cost nothing without a collector.
         let crates = ["meridian", "meridian_node", "meridian_raft", "meridian_storage"];
         let targets = Targets::new().with_targets(crates.map(|name| (name, Level::DEBUG)));
         tracing_opentelemetry::layer().with_tracer(provider.tracer("meridian")).with_filter(targets)
     });
+
     tracing_subscriber::registry().with(lines).with(traces).try_init()?;
+    if let Some(refusal) = refusal {
+        tracing::error!("{refusal}");
+    }
     Ok(Telemetry { provider })
 }
 
@@ -223,7 +234,13 @@ fn provider(settings: &Settings) -> Result<Option<SdkTracerProvider>, TelemetryE
         return Ok(None);
     }
     let wrong = |what: String| TelemetryError::Endpoint { endpoint: endpoint.clone(), what };
-    let channel = collector(endpoint, &settings.log.otlp_ca_file).map_err(wrong)?;
+    let address = collector(endpoint, &settings.log.otlp_ca_file).map_err(wrong)?;
+    let proxies = &Outbound::current().map_err(wrong)?.proxies;
+    let channel = match proxies.tunnel(address.uri()).map_err(TelemetryError::Proxy)? {
+        Some(tunnel) => address.connect_with_connector_lazy(tunnel),
+        None => address.connect_lazy(),
+    };
+
     let exporter = opentelemetry_otlp::SpanExporter::builder()
         .with_tonic()
         .with_channel(channel)
@@ -241,10 +258,10 @@ fn provider(settings: &Settings) -> Result<Option<SdkTracerProvider>, TelemetryE
     Ok(Some(provider))
 }
 
-/// The connection to an OTLP collector, opened when the first batch is sent. An address without a scheme is plain text,
+/// The endpoint of an OTLP collector. An address without a scheme is plain text,
 /// as with etcd's `--distributed-tracing-address`. The certificate of an `https://` collector is verified against
 /// `ca_file`, or against the authorities of the system if that is empty.
-fn collector(endpoint: &str, ca_file: &str) -> Result<Channel, String> {
+fn collector(endpoint: &str, ca_file: &str) -> Result<Endpoint, String> {
     let url = match endpoint.split_once("://") {
         None => format!("http://{endpoint}"),
         Some(("http" | "https", _)) => endpoint.to_owned(),
@@ -262,10 +279,7 @@ fn collector(endpoint: &str, ca_file: &str) -> Result<Channel, String> {
     } else if !ca_file.is_empty() {
         return Err("--otlp-ca-file needs a collector with https://".into());
     }
-    Ok(match Outbound::current()?.proxies.tunnel(address.uri()) {
-        Some(tunnel) => address.connect_with_connector_lazy(tunnel),
-        None => address.connect_lazy(),
-    })
+    Ok(address)
 }
 
 /// Continues the trace of the caller if the headers have a `traceparent`.
@@ -347,8 +361,8 @@ mod tests {
 
     use super::*;
 
-    #[tokio::test]
-    async fn the_url_of_a_collector_may_use_tls() {
+    #[test]
+    fn the_url_of_a_collector_may_use_tls() {
         let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
         for endpoint in ["http://127.0.0.1:4317", "127.0.0.1:4317", "https://127.0.0.1:4317"] {
             assert!(collector(endpoint, "").is_ok(), "{endpoint}");

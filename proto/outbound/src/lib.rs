@@ -110,6 +110,10 @@ impl Outbound {
     /// Says why a request to `target` got no response, and which setting may help. The text does not contain the URL, whose path or
     /// query can be a credential.
     pub fn explain(&self, target: &http::Uri, error: &dyn std::error::Error) -> String {
+        if let Err(refusal) = self.proxies.check(target) {
+            return refusal;
+        }
+
         let mut cause = error;
         while let Some(source) = cause.source() {
             cause = source;

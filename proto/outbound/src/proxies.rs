@@ -1,5 +1,9 @@
 //! Which requests go through a proxy. The variables and exceptions mean what they mean to etcd and Vault, except that ports in
 //! exceptions are ignored.
+//!
+//! The variables are also meant for other programs, so a value such as `socks5://HOST` does not
+//! prevent a start. It is replaced by a proxy without any address: its requests fail before they
+//! leave the process, and the exceptions still apply.
 
 use http::Uri;
 use http::uri::{Authority, Scheme};
@@ -13,6 +17,11 @@ const ALWAYS_DIRECT: &str = "localhost,127.0.0.0/8,::1,169.254.0.0/16,metadata.g
 
 /// The URL is not repeated, because it may contain a password.
 const INVALID_URL: &str = "expected http://HOST:PORT or http://USER:PASSWORD@HOST:PORT, with special characters percent-encoded";
+
+const VARIABLES: [&str; 3] = ["HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY"];
+
+const ADVICE: &str =
+    "name another proxy in MERIDIAN_OUTBOUND_PROXY, or list the host in MERIDIAN_OUTBOUND_NO_PROXY";
 
 /// The proxies for HTTP and HTTPS, with their exceptions.
 pub struct Proxies {
@@ -29,10 +38,13 @@ impl Proxies {
         variable: &dyn Fn(&str) -> Option<String>,
     ) -> Result<Self, String> {
         let variable = |name: &str| variable(name).or_else(|| variable(&name.to_lowercase()));
+        let usual = |name: &str| {
+            let text = variable(name).filter(|text| !text.trim().is_empty())?;
+            Some(parse(&text).unwrap_or_else(|| format!("http://{}/", placeholder(name))))
+        };
         let [http, https] = if proxy.is_empty() {
-            // The variables are also meant for other programs, so a value such as socks5://HOST is no error.
-            ["HTTP_PROXY", "HTTPS_PROXY"]
-                .map(|name| parse(&variable(name).or_else(|| variable("ALL_PROXY"))?))
+            let [http, https, all] = VARIABLES.map(usual);
+            [http.or_else(|| all.clone()), https.or(all)]
         } else {
             let url = parse(proxy).ok_or_else(|| format!("--outbound-proxy: {INVALID_URL}"))?;
             [Some(url.clone()), Some(url)]
@@ -54,13 +66,25 @@ impl Proxies {
         Ok(Self { matcher: matcher.no(direct).build(), rules })
     }
 
-    pub(crate) fn configure(&self, builder: ClientBuilder) -> ClientBuilder {
+    pub(crate) fn configure(&self, mut builder: ClientBuilder) -> ClientBuilder {
+        for name in VARIABLES {
+            builder = builder.resolve_to_addrs(&placeholder(name), &[]);
+        }
         self.rules.iter().cloned().fold(builder.no_proxy(), ClientBuilder::proxy)
     }
 
     /// The proxy for a request, without its credentials; `None` if the request is sent directly.
     pub fn of(&self, target: &Uri) -> Option<Uri> {
         self.matcher.intercept(target).map(|proxy| proxy.uri().clone())
+    }
+
+    /// Fails if the variable that applies to a request has no usable proxy.
+    pub(crate) fn check(&self, target: &Uri) -> Result<(), String> {
+        let Some(proxy) = self.of(target) else { return Ok(()) };
+        match VARIABLES.into_iter().find(|name| proxy.host() == Some(placeholder(name).as_str())) {
+            Some(name) => Err(format!("{name} is not usable: {INVALID_URL}; {ADVICE}")),
+            None => Ok(()),
+        }
     }
 
     /// The end of an error message about a request. Empty if the request is sent directly.
@@ -72,17 +96,24 @@ impl Proxies {
     }
 
     /// Opens connections for gRPC through the proxy; `None` if they are direct.
-    pub fn tunnel(&self, target: &Uri) -> Option<Tunnel<HttpConnector>> {
-        let proxy = self.matcher.intercept(target)?;
+    pub fn tunnel(&self, target: &Uri) -> Result<Option<Tunnel<HttpConnector>>, String> {
+        self.check(target)?;
+        let Some(proxy) = self.matcher.intercept(target) else { return Ok(None) };
         if proxy.uri().scheme() != Some(&Scheme::HTTP) {
-            return None;
+            return Err(format!("gRPC needs a proxy with http://, not {}; {ADVICE}", proxy.uri()));
         }
+
         let tunnel = Tunnel::new(proxy.uri().clone(), HttpConnector::new());
-        Some(match proxy.basic_auth() {
+        Ok(Some(match proxy.basic_auth() {
             Some(credentials) => tunnel.with_auth(credentials.clone()),
             None => tunnel,
-        })
+        }))
     }
+}
+
+/// The host that stands for the unusable value of a variable.
+fn placeholder(variable: &str) -> String {
+    format!("{}.invalid", variable.to_lowercase())
 }
 
 /// The usual spelling of the URL of a proxy, whose scheme is optional.
@@ -156,19 +187,49 @@ mod tests {
 
     #[test]
     fn settings_replace_the_usual_variables() {
-        let variables = [
-            ("https_proxy", "http://usual:1"),
-            ("ALL_PROXY", "socks5://other:1"),
-            ("NO_PROXY", "b.test"),
-        ];
+        let variables =
+            [("https_proxy", "http://usual:1"), ("ALL_PROXY", "other:1"), ("NO_PROXY", "b.test")];
         let ways = |proxy, exceptions| {
             let proxies = proxies(proxy, exceptions, &variables).unwrap();
             ["https://a.test", "http://a.test", "https://b.test"]
                 .map(|target| way(&proxies, target))
         };
-        assert_eq!(ways("", ""), ["http://usual:1/", "direct", "direct"]);
+        assert_eq!(ways("", ""), ["http://usual:1/", "http://other:1/", "direct"]);
         assert_eq!(ways("http://own:2", ""), ["http://own:2/", "http://own:2/", "direct"]);
         assert_eq!(ways("", "a.test"), ["direct", "direct", "http://usual:1/"]);
+    }
+
+    #[tokio::test]
+    async fn an_unusable_variable_lets_only_exceptions_out() {
+        let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        server.set_nonblocking(true).unwrap();
+        let address = server.local_addr().unwrap();
+
+        for (name, scheme) in VARIABLES.into_iter().zip(["http", "https", "https"]) {
+            let proxies = proxies("", "b.test", &[(name, "socks5://me:hidden@proxy:1")]).unwrap();
+            assert_eq!(way(&proxies, &format!("{scheme}://b.test")), "direct");
+
+            let builder = ClientBuilder::new().tls_certs_only([]).resolve("a.test", address);
+            let limit = std::time::Duration::from_secs(5);
+            let client = proxies.configure(builder).connect_timeout(limit).build().unwrap();
+            let url = format!("{scheme}://a.test:{}", address.port());
+            let error = client.get(&url).timeout(limit).send().await.unwrap_err();
+            assert!(server.accept().is_err(), "{name}");
+
+            let outbound = crate::Outbound { proxies, ca_file: String::new() };
+            let text = outbound.explain(&url.parse().unwrap(), &error);
+            assert!(text.starts_with(name) && !text.contains("hidden"), "{text}");
+        }
+    }
+
+    #[test]
+    fn grpc_does_not_bypass_a_proxy_that_it_cannot_use() {
+        for proxy in ["https://me:hidden@proxy:1", "socks5://me:hidden@proxy:1"] {
+            let proxies = proxies("", "b.test", &[("HTTPS_PROXY", proxy)]).unwrap();
+            let error = proxies.tunnel(&Uri::from_static("https://a.test")).err().unwrap();
+            assert!(error.ends_with(ADVICE) && !error.contains("hidden"), "{error}");
+            assert!(matches!(proxies.tunnel(&Uri::from_static("https://b.test")), Ok(None)));
+        }
     }
 
     #[test]
