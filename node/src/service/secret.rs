@@ -553,6 +553,7 @@ impl SecretService for SecretApi {
         ctx.tenant = TenantName::new(TenantName::DEFAULT)?;
         let RestoreSecretsRequest { tenant, rows, origins, last_erasure_unix_ms } =
             request.into_inner();
+        let is_check = rows.is_empty() && origins.is_empty();
         let rows = rows.into_iter().map(|row| SecretRow {
             key: row.key,
             value: row.value,
@@ -565,6 +566,12 @@ impl SecretService for SecretApi {
         permitted.await?;
         let name = TenantName::new(&tenant)?;
         let ctx = self.pipeline.system_context(name);
+
+        // Rows with foreign keys are accepted, because documents refer to them and a tenant must be
+        // able to move. The caller may have no role in the tenant, so it asks with an empty request.
+        if is_check {
+            Secrets::new(&self.pipeline).check_tenant_keys(&ctx).await?;
+        }
 
         // Origins come first, so that certificates also list an incomplete copy.
         let (origins_recorded, mut later_erasures) = (!origins.is_empty(), vec![]);

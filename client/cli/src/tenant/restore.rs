@@ -257,6 +257,21 @@ impl RestoreTenant {
         ))
     }
 
+    /// A warning if the member cannot open the restored keys, which a request without rows checks.
+    async fn check_secrets(&self, client: &Client) -> Option<String> {
+        let name = &self.new_name;
+        let error = client.secrets_restore(name, vec![]).await.err()?;
+        Some(if error.code() == Some("SECRET_UNREADABLE") {
+            format!(
+                "the secrets of {name} cannot be decrypted, because this cluster lacks the root \
+                 key of the backup: run `meridian --tenant {name} secret key destroy {name} \
+                 --permanently`, and store each secret again"
+            )
+        } else {
+            format!("the secrets of {name} may not be readable: {error}")
+        })
+    }
+
     /// Whether an incomplete tenant has the new name. Fails if the name is invalid or in use, which
     /// people should learn before the archive is read.
     async fn find_incomplete(&self, client: &Client) -> Result<bool, Failure> {
@@ -317,14 +332,18 @@ impl RestoreTenant {
         if !tenant.is_incomplete {
             warnings.extend(before_level_7::lost_validation(&content.rows));
         }
-        for warning in &warnings {
-            eprintln!("meridian: {warning}");
-        }
 
         // Documents refer to them.
         for rows in batches(&content.secrets, |row| row.key.len() + row.value.len()) {
             client.secrets_restore(name, rows.to_vec()).await?;
         }
+        if !content.secrets.is_empty() {
+            warnings.extend(self.check_secrets(client).await);
+        }
+        for warning in &warnings {
+            eprintln!("meridian: {warning}");
+        }
+
         let request = self.request(Some(tenant.id));
         if tenant.is_incomplete {
             write_rows(client, &request, &content.rows).await?;

@@ -535,6 +535,46 @@ fn a_deleted_tenant_returns_with_its_segments_and_names_its_rotations() {
 }
 
 #[test]
+fn a_restore_into_another_cluster_tells_that_secrets_are_unreadable() {
+    let start = || {
+        let mut cluster = Processes::prepare(1, "http");
+        let key = cluster.dir.path().join("key").display().to_string();
+        cluster.flags(0, &[("encryption-key-file", &key)]);
+        cluster.start_all();
+        cluster
+    };
+    let run =
+        |cluster: &Processes, line: &str| cluster.meridian(0, &line.split(' ').collect::<Vec<_>>());
+    let json = |cluster: &Processes, line: &str| -> Value {
+        serde_json::from_str(&run(cluster, &format!("-o json {line}"))).unwrap()
+    };
+
+    let old = start();
+    let dir = old.dir.path().display().to_string();
+    std::fs::write(format!("{dir}/password"), "hunter2").unwrap();
+    let put = format!("--tenant shop secret put web/db --file {dir}/password");
+    for line in ["tenant create shop", "--tenant shop app create web", put.as_str()] {
+        run(&old, line);
+    }
+
+    std::fs::create_dir(format!("{dir}/backups")).unwrap();
+    let key = json(&old, &format!("backup keygen {dir}/identity"));
+    let recipient = key["public_key"].as_str().unwrap();
+    run(&old, &format!("backup set --location {dir}/backups --recipient {recipient}"));
+    run(&old, "backup now --timeout 2m");
+    run(&old, "backup pause");
+
+    let new = start();
+    let from = format!("--from {dir}/backups --identity {dir}/identity --scratch {dir}/scratch");
+    let warnings = json(&new, &format!("tenant restore shop shop {from}"))["warnings"].to_string();
+    assert!(warnings.contains("the secrets of shop cannot be decrypted"), "{warnings}");
+
+    run(&new, warnings.split('`').find_map(|part| part.strip_prefix("meridian ")).unwrap());
+    run(&new, &put);
+    assert!(run(&new, "--tenant shop run web -- printenv").contains("hunter2"));
+}
+
+#[test]
 fn a_swap_returns_secrets_to_their_tenant_but_nothing_to_its_successor() {
     let mut cluster = Processes::prepare(1, "http");
     let dir = cluster.dir.path().display().to_string();
@@ -559,7 +599,7 @@ fn a_swap_returns_secrets_to_their_tenant_but_nothing_to_its_successor() {
     let from = format!("--from {dir}/backups --identity {dir}/identity --scratch {dir}/scratch");
     let restore = |name: &str| run(&format!("-o json tenant restore shop {name} {from}"));
 
-    restore("copy");
+    assert!(restore("copy").contains(r#""warnings":[]"#));
     run("--tenant shop app delete web --yes");
     run("--tenant shop secret delete web/db --yes --permanently");
     let swapped = run("-o json tenant swap shop copy");

@@ -94,6 +94,14 @@ impl Secrets<'_> {
         }
     }
 
+    /// Fails if the tenant has keys that this member cannot open. Checks no permission.
+    pub async fn check_tenant_keys(self, ctx: &RequestContext) -> Result<(), RequestError> {
+        self.pipeline.barrier(ctx).await?;
+        self.until_keys_are_ready().await;
+        let tenant = self.pipeline.known_tenant(ctx)?;
+        self.tenant_cipher(&tenant, &tenant.view()).map(drop)
+    }
+
     /// Replaces the keys of a tenant, as the caller.
     pub async fn write_tenant_keys(
         self,
