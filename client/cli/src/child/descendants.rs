@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::iter::successors;
 
-use rustix::process::{Pid, getpid};
+use rustix::process::{Pid, getpid, test_kill_process};
 
 /// Makes this process the parent of descendants whose own parent ends, so that they can be found.
 pub(super) fn adopt_orphans() {
@@ -49,12 +49,30 @@ pub(super) fn parents_first(mut processes: Vec<Pid>) -> Vec<Pid> {
     processes
 }
 
-/// Parses an id, and the text `STATE PARENT`. A process that has ended only waits for its parent.
+/// Whether a process exists and has not ended. Without `/proc`, it ends when it is reaped.
+pub(crate) fn is_alive(process: u32) -> bool {
+    let Some(id) = i32::try_from(process).ok().and_then(Pid::from_raw) else { return false };
+    status(&process.to_string()).is_none_or(|fields| !has_ended(&fields))
+        && test_kill_process(id) != Err(rustix::io::Errno::SRCH)
+}
+
+/// The fields of a process in `/proc`, from `STATE PARENT` on.
+fn status(id: &str) -> Option<String> {
+    // The name of the program, in parentheses, can contain anything.
+    let line = std::fs::read(format!("/proc/{id}/stat")).ok()?;
+    Some(String::from_utf8_lossy(&line).rsplit_once(')')?.1.to_owned())
+}
+
+/// A process that has ended only waits for its parent.
+fn has_ended(fields: &str) -> bool {
+    fields.trim_start().starts_with('Z')
+}
+
+/// Parses an id, and the text `STATE PARENT`. `None` if the process has ended.
 fn with_parent(id: &str, fields: &str) -> Option<(Pid, Pid)> {
     let parse = |text: &str| Pid::from_raw(text.parse().ok()?);
-    let mut fields = fields.split_whitespace();
-    fields.next().filter(|state| !state.starts_with('Z'))?;
-    Some((parse(id)?, parse(fields.next()?)?))
+    let parent = fields.split_whitespace().nth(1).filter(|_| !has_ended(fields))?;
+    Some((parse(id)?, parse(parent)?))
 }
 
 /// All running processes with their parents.
@@ -68,12 +86,8 @@ fn running() -> Vec<(Pid, Pid)> {
 
     let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
     let each = entries.filter_map(|entry| {
-        // The name of the program, in parentheses, can contain anything.
-        let status = std::fs::read(entry.path().join("stat")).ok()?;
-        with_parent(
-            entry.file_name().to_str()?,
-            String::from_utf8_lossy(&status).rsplit_once(')')?.1,
-        )
+        let id = entry.file_name().into_string().ok()?;
+        with_parent(&id, &status(&id)?)
     });
     each.collect()
 }

@@ -20,8 +20,10 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, WaitOptions, kill_process};
 use tokio::time::{Instant, sleep_until};
 
+pub(crate) use self::descendants::is_alive;
 use self::signals::{Received, Signals};
 use self::watchdog::Watchdog;
+pub(crate) use self::watchdog::own_program;
 pub use self::watchdog::run_if_watchdog;
 use super::failure::Failure;
 

@@ -30,9 +30,9 @@ pub(super) struct Watchdog {
 
 impl Watchdog {
     pub(super) fn start() -> io::Result<Self> {
-        let mut command = Command::new(own_program()?);
+        let mut command = own_program(NAME)?;
         // In a group of its own, the signals of a terminal do not reach it.
-        command.arg0(NAME).process_group(0);
+        command.process_group(0);
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
         Ok(Self { process: command.spawn()?, guarded: HashSet::new() })
     }
@@ -61,10 +61,13 @@ impl Watchdog {
     }
 }
 
-fn own_program() -> io::Result<PathBuf> {
+/// A command that starts this program under another name.
+pub(crate) fn own_program(name: &str) -> io::Result<Command> {
     // Unlike the path of the program, this link survives an upgrade of the package.
     let link = PathBuf::from("/proc/self/exe");
-    if link.exists() { Ok(link) } else { std::env::current_exe() }
+    let mut command = Command::new(if link.exists() { link } else { std::env::current_exe()? });
+    command.arg0(name);
+    Ok(command)
 }
 
 /// If this process was started as a watchdog, does its work and exits.

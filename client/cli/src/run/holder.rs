@@ -11,11 +11,9 @@
 //! must not be taken for those of other programs.
 
 use std::collections::BTreeMap;
-use std::ffi::OsString;
 use std::io;
 use std::os::fd::RawFd;
-use std::os::unix::process::CommandExt as _;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -23,9 +21,9 @@ use meridian_client::Client;
 use meridian_client::config::api;
 use meridian_domain::drift::report::{DOCUMENTS_MAX, InstanceName, SECRETS_DOCUMENT};
 use meridian_domain::drift::state::REPORT_INTERVAL_MS;
-use rustix::process::{Pid, test_kill_process};
 use serde::{Deserialize, Serialize};
 
+use crate::child::{is_alive, own_program};
 use crate::lock::interrupted;
 
 /// The names of the process in between, and of the reporter.
@@ -75,7 +73,8 @@ impl Holder {
     pub(super) fn start_reporter(&self) -> io::Result<()> {
         // Searches for the command, as with `pgrep -f`, must not find the reporter.
         let options = std::env::args_os().skip(1).take_while(|word| word != "--");
-        let mut starter = own_program(STARTER, options.chain(["--".into(), "-".into()]))?;
+        let mut starter = own_program(STARTER)?;
+        starter.args(options).args(["--", "-"]);
         starter.env(VARIABLE, serde_json::to_string(self)?);
         starter.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
 
@@ -157,7 +156,7 @@ pub fn start_if_reporter() {
     // The reporter must neither get the signals of the terminal nor ask it for a password.
     let _ = rustix::process::setsid();
     close_inherited_files();
-    let started = own_program(REPORTER, words).and_then(|mut reporter| reporter.spawn());
+    let started = own_program(REPORTER).and_then(|mut reporter| reporter.args(words).spawn());
     std::process::exit(i32::from(started.is_err()));
 }
 
@@ -169,18 +168,4 @@ fn close_inherited_files() {
         // That of the listing is closed already.
         let _ = nix::unistd::close(descriptor);
     }
-}
-
-fn own_program(name: &str, arguments: impl Iterator<Item = OsString>) -> io::Result<Command> {
-    let mut command = Command::new(std::env::current_exe()?);
-    command.arg0(name).args(arguments);
-    Ok(command)
-}
-
-fn is_alive(process: u32) -> bool {
-    let Some(id) = i32::try_from(process).ok().and_then(Pid::from_raw) else { return false };
-    // A process that has ended exists until its parent collects it.
-    let state = std::fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default();
-    let has_ended = state.rsplit_once(") ").is_some_and(|(_, fields)| fields.starts_with('Z'));
-    !has_ended && test_kill_process(id) != Err(rustix::io::Errno::SRCH)
 }
