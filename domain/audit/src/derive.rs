@@ -4,16 +4,15 @@ use meridian_core::changes::{Change, Changes};
 use meridian_core::command::{AdminCommand, Command, Receipt, Verdict};
 use meridian_core::hex::hex;
 use meridian_core::key::Space;
-use meridian_core::kv::KeyValue;
 use meridian_core::name::TenantId;
 use meridian_core::rejection::Rejection;
 use meridian_core::stamp::{RequestId, Stamp};
 use meridian_core::txn::{Op, Txn};
 use meridian_core::verb::Verb;
-use sha2::{Digest, Sha256};
 
 use crate::record::{AuditAction, Origin, Outcome, ROWS_LISTED_MAX, Record, Row};
 use crate::tree::{Hash, Tree};
+use crate::value_hashes::{Scope, ValueHashes};
 
 /// The parts of a proposal other than the command.
 #[derive(Clone, Copy, Debug)]
@@ -39,6 +38,7 @@ pub fn record(
     command: &Command,
     changes: Option<&Changes>,
     receipt: &Receipt,
+    hashes: &mut ValueHashes,
 ) -> Option<Record> {
     let outcome = match &receipt.verdict {
         Verdict::Stale => return None,
@@ -54,7 +54,7 @@ pub fn record(
     let object = if operation.is_empty() { object } else { operation };
     let rows = changes.map_or(&[][..], |changes| &changes.rows);
     let named = rows.iter().take(ROWS_LISTED_MAX);
-    let rows_root = (rows.len() > ROWS_LISTED_MAX).then(|| root_of_rows(header, rows));
+    let rows_root = (rows.len() > ROWS_LISTED_MAX).then(|| root_of_rows(header, rows, hashes));
     Some(Record {
         tenant: header.tenant,
         stamp: header.stamp,
@@ -68,7 +68,7 @@ pub fn record(
         revision: receipt.revision,
         rules_revision: header.rules_revision,
         outcome,
-        rows: named.map(|change| row(header, change)).collect(),
+        rows: named.map(|change| row(header, change, hashes)).collect(),
         rows_count: rows.len() as u64,
         rows_root,
         sequence: None,
@@ -185,39 +185,22 @@ fn touches_rules(txn: &Txn, changes: Option<&Changes>) -> bool {
     }
 }
 
-fn row(header: &Header<'_>, change: &Change) -> Row {
-    let value_hash_of = |kv: &Option<std::sync::Arc<KeyValue>>| {
-        let hash = |kv| value_hash(&header.salt, header.tenant, change.space, kv);
-        kv.as_deref().map(hash)
-    };
+fn row(header: &Header<'_>, change: &Change, hashes: &mut ValueHashes) -> Row {
+    let scope = Scope { salt: header.salt, tenant: header.tenant, space: change.space };
     Row {
         space: change.space,
         key: change.key.clone(),
-        before: value_hash_of(&change.before),
-        after: value_hash_of(&change.after),
+        before: change.before.as_ref().map(|version| hashes.of_replaced(scope, version)),
+        after: change.after.as_ref().map(|version| hashes.of_written(scope, version)),
     }
-}
-
-/// Returns the hash of a value. It includes tenant, space, key and revision, so that equal values have different
-/// hashes, and a salt that readers of the audit trail do not know, so that short values cannot be guessed.
-pub fn value_hash(salt: &Hash, tenant: TenantId, space: Space, kv: &KeyValue) -> Hash {
-    let mut hash = Sha256::new();
-    hash.update(salt);
-    hash.update([0x02, space.0]);
-    hash.update(tenant.0.to_be_bytes());
-    hash.update(kv.mod_revision.to_be_bytes());
-    hash.update((kv.key.len() as u64).to_be_bytes());
-    hash.update(&kv.key);
-    hash.update(&kv.value);
-    hash.finalize().into()
 }
 
 /// Returns the root of a tree whose leaves are the rows: space, key and both hashes; a missing hash is encoded as
 /// zeros.
-fn root_of_rows(header: &Header<'_>, rows: &[Change]) -> Hash {
+fn root_of_rows(header: &Header<'_>, rows: &[Change], hashes: &mut ValueHashes) -> Hash {
     let mut tree = Tree::default();
     for change in rows {
-        let Row { space, key, before, after } = row(header, change);
+        let Row { space, key, before, after } = row(header, change, hashes);
         let mut leaf = vec![space.0];
         leaf.extend_from_slice(&(key.len() as u64).to_be_bytes());
         leaf.extend_from_slice(&key);

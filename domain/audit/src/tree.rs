@@ -13,31 +13,22 @@
 //!
 //! A growing tree is represented by its compact range: at most 64 hashes for any size. Trees are append-only.
 
-use sha2::{Digest, Sha256};
-
-/// A SHA-256 hash.
-pub type Hash = [u8; 32];
+pub use crate::sha256::Hash;
+use crate::sha256::sha256;
 
 /// The root of the empty tree.
 pub fn empty_root() -> Hash {
-    Sha256::digest([]).into()
+    sha256(&[])
 }
 
 /// The hash of a record, computed over its stored bytes.
 pub fn leaf_hash(record: &[u8]) -> Hash {
-    let mut hash = Sha256::new();
-    hash.update([0x00]);
-    hash.update(record);
-    hash.finalize().into()
+    sha256(&[&[0x00], record])
 }
 
 /// The hash of a node with two subtrees.
 pub fn node_hash(left: &Hash, right: &Hash) -> Hash {
-    let mut hash = Sha256::new();
-    hash.update([0x01]);
-    hash.update(left);
-    hash.update(right);
-    hash.finalize().into()
+    sha256(&[&[0x01], left, right])
 }
 
 /// A tree, represented by its compact range.
@@ -98,6 +89,7 @@ impl Tree {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
+    use sha2::{Digest as _, Sha256};
 
     use super::*;
     use crate::proof::tests::{RFC_LEAVES, RFC_ROOTS, hex, naive_root};

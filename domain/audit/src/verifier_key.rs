@@ -12,9 +12,9 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use meridian_core::hex::hex;
-use sha2::{Digest, Sha256};
 
 use crate::checkpoint::{Checkpoint, Signature};
+use crate::sha256::sha256;
 
 /// The number of Ed25519 in the standard; the only supported algorithm.
 pub const ED25519: u8 = 1;
@@ -34,11 +34,7 @@ pub struct VerifierKey {
 impl VerifierKey {
     /// The key id, with which its signatures start.
     pub fn id(&self) -> [u8; 4] {
-        let mut hash = Sha256::new();
-        hash.update(self.name.as_bytes());
-        hash.update([b'\n', ED25519]);
-        hash.update(self.public);
-        let [a, b, c, d, ..] = <[u8; 32]>::from(hash.finalize());
+        let [a, b, c, d, ..] = sha256(&[self.name.as_bytes(), &[b'\n', ED25519], &self.public]);
         [a, b, c, d]
     }
 

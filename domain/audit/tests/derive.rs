@@ -4,8 +4,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_audit::derive::{Header, record, value_hash};
+use meridian_audit::derive::{Header, record};
 use meridian_audit::record::{AuditAction, Outcome, ROWS_LISTED_MAX, Record};
+use meridian_audit::value_hashes::{ValueHashes, value_hash};
 use meridian_core::changes::{Change, Changes};
 use meridian_core::command::{
     AdminCommand, AlarmKind, Command, MemberRecord, Receipt, Reply, Verdict,
@@ -45,7 +46,7 @@ fn done() -> Receipt {
 
 fn derive(command: &Command, changes: Option<&Changes>, receipt: &Receipt) -> Option<Record> {
     let id = RequestId::new(Bytes::from_static(b"id")).unwrap();
-    record(&header(&id), command, changes, receipt)
+    record(&header(&id), command, changes, receipt, &mut ValueHashes::default())
 }
 
 fn put(space: Space) -> Command {

@@ -9,6 +9,7 @@ use meridian_audit::checkpoint;
 use meridian_audit::derive::{self, Header};
 use meridian_audit::record::Origin;
 use meridian_audit::tree::Hash;
+use meridian_audit::value_hashes::ValueHashes;
 use meridian_core::command::{AdminCommand, Command, Receipt, Reply};
 use meridian_core::level;
 use meridian_core::limits::{
@@ -71,11 +72,13 @@ impl Machine {
             origin: context.origin.as_ref(),
             salt: self.cluster.salt,
         };
-        let commits = self.tenants.get(&tenant).map(|tenant_state| &tenant_state.commits);
-        let commit = commits.and_then(|commits| commits.last());
+        let (commit, hashes) = match self.tenants.get_mut(&tenant) {
+            Some(tenant_state) => (tenant_state.commits.last(), &mut tenant_state.value_hashes),
+            None => (None, &mut ValueHashes::default()),
+        };
         let changes = commit.filter(|commit| commit.log_id == receipt.log_id);
         let changes = changes.map(|commit| &commit.changes);
-        let Some(record) = derive::record(&header, command, changes, receipt) else {
+        let Some(record) = derive::record(&header, command, changes, receipt, hashes) else {
             return;
         };
         let body = audit::encode(&record);
@@ -136,6 +139,9 @@ impl Machine {
         self.keyspace(entry.tenant)?;
         if let Some(trail) = self.trail(entry.tenant) {
             trail.set_switch(on);
+        }
+        if let Some(tenant_state) = self.tenants.get_mut(&entry.tenant) {
+            tenant_state.value_hashes = ValueHashes::default();
         }
         self.trail_changed(entry, entry.tenant);
         self.pending.hash_effect(entry.at, "audit switch", &[u64::from(on)]);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use meridian_audit::tree::Hash;
+use meridian_audit::value_hashes::ValueHashes;
 use meridian_core::command::{AlarmKind, JournalPosition, MemberRecord, Reply, SinkProgress};
 use meridian_core::epoch::Epoch;
 use meridian_core::host::Hosts;
@@ -140,6 +141,7 @@ impl Machine {
         let published = Tenant::new(id, keyspace.clone(), trail.cell(), hub, &self.shared);
         let tenant = Arc::new(published);
         TenantState {
+            value_hashes: ValueHashes::default(),
             keyspace,
             trail,
             requests,

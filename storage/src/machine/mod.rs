@@ -50,6 +50,7 @@ use std::sync::atomic::AtomicU64;
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
+use meridian_audit::value_hashes::ValueHashes;
 use meridian_core::command::{Commit, Receipt, Reply, Verdict};
 use meridian_core::key::Space;
 use meridian_core::kv::KeyValue;
@@ -125,6 +126,7 @@ struct TenantState {
     /// The working copy.
     keyspace: Keyspace,
     trail: TrailWriter,
+    value_hashes: ValueHashes,
     requests: Requests,
     /// Versions and commits that are not published yet, ascending.
     new_versions: Vec<Arc<Version>>,

@@ -154,10 +154,10 @@ impl Machine {
             origin: None,
             salt: self.cluster.salt,
         };
-        let Some(tenant_state) = self.tenants.get(&entry.tenant) else {
+        let Some(tenant_state) = self.tenants.get_mut(&entry.tenant) else {
             return;
         };
-        let commits = tenant_state.commits.iter();
+        let (commits, hashes) = (tenant_state.commits.iter(), &mut tenant_state.value_hashes);
         let written = commits.filter(|commit| commit.log_id == entry.at);
         let records = written.filter_map(|commit| {
             let receipt = Receipt {
@@ -165,7 +165,7 @@ impl Machine {
                 revision: commit.changes.revision,
                 verdict: Verdict::Applied(Reply::Done),
             };
-            derive::record(&header, &command, Some(&commit.changes), &receipt)
+            derive::record(&header, &command, Some(&commit.changes), &receipt, hashes)
         });
         let bodies: Vec<_> = records.map(|record| audit::encode(&record)).collect();
         for body in bodies {

@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use meridian_audit::sha256::Sha256;
 use meridian_core::revision::LogId;
-use sha2::{Digest, Sha256};
 
 use crate::disk::{File, encrypted};
 use crate::fault::Fault;
@@ -155,7 +155,7 @@ impl FrameWriter {
         let mut start = MAGIC.to_vec();
         start.extend_from_slice(&format.to_le_bytes());
         file.write_at(&start, 0)?;
-        let mut hasher = Sha256::new();
+        let mut hasher = Sha256::default();
         hasher.update(&start);
         let mut writer = Self { file, offset: start.len() as u64, position: 0, hasher };
         writer.frame(Kind::Head, &head.encode())?;
@@ -169,7 +169,7 @@ impl FrameWriter {
             return Err(Fault::Inconsistent { what });
         }
         let header = frame_header(self.position, kind, content.len());
-        self.hasher.update(header);
+        self.hasher.update(&header);
         self.hasher.update(content);
         let header = [&header[..], &checksum(&header, content).to_le_bytes()].concat();
         for part in [&header[..], content] {
@@ -185,7 +185,7 @@ impl FrameWriter {
 
     /// Writes the trailer and flushes the file. Returns its size and hash.
     pub fn finish(mut self, facts: u64, versions: u64) -> Result<(u64, [u8; 32]), Fault> {
-        let hash: [u8; 32] = self.hasher.clone().finalize().into();
+        let hash = self.hasher.clone().finish();
         let chunks = u64::from(self.position) - 1;
         let trailer = Trailer { chunks, facts, versions, hash };
         self.frame(Kind::Trailer, &trailer.encode())?;
@@ -233,7 +233,10 @@ impl<'a> FrameReader<'a> {
         if !(FORMAT_WITHOUT_TRAILS..=FORMAT).contains(&format) {
             return Err(damaged(file.path(), 8, "the format is unknown"));
         }
-        let hasher = hash.then(|| Sha256::new().chain_update(start));
+        let mut hasher = hash.then(Sha256::default);
+        if let Some(hasher) = &mut hasher {
+            hasher.update(&start);
+        }
         let size = file.size()?;
         let offset = FILE_HEADER_BYTES as u64;
         let mut reader = Self { file, format, size, offset, position: 0, hasher };
@@ -271,11 +274,8 @@ impl<'a> FrameReader<'a> {
         if trailer.chunks != u64::from(self.position) - 1 {
             return Err(self.damaged("chunks are missing"));
         }
-        if let Some(hasher) = self.hasher.take() {
-            let hash: [u8; 32] = hasher.finalize().into();
-            if hash != trailer.hash {
-                return Err(self.damaged("the hash does not match"));
-            }
+        if self.hasher.take().is_some_and(|hasher| hasher.finish() != trailer.hash) {
+            return Err(self.damaged("the hash does not match"));
         }
         Ok(Next::End(trailer))
     }
@@ -326,7 +326,7 @@ impl<'a> FrameReader<'a> {
 
     fn hash(&mut self, kind: Kind, content: &[u8]) {
         if let Some(hasher) = &mut self.hasher {
-            hasher.update(frame_header(self.position, kind, content.len()));
+            hasher.update(&frame_header(self.position, kind, content.len()));
             hasher.update(content);
         }
     }

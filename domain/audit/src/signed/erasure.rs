@@ -1,11 +1,12 @@
 //! The certificate of an erasure.
 
 use meridian_core::hex::hex;
-use sha2::{Digest as _, Sha256};
+
+use crate::sha256::sha256;
 
 /// What remains of the name of an erased subject: it can be recognised, but not read.
 pub fn subject_hash(salt: [u8; 16], name: &str) -> [u8; 32] {
-    Sha256::new().chain_update(salt).chain_update(name).finalize().into()
+    sha256(&[&salt, name.as_bytes()])
 }
 
 /// The line that names the subject.

@@ -1,11 +1,12 @@
 //! The signed text about a compliance report.
 
 use meridian_core::hex::hex;
-use sha2::{Digest as _, Sha256};
+
+use crate::sha256::sha256;
 
 /// The line that names the file.
 pub fn sum_line(report: &[u8]) -> String {
-    format!("report: sha256 {}", hex(Sha256::digest(report)))
+    format!("report: sha256 {}", hex(sha256(&[report])))
 }
 
 /// Whether a signed text is about a report, whatever its content.
