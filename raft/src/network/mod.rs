@@ -30,6 +30,7 @@ pub(crate) mod probe;
 pub(crate) mod route;
 pub(crate) mod tunnel;
 
+mod announcements;
 pub mod pipeline;
 pub mod relay;
 pub mod send;

@@ -7,8 +7,6 @@
 //! Requests use one connection and are usually processed in order. After a failure, the rest is dropped and openraft begins
 //! again after the last entry that the member has confirmed. A request that overtook the one before it finds a gap in the
 //! log. openraft would take this for lost entries, so the answer is replaced by what the member has confirmed since.
-//!
-//! Announcing commits only with the next entries would halve the messages of a single client, but delay watches on followers.
 
 use std::future::Future;
 use std::time::Duration;

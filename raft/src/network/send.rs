@@ -33,7 +33,7 @@ use crate::network::connection::{CallError, Connection, TRANSFER_TIME_MAX};
 use crate::network::lanes::{Link, Peers};
 use crate::network::relay::Relays;
 use crate::network::round_trip::Samples;
-use crate::network::{pipeline, traffic};
+use crate::network::{announcements, pipeline, traffic};
 use crate::pressure::DiskPressure;
 use crate::progress::Tracker;
 use crate::runtime;
@@ -228,6 +228,11 @@ impl RaftNetworkV2<TypeConfig> for Sender {
             let send = move |request| {
                 let (connection, option) = (connection.clone(), option.clone());
                 async move { sender.append(&connection, request, &option).await }
+            };
+            // Heartbeats confirm reads, so none of them may wait.
+            let requests: BoxStream<'s, _> = match sender.lane {
+                Lane::Entries => Box::pin(announcements::joined(requests, sender.link.id)),
+                _ => Box::pin(requests),
             };
             let is_distant = || sender.link.is_distant();
             let results = pipeline::results(requests, is_distant, send);
