@@ -370,7 +370,8 @@ impl ConfigService for Configuration {
             known_revision: request.known_revision,
             known_sum: request.known_sum,
         };
-        let observation = Observation::begin(caller, requested, observer);
+        // Boxed, because `unfold` moves its state several times for each message.
+        let observation = Box::new(Observation::begin(caller, requested, observer));
         let stream = futures::stream::unfold(Some(observation), |observation| async {
             let mut observation = observation?;
             match observation.next().await {
@@ -401,7 +402,7 @@ impl ConfigService for Configuration {
             pipeline.count(&tenant, RequestKind::Read)?;
         }
         let (caller, observer) = program.follow(&self.lock_queue, ctx, tenant)?;
-        let observation = GroupObservation::begin(caller, documents, &observer)?;
+        let observation = Box::new(GroupObservation::begin(caller, documents, &observer)?);
         let stream = futures::stream::unfold(Some(observation), |observation| async {
             let mut observation = observation?;
             match observation.next().await {

@@ -12,7 +12,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicI64, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 use arc_swap::ArcSwapOption;
 use bytes::Bytes;
@@ -93,6 +93,8 @@ pub struct SharedOutcome {
     outcome: Arc<Outcome>,
     /// The value for observers with flat names.
     flat: OnceLock<Option<Arc<Value>>>,
+    /// The value of the previous result, if it is another one.
+    replaced: Weak<Value>,
     /// The newest revision at which the result is known to be valid.
     at: AtomicI64,
     answers: Mutex<Vec<CachedResponse>>,
@@ -189,8 +191,14 @@ impl CachedOutcome {
             Some(before) => outcome.share_value_of(&before.outcome),
             None => outcome,
         };
+        let replaced = match (before.as_ref().map(|it| it.outcome.value()), outcome.value()) {
+            (Some(Ok((old, _))), Ok((new, _))) if !old.is_identical(new) => Arc::downgrade(old),
+            _ => Weak::new(),
+        };
+
         let revision = view.revision();
         let found = Arc::new(SharedOutcome {
+            replaced,
             outcome: Arc::new(outcome),
             flat: OnceLock::new(),
             at: AtomicI64::new(revision),
@@ -275,6 +283,19 @@ impl SharedOutcome {
             (Ok((value, _)), Ok((other, _))) => value.is_identical(other) && has_same_secrets,
             _ => false,
         }
+    }
+
+    /// Whether two states differ. Most observers step from the previous result to this one, and
+    /// then need not compare the documents again.
+    pub fn is_change(&self, last: &ObservedState, now: &ObservedState) -> bool {
+        use ObservedState::{Document, Revealed};
+        if let (Document(old) | Revealed(old, _), Document(new) | Revealed(new, _)) = (last, now)
+            && std::ptr::eq(self.replaced.as_ptr(), Arc::as_ptr(old))
+            && self.outcome.value().is_ok_and(|(own, _)| Arc::ptr_eq(own, new))
+        {
+            return true;
+        }
+        last != now
     }
 
     /// The value that observers receive.

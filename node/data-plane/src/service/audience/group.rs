@@ -258,7 +258,7 @@ impl GroupedDocument {
                 }
             }
             Observed::Secret(secret) => {
-                secret.check_for_change(view, principal, caller, known).await
+                Box::pin(secret.check_for_change(view, principal, caller, known)).await
             }
             Observed::Manifest(manifest) => {
                 Box::pin(manifest.check_for_change(view, principal, caller, known)).await

@@ -7,6 +7,8 @@
 //! ```
 //!
 //! Several successive changes may be sent as one; the last state is always sent.
+//!
+//! The futures of rare steps are boxed, because each stream copies that of a check at every change.
 
 use std::sync::Arc;
 
@@ -319,7 +321,8 @@ impl ObservedDocument {
         let now = self.state(view, principal, found, self.is_denied).await;
         self.is_denied = now.is_err();
         let now = now?;
-        if self.last.as_ref() != Some(&now) || self.last_rollout != rollout {
+        let is_change = self.last.as_ref().is_none_or(|last| found.is_change(last, &now));
+        if is_change || self.last_rollout != rollout {
             let mut message = self.message(view, cache, found, &now).await?;
             message.answer.rollout.clone_from(&rollout);
             (self.last, self.last_rollout) = (Some(now), rollout);
@@ -384,7 +387,7 @@ impl ObservedDocument {
         if !is_usable || found.has_value_of(committed) {
             return Ok(None);
         }
-        if process.is_crashing(&self.caller, &stored).await {
+        if Box::pin(process.is_crashing(&self.caller, &stored)).await {
             return Ok(None);
         }
         Ok(Some(Offer { change: stored.change.clone(), cache, found, rollout }))
@@ -410,9 +413,8 @@ impl ObservedDocument {
                 Err(denied) if is_recorded => return Err(denied.into_rejection().into()),
                 Err(denied) => {
                     let ObservingCaller { lock_queue, ctx, tenant, .. } = &*self.caller;
-                    return Err(Secrets::new(&lock_queue.pipeline)
-                        .deny_secret(tenant, ctx, denied)
-                        .await);
+                    let secrets = Secrets::new(&lock_queue.pipeline);
+                    return Err(Box::pin(secrets.deny_secret(tenant, ctx, denied)).await);
                 }
             }
         }
@@ -448,7 +450,7 @@ impl ObservedDocument {
                 visible,
                 self.recipient(),
             );
-            let revealed = revealed.await?;
+            let revealed = Box::pin(revealed).await?;
             add_secrets(&mut answer, &revealed, secrets, visible, last, &self.form)?;
         }
         Ok(Message { answer, masked })

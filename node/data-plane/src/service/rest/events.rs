@@ -71,7 +71,8 @@ pub fn stream(
     form: Form,
     request: &HeaderMap,
 ) -> Response<Body> {
-    let events = Events { messages, descriptor, form, has_ended: false };
+    // Boxed, because `unfold` moves its state several times for each event.
+    let events = Box::new(Events { messages, descriptor, form, has_ended: false });
     let lines = futures::stream::unfold(events, |mut events| async {
         let text = events.next().await?;
         Some((Ok::<_, Infallible>(text), events))
