@@ -26,6 +26,7 @@ use meridian_domain::view::ClusterView as _;
 use meridian_member::jobs::Job;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_raft::status::MemberState;
+use meridian_raft::tick::sleep_about;
 use meridian_storage::store::Tenant;
 use tokio::sync::watch;
 use tokio_util::task::JoinMap;
@@ -55,7 +56,7 @@ pub async fn work<W: LeaderWork>(
     begin: impl Fn(&Arc<Pipeline>) -> W + Send + Sync,
 ) {
     loop {
-        tokio::time::sleep(W::FIRST_PAUSE).await;
+        sleep_about(W::FIRST_PAUSE).await;
         // Boxed, because the state of some rounds is large.
         let rounds = Box::pin(async {
             let mut work = begin(&pipeline);

@@ -14,6 +14,7 @@ use crate::pending::PendingWrites;
 use crate::pressure::DiskPressure;
 use crate::runtime::watch;
 use crate::status::MemberState;
+use crate::tick::next_tick;
 use crate::unavailable::Unavailable;
 
 /// Everything that decides whether a member is cut off.
@@ -46,7 +47,7 @@ impl CutOffWatch {
                 biased;
                 // The channel closes when the member stops. Then only the pause remains.
                 Ok(()) = self.member_state.changed() => {}
-                () = tokio::time::sleep(self.election_timeout / 8) => {}
+                () = next_tick(self.election_timeout / 8) => {}
             }
         }
     }

@@ -32,6 +32,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::encoding;
 use crate::replica::Core;
 use crate::runtime;
+use crate::tick::next_tick;
 
 /// How long the leader must be silent before this member asks the others, in percent of the election timeout. The others must
 /// not have heard it for the whole election timeout, which is also the lease after which they vote for another one. Together with
@@ -54,7 +55,14 @@ impl Core {
         let silence = self.election_timeout * SILENCE_PERCENT / 100;
         while !self.stopping.is_cancelled() {
             let began = Instant::now();
-            tokio::time::sleep(interval).await;
+            // A leader that was just heard cannot reach the limit before the next common tick.
+            let term = self.leadership.borrow().term;
+            if self.contact.is_silent(term, silence / 2) {
+                tokio::time::sleep(interval).await;
+            } else {
+                next_tick(self.election_timeout / 4).await;
+            }
+
             let now = *self.leadership.borrow();
             // After a long pause of this process, messages of the leader may still wait to be read.
             let was_paused = began.elapsed() > self.election_timeout / 2;

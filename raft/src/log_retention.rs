@@ -29,11 +29,11 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use crate::settings::Settings;
 use crate::snapshot::Snapshots;
 use crate::state_machine::Raft;
-use crate::tick::next_tick;
+use crate::tick::{TICK, next_tick};
 use crate::type_config::{self, RaftLogId};
 
 /// The interval for checking what can be purged.
-const INTERVAL: Duration = Duration::from_millis(100);
+const INTERVAL: Duration = TICK;
 /// The kept entries use at most this part of the free disk space.
 pub const FREE_SPACE_PART: u64 = 8;
 
@@ -41,7 +41,7 @@ pub const FREE_SPACE_PART: u64 = 8;
 /// replace all snapshots if they are damaged, and repair the log of another member.
 const REPLICATED_PART: u64 = 8;
 /// The leader is asked for these entries at most once in so many checks.
-const REPLICATED_ROUNDS: u64 = 20;
+const REPLICATED_ROUNDS: u64 = 16;
 /// With so many voters, the others have a leader from which a damaged member can recover.
 const RECOVERING_VOTERS_MIN: usize = 3;
 

@@ -7,9 +7,19 @@ use std::time::Duration;
 
 use crate::runtime::uptime;
 
+/// Checks share their wake-ups if their intervals are multiples of this. It is a quarter of the
+/// default election timeout.
+pub const TICK: Duration = Duration::from_millis(125);
+
 /// Waits until the clock of the machine shows a multiple of `interval`. That can be at once, so this is no pause between attempts.
 pub fn next_tick(interval: Duration) -> tokio::time::Sleep {
     tokio::time::sleep(until_multiple(uptime(), interval))
+}
+
+/// Waits for a pause of several [`TICK`]s, rounded to the nearest one.
+pub fn sleep_about(pause: Duration) -> tokio::time::Sleep {
+    let least = pause.saturating_sub(TICK / 2);
+    tokio::time::sleep(least + until_multiple(uptime() + least, TICK))
 }
 
 fn until_multiple(now: Duration, interval: Duration) -> Duration {

@@ -27,6 +27,7 @@ use meridian_member::jobs::Job;
 use meridian_notifier::Endpoint;
 use meridian_notifier::receiver::Sending;
 use meridian_notifier::settings::Kind;
+use meridian_raft::tick::sleep_about;
 use tokio::time::Instant;
 
 use super::{Shared, advertised_host, console_page};
@@ -101,7 +102,7 @@ impl Listener<'_> {
     async fn watch(mut self, shared: &Shared) {
         let (mut seen, mut seen_ms) = (Instant::now(), unix_ms());
         loop {
-            tokio::time::sleep(CHECK_INTERVAL).await;
+            sleep_about(CHECK_INTERVAL).await;
             // The original of a muted cluster may use the same endpoints.
             if shared.pipeline.store.cluster().is_muted() {
                 continue;

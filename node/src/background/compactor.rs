@@ -17,6 +17,7 @@ use meridian_domain::tenant::Retention;
 use meridian_member::jobs::Job;
 use meridian_member::pipeline::{COMPACTIONS_AT_ONCE, Pipeline};
 use meridian_member::settings::AutoCompaction;
+use meridian_raft::tick::sleep_about;
 use meridian_runtime::task;
 use meridian_storage::store::Tenant;
 use tokio::time::Instant;
@@ -58,7 +59,7 @@ pub async fn run(pipeline: Arc<Pipeline>) {
         state.is_leader.then_some(state.term)
     };
     loop {
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        sleep_about(CHECK_INTERVAL).await;
         let Some(term) = leading_term() else { continue };
 
         let mut compactor = Compactor {

@@ -9,6 +9,7 @@ use std::time::Duration;
 use meridian_member::cluster_halt;
 use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
+use meridian_raft::tick::sleep_about;
 
 const JOB: Job = Job::new(
     "halt",
@@ -24,7 +25,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Runs until the task is aborted.
 pub async fn copy(pipeline: Arc<Pipeline>) {
     loop {
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        sleep_about(CHECK_INTERVAL).await;
         if !pipeline.leadership.borrow().is_leader {
             continue;
         }

@@ -12,7 +12,7 @@ use meridian_member::jobs::Job;
 use meridian_member::old_versions::Sizes;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::status::RequestError;
-use meridian_raft::tick::next_tick;
+use meridian_raft::tick::{TICK, next_tick};
 
 const JOB: Job = Job::new(
     "space-alarm",
@@ -22,7 +22,7 @@ const JOB: Job = Job::new(
 .forgotten_after(Duration::from_secs(30));
 
 /// Interval of the checks.
-const CHECK_INTERVAL: Duration = Duration::from_millis(200);
+const CHECK_INTERVAL: Duration = TICK;
 
 /// Runs until the task is aborted.
 pub async fn watch(pipeline: Arc<Pipeline>) {

@@ -16,8 +16,8 @@ use std::time::{Duration, Instant};
 use meridian_domain::cost::BudgetState;
 use meridian_domain::name::TenantId;
 use meridian_member::pipeline::Pipeline;
-use meridian_member::threads::block_in_place;
-use meridian_raft::tick::next_tick;
+use meridian_raft::tick::{TICK, next_tick};
+use meridian_runtime::task;
 
 pub use self::collect::{ASK_STORE, Collector};
 
@@ -25,7 +25,7 @@ pub use self::collect::{ASK_STORE, Collector};
 /// than a thousandth of the usage while leaders are killed. It needs a hundredth of the processor time of a busy member.
 const SAVE_INTERVAL: Duration = Duration::from_millis(20);
 /// How often a member without requests looks for new counts.
-const IDLE_INTERVAL: Duration = Duration::from_millis(100);
+const IDLE_INTERVAL: Duration = TICK;
 /// Saving needs at most this part of a processor, also with 10,000 tenants.
 const SAVE_SHARE: u32 = 50;
 /// How often the open watches are counted.
@@ -44,7 +44,14 @@ pub async fn keep(pipeline: Arc<Pipeline>) {
             metering.add_watches(&pipeline.store, elapsed);
             follow_budgets(&pipeline);
         }
-        let saved = if metering.is_changed() { block_in_place(|| metering.save()) } else { None };
+
+        // Blocking in place would move all tasks of this worker to another thread each time.
+        let saved = if metering.is_changed() {
+            let metering = Arc::clone(&metering);
+            task::spawn_blocking(move || metering.save()).await.ok().flatten()
+        } else {
+            None
+        };
         pause =
             saved.map(|used| used.saturating_mul(SAVE_SHARE).clamp(SAVE_INTERVAL, WATCH_INTERVAL));
     }

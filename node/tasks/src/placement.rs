@@ -25,6 +25,7 @@ use meridian_domain::placement::{
 };
 use meridian_proto::api::placement as wire;
 use meridian_proto::api::v1::PlacementProgress;
+use meridian_raft::tick::sleep_about;
 use meridian_raft::{MemberProgress, MembershipError, Peer, VoteChange, VoteChangeError};
 use meridian_storage::mutant;
 use parking_lot::Mutex;
@@ -103,7 +104,7 @@ impl<M: LocalMember> Controller<M> {
         let mut leadership: Option<Leadership> = None;
         let mut members = vec![];
         loop {
-            tokio::time::sleep(CHECK_INTERVAL).await;
+            sleep_about(CHECK_INTERVAL).await;
             let (is_leader, term) = self.member.leadership();
             let spare_steps = self.spare_steps(&mut members);
             if !is_leader {

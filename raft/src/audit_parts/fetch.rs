@@ -20,6 +20,7 @@ use tokio::time::Instant;
 use super::references;
 use crate::network::lanes::Peers;
 use crate::snapshot::{SharedMachine, Snapshots, run_blocking};
+use crate::tick::sleep_about;
 
 /// The method of [`peer::Ask`].
 pub const ASK_AUDIT_PART: u16 = 90;
@@ -94,7 +95,7 @@ pub async fn answer(
 pub async fn run(store: Store, peers: Arc<Peers>) {
     let mut fetcher = Fetcher { store, peers, last_source: None };
     loop {
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        sleep_about(CHECK_INTERVAL).await;
         loop {
             // One part for each gap, so that a long trail does not keep the others waiting.
             let (mut has_gaps, mut has_fetched) = (false, false);

@@ -22,6 +22,7 @@ use meridian_storage::fault::Fault;
 use meridian_storage::store::Store;
 
 use crate::snapshot::{SharedMachine, Snapshots, run_blocking};
+use crate::tick::sleep_about;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The directory is listed once in so many rounds.
@@ -33,7 +34,7 @@ const PRUNED_PARTS_MAX: usize = 64;
 pub async fn maintain(store: Store, snapshots: Snapshots, machine: SharedMachine) {
     let mut is_migrated = false;
     for round in 1u64.. {
-        tokio::time::sleep(INTERVAL).await;
+        sleep_about(INTERVAL).await;
         if store.cluster().level() < level::AUDIT_PARTS {
             continue;
         }

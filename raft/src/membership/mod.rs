@@ -40,6 +40,7 @@ use crate::settings::Settings;
 use crate::state_machine::Raft;
 use crate::status::Peer;
 use crate::suitability::Suitability;
+use crate::tick::{TICK, next_tick};
 use crate::type_config::{self, Address};
 use crate::unavailable::{Delay, Unavailable};
 
@@ -336,7 +337,7 @@ impl Changes {
     /// Never returns.
     pub async fn promote_joining(&self) {
         loop {
-            tokio::time::sleep(CHECK_INTERVAL).await;
+            next_tick(TICK).await;
             if !self.raft.is_leader() {
                 self.log_ends.clear();
                 continue;

@@ -26,9 +26,10 @@ use tokio::time::Instant;
 use crate::network::connection::Connection;
 use crate::network::lanes::{Link, Peers};
 use crate::runtime;
+use crate::tick::{TICK, next_tick};
 
 /// The interval for checking all connections.
-const INTERVAL: Duration = Duration::from_millis(100);
+const INTERVAL: Duration = TICK;
 /// The silence after which a connection is asked, in addition to two round trips.
 const QUESTION_AFTER: Duration = Duration::from_millis(200);
 /// The time for the answer, in addition to two round trips.
@@ -50,7 +51,7 @@ pub async fn watch(peers: Arc<Peers>) {
             biased;
             Some(done) = renewals.next() => doubted.retain(|connection| !Arc::ptr_eq(connection, &done)),
             () = tokio::time::sleep_until(next) => {
-                next = Instant::now() + INTERVAL;
+                next = next_tick(INTERVAL).deadline();
                 for (link, lane, connection) in peers.open_connections() {
                     let Some(since) = connection.silent_since() else {
                         if connection.idle_time() >= IDLE_MAX {

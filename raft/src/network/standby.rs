@@ -11,6 +11,7 @@ use meridian_record::peer::Lane;
 use tokio::time::Instant;
 
 use crate::network::lanes::Peers;
+use crate::tick::sleep_about;
 
 /// The interval for checking the connections.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -30,6 +31,6 @@ pub async fn watch(peers: Arc<Peers>) {
             // Failures are logged by the connections, and tried again in the next interval.
             join_all(lanes.map(|(link, lane)| peers.connection(link, lane, deadline))).await;
         }
-        tokio::time::sleep(INTERVAL).await;
+        sleep_about(INTERVAL).await;
     }
 }

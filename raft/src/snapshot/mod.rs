@@ -31,6 +31,7 @@ use parking_lot::Mutex;
 use crate::encoding;
 use crate::metrics;
 use crate::runtime;
+use crate::tick::sleep_about;
 use crate::type_config::{self, CommittedLeaderId, Membership, SnapshotMeta};
 
 /// The interval for checking the size of the log.
@@ -396,7 +397,7 @@ impl Snapshots {
         G: Future<Output = ()>,
     {
         loop {
-            tokio::time::sleep(CHECK_INTERVAL).await;
+            sleep_about(CHECK_INTERVAL).await;
             if !self.is_due(&due) {
                 *self.inner.failure.lock() = None;
                 continue;

@@ -21,9 +21,10 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use meridian_raft::CurrentAt;
+use meridian_raft::tick::next_tick;
 use meridian_storage::store::Tenant;
 use tokio::sync::watch;
-use tokio::time::{Instant, MissedTickBehavior};
+use tokio::time::Instant;
 
 use crate::authn::Requester;
 use crate::pipeline::Pipeline;
@@ -244,8 +245,8 @@ impl Pipeline {
 /// Confirms the rules and checks the contact periodically. Runs until the task is dropped.
 pub async fn run(pipeline: Arc<Pipeline>) {
     let election_timeout = pipeline.settings.election_timeout();
-    let mut checks = tokio::time::interval(election_timeout / 4);
-    checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let period = election_timeout / 4;
+    let mut next_check = Instant::now();
     let mut barrier = FuturesUnordered::new();
     let (mut confirmed_at, mut silence) = (None, Duration::ZERO);
 
@@ -253,12 +254,13 @@ pub async fn run(pipeline: Arc<Pipeline>) {
         tokio::select! {
             biased;
             _ = barrier.next(), if !barrier.is_empty() => continue,
-            _ = checks.tick() => {}
+            () = tokio::time::sleep_until(next_check) => {}
         }
+        next_check = next_tick(period).deadline();
 
         // Counted in checks, so that a member that was suspended first tries to reach the others.
         let before = std::mem::replace(&mut confirmed_at, pipeline.replica.current_at());
-        silence = if before == confirmed_at { silence + checks.period() } else { Duration::ZERO };
+        silence = if before == confirmed_at { silence + period } else { Duration::ZERO };
         pipeline.check_contact(silence);
 
         // The replica usually confirms its state often enough by itself, but not for a short election timeout.

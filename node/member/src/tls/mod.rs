@@ -23,7 +23,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use arc_swap::ArcSwap;
 use meridian_raft::network::tls::PeerTls;
-use meridian_raft::tick::next_tick;
+use meridian_raft::tick::{TICK, next_tick};
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
@@ -51,7 +51,7 @@ const JOB: Job = Job::new(
 static TLS13_ONLY: &[&SupportedProtocolVersion] = &[&TLS13];
 
 /// Interval between checks for changed files.
-const CHECK_EVERY: Duration = Duration::from_millis(400);
+const CHECK_EVERY: Duration = TICK.saturating_mul(3);
 
 /// Interval between checks of the validity period.
 const CHECK_PERIOD_EVERY: Duration = Duration::from_secs(60);

@@ -31,6 +31,7 @@ use meridian_member::pipeline::{Consistency, LongWork, Pipeline};
 use meridian_member::request::RequestContext;
 use meridian_member::status::RequestError;
 use meridian_member::threads::at_low_priority;
+use meridian_raft::tick::{TICK, next_tick};
 use meridian_raft::unavailable::{Delay, Unavailable};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
@@ -58,8 +59,6 @@ const LIGHT_EVENTS_MAX: usize = 200;
 const STEPS_PER_EVENT: u64 = 100;
 /// Events are refused once a quota is this full.
 const QUOTA_PERCENT_MAX: u64 = 90;
-/// How often due writes are looked for.
-const TICK: Duration = Duration::from_millis(100);
 /// A write is offered no further delivery once it has this many entries.
 const WRITE_ENTRIES: usize = 10_000;
 /// Pause before a failed write is repeated.
@@ -236,7 +235,7 @@ impl Collection {
     /// Commits the collected events until `stop` is cancelled, and what is left at the end.
     pub async fn run(self: Arc<Self>, stop: CancellationToken) {
         let mut writes = JoinSet::new();
-        let next = || tokio::time::timeout(TICK, self.changed.notified());
+        let next = || tokio::time::timeout_at(next_tick(TICK).deadline(), self.changed.notified());
         while stop.run_until_cancelled(next()).await.is_some() {
             self.begin_writes(&mut writes);
             while writes.try_join_next().is_some() {}

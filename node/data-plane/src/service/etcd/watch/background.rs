@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use meridian_raft::tick::next_tick;
+use meridian_raft::tick::{TICK, next_tick};
 use meridian_runtime::task;
 use meridian_storage::watch::Hub;
 use parking_lot::Mutex;
@@ -17,7 +17,7 @@ use super::source::{Member, RulesState};
 /// Number of successive checks without a leader after which streams that require one end, as in etcd.
 const LEADERLESS_CHECKS_MAX: u32 = 3;
 /// Interval of the checks for changed access rules.
-const RULES_INTERVAL: Duration = Duration::from_millis(200);
+const RULES_INTERVAL: Duration = TICK;
 /// Maximum number of concurrent reads of history for all streams.
 const READS_MAX: usize = 2;
 
