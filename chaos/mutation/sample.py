@@ -24,6 +24,24 @@ AREAS = {
     "admission": ["raft/src/{founding,join,roster,membership/check}.rs", "node/src/{run,service}/join.rs"],
     "log": ["storage/src/wal/*.rs"],
     "machine": ["storage/src/machine/**/*.rs"],
+    "stops": ["domain/configuration/src/stop/*.rs", f"{CHANGE}/switches.rs"],
+    "staging": [
+        f"{CHANGE}/{{swap,restored_rows}}.rs",
+        "domain/subject/src/unfinished.rs",
+        "node/src/service/swap/{mod,effect}.rs",
+        "storage/src/machine/swap.rs",
+    ],
+    "streams": [
+        "client/src/config/live/{shared_stream,set,cached_set,cached_values,cache_state}.rs",
+        "node/data-plane/src/service/audience/group.rs",
+    ],
+    "writing-back": [f"{CHANGE}/masks.rs", "client/cli/src/files/{compare,comparison,merge,reconcile}.rs"],
+    "automation": [
+        "domain/src/pending/*.rs",
+        "domain/rollout/src/{evidence,losses,state/roster}.rs",
+        "domain/rotation/src/{readers,transition}.rs",
+    ],
+    "progress": ["raft/src/{progress/*,replica/fitness,replica/succession,replica/tracking}.rs"],
 }
 
 
