@@ -569,7 +569,8 @@ fn a_restore_into_another_cluster_tells_that_secrets_are_unreadable() {
     let warnings = json(&new, &format!("tenant restore shop shop {from}"))["warnings"].to_string();
     assert!(warnings.contains("the secrets of shop cannot be decrypted"), "{warnings}");
 
-    run(&new, warnings.split('`').find_map(|part| part.strip_prefix("meridian ")).unwrap());
+    let advice = warnings.split('`').find_map(|part| part.strip_prefix("meridian ")).unwrap();
+    run(&new, &format!("{advice} --yes"));
     run(&new, &put);
     assert!(run(&new, "--tenant shop run web -- printenv").contains("hunter2"));
 }
