@@ -150,8 +150,11 @@ impl Core {
                 Answer::Unfit => {}
             }
 
-            // A voter with a longer log would not vote for those that have passed so far.
-            if !fit.is_empty() && self.longest_log_of(&fit) >= self.longest_log_of(&open) {
+            // A voter with a longer log would not vote for those that have passed so far. If they
+            // do not need its vote, waiting would only favour a voter that is late for a reason.
+            let can_win = self.longest_log_of(&fit) >= self.longest_log_of(&open)
+                || self.peers.roster().is_quorum(&fit);
+            if !fit.is_empty() && can_win {
                 let time = (began.elapsed() / 2).max(ANSWER_TIME_MIN);
                 deadline = deadline.min(Instant::now() + time);
             }
