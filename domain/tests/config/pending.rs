@@ -177,13 +177,44 @@ fn a_return_to_the_present_share_overrules_the_step_that_a_freeze_holds_up() {
     let mut fixture = ConfigFixture::with_newest_level();
     fixture.commit("ann", vec![content("shop/flags@defaults", FLAGS)]).unwrap();
     fixture.commit("ann", share(10)).unwrap();
-    for (hours, id, percent) in [(1, "first", 20), (2, "peak", 50), (3, "back", 20)] {
-        fixture.schedule_in(hours, id, share(percent));
-    }
+    fixture.schedule_in(1, "first", share(20));
+    fixture.schedule_in(2, "peak", [share(50), vec![path(PROD, "/banner", "true")]].concat());
+    fixture.schedule_in(3, "back", share(20));
     fixture.freeze_prod(2, 4);
 
     let outcomes = ["first", "peak", "back", "peak"].map(|id| fixture.apply_an_hour_later(id));
     assert_eq!(outcomes, ["accepted", "FROZEN", "accepted", "CHANGE_DECLINED"]);
+}
+
+#[test]
+fn an_overdue_step_is_skipped_if_the_next_one_edits_all_its_rules() {
+    let rules = |list: &[(&str, u8)]| {
+        let each = list.iter().map(|(name, percent)| {
+            format!(r#"{{"name":"{name}","percent":{percent},"serve":"on"}}"#)
+        });
+        let list = format!("[{}]", each.collect::<Vec<_>>().join(","));
+        vec![path("shop/flags@environment/prod", "/flags/pay/rules", &list)]
+    };
+    let (a, b, on, off) = (("a", 1), ("b", 2), ("sale", 90), ("sale", 0));
+    for (start, end, expected) in [
+        (vec![a, b, on], vec![a, b, off], "CHANGE_SUPERSEDED"),
+        (vec![("a", 50), b], vec![("a", 70), b, off], "CHANGE_SUPERSEDED"),
+        // The end would not bring what else the start does.
+        (vec![a, b, on], vec![a, b, ("other", 5)], "accepted"),
+        (vec![a, on], vec![a, b, off], "accepted"),
+        (vec![b, a, on], vec![a, b, off], "accepted"),
+    ] {
+        let mut fixture = ConfigFixture::with_newest_level();
+        fixture.commit("ann", vec![content("shop/flags@defaults", FLAGS)]).unwrap();
+        fixture.commit("ann", rules(&[a, b])).unwrap();
+        fixture.schedule_in(1, "start", rules(&start));
+        fixture.schedule_in(2, "end", rules(&end));
+        fixture.tenant.now_ms += HOUR_MS;
+
+        assert_eq!(fixture.apply_an_hour_later("start"), expected, "{start:?} {end:?}");
+        assert_eq!(fixture.apply_an_hour_later("end"), "accepted", "{start:?} {end:?}");
+        assert!(fixture.waiting_ids().is_empty(), "{start:?} {end:?}");
+    }
 }
 
 #[test]

@@ -6,10 +6,12 @@
 //!
 //! | the later step | the earlier one |
 //! |---|---|
-//! | has the same author, and replaces all of its values | is withdrawn |
+//! | has the same author, and replaces all of its values and rules | is withdrawn |
 //! | restores one of its values, or its switch of a flag | is [overruled](super::restatement) |
 //!
 //! All other steps keep their order.
+
+use std::collections::BTreeSet;
 
 use meridian_core::actor::Actor;
 use meridian_core::limits;
@@ -130,12 +132,18 @@ fn fate(
         return Ok(None);
     }
 
-    // Files and rules of flags are merged with what they find, so they replace nothing for certain.
+    // Files are merged with what they find, so they replace nothing for certain. So are the rules
+    // of flags, except those that the step edits.
     let mut replaced: Vec<_> = later.set.edits.iter().filter_map(TouchedValue::named_by).collect();
     replaced.retain(|value| {
         !later.intentions.iter().any(|it| it.layer == value.layer && it.pointer() == value.path)
     });
-    let is_replaced = |own: &TouchedValue| replaced.iter().any(|value| contains(value, own));
+    let is_replaced = |own: &TouchedValue| {
+        let next = planned.iter().rfind(|it| it.layer == own.layer && it.path == own.path);
+        let rules = edited_rules(earlier, own).zip(next.and_then(|it| edited_rules(later, it)));
+        replaced.iter().any(|value| contains(value, own))
+            || rules.is_some_and(|(of_earlier, of_later)| of_earlier.is_subset(&of_later))
+    };
     if earlier.set.scheduled_ms().is_some()
         && Actor::parse(&earlier.author).person == Actor::parse(&later.author).person
         && earlier.set.edits.iter().all(is_of_values)
@@ -156,6 +164,13 @@ fn fate(
         }
     }
     Ok(None)
+}
+
+/// The rules that a change edits, if this value of it is a list of rules.
+fn edited_rules(change: &WaitingChange, value: &TouchedValue) -> Option<BTreeSet<Box<str>>> {
+    let NewValue::Set(list) = &value.after else { return None };
+    let mut intentions = change.intentions.iter();
+    intentions.find(|it| it.layer == value.layer && it.pointer() == value.path)?.edited_rules(list)
 }
 
 /// Whether the content of a layer has the new value already.

@@ -72,6 +72,16 @@ impl RuleIntention {
         rules_of(&self.flag)
     }
 
+    /// The names of the rules that a list adds, changes or removes. `None` if it also changes the
+    /// order of the others.
+    pub(super) fn edited_rules(&self, list: &Value) -> Option<BTreeSet<Box<str>>> {
+        let wanted = digests(&named(Some(list))?);
+
+        let (kept, set): (Vec<_>, Vec<_>) = wanted.iter().partition(|it| self.seen.contains(it));
+        let (known, gone): (Vec<_>, Vec<_>) = self.seen.iter().partition(|it| wanted.contains(it));
+        (kept == known).then(|| set.into_iter().chain(gone).map(|(name, _)| name.clone()).collect())
+    }
+
     /// Repeats the intention. The draft has the list as its author wrote it; `None` if that stays.
     pub(super) fn repeat(&self, draft: &Draft<'_, '_>) -> Result<Option<Repeated>, Rejection> {
         let Some(contents) = Contents::of(draft, &self.layer)? else { return Ok(None) };
