@@ -40,6 +40,10 @@ pub fn missing_document(problem: &str) -> String {
             "the document, its application or the environment does not exist".into()
         }
         "SECRET_NOT_FOUND" => "the secret does not exist".into(),
+        "SECRET_UNREADABLE" => {
+            "a secret cannot be decrypted (SECRET_UNREADABLE): `meridian secret get` shows why"
+                .into()
+        }
         code => format!("there is no document: {code}"),
     }
 }

@@ -131,14 +131,19 @@ fn open_with_any(
 
 /// The error for keys of a tenant that cannot be used.
 pub fn keys_rejection(error: &KeyringError) -> RequestError {
+    let unreadable = |why: String| SecretRejection::Unreadable {
+        name: "keys of the tenant".into(),
+        why: why.into(),
+    };
     let rejection = match error {
         KeyringError::TenantLocked | KeyringError::NoSlotOfKey { .. } => {
             SecretRejection::TenantLocked
         }
-        other => SecretRejection::Unreadable {
-            name: "keys of the tenant".into(),
-            why: other.to_string().into(),
-        },
+        KeyringError::Key(_) => unreadable(format!(
+            "{error}. If the tenant was restored from another cluster, discard its keys with \
+             `meridian secret key destroy`, and store each secret again"
+        )),
+        other => unreadable(other.to_string()),
     };
     rejection.into()
 }

@@ -169,9 +169,12 @@ fn check_environments(draft: &Draft<'_, '_>, removed: &[Environment]) -> Result<
         // with this name.
         if protection::approvals_in(draft.stored(), name)? > 0 && first(RowKind::Secret)?.is_some()
         {
-            let by = "it is protected and has secrets, perhaps deleted ones; destroy them with \
-                              `meridian secret delete --permanently`. If documents still need them, end its \
-                              protection first, and destroy them after the environment is deleted".into();
+            let by = format!(
+                "it is protected and has secrets, perhaps deleted ones; destroy them with `meridian \
+                 secret delete --permanently`, after which its programs get inherited ones. If \
+                 documents still need them, end its protection first with `meridian env change \
+                 {name} --approvals 0 --parent ''`, and destroy them after the environment is deleted"
+            );
             return Err(in_use(name, by).into());
         }
     }
