@@ -137,6 +137,7 @@ fn fix_checksums(file: &mut [u8]) {
     }
     file[..8].copy_from_slice(b"MERIDSNP");
     let mut hasher = Sha256::new().chain_update(&file[..START]);
+    let has_digests = file[8] >= 4;
     let (mut at, mut position) = (START, 0_u32);
     let (mut facts, mut versions) = (0_u64, 0_u64);
     while at + FRAME <= file.len() {
@@ -156,7 +157,8 @@ fn fix_checksums(file: &mut [u8]) {
             body[24..56].copy_from_slice(&hasher.clone().finalize());
         } else {
             hasher.update(&head[..9]);
-            hasher.update(&*body);
+            let digest = xxhash_rust::xxh3::xxh3_128(body).to_le_bytes();
+            hasher.update(if has_digests { &digest[..] } else { &*body });
         }
         if kind == b'c' {
             count(body, &mut facts, &mut versions);

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use meridian_audit::sha256::Sha256;
 use meridian_core::revision::LogId;
+use xxhash_rust::xxh3::xxh3_128;
 
 use crate::disk::{File, encrypted};
 use crate::fault::Fault;
@@ -14,7 +15,10 @@ use crate::history::packed::{Malformed, Memory, Unpacker};
 pub const MAGIC: &[u8; 8] = b"MERIDSNP";
 
 /// The newest format that this version of the program writes and reads.
-pub const FORMAT: u32 = 3;
+pub const FORMAT: u32 = 4;
+
+/// The last format whose hash covers the contents of frames themselves; there is no other difference.
+const FORMAT_WITHOUT_DIGESTS: u32 = 3;
 
 /// The format of a state that refers to no parts of audit trails. Its rows have whole keys.
 pub const FORMAT_WITHOUT_PARTS: u32 = 2;
@@ -114,7 +118,7 @@ pub struct Trailer {
     pub facts: u64,
     /// The number of versions.
     pub versions: u64,
-    /// The SHA-256 of everything before the trailer.
+    /// The hash of everything before the trailer.
     pub hash: [u8; 32],
 }
 
@@ -146,7 +150,7 @@ pub struct FrameWriter {
     file: Arc<dyn File>,
     offset: u64,
     position: u32,
-    hasher: Sha256,
+    hasher: FileHasher,
 }
 
 impl FrameWriter {
@@ -155,8 +159,7 @@ impl FrameWriter {
         let mut start = MAGIC.to_vec();
         start.extend_from_slice(&format.to_le_bytes());
         file.write_at(&start, 0)?;
-        let mut hasher = Sha256::default();
-        hasher.update(&start);
+        let hasher = FileHasher::new(format);
         let mut writer = Self { file, offset: start.len() as u64, position: 0, hasher };
         writer.frame(Kind::Head, &head.encode())?;
         Ok(writer)
@@ -169,8 +172,7 @@ impl FrameWriter {
             return Err(Fault::Inconsistent { what });
         }
         let header = frame_header(self.position, kind, content.len());
-        self.hasher.update(&header);
-        self.hasher.update(content);
+        self.hasher.add(&header, content);
         let header = [&header[..], &checksum(&header, content).to_le_bytes()].concat();
         for part in [&header[..], content] {
             self.file.write_at(part, self.offset)?;
@@ -201,7 +203,7 @@ pub struct FrameReader<'a> {
     size: u64,
     offset: u64,
     position: u32,
-    hasher: Option<Sha256>,
+    hasher: Option<FileHasher>,
 }
 
 /// The next part of a file.
@@ -233,10 +235,7 @@ impl<'a> FrameReader<'a> {
         if !(FORMAT_WITHOUT_TRAILS..=FORMAT).contains(&format) {
             return Err(damaged(file.path(), 8, "the format is unknown"));
         }
-        let mut hasher = hash.then(Sha256::default);
-        if let Some(hasher) = &mut hasher {
-            hasher.update(&start);
-        }
+        let hasher = hash.then(|| FileHasher::new(format));
         let size = file.size()?;
         let offset = FILE_HEADER_BYTES as u64;
         let mut reader = Self { file, format, size, offset, position: 0, hasher };
@@ -326,9 +325,39 @@ impl<'a> FrameReader<'a> {
 
     fn hash(&mut self, kind: Kind, content: &[u8]) {
         if let Some(hasher) = &mut self.hasher {
-            hasher.update(&frame_header(self.position, kind, content.len()));
-            hasher.update(content);
+            hasher.add(&frame_header(self.position, kind, content.len()), content);
         }
+    }
+}
+
+/// Computes the hash in the trailer.
+#[derive(Clone)]
+struct FileHasher {
+    sha256: Sha256,
+    format: u32,
+}
+
+impl FileHasher {
+    fn new(format: u32) -> Self {
+        let mut sha256 = Sha256::default();
+        sha256.update(MAGIC);
+        sha256.update(&format.to_le_bytes());
+        Self { sha256, format }
+    }
+
+    fn add(&mut self, header: &[u8; 9], content: &[u8]) {
+        self.sha256.update(header);
+        if self.format > FORMAT_WITHOUT_DIGESTS {
+            // Each snapshot hashes all values again, and without special instructions SHA-256 would
+            // cost more than writing them. The hash has no key, so it only ever detects damage.
+            self.sha256.update(&xxh3_128(content).to_le_bytes());
+        } else {
+            self.sha256.update(content);
+        }
+    }
+
+    fn finish(self) -> [u8; 32] {
+        self.sha256.finish()
     }
 }
 

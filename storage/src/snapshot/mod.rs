@@ -23,7 +23,8 @@
 //! cluster requires it: the two highest bits of the number distinguish versions (0), bodies (1) and tiles (2) of audit
 //! trails, see [`crate::row::Series`]. Format 3 lacks the rows of audit records that are in parts
 //! ([`crate::audit::Parts`]), and identifies them by their tree; [`complete()`] adds them again.
-//! It also omits the prefix that a key shares with the previous one.
+//! It also omits the prefix that a key shares with the previous one. Format 4 is the same, but its hash covers the
+//! XXH3-128 of each content instead of the content. It is written instead of format 3.
 //!
 //! Facts come first, sorted by key; then versions, sorted by tenant, revision and sub. Each chunk repeats the number of
 //! its tenant, and its first row is packed like a first one, so each chunk can be read alone.

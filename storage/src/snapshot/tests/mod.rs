@@ -159,9 +159,9 @@ fn the_same_position_makes_the_same_bytes_however_it_was_reached() {
 #[test]
 fn a_newer_format_is_named_as_such() {
     let (disk, file, _) = small_snapshot();
-    disk.overwrite(&file.path, 8, &[4]);
+    disk.overwrite(&file.path, 8, &[5]);
     let opened = open(&disk, &file.path);
-    assert!(matches!(opened, Err(Fault::NewerFormat { found: 4, known: 3, .. })));
+    assert!(matches!(opened, Err(Fault::NewerFormat { found: 5, known: 4, .. })));
 }
 
 #[test]

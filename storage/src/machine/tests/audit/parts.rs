@@ -420,9 +420,9 @@ fn the_formats_are_unchanged() {
     member.prune(512);
     member.parts().prune(member.ids()[1], 512).unwrap();
     let written = member.snapshot();
-    assert!(frozen("snapshot-3-prefixes.bin", &written) == written);
+    assert!(frozen("snapshot-4.bin", &written) == written);
 
-    // Prefixes are optional, so a sample with whole keys has the same rows.
+    // Format 3 has the same rows, with prefixes and with whole keys.
     let rows = |bytes: &[u8]| {
         let (disk, path, mut rows) = (FaultyDisk::new(), Path::new("/copy/file"), vec![]);
         disk.create_dir_all(Path::new("/copy")).unwrap();
@@ -435,7 +435,9 @@ fn the_formats_are_unchanged() {
         file.versions(&mut collect).unwrap();
         (file.facts().unwrap(), rows)
     };
-    assert_eq!(rows(&frozen("snapshot-3.bin", &written)), rows(&written));
+    for name in ["snapshot-3-prefixes.bin", "snapshot-3.bin"] {
+        assert_eq!(rows(&frozen(name, &written)), rows(&written), "{name}");
+    }
 
     // Another version of zstd may compress differently, so the part is only read.
     let id = member.ids()[1];
