@@ -136,6 +136,21 @@ async fn the_secrets_that_outlive_an_undone_environment_are_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_environment_that_is_created_again_announces_no_inherited_secret() {
+    let secured = start().await;
+    let lines = [
+        "secret put shop/db --env prod --file build.rs",
+        "env create qa --parent prod",
+        "secret put shop/db --env qa --file Cargo.toml",
+        "env delete qa",
+    ];
+    run_all(&secured, &lines).await;
+    let (succeeded, said) = run(&secured, &secured.root, "env create qa --parent prod").await;
+    assert!(succeeded && said.contains("new environment qa"), "{said}");
+    assert!(!said.contains("shop/db"), "{said}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_flag_is_described_by_what_its_users_get() {
     let secured = start().await;
     let script = r#"

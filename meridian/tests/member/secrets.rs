@@ -12,6 +12,7 @@ use meridian_proto::api::v1::{FollowedDocument, WatchDocumentsRequest};
 use serde_json::Value;
 
 use crate::access::configuration::{run, run_all};
+use crate::access::team::{expect, join};
 use crate::access::{SecuredMember, within_timeout};
 use crate::rest::send_request;
 use crate::test_member::TestMember;
@@ -326,6 +327,46 @@ async fn secrets_survive_every_change_of_keys_but_their_destruction() {
     assert_eq!(code(client.secret_get("shop/new").await), "SECRET_UNREADABLE");
     client.secret_keys_purge("default").await.unwrap();
     assert_eq!(code(client.secret_keys_undelete(true).await), "SECRET_NOT_FOUND");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_version_whose_keys_are_destroyed_does_not_become_current_again() {
+    let secured = SecuredMember::with(ENCRYPTED).await;
+    let furnish = [
+        "app create shop",
+        "secret put shop/db --file Cargo.toml",
+        "secret put shop/db --file build.rs",
+        "secret put shop/gone --file Cargo.toml",
+        "secret delete shop/gone",
+    ];
+    run_all(&secured, &furnish).await;
+    let root = &*secured.root;
+    let custodian = &*join(&secured, "kim", &["meridian:key-custodian"]).await;
+    let reader = &*join(&secured, "re", &["meridian:reader"]).await;
+
+    let first = r#"no version 1 of "shop/db" cannot be decrypted"#;
+    let second = r#"no version 2 of "shop/db" cannot be decrypted"#;
+    let steps = [
+        (custodian, "secret key destroy default --yes", "ok"),
+        (root, "secret rollback shop/db 1", first),
+        // The new keys have the numbers of the destroyed ones.
+        (root, "change create renew --secret shop/db=Cargo.toml", "ok"),
+        (root, "change apply renew", "ok"),
+        (root, "secret rollback shop/db", second),
+        (root, "change revert renew", second),
+        (root, "secret restore shop/gone", "no meridian secret put shop/gone"),
+        (reader, "secret rollback shop/db 1", "no permission denied"),
+        (reader, "change revert renew", "no permission denied"),
+        (root, "secret get shop/db", "ok [package]"),
+        // The old versions are readable again with their keys.
+        (custodian, "secret key restore --replace", "ok"),
+        (root, "change revert renew", "ok"),
+        (root, "secret get shop/db", "ok fn main"),
+        (root, "secret rollback shop/db 1", "ok"),
+        (root, "secret restore shop/gone", "ok"),
+        (root, "secret get shop/gone", "ok [package]"),
+    ];
+    expect(&secured, &steps).await;
 }
 
 /// The password in a JSON document.

@@ -16,7 +16,7 @@ use bytes::Bytes;
 use meridian_domain::name::TenantId;
 use meridian_domain::revision::Revision;
 use meridian_domain::secret::SecretRejection;
-use meridian_keyring::error::KeyringError;
+use meridian_keyring::error::{KeyringError, OpenError};
 use meridian_keyring::slot::Slot;
 use meridian_keyring::tenant::{TenantCipher, TenantKeys};
 use meridian_keyring::{Key, Keyring};
@@ -139,9 +139,11 @@ pub fn keys_rejection(error: &KeyringError) -> RequestError {
         KeyringError::TenantLocked | KeyringError::NoSlotOfKey { .. } => {
             SecretRejection::TenantLocked
         }
-        KeyringError::Key(_) => unreadable(format!(
-            "{error}. If the tenant was restored from another cluster, discard its keys with \
-             `meridian secret key destroy`, and store each secret again"
+        // Keys of another cluster look like damaged keys, or like keys whose root key is missing.
+        KeyringError::Key(OpenError::Altered | OpenError::UnknownKey(_)) => unreadable(format!(
+            "{error}. First check the root key with `meridian keys status`, and try another \
+             member. Only as a last resort for a tenant that was moved from another cluster: \
+             `meridian secret key destroy` gives up all its secrets, and each must be stored again"
         )),
         other => unreadable(other.to_string()),
     };
@@ -156,6 +158,18 @@ mod tests {
 
     use super::*;
     use crate::directory::{Directory, Ids};
+
+    #[test]
+    fn the_destruction_of_unreadable_keys_is_only_the_last_resort() {
+        let message = |error| keys_rejection(&KeyringError::Key(error)).to_string();
+        let foreign = message(OpenError::Altered);
+        let (safe, destructive) = foreign.split_once("Only as a last resort").unwrap();
+        assert!(safe.contains("keys status") && !safe.contains("destroy"), "{foreign}");
+        assert!(destructive.contains("moved from another cluster"), "{foreign}");
+
+        let damaged = message(OpenError::Truncated);
+        assert!(damaged.contains("backup") && !damaged.contains("destroy"), "{damaged}");
+    }
 
     #[test]
     fn a_tenant_needs_its_old_key_until_the_new_lock_is_applied() {

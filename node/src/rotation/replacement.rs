@@ -92,7 +92,7 @@ async fn check_plain(
     })
 }
 
-/// Makes a version CURRENT again, unless programs could not log in with it.
+/// Makes a version CURRENT again, unless programs could not decrypt it or log in with it.
 pub async fn roll_back(
     pipeline: &Pipeline,
     ctx: &RequestContext,
@@ -104,6 +104,7 @@ pub async fn roll_back(
     let tenant = pipeline.tenant(ctx).await?;
     // Checked first: others must not cause logins at the target.
     pipeline.permit(ctx, &tenant, Action::Write(&Intent::feature(write.clone()))).await?;
+    Box::pin(Secrets::new(pipeline).reject_unreadable(ctx, &write)).await?;
 
     for _ in 0..ROLLBACKS_MAX {
         let Some((found, wanted)) = rotation_of(pipeline, ctx, secret, version).await? else {

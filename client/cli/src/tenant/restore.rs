@@ -185,7 +185,10 @@ impl RestoreTenant {
         });
         let (keys, edits) = (counted(keys, "key"), counted(edits, "object"));
         let omitted = if leased == 1 { "key of a lease was" } else { "keys of leases were" };
-        let next = if *name == self.name {
+        // Another cluster does not have the original.
+        let original = client.tenant_show(&self.name).await;
+        let is_missing = original.is_err_and(|error| error.code() == Some("TENANT_NOT_FOUND"));
+        let next = if *name == self.name || is_missing {
             String::new()
         } else {
             format!("\nCompare them with `meridian tenant diff {} {name}`", self.name)

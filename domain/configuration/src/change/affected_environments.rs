@@ -20,7 +20,7 @@
 use std::collections::BTreeSet;
 
 use meridian_core::rejection::Rejection;
-use meridian_secret_value::{Label, Selector};
+use meridian_secret_value::{Label, Selector, Versions};
 
 use crate::change::environment_rows;
 use crate::change::switches;
@@ -312,7 +312,11 @@ fn changed_secrets(
     }
     for owner in &moved {
         for key in environment_rows::keys(draft, RowKind::Secret, owner)? {
-            if let Key::Secret(name) = key {
+            // A secret that was deleted with an earlier environment of this name gives no value.
+            let versions: Versions = draft.state(&key)?.unwrap_or_default();
+            if let Key::Secret(name) = key
+                && versions.labelled(Label::Current).is_some()
+            {
                 names.insert(name.at(None));
             }
         }

@@ -173,7 +173,9 @@ fn check_environments(draft: &Draft<'_, '_>, removed: &[Environment]) -> Result<
                 "it is protected and has secrets, perhaps deleted ones; destroy them with `meridian \
                  secret delete --permanently`, after which its programs get inherited ones. If \
                  documents still need them, end its protection first with `meridian env change \
-                 {name} --approvals 0 --parent ''`, and destroy them after the environment is deleted"
+                 {name} --approvals 0 --parent ''`, and destroy them after the environment is \
+                 deleted. Without its parent it loses its inherited values and secrets, so stop \
+                 its programs first"
             );
             return Err(in_use(name, by).into());
         }

@@ -63,7 +63,7 @@
 //! | [`directory_owners`] | the directory that owns an object, and its one waiting change |
 //! | [`recent_activity`] | what has happened since a revision, also without a record |
 //! | [`history_redaction`] | removing secrets from these records |
-//! | [`secret`] | new versions of secrets |
+//! | [`secret`], [`reverted_secrets`] | new versions of secrets, and old ones that return |
 //! | [`transfer`] | the edits that promote, copy and rename |
 //! | [`swap`], [`restored_rows`] | the swap of two tenants; the rows of a tenant from a backup |
 //! | [`plan`] | all steps in order, for dry runs and for commits |
@@ -137,6 +137,7 @@ pub mod replaced_references;
 pub mod restatement;
 pub mod restored_rows;
 mod revert;
+pub mod reverted_secrets;
 pub mod review;
 mod rollback;
 mod rollback_permissions;

@@ -155,6 +155,14 @@ rejections! {
         /// The stored value is missing or damaged, or its key was destroyed.
         #[error("meridian: the secret {name:?} cannot be encrypted or decrypted: {why}")]
         Unreadable { name: String, why: Box<str> } => Unreadable "SECRET_UNREADABLE";
+        /// A rollback, a revert or a restore would make an unreadable version CURRENT.
+        #[error("meridian: version {number} of {name:?} cannot be decrypted, so programs could not start with it")]
+        UnreadableVersion { name: String, number: u32 } => Precondition "SECRET_VERSION",
+            (format!(
+                "nothing was changed; store the value again with `meridian secret put {}`. If its keys were destroyed, see \
+                 `meridian secret key restore --help`",
+                arguments(name)
+            ));
         /// A read at a compacted revision needs a secret that has changed since then.
         #[error("meridian: the secret {name:?} has changed since this revision, which is compacted, so its value at that time is unknown")]
         Forgotten { name: String } => Precondition "SECRET_VERSION",

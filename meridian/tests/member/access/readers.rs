@@ -63,6 +63,24 @@ async fn a_new_child_that_opens_protected_secrets_needs_approval_for_exactly_its
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_program_loses_no_access_that_another_of_its_tokens_keeps() {
+    let (secured, ..) = with_secret().await;
+    let root = &*secured.root;
+    run_all(&secured, &["env create preview --parent prod"]).await;
+    issue(&secured, "--app shop --env preview").await;
+    issue(&secured, "--app shop --env dev").await;
+    let delete = "env delete preview --dry-run";
+    expect(&secured, &[(root, delete, "ok program:shop can no longer read secrets")]).await;
+
+    let kept = &*issue(&secured, "--app shop --env prod").await;
+    issue(&secured, "tester --app shop --env preview").await;
+    let (succeeded, plan) = run(&secured, root, delete).await;
+    assert!(succeeded && plan.contains("program:tester can no longer read secrets"), "{plan}");
+    assert!(!plan.contains("program:shop"), "{plan}");
+    expect(&secured, &[(kept, "secret get shop/db --env prod", "ok [package]")]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_approver_of_a_protected_environment_decides_about_its_future_children() {
     let (secured, ed, _) = with_secret().await;
     let (root, ed) = (&*secured.root, &*ed);
@@ -428,6 +446,7 @@ async fn a_reorganisation_opens_no_protected_secret_unseen() {
         (agency, "secret get shop/db --env sandbox", "ok [package]"),
         // A deleted secret could be restored in a new environment of this name.
         (root, "env delete prod-us --propose=close", "no is protected and has secrets"),
+        (root, "env delete prod-us --propose=close", "no it loses its inherited values"),
         (root, "secret delete shop/key --env prod-us --propose=soft", "ok"),
         (local, "change approve soft", "ok"),
         (root, "change apply soft", "no environment \"prod\""),

@@ -566,8 +566,13 @@ fn a_restore_into_another_cluster_tells_that_secrets_are_unreadable() {
 
     let new = start();
     let from = format!("--from {dir}/backups --identity {dir}/identity --scratch {dir}/scratch");
+    let moved = run(&new, &format!("tenant restore shop moved {from}"));
+    assert!(moved.contains("Restored tenant") && !moved.contains("tenant diff"), "{moved}");
     let warnings = json(&new, &format!("tenant restore shop shop {from}"))["warnings"].to_string();
     assert!(warnings.contains("the secrets of shop cannot be decrypted"), "{warnings}");
+    let put_words: Vec<_> = put.split(' ').collect();
+    let refusal = format!("{:?}", new.try_meridian(0, &put_words).unwrap_err());
+    assert!(refusal.contains("Only as a last resort for a tenant that was moved"), "{refusal}");
 
     let advice = warnings.split('`').find_map(|part| part.strip_prefix("meridian ")).unwrap();
     run(&new, &format!("{advice} --yes"));

@@ -15,6 +15,7 @@ use meridian_domain::access::{self, Action};
 use meridian_domain::change::applied_secret::{AppliedVersion, ReadAppliedSecret};
 use meridian_domain::change::persons::author;
 use meridian_domain::change::replaced_references::ReplacedReferences;
+use meridian_domain::change::reverted_secrets::ReadRevertedSecrets;
 use meridian_domain::change::set::secret::SecretEdit;
 use meridian_domain::change::set::{ChangeSet, Edit};
 use meridian_domain::secret::SecretRejection;
@@ -142,6 +143,20 @@ impl Changes<'_> {
             }
         }
         Ok(())
+    }
+
+    /// The stored versions that a change would make CURRENT again.
+    pub(super) async fn reverted_secrets(
+        self,
+        ctx: &RequestContext,
+        set: &ChangeSet,
+    ) -> Result<Vec<AppliedSecret>, RequestError> {
+        if !set.edits.iter().any(|edit| matches!(edit, Edit::Revert { .. })) {
+            return Ok(vec![]);
+        }
+        let system = self.pipeline.system_context(ctx.tenant.clone());
+        let read = ReadRevertedSecrets(set);
+        Ok(self.pipeline.read(&system, &read, Consistency::Linearizable).await?.content)
     }
 
     /// The value of a version; `None` if it is gone.

@@ -157,11 +157,15 @@ impl<'a> Changes<'a> {
 
         Box::pin(self.reject_revealed_secrets(ctx, &change.set)).await?;
 
+        let reverted = Box::pin(self.reverted_secrets(ctx, &change.set)).await?;
         let has_secrets = !change.values.is_empty();
-        if has_secrets {
-            // Checked before the keys of the tenant are created.
+        if has_secrets || !reverted.is_empty() {
+            // Checked before the keys of the tenant are created or used.
             let permitted = intent(&change.set);
             self.pipeline.permit(ctx, &tenant, Action::Write(&permitted)).await?;
+        }
+        for secret in reverted {
+            Box::pin(Secrets::new(self.pipeline).check_readable(ctx, secret)).await?;
         }
 
         if change.set.edits.iter().any(|edit| matches!(edit, Edit::AllowExchange { .. })) {

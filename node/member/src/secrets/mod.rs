@@ -11,6 +11,7 @@
 //! | [`recipient`] | who gets an error instead of a mask |
 //! | [`flags`] | feature flags with secrets that the caller may not read |
 //! | `masks` | masks that are written back as values |
+//! | `old_versions` | versions that become CURRENT again, unless their keys are gone |
 //! | [`revoked`] | logins that a rotation has revoked |
 //! | [`object`] | several secrets that a client of Vault writes together |
 //! | [`keys`] | the keys of a tenant |
@@ -29,6 +30,7 @@ pub mod history;
 pub mod keys;
 mod masks;
 pub mod object;
+mod old_versions;
 pub mod recipient;
 pub mod revoked;
 pub mod subjects;
@@ -271,6 +273,7 @@ impl<'a> Secrets<'a> {
         operation: SecretOperation,
     ) -> Result<Answer<u32>, RequestError> {
         let write = SecretWrite { name: name.clone(), operation };
+        Box::pin(self.reject_unreadable(ctx, &write)).await?;
         self.pipeline.write_answered(ctx, write).await
     }
 

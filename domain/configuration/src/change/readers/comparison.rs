@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem::discriminant;
 
 use meridian_access::compile::CompiledRights;
 use meridian_access::decide::is_allowed;
@@ -53,6 +54,13 @@ pub(super) struct Comparison<'c> {
     subjects: Vec<Peers>,
     work: Cell<usize>,
     pub found: Readers,
+}
+
+/// Something that subjects with the same roles can no longer read.
+struct Loss<'p> {
+    difference: AccessDifference,
+    peers: &'p Peers,
+    names: BTreeSet<Box<str>>,
 }
 
 /// The environments at one time.
@@ -152,6 +160,7 @@ impl<'c> Comparison<'c> {
         }
 
         let mut changes: BTreeMap<AccessDifference, BTreeSet<Box<str>>> = BTreeMap::new();
+        let mut losses = vec![];
         for peers in self.subjects.iter().take_while(|_| self.has_time()) {
             let mut differences = BTreeSet::new();
             let circumstances = peers.circumstances(self.rules, self.now_ms)?;
@@ -164,9 +173,20 @@ impl<'c> Comparison<'c> {
                 let members = self.active(peers)?;
                 for difference in differences.into_iter().filter(|_| !members.is_empty()) {
                     let names = members.iter().map(|(_, name)| name.clone());
-                    changes.entry(difference).or_default().extend(names);
+                    if difference.is_loss {
+                        losses.push(Loss { difference, peers, names: names.collect() });
+                    } else {
+                        changes.entry(difference).or_default().extend(names);
+                    }
                 }
             }
+        }
+
+        // Decided first: the work for losses must not make the gains unknown, which needs approvals.
+        let is_complete = self.has_time();
+        self.remove_kept(&mut losses)?;
+        for loss in losses.into_iter().filter(|loss| !loss.names.is_empty()) {
+            changes.entry(loss.difference).or_default().extend(loss.names);
         }
 
         for (difference, names) in changes.iter().filter(|(it, _)| !it.is_loss) {
@@ -176,13 +196,50 @@ impl<'c> Comparison<'c> {
                 self.expose(owner, extent, &names.iter().map(|name| &**name).collect::<Vec<_>>());
             }
         }
-        if !self.has_time() {
+        if !is_complete {
             self.found.is_incomplete = true;
             for owner in &owners {
                 self.expose(owner, &Extent::All, &[UNKNOWN_READERS]);
             }
         }
         self.found.changes = changes;
+        Ok(())
+    }
+
+    /// Removes the names that keep the access through other roles. All tokens of a holder have the
+    /// same name, so a program can have one for `prod` and one for a child that is deleted.
+    fn remove_kept(&self, losses: &mut [Loss<'_>]) -> Result<(), Rejection> {
+        if losses.is_empty() || !self.has_time() {
+            return Ok(());
+        }
+        // Access that is limited by time or by conditions does not make up for a loss.
+        let unconditional = Conditions::default();
+        let keepers = subjects::all(self.rules, self.now_ms, |roles| {
+            roles.iter().all(|role| role.window.is_always())
+        })?;
+
+        for loss in losses {
+            let Some(owner) = &loss.difference.environment else { continue };
+            let content = discriminant(&loss.difference.content);
+            for keeper in keepers.iter().take_while(|_| self.has_time()) {
+                self.spend(keeper.members.len());
+                if !keeper.members.iter().any(|(_, name)| loss.names.contains(name)) {
+                    continue;
+                }
+
+                let [before, _] = self.rights(loss.peers, None)?;
+                let [_, after] = self.rights(keeper, Some(&unconditional))?;
+                let remaining = self.differences(loss.peers, &[before, after], owner);
+                let is_lost =
+                    remaining.iter().any(|it| it.is_loss && discriminant(&it.content) == content);
+                // A comparison that reaches the limit finds no differences.
+                if !is_lost && self.has_time() {
+                    for (_, name) in &keeper.members {
+                        loss.names.remove(name);
+                    }
+                }
+            }
+        }
         Ok(())
     }
 
