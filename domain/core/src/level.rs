@@ -289,6 +289,9 @@ features! {
 
     /// The use of an exception names the protected ancestors. Older members cannot read such rows.
     EXCEPTION_PROTECTORS = 7, "exceptions of a child that its parent's approver can still review after a move";
+
+    /// A waiting change names the scheduled changes that it follows. Older members cannot read it.
+    SHARED_SCHEDULES = 7, "scheduled steps of one value that have different authors";
 }
 
 /// The highest level that this program supports.

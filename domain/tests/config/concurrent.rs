@@ -9,10 +9,6 @@ use meridian_domain::config::reader::{RowReader, Rows as _};
 
 use super::*;
 
-fn unset(at: &str, pointer: &str) -> Edit {
-    Edit::UnsetPath { layer: layer(at), pointer: Pointer::parse(pointer).unwrap() }
-}
-
 fn remove(at: &str) -> Edit {
     Edit::RemoveContent { layer: layer(at), base: None }
 }
@@ -256,10 +252,10 @@ fn other_edits_between_the_steps_of_a_plan_are_conflicts() {
         assert_eq!(fixture.plan(&plan[1]).conflicts.len(), 1);
         assert_eq!(code(apply(&mut fixture, &plan[1])), "CONFIG_MOVED");
     }
-    // The plan of somebody else, and the steps in another order.
+    // A plan that somebody else has made afterwards, and the steps in another order.
     let mut fixture = cart();
-    let theirs = plan_of_hours(&mut fixture, "eve", steps());
     let own = plan_of_hours(&mut fixture, "ann", steps());
+    let theirs = plan_of_hours(&mut fixture, "eve", steps());
     fixture.tenant.now_ms += 2 * 3_600_000;
     apply(&mut fixture, &theirs[0]).unwrap();
     assert_eq!(code(apply(&mut fixture, &own[1])), "CONFIG_MOVED");

@@ -33,6 +33,7 @@ mod reserve;
 mod rollbacks;
 mod rollout_errors;
 mod rollouts;
+mod scheduled_ends;
 mod schemas;
 mod secrets;
 mod segments;
@@ -190,6 +191,10 @@ fn path(at: &str, pointer: &str, value: &str) -> Edit {
         pointer: Pointer::parse(pointer).unwrap(),
         value: json::read(value.as_bytes()).unwrap(),
     }
+}
+
+fn unset(at: &str, pointer: &str) -> Edit {
+    Edit::UnsetPath { layer: layer(at), pointer: Pointer::parse(pointer).unwrap() }
 }
 
 fn application(name: &str) -> Edit {

@@ -6,11 +6,21 @@ use meridian_domain::time::HOUR_MS;
 
 use super::*;
 
-const PROD: &str = "shop/limits@environment/prod";
-const FLAGS: &str = r#"{"flags":{"pay":{"variants":{"on":true,"off":false},"default":"on"}}}"#;
+pub(super) const PROD: &str = "shop/limits@environment/prod";
+pub(super) const FLAGS: &str =
+    r#"{"flags":{"pay":{"variants":{"on":true,"off":false},"default":"on"}}}"#;
+
+/// Sets the rules of the flag in prod, each with its share.
+pub(super) fn rules(list: &[(&str, u8)]) -> Vec<Edit> {
+    let each = list
+        .iter()
+        .map(|(name, percent)| format!(r#"{{"name":"{name}","percent":{percent},"serve":"on"}}"#));
+    let list = format!("[{}]", each.collect::<Vec<_>>().join(","));
+    vec![path("shop/flags@environment/prod", "/flags/pay/rules", &list)]
+}
 
 impl ConfigFixture {
-    fn with_newest_level() -> Self {
+    pub(super) fn with_newest_level() -> Self {
         let mut fixture = Self::with_sample_data();
         fixture.tenant.level = meridian_domain::level::NEWEST;
         fixture
@@ -21,7 +31,7 @@ impl ConfigFixture {
         self.schedule_by("sam", hours, id, edits);
     }
 
-    fn schedule_by(&mut self, author: &str, hours: u64, id: &str, edits: Vec<Edit>) {
+    pub(super) fn schedule_by(&mut self, author: &str, hours: u64, id: &str, edits: Vec<Edit>) {
         let not_before_ms = self.tenant.now_ms + hours * HOUR_MS;
         let set = ChangeSet { not_before_ms, ..ChangeSet::new(change_id(id), edits) };
         self.operation(author, ChangeOperation::Propose(set)).unwrap();
@@ -188,21 +198,14 @@ fn a_return_to_the_present_share_overrules_the_step_that_a_freeze_holds_up() {
 
 #[test]
 fn an_overdue_step_is_skipped_if_the_next_one_edits_all_its_rules() {
-    let rules = |list: &[(&str, u8)]| {
-        let each = list.iter().map(|(name, percent)| {
-            format!(r#"{{"name":"{name}","percent":{percent},"serve":"on"}}"#)
-        });
-        let list = format!("[{}]", each.collect::<Vec<_>>().join(","));
-        vec![path("shop/flags@environment/prod", "/flags/pay/rules", &list)]
-    };
     let (a, b, on, off) = (("a", 1), ("b", 2), ("sale", 90), ("sale", 0));
     for (start, end, expected) in [
         (vec![a, b, on], vec![a, b, off], "CHANGE_SUPERSEDED"),
         (vec![("a", 50), b], vec![("a", 70), b, off], "CHANGE_SUPERSEDED"),
-        // The end would not bring what else the start does.
+        // The next step would not bring what else this one does.
         (vec![a, b, on], vec![a, b, ("other", 5)], "accepted"),
-        (vec![a, on], vec![a, b, off], "accepted"),
-        (vec![b, a, on], vec![a, b, off], "accepted"),
+        (vec![a, on], vec![a, b, ("sale", 95)], "accepted"),
+        (vec![b, a, on], vec![a, b, ("sale", 95)], "accepted"),
     ] {
         let mut fixture = ConfigFixture::with_newest_level();
         fixture.commit("ann", vec![content("shop/flags@defaults", FLAGS)]).unwrap();

@@ -379,6 +379,8 @@ fn notes(input: &Input<'_>) -> &'static [&'static str] {
              After the start, check `meridian access token list`, revoke those tokens again, and issue new ones for your programs.",
             "People who were disabled or deleted later can log in again, with the passwords and roles of that time.\n\
              Lock them out again with `meridian access user disable NAME`.",
+            "Later stops of flags and replacements of secrets are lost, so repeat them. Overdue scheduled changes take effect at the\n\
+             start, even if they were withdrawn later. To check `meridian change list` first, restore with --muted.",
         ],
     }
 }

@@ -270,9 +270,9 @@ async fn commands_for_flags_can_be_scheduled() {
     let root = &*secured.root;
     let steps = [
         (root, "flag rollout shop/pay 20 --env prod", "ok"),
+        (root, "flag rollout shop/pay 20 --env prod --not-before 1h", "no nothing was scheduled"),
         (root, "flag off shop/pay --env prod --not-before 2h --propose=end", "ok is waiting"),
         (root, "change apply end", "no scheduled for a later time"),
-        (root, "flag rollout shop/pay 20 --env prod --not-before 1h", "no nothing was scheduled"),
         (root, "flag rollout shop/pay 50 --env prod --not-before 2s", "ok is waiting"),
     ];
     expect(&secured, &steps).await;

@@ -225,7 +225,7 @@ async fn writes_explanations_and_a_departure_name_pending_work() {
         (root, "flag rule shop/new staff --attribute team=qa --serve on --env prod", "ok"),
         (root, "flag rollout shop/new 20 --env prod", "ok"),
         (ann, &format!("flag rollout shop/new 50 --propose=half {later}"), "ok"),
-        (ann, &format!("flag rollout shop/new 20 {later}"), "no nothing was scheduled"),
+        (ann, &format!("flag rollout shop/new 20 --dry-run {later}"), "ok no changes"),
         (root, "flag rule shop/new staff --serve on --env prod", "ok nothing changed"),
         (root, "flag rollout shop/new 20 --env prod", "ok but waits for a person"),
         (root, "change plan half", "ok has set a value again"),

@@ -65,3 +65,27 @@ async fn neither_does_a_sale_that_is_a_rule_of_a_flag() {
     assert_never_started(&secured).await;
     secured.member.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ends_that_restore_the_present_state_can_be_scheduled() {
+    let secured = SecuredMember::start().await;
+    let lines = [
+        "env create prod",
+        "app create shop",
+        "config set shop/prices /rate 100",
+        "flag create shop/offer",
+        "flag rollout shop/offer 20 --env prod",
+        "env change prod --approvals 1",
+        "config set shop/prices /rate 80 --env prod --not-before 1h",
+        "flag rollout shop/offer 50 --env prod --not-before 1h",
+        "config unset shop/prices /rate --env prod --not-before 2h --propose=price-end",
+        "flag rollout shop/offer 20 --env prod --not-before 2h --propose=share-end",
+    ];
+    run_all(&secured, &lines).await;
+
+    let root = &*secured.root;
+    let needs = "ok needs 1 approval";
+    let steps = [(root, "change plan price-end", needs), (root, "change plan share-end", needs)];
+    expect(&secured, &steps).await;
+    secured.member.stop().await;
+}

@@ -84,6 +84,7 @@ fn rest_of_plan(out: &mut Out, plan: &api::PlanChangeResponse) -> Result<(), Fai
         out.line(line)?;
     }
     for moved in &plan.moved {
+        let moved = moved.trim_start_matches("meridian: ");
         let line = format!("changed since the proposal: {moved}");
         out.line(out.colour(&plain(&line), false))?;
     }

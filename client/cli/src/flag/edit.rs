@@ -78,15 +78,20 @@ impl FlagPath {
     ) -> Result<(), Failure> {
         check_application(&self.name.application)?;
         match self.edits(client, operation, launch).await {
-            // The author probably means to undo an earlier step, which has not taken effect yet.
-            Ok(edits) if self.options.is_scheduled() && edits.iter().all(is_restatement) => {
+            // The author probably means to undo a step that has not been proposed yet.
+            Ok(edits) if self.options.is_scheduled() && edits.is_empty() => {
                 Err(Failure::general("nothing was scheduled: the flag has this state now").hint(
-                    "schedule it after the earlier step has taken effect; for shares, `flag rollout --ramp` takes all steps at once",
+                    "schedule the start first. To inherit again, schedule `config unset APPLICATION/flags /flags/FLAG/default`, or the same with `/rules`",
                 ))
             }
             Ok(edits) if edits.is_empty() => Ok(out.line("nothing changed")?),
             Ok(edits) => submit_edits(client, out, &self.options, edits).await,
             Err(error) if error.missing() == Some("flag") => Err(self.missing(client).await),
+            Err(error) if self.options.is_scheduled() && error.code() == Some("FLAG_RULE_NOT_FOUND") => {
+                Err(failure_of(error).hint(
+                    "to end a rule that a waiting change will add, schedule the same `flag rule` with --percent 0",
+                ))
+            }
             Err(error) => Err(failure_of(error)),
         }
     }
@@ -133,12 +138,6 @@ impl FlagPath {
         let message = format!("{message} in {}, only in {}", self.layer.place(), places.join(", "));
         Failure::not_found(message).hint("select that layer, for example with --env NAME")
     }
-}
-
-/// Whether an edit only sets a rule or the default again. Members change them with whole layers.
-fn is_restatement(edit: &api::Edit) -> bool {
-    let api::Edit::SetPath(set) = edit else { return false };
-    matches!(set.path.split('/').nth(3), Some("rules" | "default"))
 }
 
 /// Mistakes in the arguments of a command have the same form and exit code, whether the command or a member finds them.

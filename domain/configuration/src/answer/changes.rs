@@ -244,6 +244,9 @@ impl Read for query::WaitingProblems {
             let is_due = (1..=call.now_ms).contains(&waiting.set.not_before_ms);
             due += usize::from(is_due);
             if is_due && due > limits::DUE_CHANGES_TRIED_MAX {
+                let problem =
+                    format!("it is overdue; see `meridian change plan {}`", waiting.set.id);
+                found.insert(waiting.set.id, vec![problem]);
                 continue;
             }
             let mut rows = waiting.bases.iter().map(|(key, _)| Key::decode(key));

@@ -14,7 +14,7 @@ use crate::change::guard::exchange::AGREEMENT_MS;
 use crate::change::guard::refusals;
 use crate::change::plan::read_waiting;
 use crate::change::reapply::SamePath;
-use crate::change::set::Edit;
+use crate::change::set::{ChangeSet, Edit};
 use crate::change::{
     consistency, earlier_switches, flat_names, history, inherited_lists, kill_switch, revert,
     rollback, schema_edit, secret, switches, waiting,
@@ -231,6 +231,12 @@ fn unset_path(
     now: &WriteStamp,
 ) -> Result<(), Rejection> {
     let held = content(draft, layer)?;
+    // The end of a sale, before its start has set the value.
+    let is_scheduled = draft.not_before_ms > ChangeSet::WHEN_APPROVED;
+    if is_scheduled && held.as_ref().is_none_or(|content| content.at(pointer).is_none()) {
+        return Ok(());
+    }
+
     let mut content = held.ok_or_else(|| no_content(layer))?;
     if pointer.steps().is_empty() {
         return set_content(draft, layer, None, now);

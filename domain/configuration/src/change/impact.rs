@@ -97,6 +97,12 @@ impl Effect {
         Self { label: Some(name.clone()), ..self }
     }
 
+    /// The effect that undoes this one.
+    pub(super) fn reversed(self) -> Self {
+        let differences = KnownDifferences::default();
+        Self { before: self.after, after: self.before, differences, ..self }
+    }
+
     /// Whether the value, or the order of its members, would change.
     pub fn is_changed(&self) -> bool {
         match (&self.before, &self.after) {
@@ -123,6 +129,9 @@ impl Effect {
 pub struct Impact {
     /// The effective documents whose value would change.
     pub effects: Vec<Effect>,
+    /// What the end of a sale will do once the sale has begun. Approvals cover it, but nobody is
+    /// shown it, because the earlier values are invented.
+    pub anticipated: Vec<Effect>,
     /// The number of effective documents that were checked.
     pub checked: usize,
     /// The number of those that were resolved. The others have the same layers as one of these.

@@ -13,6 +13,7 @@ use crate::change::row_history::RowHistory;
 use crate::change::set::ChangeSet;
 use crate::change::{WaitingChange, layer_states};
 use crate::key::Key;
+use crate::name::ChangeId;
 use crate::pointer::Pointer;
 use crate::reader::{RowReader, Rows as _};
 use crate::rejection::ConfigRejection;
@@ -32,16 +33,17 @@ struct LaterEdit {
     revision: Revision,
     author: Box<str>,
     not_before_ms: u64,
-    is_of_forecast: bool,
+    change: ChangeId,
     /// Its large states are loaded when they are needed.
     item: ChangedRow,
 }
 
 impl LaterEdit {
     fn yields_to(&self, waiting: &WaitingChange) -> bool {
-        self.is_of_forecast
-            || Actor::parse(&self.author).person == Actor::parse(&waiting.author).person
-                && (1..waiting.set.not_before_ms).contains(&self.not_before_ms)
+        let is_known = Actor::parse(&self.author).person == Actor::parse(&waiting.author).person
+            || waiting.follows.contains(&self.change);
+        self.change.is_of_forecast()
+            || is_known && (1..waiting.set.not_before_ms).contains(&self.not_before_ms)
     }
 }
 
@@ -60,14 +62,19 @@ impl<'v> LaterEdits<'v> {
         {
             let Some(past) = history.entry(position)? else { continue };
             let (revision, not_before_ms) = (past.revision, past.record.not_before_ms);
-            let is_of_forecast = past.change.is_of_forecast();
             for item in past.record.items {
                 if since.get(&item.key).is_some_and(|since| revision > *since) {
                     let (edits, author) = (
                         found.edits.entry(item.key.clone()).or_default(),
                         past.record.author.clone(),
                     );
-                    edits.push(LaterEdit { revision, author, not_before_ms, is_of_forecast, item });
+                    edits.push(LaterEdit {
+                        revision,
+                        author,
+                        not_before_ms,
+                        change: past.change.clone(),
+                        item,
+                    });
                 }
             }
         }
@@ -97,7 +104,7 @@ impl<'v> LaterEdits<'v> {
     }
 
     /// Whether a waiting change may replace all edits of a path of a layer: the steps of a forecast,
-    /// and the changes that the same author has scheduled for an earlier time.
+    /// and the changes for an earlier time that its author has scheduled or [knew of](WaitingChange::follows).
     pub fn yield_to(&self, waiting: &WaitingChange, layer: &Bytes, path: &Pointer) -> bool {
         let mut edits = self.of_path(layer, path).peekable();
         edits.peek().is_some() && edits.all(|edit| edit.yields_to(waiting))
@@ -106,14 +113,16 @@ impl<'v> LaterEdits<'v> {
     /// Whether a change that restores the value of its proposal may replace all edits of a path.
     /// It was scheduled to undo the first edit by any author, such as the start of a sale.
     pub fn may_be_undone(&self, waiting: &WaitingChange, layer: &Bytes, path: &Pointer) -> bool {
-        let edits = self.of_path(layer, path).filter(|edit| !edit.is_of_forecast);
+        let edits = self.of_path(layer, path).filter(|edit| !edit.change.is_of_forecast());
         edits.collect::<Vec<_>>().into_iter().rev().skip(1).all(|edit| edit.yields_to(waiting))
     }
 
     /// Whether a path of a layer has an edit, and the latest is neither scheduled nor a forecast's.
     pub fn is_last_written_by_hand(&self, layer: &Bytes, path: &Pointer) -> bool {
         let latest = self.of_path(layer, path).next();
-        latest.is_some_and(|it| it.not_before_ms <= ChangeSet::WHEN_APPROVED && !it.is_of_forecast)
+        latest.is_some_and(|it| {
+            it.not_before_ms <= ChangeSet::WHEN_APPROVED && !it.change.is_of_forecast()
+        })
     }
 
     /// The edits of a path of a layer, latest first.

@@ -144,6 +144,7 @@ mod rollback_permissions;
 pub(crate) mod row_history;
 mod rule_intention;
 mod rule_words;
+mod scheduled_end;
 mod schema_edit;
 pub mod secret;
 pub mod sensitive;
@@ -219,6 +220,9 @@ pub struct WaitingChange {
     pub seen: Vec<SeenEffect>,
     /// What it means to do to rules of flags. Empty below the level [`RULE_INTENTIONS`](meridian_core::level::RULE_INTENTIONS).
     pub intentions: Vec<RuleIntention>,
+    /// The scheduled changes of other authors whose edits it may replace. Empty below the level
+    /// [`SHARED_SCHEDULES`](meridian_core::level::SHARED_SCHEDULES).
+    pub follows: Vec<ChangeId>,
 }
 
 impl WaitingChange {
@@ -237,7 +241,7 @@ encoding! {
     struct Approval { approver, at_ms }
 }
 
-/// Earlier versions cannot read the last three fields, so they are omitted if they are empty.
+/// Earlier versions cannot read the last four fields, so they are omitted if they are empty.
 impl Encoding for WaitingChange {
     fn write(&self, row: &mut Writer) {
         row.text(&self.author);
@@ -245,15 +249,19 @@ impl Encoding for WaitingChange {
         sized::write(&self.set, row);
         self.bases.write(row);
         self.approvals.write(row);
-        let has_seen = !self.seen.is_empty() || !self.intentions.is_empty();
+        let has_intentions = !self.intentions.is_empty() || !self.follows.is_empty();
+        let has_seen = !self.seen.is_empty() || has_intentions;
         if !self.remarks.is_empty() || has_seen {
             self.remarks.write(row);
         }
         if has_seen {
             self.seen.write(row);
         }
-        if !self.intentions.is_empty() {
+        if has_intentions {
             self.intentions.write(row);
+        }
+        if !self.follows.is_empty() {
+            self.follows.write(row);
         }
     }
 
@@ -267,6 +275,7 @@ impl Encoding for WaitingChange {
             remarks: vec![],
             seen: vec![],
             intentions: vec![],
+            follows: vec![],
         };
         if row.is_at_end() {
             return Some(waiting);
@@ -281,7 +290,11 @@ impl Encoding for WaitingChange {
             return (!waiting.seen.is_empty()).then_some(waiting);
         }
         waiting.intentions = Encoding::read(row)?;
-        (!waiting.intentions.is_empty()).then_some(waiting)
+        if row.is_at_end() {
+            return (!waiting.intentions.is_empty()).then_some(waiting);
+        }
+        waiting.follows = Encoding::read(row)?;
+        (!waiting.follows.is_empty()).then_some(waiting)
     }
 }
 

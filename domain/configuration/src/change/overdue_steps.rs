@@ -7,7 +7,9 @@
 //! | the later step | the earlier one |
 //! |---|---|
 //! | has the same author, and replaces all of its values and rules | is withdrawn |
-//! | restores one of its values, or its switch of a flag | is [overruled](super::restatement) |
+//! | does so for a step of another author that it [follows](WaitingChange::follows) | is [overruled](super::restatement) |
+//! | restores one of its values, sets its switch of a flag, or gives one of its rules to nobody | is overruled |
+//! | stops a flag that it edits | waits for the stop, or is overruled if they have a value in common |
 //!
 //! All other steps keep their order.
 
@@ -18,11 +20,13 @@ use meridian_core::limits;
 use meridian_core::rejection::Rejection;
 use meridian_core::txn::Txn;
 
+use crate::change::named_list::Entry;
 use crate::change::plan::{check_applicable, read_waiting_row, withdrawals};
+use crate::change::rule_intention::RuleIntention;
 use crate::change::set::Edit;
 use crate::change::touched::{NewValue, Touched, TouchedValue};
-use crate::change::{WaitingChange, restatement, waiting};
-use crate::key::{Key, RowKind};
+use crate::change::{WaitingChange, restatement, scheduled_end, waiting};
+use crate::key::Key;
 use crate::reader::{RowReader, Rows as _};
 use crate::rejection::ConfigRejection;
 use crate::value::Value;
@@ -31,6 +35,8 @@ use crate::value::Value;
 enum Fate {
     Withdrawn,
     Overruled,
+    /// It takes effect afterwards.
+    Delayed,
 }
 
 /// Fails if a later step supersedes a change. One that is stuck does not: it must not hold up the
@@ -79,6 +85,7 @@ pub(super) fn end_earlier(
         txn.compares.push(restatement::unchanged(id, &held));
 
         match fate {
+            Fate::Delayed => {}
             Fate::Withdrawn => withdrawn.push(id.clone()),
             Fate::Overruled => {
                 let text = format!(
@@ -97,9 +104,7 @@ pub(super) fn end_earlier(
 
 /// The changes that the leader tries to apply.
 fn due(reader: &RowReader<'_>, now_ms: u64) -> Result<Vec<WaitingChange>, Rejection> {
-    let rows = reader.peek(&RowKind::Waiting.prefix(), false)?;
-    // A damaged row must not hold up the others.
-    let all = rows.iter().filter_map(|(_, held)| held.state::<WaitingChange>().ok());
+    let all = scheduled_end::all_waiting(reader)?.into_iter();
     Ok(all.filter(|waiting| (1..=now_ms).contains(&waiting.set.not_before_ms)).collect())
 }
 
@@ -128,8 +133,16 @@ fn fate(
         })
     };
     let undoing: Vec<_> = planned.iter().filter(undoes).collect();
+    let stops_flag = planned.iter().filter(|it| it.switches_off()).any(|stop| {
+        touched.values.iter().any(|own| {
+            own.layer.application == stop.layer.application
+                && own.flag() == stop.flag()
+                && !own.switches_off()
+        })
+    });
     if undoing.is_empty() {
-        return Ok(None);
+        let has_stop = touched.values.iter().any(TouchedValue::switches_off);
+        return Ok((stops_flag && !has_stop).then_some(Fate::Delayed));
     }
 
     // Files are merged with what they find, so they replace nothing for certain. So are the rules
@@ -145,18 +158,28 @@ fn fate(
             || rules.is_some_and(|(of_earlier, of_later)| of_earlier.is_subset(&of_later))
     };
     if earlier.set.scheduled_ms().is_some()
-        && Actor::parse(&earlier.author).person == Actor::parse(&later.author).person
         && earlier.set.edits.iter().all(is_of_values)
         && touched.values.iter().all(is_replaced)
     {
-        return Ok(Some(Fate::Withdrawn));
+        if Actor::parse(&earlier.author).person == Actor::parse(&later.author).person {
+            return Ok(Some(Fate::Withdrawn));
+        }
+        if later.follows.contains(&earlier.set.id) {
+            return Ok(Some(Fate::Overruled));
+        }
     }
 
     // A step that changes nothing passes every guard, and could not undo the earlier one later.
     for value in undoing {
         let key = Key::Content(value.layer.clone());
         let present = reader.get(&key)?.map(|held| held.content()).transpose()?;
+        let ends_rule = set_rules(later, value).into_iter().any(|(name, rule)| {
+            let own = touched.values.iter().filter(|own| contains(own, value));
+            is_for_nobody(rule) && own.flat_map(|it| set_rules(earlier, it)).any(|it| it.0 == name)
+        });
         if value.is_switch()
+            || stops_flag
+            || ends_rule
             || has(present.as_deref(), value)
             || has(waiting::content_at_proposal(reader, later, &key)?.as_ref(), value)
         {
@@ -168,9 +191,25 @@ fn fate(
 
 /// The rules that a change edits, if this value of it is a list of rules.
 fn edited_rules(change: &WaitingChange, value: &TouchedValue) -> Option<BTreeSet<Box<str>>> {
+    rules_in(change, value).and_then(|(intention, list)| intention.edited_rules(list))
+}
+
+/// The same without those that it removes.
+fn set_rules<'v>(change: &'v WaitingChange, value: &'v TouchedValue) -> Vec<Entry<'v>> {
+    rules_in(change, value).map(|(intention, list)| intention.set_rules(list)).unwrap_or_default()
+}
+
+fn rules_in<'v>(
+    change: &'v WaitingChange,
+    value: &'v TouchedValue,
+) -> Option<(&'v RuleIntention, &'v Value)> {
     let NewValue::Set(list) = &value.after else { return None };
     let mut intentions = change.intentions.iter();
-    intentions.find(|it| it.layer == value.layer && it.pointer() == value.path)?.edited_rules(list)
+    Some((intentions.find(|it| it.layer == value.layer && it.pointer() == value.path)?, list))
+}
+
+fn is_for_nobody(rule: &Value) -> bool {
+    matches!(rule.step("percent"), Some(Value::Number(share)) if share.literal().parse() == Ok(0.0_f64))
 }
 
 /// Whether the content of a layer has the new value already.

@@ -33,7 +33,7 @@ use crate::change::set::ChangeSet;
 use crate::change::{
     Approval, ChangeOperation, ConfigIntent, WaitingChange, applied_files, credentials, draft,
     inherited_lists, layer_states, masks, overdue_steps, ownership, revert, review, rollback,
-    rule_intention, secret, switches, waiting,
+    rule_intention, scheduled_end, secret, switches, waiting,
 };
 use crate::key::{Key, KeySelector};
 use crate::name::{ChangeId, Environment};
@@ -355,12 +355,13 @@ pub fn dry_run(call: Call<'_>, set: &ChangeSet) -> Result<DryRun, Rejection> {
         // Where others have changed the same paths, the plan shows what the change would do after `rebase`.
         waiting::apply(&mut draft, waiting, SamePath::IsReplaced, &now)?;
     } else {
-        draft::apply_edits(&mut draft, &set.edits, &now)?;
+        draft_proposal(&mut draft, set, &now)?;
         inherited_lists::check(&draft, &set.edits)?;
     }
     let may_see = |source: ViolationSource<'_>| may_see(view, principal, source);
     let mut impact = impact_with_notes(&draft, &may_see)?;
     check_values(&draft, set, &mut impact, stored.is_none().then_some(&may_see))?;
+    scheduled_end::anticipate(&mut impact, &reader, set, &now)?;
     let restrictions = protection::restrictions(&draft, &impact, now_ms)?;
     let tally = match &stored {
         Some((held, waiting)) => Tally::of(&draft, &impact, &restrictions, held, waiting, now_ms)?,
@@ -655,7 +656,7 @@ fn propose(
     }
     let mut draft = Draft::over(reader);
     let now = stamp(caller, now_ms, &set.id);
-    draft::apply_edits(&mut draft, &set.edits, &now)?;
+    draft_proposal(&mut draft, set, &now)?;
     if !is_rebased {
         inherited_lists::check(&draft, &set.edits)?;
     }
@@ -673,7 +674,7 @@ fn propose(
         bases.push((item.key, reader.get(&key)?.map_or(0, |held| held.revision)));
     }
     // The end of a sale changes no row yet, but must notice later edits of its value.
-    for (layer, _) in waiting::scheduled_paths(set) {
+    for (layer, ..) in waiting::scheduled_paths(set) {
         let key = Key::Content(layer.clone());
         if let Err(at) = bases.binary_search_by(|(known, _)| known.cmp(&key.encode())) {
             bases.insert(at, (key.encode(), reader.get(&key)?.map_or(0, |held| held.revision)));
@@ -683,6 +684,7 @@ fn propose(
         author: caller.into(),
         at_ms: now_ms,
         set: set.clone(),
+        follows: scheduled_end::followed(reader, caller, set, &bases)?,
         bases,
         approvals: vec![],
         remarks,
@@ -694,6 +696,18 @@ fn propose(
     txn.compares.extend(key_guards);
     segment::mark_used(&draft, now_ms, &mut txn)?;
     Ok(txn)
+}
+
+/// Applies the edits of a change that does not wait yet.
+fn draft_proposal(
+    draft: &mut Draft<'_, '_>,
+    set: &ChangeSet,
+    now: &WriteStamp,
+) -> Result<(), Rejection> {
+    if scheduled_end::removes_future_values(draft.stored(), set)? {
+        draft.not_before_ms = set.not_before_ms;
+    }
+    draft::apply_edits(draft, &set.edits, now)
 }
 
 fn approve(

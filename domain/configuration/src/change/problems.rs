@@ -8,17 +8,14 @@ use meridian_access::request::Call;
 use meridian_core::actor;
 use meridian_core::rejection::Rejection;
 
-use crate::change::guard::approvals::Tally;
-use crate::change::impact::impact_within;
+use crate::change::guard::approvals::{Tally, present_effect};
 use crate::change::plan::{apply_rolled_out, read_waiting_row};
 use crate::change::protection::Restrictions;
-use crate::change::reapply::SamePath;
 use crate::change::set::ChangeSet;
 use crate::change::{WaitingChange, protection, reauthorization, review, waiting};
 use crate::name::ChangeId;
-use crate::reader::{Draft, RowReader};
+use crate::reader::RowReader;
 use crate::rejection::ConfigRejection;
-use crate::row::WriteStamp;
 
 /// The maximum number of affected values of a change whose approvals are counted for a note.
 const TALLIED_VALUES_MAX: usize = 100_000;
@@ -134,11 +131,7 @@ fn tally(
 ) -> Result<(Tally, Restrictions), Rejection> {
     let reader = RowReader::of(call.view);
     let (held, waiting) = read_waiting_row(&reader, change)?;
-    let mut draft = Draft::over(&reader);
-    let now = WriteStamp { at_ms: call.now_ms, ..waiting.stamp() };
-    waiting::apply(&mut draft, &waiting, SamePath::IsReplaced, &now)?;
-
-    let impact = impact_within(&draft, &|_| false, values_max)?;
+    let (draft, impact) = present_effect(&reader, &waiting, call.now_ms, Some(values_max))?;
     let restrictions = protection::restrictions(&draft, &impact, call.now_ms)?;
     Ok((Tally::of(&draft, &impact, &restrictions, &held, &waiting, call.now_ms)?, restrictions))
 }

@@ -9,6 +9,8 @@
 //! A layer stores the rules as one list, which replaces an inherited one. So a proposal records the rules that its author has seen. They
 //! tell which rules it adds, changes, moves and removes, whichever interface has made it, and only that is repeated on the present rules.
 //!
+//! The end of a sale can state a rule as it is now. That rule is recorded as unseen, so that it counts as edited.
+//!
 //! This happens while the change is drafted. Plans, validation and the guard see the resulting list, like any other effect.
 
 use std::collections::BTreeSet;
@@ -17,16 +19,20 @@ use std::sync::Arc;
 use meridian_core::rejection::Rejection;
 use meridian_core::{encoding, level};
 
-use crate::change::named_list::{Digest, Layered, Repeated, digests, merge, named, values};
+use crate::change::named_list::{Digest, Entry, Layered, Repeated, digests, merge, named, values};
 use crate::change::set::{ChangeSet, Edit};
+use crate::change::waiting::scheduled_paths;
 use crate::key::Key;
 use crate::layer::{Layer, Place};
 use crate::pointer::Pointer;
-use crate::reader::{Draft, Rows};
+use crate::reader::{Draft, RowReader, Rows};
 use crate::value::Value;
 
 /// The maximum number of intentions in a change. The rules of further flags are treated like any other list.
 const INTENTIONS_MAX: usize = 100;
+
+/// The digest of a rule that a scheduled change states again.
+const RESTATED: Digest = [0; 16];
 
 /// The starting point of an edit of the rules of one flag.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,17 +59,30 @@ pub(super) fn of(draft: &Draft<'_, '_>, set: &ChangeSet) -> Result<Vec<RuleInten
         let flags = contents.drafted.step("flags").and_then(Value::as_object);
         for (flag, _) in flags.into_iter().flatten() {
             let at = rules_of(flag);
+            let is_changed = contents.stored.own(&at) != contents.drafted.at(&at);
+            let restated = if is_changed { None } else { restated_rule(set, layer, &at) };
             if found.len() < INTENTIONS_MAX
-                && contents.stored.own(&at) != contents.drafted.at(&at)
+                && (is_changed || restated.is_some())
                 && contents.writes_rules(&at)
                 && let Some(seen) = contents.stored.list(&at)
             {
-                let (layer, flag) = (layer.clone(), Box::from(&**flag));
-                found.push(RuleIntention { layer, flag, seen: digests(&seen) });
+                let mut seen = digests(&seen);
+                if let Some((_, digest)) = restated.and_then(|index| seen.get_mut(index)) {
+                    *digest = RESTATED;
+                }
+                found.push(RuleIntention { layer: layer.clone(), flag: Box::from(&**flag), seen });
             }
         }
     }
     Ok(found)
+}
+
+/// The position of the rule that a scheduled change names in a list.
+fn restated_rule(set: &ChangeSet, of: &Layer, rules: &Pointer) -> Option<usize> {
+    scheduled_paths(set).find_map(|(layer, path, _)| {
+        let (index, list) = path.steps().split_last()?;
+        index.parse().ok().filter(|_| layer == of && list == rules.steps())
+    })
 }
 
 impl RuleIntention {
@@ -80,6 +99,13 @@ impl RuleIntention {
         let (kept, set): (Vec<_>, Vec<_>) = wanted.iter().partition(|it| self.seen.contains(it));
         let (known, gone): (Vec<_>, Vec<_>) = self.seen.iter().partition(|it| wanted.contains(it));
         (kept == known).then(|| set.into_iter().chain(gone).map(|(name, _)| name.clone()).collect())
+    }
+
+    /// The rules that a list adds or changes.
+    pub(super) fn set_rules<'v>(&self, list: &'v Value) -> Vec<Entry<'v>> {
+        let wanted = named(Some(list)).unwrap_or_default();
+        let each = wanted.iter().zip(digests(&wanted));
+        each.filter(|(_, it)| !self.seen.contains(it)).map(|(rule, _)| *rule).collect()
     }
 
     /// Repeats the intention. The draft has the list as its author wrote it; `None` if that stays.
@@ -99,18 +125,41 @@ impl RuleIntention {
     }
 
     /// Makes edits write these rules.
-    pub(super) fn write_into(&self, edits: &mut Vec<Edit>, rules: Vec<Value>) {
-        let (at, value) = (self.pointer(), Value::List(rules));
+    pub(super) fn write_into(
+        &self,
+        reader: &RowReader<'_>,
+        edits: &mut Vec<Edit>,
+        rules: Vec<Value>,
+    ) -> Result<(), Rejection> {
+        let (mut at, mut value) = (self.pointer(), Value::List(rules));
         edits.retain(|edit| match edit {
             Edit::SetPath { layer, pointer, .. } | Edit::UnsetPath { layer, pointer } => {
                 *layer != self.layer || !at.is_prefix_of(pointer)
             }
             _ => true,
         });
+
+        // A whole list without a difference would undo the next edit of any rule.
+        let held = reader.get(&Key::Content(self.layer.clone()))?;
+        let stored = held.map(|held| held.content()).transpose()?;
+        if stored.is_some_and(|content| content.at(&at) == Some(&value))
+            && let Some((index, rule)) = self.restated_in(&value)
+        {
+            (at, value) = (at.child(&index.to_string()), rule);
+        }
+
         match edits.iter_mut().rfind(|edit| edited_layer(edit) == Some(&self.layer)) {
             Some(Edit::SetContent { content, .. }) => drop(content.set_at(&at, value)),
             _ => edits.push(Edit::SetPath { layer: self.layer.clone(), pointer: at, value }),
         }
+        Ok(())
+    }
+
+    /// The rule that is stated again, with its position in a list.
+    fn restated_in(&self, list: &Value) -> Option<(usize, Value)> {
+        let (name, _) = self.seen.iter().find(|(_, digest)| *digest == RESTATED)?;
+        let mut rules = named(Some(list))?.into_iter().enumerate();
+        rules.find(|(_, rule)| rule.0 == &**name).map(|(index, rule)| (index, rule.1.clone()))
     }
 }
 
@@ -174,9 +223,16 @@ mod tests {
             remarks: vec![],
             seen: vec![],
             intentions: vec![RuleIntention { layer, flag: "f".into(), seen }],
+            follows: vec![],
         };
         let frozen =
             b"\x01a\x01\x07\x01c\0\0\0\0\0\0\0\0\0\x01\x0acs\0flags\0\0\x01f\x01\x01r0123456789abcdef";
+        assert_eq!(waiting.encode(), &frozen[..]);
+        assert_eq!(WaitingChange::decode(frozen), Ok(waiting.clone()));
+
+        let follows = vec![ChangeId::new("s").unwrap()];
+        let waiting = WaitingChange { intentions: vec![], follows, ..waiting };
+        let frozen = b"\x01a\x01\x07\x01c\0\0\0\0\0\0\0\0\0\0\x01\x01s";
         assert_eq!(waiting.encode(), &frozen[..]);
         assert_eq!(WaitingChange::decode(frozen), Ok(waiting));
     }

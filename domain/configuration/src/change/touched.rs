@@ -146,6 +146,11 @@ impl TouchedValue {
             && share_readers(resolver, &self.layer, &other.layer)
     }
 
+    /// Whether this certainly gives a path of a layer a value.
+    pub(super) fn sets(&self, layer: &Layer, path: &Pointer) -> bool {
+        self.contradicts(&Self::new(layer.clone(), path.clone(), NewValue::Removed))
+    }
+
     /// Whether both certainly want different values at one path of the same layer.
     pub fn contradicts(&self, other: &Self) -> bool {
         let (outer, inner) =

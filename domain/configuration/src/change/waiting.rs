@@ -162,7 +162,7 @@ pub(super) fn rebased(
         for (intention, rules) in
             repeat_rules(&mut draft, waiting, &moved, SamePath::IsReplaced, &now)?
         {
-            intention.write_into(&mut set.edits, rules);
+            intention.write_into(reader, &mut set.edits, rules)?;
         }
     }
     Ok(set)
@@ -351,7 +351,7 @@ impl<'m, 's, 'v> Repetition<'m, 's, 'v> {
                         && !self.moved.later.may_be_undone(self.waiting, bytes, path)
                 };
                 let mut scheduled = scheduled_paths(&self.waiting.set).filter(|it| it.0 == layer);
-                let overruled = scheduled.find_map(|(_, path)| Some(path).filter(is_overruled));
+                let overruled = scheduled.find_map(|(_, path, _)| Some(path).filter(is_overruled));
                 if let Some(path) = overruled.cloned().or_else(|| self.taken_back(layer, sides))
                     && !is_replaced
                 {
@@ -496,13 +496,14 @@ fn named_path(edit: &Edit, of: &Layer) -> Option<Pointer> {
     }
 }
 
-/// The paths that a scheduled change sets. Switches of flags have their own rules.
-pub(super) fn scheduled_paths(set: &ChangeSet) -> impl Iterator<Item = (&Layer, &Pointer)> {
+/// The paths that a scheduled change names, with their new values. Switches of flags have their own rules.
+pub(super) fn scheduled_paths(
+    set: &ChangeSet,
+) -> impl Iterator<Item = (&Layer, &Pointer, Option<&Value>)> {
     let edits = set.edits.iter().filter(|_| set.scheduled_ms().is_some());
-    edits.filter_map(|edit| match edit {
-        Edit::SetPath { layer, pointer, .. } if switches::named_by(edit).is_none() => {
-            Some((layer, pointer))
-        }
+    edits.filter(|edit| switches::named_by(edit).is_none()).filter_map(|edit| match edit {
+        Edit::SetPath { layer, pointer, value } => Some((layer, pointer, Some(value))),
+        Edit::UnsetPath { layer, pointer } => Some((layer, pointer, None)),
         _ => None,
     })
 }

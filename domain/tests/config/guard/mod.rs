@@ -45,7 +45,7 @@ impl ConfigFixture {
         self.operation("ann", ChangeOperation::Propose(set)).unwrap();
     }
 
-    fn approve_plan(&mut self, user: &str, name: &str) {
+    pub(super) fn approve_plan(&mut self, user: &str, name: &str) {
         let change = change_id(name);
         let hash = self.plan(&change).effect_hash.into();
         self.operation(user, ChangeOperation::Approve { change, hash }).unwrap();

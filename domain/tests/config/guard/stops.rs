@@ -36,10 +36,6 @@ fn on(at: &str) -> Edit {
     path(at, SWITCH, "true")
 }
 
-fn unset(at: &str, pointer: &str) -> Edit {
-    Edit::UnsetPath { layer: layer(at), pointer: Pointer::parse(pointer).unwrap() }
-}
-
 fn revert(change: ChangeId) -> Edit {
     Edit::Revert { change, scope: Scope::Values }
 }

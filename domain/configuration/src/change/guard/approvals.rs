@@ -25,7 +25,7 @@ use crate::change::impact::{Effect, Impact, impact, impact_within};
 use crate::change::protection::{Restrictions, lineage, restrictions, stored_environments};
 use crate::change::reapply::SamePath;
 use crate::change::set::{ChangeSet, Edit};
-use crate::change::{Approval, WaitingChange, reauthorization, waiting};
+use crate::change::{Approval, WaitingChange, reauthorization, scheduled_end, waiting};
 use crate::format::json;
 use crate::layer::{Labels, Target};
 use crate::name::{Environment, Region};
@@ -98,7 +98,7 @@ pub(in crate::change) fn seen_by(
 }
 
 /// The rows and the effect of a waiting change as its plan shows them, optionally with a lower limit for the affected values.
-fn present_effect<'s, 'v>(
+pub(in crate::change) fn present_effect<'s, 'v>(
     reader: &'s RowReader<'v>,
     waiting: &WaitingChange,
     now_ms: u64,
@@ -107,10 +107,11 @@ fn present_effect<'s, 'v>(
     let mut draft = Draft::over(reader);
     let now = WriteStamp { at_ms: now_ms, ..waiting.stamp() };
     waiting::apply(&mut draft, waiting, SamePath::IsReplaced, &now)?;
-    let impact = match values_max {
+    let mut impact = match values_max {
         Some(limit) => impact_within(&draft, &|_| false, limit)?,
         None => impact(&draft, &|_| false)?,
     };
+    scheduled_end::anticipate(&mut impact, reader, &waiting.set, &now)?;
     Ok((draft, impact))
 }
 
@@ -315,8 +316,8 @@ fn digest(
 ) -> Digest {
     let is_here = |place: &Option<Environment>| place.as_ref() == Some(environment);
     let mut found: BTreeMap<_, Vec<&Target>> = BTreeMap::new();
-    for effect in impact.effects.iter().filter(|it| is_here(&it.target.environment) && is_shown(it))
-    {
+    let effects = impact.effects.iter().chain(&impact.anticipated);
+    for effect in effects.filter(|it| is_here(&it.target.environment) && is_shown(it)) {
         for Difference { pointer, after, .. } in effect.differences() {
             if effect.label.is_some() || !is_scheduled_value(set, effect, &pointer, after.as_ref())
             {
@@ -421,6 +422,7 @@ mod tests {
             remarks: vec![],
             seen: vec![SeenEffect { approver: "b".into(), environments }],
             intentions: vec![],
+            follows: vec![],
         };
         let frozen =
             b"\x01a\x01\x07\x01c\0\0\0\0\0\0\0\0\x01\x01b\x02\x03dev\0\x04prod\x010123456789abcdef";

@@ -1,0 +1,113 @@
+//! The end of a sale that is scheduled before its start has taken effect.
+//!
+//! If it states what its paths have now, it changes no row yet. It will undo the start, and then
+//! needs the approvals of that edit. People must learn this while there is still time to give them.
+//!
+//! The start may have another author. Its edits are no conflict if it was already waiting when the
+//! end was proposed, because the plan of the end has named it.
+
+use bytes::Bytes;
+use meridian_core::actor::Actor;
+use meridian_core::level;
+use meridian_core::rejection::Rejection;
+use meridian_core::revision::Revision;
+
+use crate::change::draft::set_path;
+use crate::change::impact::{Effect, Impact, impact};
+use crate::change::set::ChangeSet;
+use crate::change::touched::Touched;
+use crate::change::{WaitingChange, waiting};
+use crate::key::{Key, RowKind};
+use crate::layer::Layer;
+use crate::name::ChangeId;
+use crate::pointer::Pointer;
+use crate::reader::{Draft, RowReader, Rows as _};
+use crate::row::WriteStamp;
+use crate::value::Value;
+
+/// The maximum number of changes that one follows. Edits of further ones are a conflict.
+const FOLLOWED_MAX: usize = 100;
+
+/// The changes of other authors that will edit some of the same rows at an earlier time.
+pub(super) fn followed(
+    reader: &RowReader<'_>,
+    author: &str,
+    set: &ChangeSet,
+    bases: &[(Bytes, Revision)],
+) -> Result<Vec<ChangeId>, Rejection> {
+    let is_supported = reader.level() >= level::SHARED_SCHEDULES;
+    let Some(due_ms) = set.scheduled_ms().filter(|_| is_supported) else { return Ok(vec![]) };
+
+    let mut all = all_waiting(reader)?;
+    all.retain(|other| {
+        other.set.scheduled_ms().is_some_and(|at_ms| at_ms < due_ms)
+            && Actor::parse(&other.author).person != Actor::parse(author).person
+            && other.bases.iter().any(|(key, _)| bases.binary_search_by(|it| it.0.cmp(key)).is_ok())
+    });
+    Ok(all.into_iter().take(FOLLOWED_MAX).map(|other| other.set.id).collect())
+}
+
+/// Adds what a change will do if its paths have other values at its time.
+pub(super) fn anticipate(
+    found: &mut Impact,
+    reader: &RowReader<'_>,
+    set: &ChangeSet,
+    now: &WriteStamp,
+) -> Result<(), Rejection> {
+    if set.not_before_ms <= now.at_ms {
+        return Ok(());
+    }
+
+    let mut started = Draft::over(reader);
+    for (layer, path, wanted) in waiting::scheduled_paths(set) {
+        if stored(reader, layer, path)?.as_ref() == wanted {
+            // Only the difference matters, and not whether the value is valid.
+            let other = Value::text(&format!("the value until {}", set.id));
+            set_path(&mut started, layer, path, &other, now)?;
+        }
+    }
+
+    // The invented values must not make a plan fail. The guard decides at the time of the change.
+    if started.changed().next().is_some()
+        && let Ok(mut of_start) = impact(&started, &|_| false)
+    {
+        found.reached.append(&mut of_start.reached);
+        found.anticipated = of_start.effects.into_iter().map(Effect::reversed).collect();
+    }
+    Ok(())
+}
+
+/// Whether a change removes values that do not exist yet, and that waiting changes will set.
+/// Any other missing value stays an error, because a mistyped path would end nothing.
+pub(super) fn removes_future_values(
+    reader: &RowReader<'_>,
+    set: &ChangeSet,
+) -> Result<bool, Rejection> {
+    let mut missing = vec![];
+    for (layer, path, wanted) in waiting::scheduled_paths(set) {
+        if wanted.is_none() && stored(reader, layer, path)?.is_none() {
+            missing.push((layer, path));
+        }
+    }
+    if missing.is_empty() {
+        return Ok(false);
+    }
+
+    for other in all_waiting(reader)? {
+        for value in Touched::of_edits(&RowReader::of(reader.view()), &other.set.edits).values {
+            missing.retain(|(layer, path)| !value.sets(layer, path));
+        }
+    }
+    Ok(missing.is_empty())
+}
+
+/// The waiting changes, without a guard. A damaged row must not hold up the others.
+pub(super) fn all_waiting(reader: &RowReader<'_>) -> Result<Vec<WaitingChange>, Rejection> {
+    let rows = reader.peek(&RowKind::Waiting.prefix(), false)?;
+    Ok(rows.iter().filter_map(|(_, held)| held.state().ok()).collect())
+}
+
+fn stored(reader: &RowReader<'_>, layer: &Layer, at: &Pointer) -> Result<Option<Value>, Rejection> {
+    let held = reader.get(&Key::Content(layer.clone()))?;
+    Ok(held.map(|held| held.content()).transpose()?.and_then(|content| content.at(at).cloned()))
+}

@@ -1,0 +1,195 @@
+//! The end of a sale that is scheduled before its start has taken effect.
+
+use meridian_domain::time::HOUR_MS;
+
+use super::pending::{FLAGS, PROD, rules};
+use super::*;
+
+const DEFAULTS: &str = "shop/limits@defaults";
+
+/// A flag with two rules in prod.
+fn with_flag() -> ConfigFixture {
+    let mut fixture = ConfigFixture::with_newest_level();
+    fixture.commit("ann", vec![content("shop/flags@defaults", FLAGS)]).unwrap();
+    fixture.commit("ann", rules(&[("a", 1), ("sale", 20)])).unwrap();
+    fixture
+}
+
+/// What `flag rollout` sends for the share that the rule has.
+fn present_share() -> Vec<Edit> {
+    let rule = r#"{"name":"sale","percent":20,"serve":"on"}"#;
+    vec![path("shop/flags@environment/prod", "/flags/pay/rules/1", rule)]
+}
+
+impl ConfigFixture {
+    fn needed_approvals(&self, id: &str) -> Vec<String> {
+        let needed = self.plan(&change_id(id)).restrictions.approvals;
+        needed.iter().map(|(name, _)| name.to_string()).collect()
+    }
+
+    /// The rules of the flag in prod, as `name:share`.
+    fn shares(&self) -> String {
+        let flags = self.get("shop/flags", "prod").unwrap();
+        let flags: serde_json::Value = serde_json::from_str(&flags).unwrap();
+        let rules = flags["flags"]["pay"]["rules"].as_array().unwrap().iter();
+        let each = rules.map(|it| format!("{}:{}", it["name"].as_str().unwrap(), it["percent"]));
+        each.collect::<Vec<_>>().join(" ")
+    }
+}
+
+#[test]
+fn an_end_names_its_approvals_before_the_start_and_keeps_them() {
+    let of_values = |layer, at, start, end: Option<&str>| {
+        let end = end.map_or_else(|| unset(layer, at), |value| path(layer, at, value));
+        (vec![path(layer, at, start)], vec![end])
+    };
+    for (start, end) in [
+        of_values(PROD, "/max", "500", Some("100")),
+        of_values(DEFAULTS, "/retry/times", "9", Some("3")),
+        of_values(PROD, "/banner", "true", None),
+        of_values(PROD, "/retry/times", "9", None),
+        of_values("shop/limits@environment/prod-eu", "/offer/text", r#""a""#, None),
+        (rules(&[("a", 1), ("sale", 90)]), present_share()),
+    ] {
+        let (mut fixture, case) = (with_flag(), format!("{end:?}"));
+        fixture.protect(1);
+        let read = |it: &ConfigFixture| (it.get("shop/limits", "prod-eu").unwrap(), it.shares());
+        let before = read(&fixture);
+        fixture.schedule_in(1, "start", start);
+        fixture.schedule_in(2, "end", end);
+
+        assert_eq!(fixture.needed_approvals("end"), fixture.needed_approvals("start"), "{case}");
+        assert!(!fixture.needed_approvals("end").is_empty(), "{case}");
+        for id in ["end", "start"] {
+            fixture.approve_plan("bob", id);
+        }
+
+        assert_eq!(fixture.apply_an_hour_later("start"), "accepted", "{case}");
+        assert_ne!(read(&fixture), before, "{case}");
+        assert_eq!(fixture.apply_an_hour_later("end"), "accepted", "{case}");
+        assert_eq!(read(&fixture), before, "{case}");
+    }
+}
+
+#[test]
+fn an_end_needs_no_approvals_where_the_value_is_overridden() {
+    let mut fixture = ConfigFixture::with_newest_level();
+    fixture.protect(1);
+    fixture.schedule_in(1, "end", vec![path(DEFAULTS, "/retry/wait", "10")]);
+    assert_eq!(fixture.needed_approvals("end"), [""; 0]);
+}
+
+#[test]
+fn only_a_value_that_will_exist_can_be_unset_in_advance() {
+    let mut fixture = ConfigFixture::with_newest_level();
+    fixture.schedule_in(1, "start", vec![path(PROD, "/banner", "true")]);
+    for (hours, at) in [(2, "/baner"), (2, "/banner/text"), (0, "/banner")] {
+        let not_before_ms = if hours == 0 { 0 } else { fixture.tenant.now_ms + hours * HOUR_MS };
+        let set = ChangeSet { not_before_ms, ..fixture.set(vec![unset(PROD, at)]) };
+        let refused = fixture.operation("sam", ChangeOperation::Propose(set)).unwrap_err();
+        assert!(refused.to_string().contains("no value there"), "{at}: {refused}");
+    }
+
+    fixture.schedule_in(2, "end", vec![unset(PROD, "/banner")]);
+    fixture.tenant.now_ms += HOUR_MS;
+    assert_eq!(fixture.apply_an_hour_later("start"), "CHANGE_SUPERSEDED");
+    assert_eq!(fixture.apply_an_hour_later("end"), "accepted");
+    assert!(!fixture.get("shop/limits", "prod").unwrap().contains("banner"));
+}
+
+#[test]
+fn the_end_of_a_share_keeps_the_rules_that_others_add() {
+    for is_rebased in [false, true] {
+        let mut fixture = with_flag();
+        fixture.schedule_in(1, "start", rules(&[("a", 1), ("sale", 90)]));
+        fixture.schedule_in(2, "end", present_share());
+        if is_rebased {
+            fixture.operation("sam", ChangeOperation::Rebase { change: change_id("end") }).unwrap();
+        }
+        fixture.commit("ann", rules(&[("new", 5), ("a", 1), ("sale", 20)])).unwrap();
+        assert_eq!(fixture.apply_an_hour_later("start"), "accepted");
+
+        assert_eq!(fixture.apply_an_hour_later("end"), "CONFIG_MOVED");
+        fixture.operation("sam", ChangeOperation::Rebase { change: change_id("end") }).unwrap();
+        assert_eq!(fixture.apply_an_hour_later("end"), "accepted");
+        assert_eq!(fixture.shares(), "new:5 a:1 sale:20");
+    }
+}
+
+#[test]
+fn a_rule_whose_time_is_over_never_starts() {
+    let (a, sale, on, off) = (("a", 1), ("sale", 20), ("night", 100), ("night", 0));
+    for (author, start, end) in [
+        ("ann", rules(&[a, sale, on]), rules(&[a, sale, off])),
+        ("sam", rules(&[sale, on]), rules(&[a, sale, off])),
+        ("sam", rules(&[sale, a, on]), rules(&[a, sale, off])),
+        ("sam", rules(&[a, ("sale", 90)]), present_share()),
+        ("ann", rules(&[a, ("sale", 90)]), present_share()),
+    ] {
+        let (mut fixture, case) = (with_flag(), format!("{author} {start:?}"));
+        fixture.schedule_by(author, 1, "start", start);
+        fixture.schedule_in(2, "end", end);
+        fixture.tenant.now_ms += HOUR_MS;
+
+        let outcomes = ["start", "end"].map(|id| fixture.apply_an_hour_later(id));
+        assert_eq!(outcomes, ["CHANGE_SUPERSEDED", "accepted"], "{case}");
+        assert_ne!(fixture.apply_an_hour_later("start"), "accepted", "{case}");
+        assert_eq!(fixture.shares().trim_end_matches(" night:0"), "a:1 sale:20", "{case}");
+    }
+}
+
+#[test]
+fn an_overdue_rule_waits_for_the_stop_of_its_flag() {
+    let mut fixture = with_flag();
+    fixture.schedule_in(1, "start", rules(&[("a", 1), ("sale", 90)]));
+    let off = path("shop/flags@environment/prod", "/flags/pay/enabled", "false");
+    fixture.schedule_by("ann", 2, "end", vec![off]);
+    fixture.tenant.now_ms += HOUR_MS;
+
+    let outcomes = ["start", "end", "start"].map(|id| fixture.apply_an_hour_later(id));
+    assert_eq!(outcomes, ["CHANGE_SUPERSEDED", "accepted", "accepted"]);
+    assert!(fixture.get("shop/flags", "prod").unwrap().contains(r#""enabled":false"#));
+}
+
+#[test]
+fn another_person_can_end_what_is_already_scheduled() {
+    let night = |share| rules(&[("a", 1), ("sale", 20), ("night", share)]);
+    let of_values = |at, start, end| (vec![path(PROD, at, start)], vec![path(PROD, at, end)]);
+    for (start, end) in [
+        of_values("/retry/times", "9", "3"),
+        of_values("/banner", "true", "null"),
+        of_values("/max", "500", "100"),
+        (night(100), night(0)),
+    ] {
+        let read = |it: &ConfigFixture| (it.get("shop/limits", "prod").unwrap(), it.shares());
+        let mut expected = with_flag();
+        expected.commit("ann", end.clone()).unwrap();
+
+        for is_overdue in [false, true] {
+            let (mut fixture, case) = (with_flag(), format!("{end:?} {is_overdue}"));
+            for (hours, window) in [(1, "first"), (3, "second")] {
+                fixture.schedule_by("ann", hours, window, start.clone());
+                fixture.schedule_in(hours + 1, &format!("{window}-end"), end.clone());
+            }
+            fixture.tenant.now_ms += u64::from(is_overdue) * 4 * HOUR_MS;
+
+            for window in ["first", "second"] {
+                let has_started = fixture.apply_an_hour_later(window) == "accepted";
+                assert_eq!(has_started, !is_overdue, "{case} {window}");
+                fixture.apply_an_hour_later(&format!("{window}-end"));
+                assert!(is_overdue || read(&fixture) == read(&expected), "{case} {window}");
+            }
+            assert_eq!(read(&fixture), read(&expected), "{case}");
+        }
+    }
+}
+
+#[test]
+fn a_step_that_was_scheduled_later_by_another_person_is_a_conflict() {
+    let mut fixture = ConfigFixture::with_newest_level();
+    fixture.schedule_in(2, "more", vec![path(PROD, "/max", "500")]);
+    fixture.schedule_by("ann", 1, "less", vec![path(PROD, "/max", "5")]);
+
+    let outcomes = ["less", "more"].map(|id| fixture.apply_an_hour_later(id));
+    assert_eq!(outcomes, ["accepted", "CONFIG_MOVED"]);
+}
