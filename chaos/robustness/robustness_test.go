@@ -5,6 +5,8 @@ package robustness
 
 import (
 	"flag"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
@@ -39,6 +41,9 @@ func TestHistoriesAreValid(t *testing.T) {
 				persisted := persistedRequests(t, watchers, clients)
 				settings := validate.Config{ExpectRevisionUnique: requests.ExpectUniqueRevision()}
 				result := validate.ValidateAndReturnVisualize(logger, settings, slices.Concat(clients, watchers), persisted, 5*time.Minute)
+				if result.Linearization.Error() != nil {
+					keepHistory(t, logger, result)
+				}
 				// A check that reaches its time limit is an error, too.
 				require.NoError(t, result.Error())
 				require.NoError(t, client.CheckEndOfTestHashKV(t.Context(), members.forSuite()))
@@ -46,6 +51,17 @@ func TestHistoriesAreValid(t *testing.T) {
 			})
 		}
 	}
+}
+
+// keepHistory saves a page with a rejected history, because a second run rarely repeats it.
+func keepHistory(t *testing.T, logger *zap.Logger, result validate.RobustnessResult) {
+	folder, err := os.MkdirTemp("", "meridian-history-")
+	require.NoError(t, err)
+	page := filepath.Join(folder, "history.html")
+	// The suite draws only histories that it has accepted.
+	result.Linearization.Status = validate.Success
+	require.NoError(t, result.Linearization.Visualize(logger, page))
+	t.Logf("the history is in %s", page)
 }
 
 // record returns the histories of the clients, and of one watcher of all keys at each member.
