@@ -58,3 +58,28 @@ func unansweredCompactions(clients []report.ClientReport) (requests []model.Etcd
 	}
 	return requests
 }
+
+// hideSingleDeletes keeps the suite from attributing an event to the only request that deletes its key. Events do not tell a deletion
+// from the end of a lease, so a request without an answer would have to take effect too early. Such a deletion is repeated in the branch
+// that a transaction without conditions never takes.
+func hideSingleDeletes(clients []report.ClientReport) {
+	deleting := map[string][]*model.TxnRequest{}
+	for _, client := range clients {
+		for _, operation := range client.KeyValue {
+			if txn := operation.Input.(model.EtcdRequest).Txn; txn != nil {
+				for _, step := range txn.AllOperations() {
+					if step.Type == model.DeleteOperation {
+						deleting[step.Delete.Key] = append(deleting[step.Delete.Key], txn)
+					}
+				}
+			}
+		}
+	}
+
+	for key, txns := range deleting {
+		if len(txns) == 1 && len(txns[0].Conditions) == 0 {
+			repeated := model.EtcdOperation{Type: model.DeleteOperation, Delete: model.DeleteOptions{Key: key}}
+			txns[0].OperationsOnFailure = append(txns[0].OperationsOnFailure, repeated)
+		}
+	}
+}

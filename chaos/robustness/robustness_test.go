@@ -39,6 +39,7 @@ func TestHistoriesAreValid(t *testing.T) {
 				members := startCluster(t)
 				clients, watchers := record(t, logger, members, requests, prepare(t, members))
 				persisted := persistedRequests(t, watchers, clients)
+				hideSingleDeletes(clients)
 				settings := validate.Config{ExpectRevisionUnique: requests.ExpectUniqueRevision()}
 				result := validate.ValidateAndReturnVisualize(logger, settings, slices.Concat(clients, watchers), persisted, 5*time.Minute)
 				if result.Linearization.Error() != nil {
