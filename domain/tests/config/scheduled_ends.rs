@@ -193,3 +193,29 @@ fn a_step_that_was_scheduled_later_by_another_person_is_a_conflict() {
     let outcomes = ["less", "more"].map(|id| fixture.apply_an_hour_later(id));
     assert_eq!(outcomes, ["accepted", "CONFIG_MOVED"]);
 }
+
+#[test]
+fn a_start_stays_followed_only_for_values_that_it_had_in_common_with_the_end() {
+    for (first, outcome) in [("/max", "accepted"), ("/banner", "CONFIG_MOVED")] {
+        let mut fixture = ConfigFixture::with_newest_level();
+        fixture.schedule_by("ann", 1, "start", vec![path(PROD, first, "400")]);
+        fixture.schedule_in(2, "end", vec![path(PROD, "/max", "50")]);
+        fixture.schedule_by("ann", 1, "start", vec![path(PROD, "/max", "500")]);
+
+        let outcomes = ["start", "end"].map(|id| fixture.apply_an_hour_later(id));
+        assert_eq!(outcomes, ["accepted", outcome], "{first}");
+    }
+}
+
+#[test]
+fn an_end_has_a_plan_before_its_path_has_a_parent() {
+    let mut fixture = ConfigFixture::with_newest_level();
+    fixture.commit("ann", vec![path(PROD, "/offer", "false")]).unwrap();
+    fixture.schedule_in(1, "start", vec![path(PROD, "/offer", r#"{"text":"a","days":1}"#)]);
+    fixture.schedule_in(2, "end", vec![unset(PROD, "/offer/text")]);
+    assert!(fixture.plan(&change_id("end")).effects.is_empty());
+
+    let outcomes = ["start", "end"].map(|id| fixture.apply_an_hour_later(id));
+    assert_eq!(outcomes, ["accepted"; 2]);
+    assert!(fixture.get("shop/limits", "prod").unwrap().contains(r#""offer":{"days":1}"#));
+}

@@ -80,7 +80,7 @@ fn show(out: &mut Out, inspection: &Inspection, missing_records: u64) -> Result<
         ("cluster", cluster),
         ("log position", inspection.applied.to_string()),
         ("size", size(inspection.bytes)),
-        ("SHA-256", hash),
+        ("hash", hash),
     ];
     let summary = rows.map(|(name, value)| vec![name.to_owned(), value]);
     let rows = inspection

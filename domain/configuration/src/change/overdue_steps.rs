@@ -129,7 +129,7 @@ fn fate(
     let planned = Touched::of_edits(reader, &later.set.edits).values;
     let undoes = |value: &&TouchedValue| {
         touched.values.iter().any(|own| {
-            value.contradicts(own) || own.after == NewValue::Unknown && contains(own, value)
+            value.contradicts(own) || own.after == NewValue::Unknown && own.contains(value)
         })
     };
     let undoing: Vec<_> = planned.iter().filter(undoes).collect();
@@ -154,7 +154,7 @@ fn fate(
     let is_replaced = |own: &TouchedValue| {
         let next = planned.iter().rfind(|it| it.layer == own.layer && it.path == own.path);
         let rules = edited_rules(earlier, own).zip(next.and_then(|it| edited_rules(later, it)));
-        replaced.iter().any(|value| contains(value, own))
+        replaced.iter().any(|value| value.contains(own))
             || rules.is_some_and(|(of_earlier, of_later)| of_earlier.is_subset(&of_later))
     };
     if earlier.set.scheduled_ms().is_some()
@@ -174,7 +174,7 @@ fn fate(
         let key = Key::Content(value.layer.clone());
         let present = reader.get(&key)?.map(|held| held.content()).transpose()?;
         let ends_rule = set_rules(later, value).into_iter().any(|(name, rule)| {
-            let own = touched.values.iter().filter(|own| contains(own, value));
+            let own = touched.values.iter().filter(|own| own.contains(value));
             is_for_nobody(rule) && own.flat_map(|it| set_rules(earlier, it)).any(|it| it.0 == name)
         });
         if value.is_switch()
@@ -220,10 +220,6 @@ fn has(content: Option<&Value>, value: &TouchedValue) -> bool {
         NewValue::Removed => found.is_none(),
         NewValue::Unknown => false,
     }
-}
-
-fn contains(outer: &TouchedValue, inner: &TouchedValue) -> bool {
-    outer.layer == inner.layer && outer.path.is_prefix_of(&inner.path)
 }
 
 /// Whether [`Touched`] describes all that an edit does.

@@ -22,7 +22,9 @@ use crate::change::guard::approvals::{self, Tally};
 use crate::change::guard::prepared_write::PreparedWrite;
 use crate::change::guard::{self, Claim, exception_uses, scope};
 use crate::change::history::{self, ChangedRow, Record};
-use crate::change::impact::{Effect, Impact, MaySee, ViolationSource, impact, impact_with_notes};
+use crate::change::impact::{
+    AFFECTED_VALUES_MAX, Effect, Impact, MaySee, ViolationSource, impact, impact_with_notes,
+};
 use crate::change::kill_switch;
 use crate::change::persons::{check_author, check_rebase, own_approval};
 use crate::change::protection::{self, Restrictions};
@@ -361,7 +363,7 @@ pub fn dry_run(call: Call<'_>, set: &ChangeSet) -> Result<DryRun, Rejection> {
     let may_see = |source: ViolationSource<'_>| may_see(view, principal, source);
     let mut impact = impact_with_notes(&draft, &may_see)?;
     check_values(&draft, set, &mut impact, stored.is_none().then_some(&may_see))?;
-    scheduled_end::anticipate(&mut impact, &reader, set, &now)?;
+    scheduled_end::anticipate(&mut impact, &reader, set, &now, AFFECTED_VALUES_MAX)?;
     let restrictions = protection::restrictions(&draft, &impact, now_ms)?;
     let tally = match &stored {
         Some((held, waiting)) => Tally::of(&draft, &impact, &restrictions, held, waiting, now_ms)?,
@@ -680,17 +682,18 @@ fn propose(
             bases.insert(at, (key.encode(), reader.get(&key)?.map_or(0, |held| held.revision)));
         }
     }
-    let waiting = WaitingChange {
+    let mut waiting = WaitingChange {
         author: caller.into(),
         at_ms: now_ms,
         set: set.clone(),
-        follows: scheduled_end::followed(reader, caller, set, &bases)?,
         bases,
         approvals: vec![],
         remarks,
         seen: vec![],
         intentions: rule_intention::of(&draft, set)?,
+        follows: vec![],
     };
+    waiting.follows = scheduled_end::followed(reader, &waiting)?;
     let row = Row::new(waiting.encode(), vec![now]);
     let mut txn = guarded_txn(reader, vec![put(&key, &row)], &[])?;
     txn.compares.extend(key_guards);

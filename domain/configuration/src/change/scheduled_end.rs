@@ -10,10 +10,9 @@ use bytes::Bytes;
 use meridian_core::actor::Actor;
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
-use meridian_core::revision::Revision;
 
 use crate::change::draft::set_path;
-use crate::change::impact::{Effect, Impact, impact};
+use crate::change::impact::{Effect, Impact, impact_within};
 use crate::change::set::ChangeSet;
 use crate::change::touched::Touched;
 use crate::change::{WaitingChange, waiting};
@@ -28,31 +27,43 @@ use crate::value::Value;
 /// The maximum number of changes that one follows. Edits of further ones are a conflict.
 const FOLLOWED_MAX: usize = 100;
 
-/// The changes of other authors that will edit some of the same rows at an earlier time.
+/// The changes of other authors that will edit some of the same values at an earlier time.
+///
+/// They are kept by name, so the end of a sale still ends it after its price has been corrected.
 pub(super) fn followed(
     reader: &RowReader<'_>,
-    author: &str,
-    set: &ChangeSet,
-    bases: &[(Bytes, Revision)],
+    change: &WaitingChange,
 ) -> Result<Vec<ChangeId>, Rejection> {
     let is_supported = reader.level() >= level::SHARED_SCHEDULES;
-    let Some(due_ms) = set.scheduled_ms().filter(|_| is_supported) else { return Ok(vec![]) };
+    let Some(due_ms) = change.set.scheduled_ms().filter(|_| is_supported) else {
+        return Ok(vec![]);
+    };
 
+    let has_row = |key: &Bytes| change.bases.binary_search_by(|it| it.0.cmp(key)).is_ok();
     let mut all = all_waiting(reader)?;
     all.retain(|other| {
         other.set.scheduled_ms().is_some_and(|at_ms| at_ms < due_ms)
-            && Actor::parse(&other.author).person != Actor::parse(author).person
-            && other.bases.iter().any(|(key, _)| bases.binary_search_by(|it| it.0.cmp(key)).is_ok())
+            && Actor::parse(&other.author).person != Actor::parse(&change.author).person
+            && other.bases.iter().any(|(key, _)| has_row(key))
     });
-    Ok(all.into_iter().take(FOLLOWED_MAX).map(|other| other.set.id).collect())
+
+    let reader = RowReader::of(reader.view());
+    let own = Touched::of_waiting(&reader, change).values;
+    let sharing = all.into_iter().filter(|other| {
+        let values = Touched::of_waiting(&reader, other).values;
+        values.iter().any(|value| own.iter().any(|it| it.contains(value) || value.contains(it)))
+    });
+    Ok(sharing.take(FOLLOWED_MAX).map(|other| other.set.id).collect())
 }
 
-/// Adds what a change will do if its paths have other values at its time.
+/// Adds what a change will do if its paths have other values at its time. Fails if that affects
+/// more than `values_max` values.
 pub(super) fn anticipate(
     found: &mut Impact,
     reader: &RowReader<'_>,
     set: &ChangeSet,
     now: &WriteStamp,
+    values_max: usize,
 ) -> Result<(), Rejection> {
     if set.not_before_ms <= now.at_ms {
         return Ok(());
@@ -63,14 +74,14 @@ pub(super) fn anticipate(
         if stored(reader, layer, path)?.as_ref() == wanted {
             // Only the difference matters, and not whether the value is valid.
             let other = Value::text(&format!("the value until {}", set.id));
-            set_path(&mut started, layer, path, &other, now)?;
+            // A path may have no place for a text before the start, such as one below a number.
+            // The guard demands its approvals at the time of the change.
+            set_path(&mut started, layer, path, &other, now).ok();
         }
     }
 
-    // The invented values must not make a plan fail. The guard decides at the time of the change.
-    if started.changed().next().is_some()
-        && let Ok(mut of_start) = impact(&started, &|_| false)
-    {
+    if started.changed().next().is_some() {
+        let mut of_start = impact_within(&started, &|_| false, values_max)?;
         found.reached.append(&mut of_start.reached);
         found.anticipated = of_start.effects.into_iter().map(Effect::reversed).collect();
     }

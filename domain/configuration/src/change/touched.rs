@@ -146,6 +146,11 @@ impl TouchedValue {
             && share_readers(resolver, &self.layer, &other.layer)
     }
 
+    /// Whether the other value is this one, or a part of it.
+    pub(super) fn contains(&self, inner: &Self) -> bool {
+        self.layer == inner.layer && self.path.is_prefix_of(&inner.path)
+    }
+
     /// Whether this certainly gives a path of a layer a value.
     pub(super) fn sets(&self, layer: &Layer, path: &Pointer) -> bool {
         self.contradicts(&Self::new(layer.clone(), path.clone(), NewValue::Removed))
@@ -155,7 +160,7 @@ impl TouchedValue {
     pub fn contradicts(&self, other: &Self) -> bool {
         let (outer, inner) =
             if self.path.is_prefix_of(&other.path) { (self, other) } else { (other, self) };
-        if outer.layer != inner.layer || !outer.path.is_prefix_of(&inner.path) {
+        if !outer.contains(inner) {
             return false;
         }
 

@@ -21,7 +21,7 @@ use sha2::{Digest as _, Sha256};
 use super::flag_digest::{self, Results};
 use super::rights::Scope;
 use crate::change::diff::Difference;
-use crate::change::impact::{Effect, Impact, impact, impact_within};
+use crate::change::impact::{AFFECTED_VALUES_MAX, Effect, Impact, impact_within};
 use crate::change::protection::{Restrictions, lineage, restrictions, stored_environments};
 use crate::change::reapply::SamePath;
 use crate::change::set::{ChangeSet, Edit};
@@ -107,11 +107,9 @@ pub(in crate::change) fn present_effect<'s, 'v>(
     let mut draft = Draft::over(reader);
     let now = WriteStamp { at_ms: now_ms, ..waiting.stamp() };
     waiting::apply(&mut draft, waiting, SamePath::IsReplaced, &now)?;
-    let mut impact = match values_max {
-        Some(limit) => impact_within(&draft, &|_| false, limit)?,
-        None => impact(&draft, &|_| false)?,
-    };
-    scheduled_end::anticipate(&mut impact, reader, &waiting.set, &now)?;
+    let values_max = values_max.unwrap_or(AFFECTED_VALUES_MAX);
+    let mut impact = impact_within(&draft, &|_| false, values_max)?;
+    scheduled_end::anticipate(&mut impact, reader, &waiting.set, &now, values_max)?;
     Ok((draft, impact))
 }
 
