@@ -24,6 +24,7 @@ sys.path.append(str(Path(__file__).resolve().parents[2] / "conformance"))
 from relay import Relay  # type: ignore[import-not-found]
 
 _RELAY_PORT = int(os.environ["CONFORMANCE_PORTS"].split(",")[1])
+_FLAG = '{"variants": {"on": true, "off": false}, "default": "on", "off": "off"}'
 _SHOP = """
 import json, os
 from meridian_config import Client
@@ -63,8 +64,6 @@ def answers() -> list[Any]:
 
 
 def check(relay: Relay, worker: str, items: int) -> None:
-    flag = '{"variants": {"on": true, "off": false}, "default": "on", "off": "off"}'
-    meridian("config", "set", "checkout/flags", "/flags/pay", flag)
     options = ["--workers=2", f"--worker-class={worker}", f"--bind=127.0.0.1:{PORT}", "--log-level=warning"]
     with python("-m", "gunicorn", "--preload", *options, "shop:app"):
         eventually(10, "the workers serve the flag", lambda: answers() == [[True, "connected", None]] * 2)
@@ -77,11 +76,13 @@ def check(relay: Relay, worker: str, items: int) -> None:
         meridian("flag", "off", "checkout/pay", "--everywhere", "--wait", "30s")
         assert answers() == [[False, "connected", items]] * 2
     eventually(5, "the processes have removed the instance", lambda: not instances())
+    meridian("flag", "on", "checkout/pay", "--everywhere")
 
 
 # Later versions have no workers for eventlet.
 install("gunicorn<26", "gevent", "eventlet")
 create_application()
+meridian("config", "set", "checkout/flags", "/flags/pay", _FLAG)
 with contextlib.closing(Relay(_RELAY_PORT, MEMBER_PORT)) as relay:
     for number, (worker, before, after) in enumerate(_SETUPS):
         sys.stderr.write(f"setup {number}\n")
