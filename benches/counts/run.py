@@ -95,8 +95,8 @@ def compare(table: Table, stored: Table) -> bool:
     print(f"{'':40}{'stored':>12}{'counted':>12}")
     for name, count in itertools.product(table, COUNTS):
         expected, found = stored.get(name, {}).get(count, 0), table[name][count]
-        # On a faster host, most rounds are lucky ones, so one system call less is no gain.
-        is_luck = count == "system calls" and found == expected - 1
+        # On a faster host, most rounds of a put are lucky ones, so one system call less is no gain.
+        is_luck = (name, count) == ("put", "system calls") and found == expected - 1
         differs = abs(found - expected) > expected * TOLERANCE and not is_luck
         agree &= not differs
         print(f"{name:25}{count:15}{expected:12,}{found:12,}{'  DIFFERS' if differs else ''}")
