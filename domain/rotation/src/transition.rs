@@ -469,7 +469,9 @@ mod tests {
             let now_ms = rotation.next_ms;
             (rotation, _) = rotation.after(Transition::Postpone, labels, now_ms);
             assert!(rotation.failures == 0 && rotation.problem.is_some());
-            assert!((now_ms + 1..=now_ms + PAUSE_MS_MAX).contains(&rotation.next_ms));
+            // Most instances switch soon, so a pause is a quarter of the wait so far.
+            let longest = ((now_ms - 5_000) / 4).clamp(pause_ms(1), PAUSE_MS_MAX);
+            assert!((now_ms + 1..=now_ms + longest).contains(&rotation.next_ms));
         }
         assert_eq!(rotation.next_ms, 5_000 + DAY_MS);
         // That would finish the rotation without a revocation.

@@ -76,3 +76,30 @@ fn stuck_account(Account { name, target, .. }: &Account) -> Piece {
         ..Piece::new(Kind::Rotation, name, Touched::default(), String::new())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use meridian_rotation::{Alphabet, Labels, Phase, Policy, Rotation, Rotator, Run};
+
+    use super::*;
+
+    #[test]
+    fn a_rotation_is_overdue_five_minutes_after_its_grace_period() {
+        let rotator = Rotator::Random { length: 40, alphabet: Alphabet::default() };
+        let policy = Policy { rotator, interval_seconds: None, at_minute: None, grace_seconds: 60 };
+        let mut rotation = Rotation::new(policy, 0);
+        rotation.phase = Phase::Grace { run: Run { new: 2, former: Some(1) }, until_ms: MINUTE_MS };
+        let stored = StoredRotation {
+            secret: "shop/db".parse().unwrap(),
+            rotation,
+            labels: Labels::default(),
+            revision: Default::default(),
+            secret_revision: Default::default(),
+        };
+
+        let alert_at = |now_ms| trouble(&stored, "shop/db", now_ms).map(|trouble| trouble.alert);
+        assert_eq!(alert_at(2 * MINUTE_MS), None);
+        assert_eq!(alert_at(6 * MINUTE_MS), None);
+        assert_eq!(alert_at(6 * MINUTE_MS + 1), Some(Alert::RotationOverdue));
+    }
+}

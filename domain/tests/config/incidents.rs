@@ -23,6 +23,7 @@ use meridian_domain::intent::FeatureWrite;
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::kv::{Put, Range, compare};
 use meridian_domain::level;
+use meridian_domain::pending;
 use meridian_domain::plan::plan;
 use meridian_domain::query::Call;
 use meridian_domain::txn::{Op, Txn};
@@ -502,8 +503,11 @@ fn a_step_that_would_replace_the_write_of_a_person_waits_for_an_approval() {
     fixture.commit("bob", vec![path("shop/limits@environment/prod", "/max", "100")]).unwrap();
     fixture.lead(Answer::Result);
     assert!(fixture.get("shop/limits", "prod").unwrap().contains(r#""max":100"#));
-    let blocked = (meridian_domain::pending::Alert::RunBlocked, "ops: 1".to_owned());
-    assert_eq!(fixture.stuck(meridian_domain::pending::Kind::Run), [blocked]);
+    let blocked = (pending::Alert::RunBlocked, "ops: 1".to_owned());
+    assert_eq!(fixture.stuck(pending::Kind::Run), [blocked]);
+    let call = fixture.tenant.call(&Principal::System);
+    let runs = pending::list(call, pending::Kind::Run, pending::Scope::Stuck).unwrap();
+    assert_eq!(runs[0].environment, Environment::new("prod").ok());
 
     let confirmation = Confirmation::Approve;
     let confirm = ConfirmStep { run: 1, step: "s0".into(), confirmation, note: "".into() };

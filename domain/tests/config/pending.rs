@@ -1,6 +1,7 @@
 //! The list of pending work: what plans, `explain` and alerts read, and the precedence of people.
 
 use meridian_domain::config::name::FreezeName;
+use meridian_domain::incident::halt::{Scope as HaltScope, SetHalt};
 use meridian_domain::pending::{self, Alert, Kind, Piece, WorkNearWrite, WorkOnDocument};
 use meridian_domain::time::HOUR_MS;
 
@@ -364,4 +365,30 @@ fn each_stuck_schedule_belongs_to_its_application() {
     fixture.tenant.now_ms += HOUR_MS;
     let expected = ["shop: one", "pay: two"].map(|it| (Alert::ScheduledChangeStuck, it.to_owned()));
     assert_eq!(fixture.stuck(Kind::Schedule), expected);
+}
+
+#[test]
+fn no_schedule_is_stuck_during_a_halt() {
+    let mut fixture = ConfigFixture::with_newest_level();
+    fixture.protect(1);
+    fixture.schedule_in(1, "sale", vec![path(PROD, "/max", "1")]);
+    fixture.tenant.now_ms += HOUR_MS;
+    assert_eq!(fixture.stuck(Kind::Schedule).len(), 1);
+
+    let halt = SetHalt { scope: HaltScope::Tenant, reason: "outage".into() };
+    assert!(fixture.tenant.write("as:ann", Intent::feature(halt)).unwrap());
+    assert_eq!(fixture.stuck(Kind::Schedule), []);
+}
+
+#[test]
+fn a_plan_says_that_it_has_not_examined_all_pending_work() {
+    let mut fixture = ConfigFixture::with_newest_level();
+    for number in 0..200 {
+        let set = fixture.set(vec![path(PROD, &format!("/other{number}"), "1")]);
+        fixture.operation("sam", ChangeOperation::Propose(set)).unwrap();
+    }
+
+    let set = fixture.set(vec![path(PROD, "/max", "200")]);
+    fixture.operation("ann", ChangeOperation::Propose(set.clone())).unwrap();
+    assert_eq!(fixture.work_near(&set.id), ["further pending work may change these values"]);
 }

@@ -579,11 +579,13 @@ async fn a_stream_that_was_opened_before_the_keys_gets_its_secret_without_a_furt
     let request = WatchDocumentsRequest { documents: vec![secret], target: None };
     let mut service = ConfigServiceClient::new(member.channel().await);
     let mut stream = service.watch_documents(request).await.unwrap().into_inner();
-    let mut next = async || within_timeout(stream.message()).await.unwrap().unwrap().state;
-    assert_eq!(next().await.unwrap().problem, "SECRET_TENANT_LOCKED");
-    assert_eq!(next().await, None, "the round ends");
+    let mut next = async || within_timeout(stream.message()).await.unwrap().unwrap();
+    let locked = next().await;
+    assert_eq!(locked.state.unwrap().problem, "SECRET_TENANT_LOCKED");
+    assert!(locked.message.contains("are locked"), "{}", locked.message);
+    assert_eq!(next().await.state, None, "the round ends");
 
     let client = connect(&member).await;
     client.secret_keys_unlock(&client.endpoints()[0], vec![7; 32].into()).await.unwrap();
-    assert!(next().await.unwrap().has_secrets);
+    assert!(next().await.state.unwrap().has_secrets);
 }

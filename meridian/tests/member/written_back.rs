@@ -383,3 +383,34 @@ async fn references_stay_in_edited_flags_and_fixed_text_gets_a_hint() {
         assert_eq!(output.contains(r#""kind":"fixed-text""#), is_fixed, "{edit}: {output}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mask_replaces_no_secret_that_the_same_file_adds_elsewhere() {
+    let shop = Shop::start().await;
+    shop.succeed(&shop.editor, "m config set shop/pair /first '${secret:shop/db}'").await;
+    let script = r#"echo '{"first": "********", "second": "${secret:shop/db}"}' > pair.json
+        m config set shop/pair -f pair.json"#;
+    shop.refuse(&shop.editor, script, IN_PLACE_OF_SECRET).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unchanged_file_brings_a_deleted_layer_back_only_with_overwrite() {
+    let shop = Shop::start().await;
+    let (root, read) = (&*shop.secured.root, "m config get shop/limits /max --env prod");
+    let script = "m config set shop/limits /max 7 --env prod; m export conf; m apply -f conf
+        m config unset shop/limits --env prod; m apply -f conf";
+    let output = shop.succeed(root, script).await;
+    assert!(output.contains("stays deleted"), "{output}");
+    assert_eq!(shop.succeed(root, read).await, "5\n");
+
+    shop.succeed(root, "m apply -f conf --overwrite").await;
+    assert_eq!(shop.succeed(root, read).await, "7\n");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_export_of_an_owner_has_the_documents_that_belong_to_nobody() {
+    let shop = Shop::start().await;
+    let script = "m export conf --owner team; cat conf/documents/shop/limits/defaults.*";
+    let output = shop.succeed(&shop.secured.root, script).await;
+    assert!(output.contains("fast"), "{output}");
+}

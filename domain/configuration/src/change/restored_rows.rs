@@ -149,3 +149,28 @@ fn is_of_segment(key: &[u8], value: &[u8]) -> bool {
         _ => key == REMOVALS,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use meridian_flags::hashed_keys::HashedKeys;
+
+    use super::*;
+
+    fn key(kind: u8, sum: &[u8]) -> Vec<u8> {
+        [&[kind], sum].concat()
+    }
+
+    #[test]
+    fn rows_of_segments_are_restored_only_if_their_key_and_value_are_both_valid() {
+        let head = HashedKeys::empty([7; 16], 0).head().clone();
+        let sum = Sha256::digest(&head);
+        assert!(is_of_segment(&key(SETS, &sum), &head));
+        assert!(!is_of_segment(&key(SETS, &[0; 32]), &head));
+        assert!(!is_of_segment(&key(SETS, &Sha256::digest(b"")), b""));
+
+        let last_use = LastUse { at_ms: 1, is_draft: false }.encode();
+        assert!(is_of_segment(&key(USES, &sum), &last_use));
+        assert!(!is_of_segment(&key(USES, &sum[1..]), &last_use));
+        assert!(!is_of_segment(&key(USES, &sum), b""));
+    }
+}

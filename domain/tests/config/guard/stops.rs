@@ -381,6 +381,35 @@ fn a_stopped_flag_stays_defined_until_it_is_removed_by_name_or_switched_on() {
 }
 
 #[test]
+fn removing_an_override_by_name_does_not_end_what_a_stop_keeps() {
+    let mut fixture = ConfigFixture::with_enabled_flags();
+    for edit in [
+        off(PROD),
+        path(CHILD, "/flags/pay/default", r#""off""#),
+        unset(CHILD, "/flags/pay"),
+        Edit::RemoveContent { layer: layer(DEFAULTS), base: None },
+    ] {
+        fixture.edit(vec![edit]);
+    }
+    let text = fixture.get("shop/flags", "prod").unwrap();
+    assert!(text.contains(r#""off":"off","variants":{"off":false}"#), "{text}");
+}
+
+#[test]
+fn a_stop_adds_no_variant_of_another_type() {
+    for (variants, is_added) in [(r#"{"on":true}"#, true), (r#"{"on":"new"}"#, false)] {
+        let mut fixture = ConfigFixture::with_enabled_flags();
+        fixture.edit(vec![off(PROD)]);
+        let flags = format!(r#"{{"flags":{{"pay":{{"variants":{variants},"default":"on"}}}}}}"#);
+        fixture.edit(vec![content(DEFAULTS, &flags)]);
+
+        let text = fixture.get("shop/flags", "prod").unwrap();
+        assert!(text.contains(r#""enabled":false"#), "{text}");
+        assert_eq!(text.contains(r#""off":false"#), is_added, "{text}");
+    }
+}
+
+#[test]
 fn a_repeated_stop_needs_approvals_only_if_it_makes_a_difference() {
     let mut fixture = ConfigFixture::with_enabled_flags();
     fixture.edit(vec![off(PROD)]);
