@@ -12,6 +12,9 @@
 //! `0.2.0-preview` is commit fd9253b3, at level 4. It has the content of 0.1.0, a secret, a layer with a comment, and a
 //! waiting write of a secret. `0.2.0` is commit d11b05a8, at level 5, with the same content. `0.3.0` is commit 924c1cef, at level 6.
 //! It also has 600 more audit records, and a signed tree head.
+//!
+//! `0.4.0` is commit d633d47e, at level 7. Most of these records are in a sealed part. It also has a stopped flag, and two steps for one
+//! value that are scheduled for 2077.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -231,7 +234,41 @@ fn the_data_directory_of_0_2_0_opens_and_its_host_gets_a_record() {
 
 #[test]
 fn the_data_directory_of_0_3_0_opens_and_its_audit_trail_continues() {
-    let member = opens_and_is_upgraded("0.3.0.tar.gz", "from level 6 to 7");
+    continues_its_trail(&opens_and_is_upgraded("0.3.0.tar.gz", "from level 6 to 7"));
+}
+
+#[test]
+fn the_data_directory_of_0_4_0_opens_and_its_audit_trail_continues() {
+    let mut member = member_in_eu("0.4.0.tar.gz");
+    member.spawn();
+    has_the_content_of_0_2_0(&member);
+    has_the_records_of_level_7(&member);
+    continues_its_trail(&member);
+}
+
+#[test]
+fn the_backup_of_0_4_0_is_restored_with_its_sealed_audit_records() {
+    let mut member = member_in_eu("0.4.0.tar.gz");
+    std::fs::remove_dir_all(member.dir.path().join("m")).unwrap();
+    member = restore(member, "0.4.0.snapshot");
+    has_everything(&member);
+    has_the_records_of_level_7(&member);
+}
+
+fn has_the_records_of_level_7(member: &Member) {
+    let does = |arguments: &str| member.run_ok("ann", arguments);
+    assert!(does("audit search --limit 2").contains("set the role shop"));
+
+    // A stop is not part of its layer.
+    assert!(does("flag explain checkout/express --env staging").contains("DISABLED"));
+    let layer = does("config layer checkout/flags --env staging");
+    assert!(layer.contains("percent") && !layer.contains("enabled"), "{layer}");
+
+    let waiting = does("change list");
+    assert!(waiting.contains("2077-01-01") && waiting.contains("2077-01-02"), "{waiting}");
+}
+
+fn continues_its_trail(member: &Member) {
     let (checkpoint, trail) =
         (member.dir.path().join("checkpoint"), member.dir.path().join("trail"));
     member.run_ok("ann", &format!("audit export {}", trail.display()));
@@ -241,25 +278,35 @@ fn the_data_directory_of_0_3_0_opens_and_its_audit_trail_continues() {
     );
 }
 
-fn opens_and_is_upgraded(archive: &str, upgrade: &str) -> Member {
+/// A member with an encrypted data directory of 0.2.0 or later, not running yet.
+fn member_in_eu(archive: &str) -> Member {
     let mut member = member();
     member.set_flags(&["--encryption", "--region", "eu"]);
     let archive = sample(archive);
     let tar = Command::new("tar").arg("xzf").arg(archive).arg("-C").arg(member.dir.path()).status();
     assert!(tar.unwrap().success());
+    member
+}
+
+fn opens_and_is_upgraded(archive: &str, upgrade: &str) -> Member {
+    let mut member = member_in_eu(archive);
     member.spawn();
     assert!(member.run_ok("ann", "upgrade status").contains(upgrade));
     member.run_ok("ann", "upgrade finish --yes");
     member.kill();
     member.spawn();
-    has_everything(&member);
+    has_the_content_of_0_2_0(&member);
+    member
+}
+
+fn has_the_content_of_0_2_0(member: &Member) {
+    has_everything(member);
     let does = |arguments: &str| member.run_ok("ann", arguments);
     assert_eq!(does("-o simple kv get after"), "after\nbackup\n");
     wait_until("the keys are open", || member.run("ann", &["secret", "get", "checkout/db"]).0);
     assert_eq!(does("secret get checkout/db").trim_end(), "pw");
     assert!(does("config layer checkout/notes").contains("# why"));
     assert!(does("change list").contains("later"));
-    member
 }
 
 #[test]
