@@ -37,18 +37,10 @@
 //!
 //! The crate has no blocking calls, no discovery of members and no global state.
 //!
-//! # Features
-//!
-//! | feature | adds |
-//! |---|---|
-//! | none | keys and their versions, transactions, watches, leases, locks, elections, registrations, logins and tenants |
-//! | `tls` | endpoints with `https://` |
-//! | `full` (default) | `tls`, configuration, secrets, flags, the cache on disk, and the administration of a cluster |
-//! | `tower` | `full`, and layers with live parameters |
+//! The feature `tower` adds the layers; everything else is always there. A service that only uses
+//! keys can depend on `meridian-client-keys` instead, which needs half as many crates.
 
-// Parts of the connection only serve the other modules. The default build finds what nothing uses.
-#![cfg_attr(not(feature = "full"), allow(dead_code, unused_imports, unused_macros))]
-
+// `client/keys` also compiles the modules of the first two groups, and has its own of the third.
 mod connect;
 mod connection_problem;
 mod error;
@@ -67,65 +59,42 @@ mod kv;
 mod lease;
 mod lock;
 mod registration;
-mod renamed;
 mod tenant;
 mod watch;
 
-#[cfg(feature = "full")]
+mod cached_keys;
+mod counting;
+mod tls;
+
 pub mod access;
-#[cfg(feature = "full")]
 pub mod alert;
-#[cfg(feature = "full")]
 pub mod audit;
-#[cfg(feature = "full")]
 mod backup;
-#[cfg(feature = "full")]
 mod break_glass;
-#[cfg(feature = "full")]
 pub mod compliance;
-#[cfg(feature = "full")]
 pub mod config;
-#[cfg(feature = "full")]
 pub mod cost;
-#[cfg(feature = "full")]
 mod deleted_secret;
-#[cfg(feature = "full")]
 mod encryption;
-#[cfg(feature = "full")]
 pub mod experiment;
-#[cfg(feature = "full")]
 pub mod flags;
-#[cfg(feature = "full")]
 mod flush;
-#[cfg(feature = "full")]
 pub mod forecast;
-#[cfg(feature = "full")]
 pub mod incident;
 #[cfg(feature = "tower")]
 pub mod layers;
-#[cfg(feature = "full")]
 mod maintenance;
-#[cfg(feature = "full")]
 mod member;
-#[cfg(feature = "full")]
 pub mod people;
-#[cfg(feature = "full")]
 mod placement;
-#[cfg(feature = "full")]
 pub mod relay;
-#[cfg(feature = "full")]
+mod renamed;
 pub mod rollout;
-#[cfg(feature = "full")]
 pub mod rotation;
-#[cfg(feature = "full")]
 pub mod secret;
-#[cfg(feature = "full")]
 pub mod segment;
-#[cfg(feature = "full")]
 pub mod service_level;
-#[cfg(feature = "full")]
 mod snapshot;
-#[cfg(feature = "full")]
 pub mod subject;
 
 pub use connect::Client;
@@ -154,28 +123,24 @@ pub use watch::{
     ResetReason, Watch, WatchBuilder,
 };
 
-#[cfg(feature = "full")]
-pub use {
-    backup::{
-        BackupChange, BackupKeyPeriod, BackupList, BackupPoint, BackupRetention, BackupSetting,
-        BackupStatus, FullBackup,
-    },
-    break_glass::{BreakGlassSession, SharesStatus},
-    deleted_secret::DeletedSecret,
-    encryption::{
-        EncryptedFiles, EncryptionStatus, KeySecret, KeySlot, LostKeys, LostSecrets, NewKeySlot,
-        Unsealed,
-    },
-    maintenance::{
-        Alarm, AlarmKind, ClusterHealth, ClusterOverviewResponse, ClusterStatusResponse,
-        ClusterVerdict, FailingJob, FinishUpgradeResponse, GrowthForecast, HashKv, HistoryReach,
-        MemberStatus, MeridianStatus, MissingForProduction, SpaceWarning, UpgradeStatus,
-        WriteProblem,
-    },
-    member::{Member, Membership},
-    placement::{
-        FailureDomain, Placement, PlacementPolicy, PlacementProgress, PlacementShortfall,
-        PlacementStep, PlannedStep,
-    },
-    snapshot::{Chunk, Snapshot},
+pub use backup::{
+    BackupChange, BackupKeyPeriod, BackupList, BackupPoint, BackupRetention, BackupSetting,
+    BackupStatus, FullBackup,
 };
+pub use break_glass::{BreakGlassSession, SharesStatus};
+pub use deleted_secret::DeletedSecret;
+pub use encryption::{
+    EncryptedFiles, EncryptionStatus, KeySecret, KeySlot, LostKeys, LostSecrets, NewKeySlot,
+    Unsealed,
+};
+pub use maintenance::{
+    Alarm, AlarmKind, ClusterHealth, ClusterOverviewResponse, ClusterStatusResponse,
+    ClusterVerdict, FailingJob, FinishUpgradeResponse, GrowthForecast, HashKv, HistoryReach,
+    MemberStatus, MeridianStatus, MissingForProduction, SpaceWarning, UpgradeStatus, WriteProblem,
+};
+pub use member::{Member, Membership};
+pub use placement::{
+    FailureDomain, Placement, PlacementPolicy, PlacementProgress, PlacementShortfall,
+    PlacementStep, PlannedStep,
+};
+pub use snapshot::{Chunk, Snapshot};

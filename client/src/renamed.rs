@@ -15,6 +15,5 @@ pub type Written = PutResult;
 pub type Deleted = DeleteResult;
 
 /// The former name of [`BreakGlassSession`](crate::BreakGlassSession).
-#[cfg(feature = "full")]
 #[deprecated(note = "renamed to `BreakGlassSession`")]
 pub type Opened = crate::break_glass::BreakGlassSession;

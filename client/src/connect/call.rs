@@ -269,11 +269,9 @@ impl Client {
         send: &'a SendRequest<'a>,
     ) -> BoxFuture<'a, Result<Answered<Message>>> {
         Box::pin(async move {
-            #[cfg(feature = "full")]
             let began = Instant::now();
             let outcome = self.repeat(call, send).await;
             // Calls to a certain member are about this member, and not about the store.
-            #[cfg(feature = "full")]
             if !call.is_login && !matches!(call.to, Destination::Member(_)) {
                 let error = outcome.as_ref().err();
                 self.inner().counting.record(self, call.effect, began.elapsed(), error);
@@ -505,7 +503,6 @@ impl Client {
             ));
         }
         let generation = self.pool().epoch.check(answer.metadata())?;
-        #[cfg(feature = "full")]
         self.inner().named_tenant.note(answer.metadata());
         member.record_answer(started.elapsed());
         let is_stale = ranking::is_stale(answer.metadata());
@@ -610,7 +607,6 @@ impl Client {
         if self.is_urgent {
             metadata.insert("meridian-urgent", MetadataValue::from_static("true"));
         }
-        #[cfg(feature = "full")]
         if self.inner().counting.is_reporting() {
             metadata.insert("meridian-counts", MetadataValue::from_static("1"));
         }

@@ -77,7 +77,6 @@ impl Client {
 
     /// The JSON of a member's `/health`, whatever its status; `Null` for another answer. The request is sent without a login, which
     /// would need a majority.
-    #[cfg(feature = "full")]
     pub(crate) async fn health_check(&self, endpoint: &str) -> Result<Value> {
         let member = self.member_at("health", endpoint)?;
         let mut request = http::Request::new(tonic::body::Body::empty());

@@ -9,8 +9,6 @@
 //! This module does not know the meaning of the calls and does not resolve names itself.
 
 mod call;
-#[cfg(feature = "full")]
-mod counting;
 mod credentials;
 mod epoch;
 mod guard;
@@ -21,7 +19,6 @@ mod http1;
 mod last_requests;
 mod member;
 mod methods;
-#[cfg(feature = "full")]
 mod named_tenant;
 mod near;
 mod pauses;
@@ -32,8 +29,6 @@ mod ranking;
 mod session;
 mod shared;
 mod socket;
-#[cfg_attr(not(feature = "tls"), path = "tls/absent.rs")]
-mod tls;
 mod unreachable;
 mod variables;
 
@@ -59,6 +54,7 @@ use shared::SharedState;
 pub(crate) use unreachable::{START_PATIENCE, Unreachable};
 use variables::ConfigDefaults;
 
+use crate::counting::Counting;
 use crate::error::{Error, Result};
 use crate::options::{Login, Options};
 use crate::request_count::RequestCount;
@@ -101,9 +97,7 @@ pub(crate) struct Inner {
     /// The requests that the program has served or sent, for rollouts.
     pub(crate) requests: RequestCount,
     /// The requests of this client, for the service levels of the store.
-    #[cfg(feature = "full")]
-    counting: counting::Counting,
-    #[cfg(feature = "full")]
+    pub(crate) counting: Counting,
     pub(crate) named_tenant: named_tenant::NamedTenant,
     pub(crate) shared: SharedState,
     /// The cluster id that the members reported last. Zero if unknown.
@@ -111,7 +105,7 @@ pub(crate) struct Inner {
     /// The revision of the last change. Zero if there was none.
     changed: AtomicI64,
     /// Cancelled when the client is dropped.
-    stop: CancellationToken,
+    pub(crate) stop: CancellationToken,
     _probes: DropGuard,
 }
 
@@ -175,9 +169,7 @@ impl Client {
                 budget: Budget::new(),
                 session: Session::default(),
                 requests: RequestCount::default(),
-                #[cfg(feature = "full")]
-                counting: counting::Counting::default(),
-                #[cfg(feature = "full")]
+                counting: Counting::default(),
                 named_tenant: named_tenant::NamedTenant::default(),
                 shared: SharedState::default(),
                 cluster: AtomicU64::new(0),

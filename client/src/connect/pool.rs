@@ -17,9 +17,9 @@ use crate::connect::member::{Channels, Link};
 use crate::connect::near::{self, Near};
 use crate::connect::ranking::Ranking;
 use crate::connect::socket::{Connector, Route};
-use crate::connect::tls;
 use crate::error::{Error, Result, innermost};
 use crate::options::{Options, Prefer, Tls};
+use crate::tls;
 
 /// The ping interval of connections with streams of Meridian, and the time limit for the answer. Their sum is the silence after which
 /// a stream moves to another member, and must stay below five seconds. Pings are most of what idle programs cost the members.

@@ -17,8 +17,8 @@ use tonic::codegen::{Service, StdError};
 
 use crate::connect::heartbeat::Traffic;
 use crate::connect::proxy::{self, ProxyConnector};
-use crate::connect::tls::Handshake;
 use crate::options::Options;
+use crate::tls::Handshake;
 
 /// The way to an endpoint.
 #[derive(Clone)]

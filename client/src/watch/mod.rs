@@ -20,7 +20,7 @@
 
 mod cancellation;
 mod cursor;
-mod live;
+pub(crate) mod live;
 mod reader;
 mod rollback;
 mod stream;

@@ -95,6 +95,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         "client/agent",
         &["runtime", "domain", "proto", "client", "notifier", "http", "document-http"],
     ),
+    ("client/keys", &["runtime", "core", "api"]),
     ("client/openfeature", &["client"]),
     ("proto/private-file", &[]),
     ("proto/outbound", &[]),
@@ -328,7 +329,7 @@ fn only_the_simulator_has_the_feature_simulation() {
             assert!(!enables, "{krate} enables the feature simulation");
         }
         let defaults = table.get("features").and_then(|all| all.get("default"));
-        let expected = (krate == "client").then(|| toml::Value::from(vec!["full"]));
+        let expected = (krate == "client").then(|| toml::Value::Array(vec![]));
         assert_eq!(defaults, expected.as_ref(), "the default features of {krate}");
     }
 }
@@ -365,14 +366,16 @@ fn dependencies_point_one_way() {
 /// The number of crates that a program compiles for the client, with build tools and the client itself.
 const CLIENT_CRATES_MAX: usize = 175;
 
-/// The same without its default features.
+/// The same for the client for keys.
 const KEY_CLIENT_CRATES_MAX: usize = 95;
 
 /// The names and versions of these crates.
-fn crates_of_client(flags: &[&str]) -> BTreeSet<String> {
-    let tree = "tree --offline --package meridian-client --edges normal,build --prefix none --target x86_64-unknown-linux-gnu";
+fn crates_of(package: &str, flags: &[&str]) -> BTreeSet<String> {
+    let tree =
+        "tree --offline --edges normal,build --prefix none --target x86_64-unknown-linux-gnu";
     let mut cargo = std::process::Command::new(env!("CARGO"));
-    let done = cargo.args(tree.split(' ')).args(flags).current_dir(root()).output().unwrap();
+    cargo.args(tree.split(' ')).args(["--package", package]);
+    let done = cargo.args(flags).current_dir(root()).output().unwrap();
     assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
     let text = String::from_utf8(done.stdout).unwrap();
     text.lines().map(|line| line.split(" (").next().unwrap().to_owned()).collect()
@@ -380,15 +383,37 @@ fn crates_of_client(flags: &[&str]) -> BTreeSet<String> {
 
 #[test]
 fn a_client_for_keys_compiles_no_other_feature() {
-    let all = crates_of_client(&["--no-default-features"]);
+    let all = crates_of("meridian-client-keys", &[]);
     assert!(all.len() <= KEY_CLIENT_CRATES_MAX, "it needs {} crates: {all:?}", all.len());
     let ours = all.iter().filter_map(|name| name.strip_prefix("meridian-")?.split(' ').next());
-    assert_eq!(ours.collect::<Vec<_>>(), ["api", "client", "core", "runtime"]);
+    assert_eq!(ours.collect::<Vec<_>>(), ["api", "client-keys", "core", "runtime"]);
+}
+
+/// Manifests for 0.3.0 can turn default features off, and those for 0.4.0 can name `tls` and `full`.
+#[test]
+fn the_sdk_is_complete_without_default_features() {
+    // Each line has the enabled features, which also decide what a dependency contains.
+    let dependencies = |features: &str| {
+        let flags = ["--format", "{lib} {f}", "--no-default-features", "--features", features];
+        let mut all = crates_of("meridian-client", &flags);
+        all.retain(|line| !line.starts_with("meridian_client "));
+        all
+    };
+    assert_eq!(dependencies(""), dependencies("default,tls,full"));
+
+    let mut faults = vec![];
+    for file in rust_files().iter().filter(|file| file.starts_with(root().join("client/src"))) {
+        let text = std::fs::read_to_string(file).unwrap();
+        if text.replace("feature = \"tower\"", "").contains("feature = \"") {
+            faults.push(format!("{} depends on a feature other than tower", relative_name(file)));
+        }
+    }
+    check(&faults);
 }
 
 #[test]
 fn the_client_is_light() {
-    let all = crates_of_client(&[]);
+    let all = crates_of("meridian-client", &[]);
     assert!(all.len() <= CLIENT_CRATES_MAX, "the client needs {} crates: {all:?}", all.len());
     let allowed = ALLOWED_DEPENDENCIES.iter().find(|(name, _)| *name == "client").unwrap().1;
     let ours = all.iter().filter_map(|name| name.strip_prefix("meridian-")?.split(' ').next());

@@ -27,9 +27,9 @@ use tonic::codegen::{Service as _, StdError};
 use tonic::{ConnectError, Status, transport};
 
 use crate::connect::socket::Connector;
-use crate::connect::tls::Handshake;
 use crate::error::innermost;
 use crate::options::Tls;
+use crate::tls::Handshake;
 
 /// A request has it if the client understands trailers in the body, and a response if it has them.
 const TRAILERS: HeaderName = HeaderName::from_static("meridian-trailers");

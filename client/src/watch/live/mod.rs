@@ -10,8 +10,6 @@
 //! a cache, it can start during an outage.
 
 mod batches;
-#[cfg(feature = "full")]
-mod cache;
 mod follow;
 mod snapshot;
 
@@ -28,9 +26,11 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use batches::Queue;
 pub use batches::{KeyBatch, KeyBatches, ResetReason};
-use follow::Source;
+pub(crate) use follow::Source;
+pub(crate) use snapshot::Entries;
 pub use snapshot::KeySnapshot;
 
+use crate::cached_keys;
 use crate::connect::Client;
 use crate::error::{Error, Kind, Result};
 use crate::keys::Keys;
@@ -58,7 +58,6 @@ impl Client {
         LiveKeysBuilder {
             source: Source { client: self.clone(), keys: keys.into(), keys_max: KEYS_MAX },
             cache: self.inner().config_defaults.get().and_then(|defaults| defaults.cache.clone()),
-            #[cfg(feature = "full")]
             may_start_empty: false,
         }
     }
@@ -70,10 +69,9 @@ impl Client {
 #[must_use = "nothing is opened before it is awaited"]
 pub struct LiveKeysBuilder {
     source: Source,
-    cache: Option<PathBuf>,
+    pub(crate) cache: Option<PathBuf>,
     /// Whether the program has set the cache. `MERIDIAN_CACHE` is often meant for documents only.
-    #[cfg(feature = "full")]
-    may_start_empty: bool,
+    pub(crate) may_start_empty: bool,
 }
 
 impl LiveKeysBuilder {
@@ -83,33 +81,23 @@ impl LiveKeysBuilder {
         self
     }
 
-    /// Sets the folder of the [cache](crate::config::Configuration::cache). If no member answers within two seconds, the map then starts
-    /// with the keys that it has stored last, or without keys, and is stale. With only
-    /// `MERIDIAN_CACHE`, it never starts without stored keys.
-    #[cfg(feature = "full")]
-    pub fn cache(mut self, folder: impl Into<PathBuf>) -> Self {
-        self.cache = Some(folder.into());
-        self.may_start_empty = true;
-        self
-    }
-
     async fn open(self) -> Result<LiveKeys> {
-        if let Some(folder) = self.cache {
-            #[cfg(feature = "full")]
-            return cache::open(self.source, &folder, self.may_start_empty).await;
-            #[cfg(not(feature = "full"))]
-            tracing::warn!(?folder, "the cache needs the feature `full` of meridian-client");
+        match self.cache {
+            Some(folder) => cached_keys::open(self.source, &folder, self.may_start_empty).await,
+            None => LiveKeys::without_cache(self.source).await,
         }
-
-        let snapshot = self.source.list(Duration::MAX, true).await?;
-        let shared = Shared::new(MapState::listed(snapshot));
-        LiveKeys::start(self.source, shared, None, CancellationToken::new()).await
     }
 }
 
 impl LiveKeys {
+    pub(crate) async fn without_cache(source: Source) -> Result<Self> {
+        let snapshot = source.list(Duration::MAX, true).await?;
+        let shared = Shared::new(MapState::listed(snapshot));
+        Self::start(source, shared, None, CancellationToken::new()).await
+    }
+
     /// Follows the keys until `stop` is cancelled. `reset` says why they have to be read again first.
-    async fn start(
+    pub(crate) async fn start(
         source: Source,
         shared: Arc<Shared>,
         reset: Option<ResetReason>,
@@ -171,20 +159,20 @@ pub struct KeysStatus {
 }
 
 #[derive(Default)]
-struct Shared {
+pub(crate) struct Shared {
     state: Mutex<MapState>,
     /// Notified when a queue has something new, and after each attempt to open the watch.
     changed: Notify,
     /// Has a permit while the cache lacks changes of members.
-    unsaved: Notify,
+    pub(crate) unsaved: Notify,
 }
 
 #[derive(Default)]
-struct MapState {
-    snapshot: KeySnapshot,
+pub(crate) struct MapState {
+    pub(crate) snapshot: KeySnapshot,
     /// Why there is no watch.
     trouble: Option<Error>,
-    cache_trouble: Option<String>,
+    pub(crate) cache_trouble: Option<String>,
     /// The stream of the watch, which knows about failures that the watch survives.
     stream: Option<Arc<Mailbox>>,
     /// Whether an attempt to open the watch has ended.
@@ -195,19 +183,24 @@ struct MapState {
 }
 
 impl MapState {
+    /// Keys from the cache, because the members could not be read.
+    pub(crate) fn cached(snapshot: KeySnapshot, why: Error, cache_trouble: Option<String>) -> Self {
+        Self { snapshot, trouble: Some(why), cache_trouble, has_tried: true, ..Self::default() }
+    }
+
     /// The state after the keys were read, and before the watch is open.
-    fn listed(snapshot: KeySnapshot) -> Self {
+    pub(crate) fn listed(snapshot: KeySnapshot) -> Self {
         let trouble = Error::of(Kind::Unavailable, OPERATION, "no member has opened the watch");
         Self { snapshot, trouble: Some(trouble), ..Self::default() }
     }
 }
 
 impl Shared {
-    fn new(state: MapState) -> Arc<Self> {
+    pub(crate) fn new(state: MapState) -> Arc<Self> {
         Arc::new(Self { state: Mutex::new(state), ..Self::default() })
     }
 
-    fn state(&self) -> MutexGuard<'_, MapState> {
+    pub(crate) fn state(&self) -> MutexGuard<'_, MapState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

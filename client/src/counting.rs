@@ -22,9 +22,7 @@ use meridian_instance::latency::{MINUTES_MAX, class_of};
 use meridian_runtime::task;
 use tokio_util::sync::CancellationToken;
 
-use super::call::Destination;
-use super::pool::ServerKind;
-use super::{Call, Client, Member, WeakClient};
+use crate::connect::{Call, Client, Destination, Member, ServerKind, WeakClient};
 use crate::error::{Error, Kind, Result};
 use crate::retry::{Delivery, Effect};
 
@@ -176,12 +174,12 @@ impl Counting {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn is_reporting(&self) -> bool {
+    pub(crate) fn is_reporting(&self) -> bool {
         self.is_reporting.load(Ordering::Relaxed)
     }
 
     /// Counts a request that has ended.
-    pub(super) fn record(
+    pub(crate) fn record(
         &self,
         client: &Client,
         effect: Effect,

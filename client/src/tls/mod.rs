@@ -1,4 +1,4 @@
-//! TLS for endpoints with `https://`. Without the feature `tls`, `absent.rs` replaces this module.
+//! TLS for endpoints with `https://`.
 
 mod authorities;
 
@@ -14,12 +14,12 @@ use tokio_rustls::client::TlsStream;
 use tonic::codegen::StdError;
 use tonic::transport::{self, Certificate, ClientTlsConfig, Endpoint, Identity};
 
-pub(super) use authorities::trusted;
+pub(crate) use authorities::trusted;
 
 use crate::options::Tls;
 
 /// Makes tonic add TLS to the connections for HTTP/2.
-pub(super) fn enable(endpoint: Endpoint, tls: &Tls) -> Result<Endpoint, transport::Error> {
+pub(crate) fn enable(endpoint: Endpoint, tls: &Tls) -> Result<Endpoint, transport::Error> {
     let mut config = ClientTlsConfig::new().ca_certificate(Certificate::from_pem(&tls.ca));
     if let Some((cert, key)) = &tls.identity {
         config = config.identity(Identity::from_pem(cert, key));
@@ -32,14 +32,14 @@ pub(super) fn enable(endpoint: Endpoint, tls: &Tls) -> Result<Endpoint, transpor
 
 /// Adds TLS to the connections for HTTP/1, with the same certificates.
 #[derive(Clone)]
-pub(super) struct Handshake {
+pub(crate) struct Handshake {
     connector: TlsConnector,
     /// The name that the server must have.
     name: ServerName<'static>,
 }
 
 impl Handshake {
-    pub(super) fn new(uri: &Uri, tls: &Tls) -> Result<Self, StdError> {
+    pub(crate) fn new(uri: &Uri, tls: &Tls) -> Result<Self, StdError> {
         let certificates = |pem| CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>();
         let mut roots = rustls::RootCertStore::empty();
         roots.add_parsable_certificates(certificates(&tls.ca)?);
@@ -59,7 +59,7 @@ impl Handshake {
         Ok(Self { connector: Arc::new(config).into(), name: name.try_into()? })
     }
 
-    pub(super) async fn run<S: AsyncRead + AsyncWrite + Unpin>(
+    pub(crate) async fn run<S: AsyncRead + AsyncWrite + Unpin>(
         self,
         socket: S,
     ) -> io::Result<TlsStream<S>> {

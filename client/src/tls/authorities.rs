@@ -9,7 +9,7 @@ use crate::error::{Error, Result};
 use crate::options::Tls;
 
 /// The authorities for the certificates of members, in PEM.
-pub(in crate::connect) fn trusted(tls: Option<&Tls>) -> Result<Vec<u8>> {
+pub(crate) fn trusted(tls: Option<&Tls>) -> Result<Vec<u8>> {
     if let Some(tls) = tls.filter(|tls| !tls.ca.is_empty()) {
         return Ok(tls.ca.clone());
     }

@@ -1,0 +1,20 @@
+//! This client does not count its requests for service levels. Members count those that they answer.
+
+#![expect(clippy::unused_self, reason = "the signatures are those of meridian-client")]
+
+use std::time::Duration;
+
+use crate::connect::Client;
+use crate::error::Error;
+use crate::retry::Effect;
+
+#[derive(Debug, Default)]
+pub(crate) struct Counting {}
+
+impl Counting {
+    pub(crate) fn is_reporting(&self) -> bool {
+        false
+    }
+
+    pub(crate) fn record(&self, _: &Client, _: Effect, _: Duration, _: Option<&Error>) {}
+}
