@@ -173,12 +173,7 @@ impl Import {
             remarks.lines.extend(lists_of_dotnet(file, &document));
         }
 
-        let converted = interpolation::with_references(&body, &format);
-        if converted.is_some() {
-            let notes = interpolation::notes_of_references(&body, &format);
-            remarks.lines.extend(notes.iter().map(|note| format!("{name}, {note}")));
-        }
-        let body = converted.unwrap_or(body);
+        let body = interpolation::with_references(&body, &format).unwrap_or(body);
         sources.add(file, &body, &format, layer);
         remarks.files.push((name, body.clone(), format.clone()));
         Ok(set_content(layer.clone(), body, format, None))

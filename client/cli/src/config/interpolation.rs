@@ -1,8 +1,8 @@
-//! `${NAME}` and `$NAME` in env files, which dotenv-expand, Laravel and Compose replace, and
-//! Meridian does not.
+//! `${NAME}` in env files, which dotenv for Python, Laravel and Compose replace, and Meridian does not.
 //!
 //! An import replaces one if an earlier line sets its variable: a document gets a reference, and a
-//! secret gets the value. Every other place is named with its line.
+//! secret gets the value. Every other place is named with its line. `$NAME` without braces stays
+//! text, as for Python and `docker run --env-file`.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -12,13 +12,8 @@ use meridian_domain::config::pointer::Pointer;
 use meridian_domain::config::source::Source;
 use meridian_domain::config::value::{Object, Value};
 
-pub(crate) const STAYS: &str = "a variable in its value is not replaced, because it is in single \
-    quotes or a password, or no earlier line sets it once; write its value instead";
-pub(crate) const WITHOUT_BRACES: &str = "$NAME is replaced, as by dotenv-expand and Compose, but \
-    not by Python; single quotes keep it";
-
-/// In variables with these words, a `$` in the middle is more likely a part of a password.
-const PASSWORD_WORDS: [&str; 7] = ["PASS", "PW", "SECRET", "TOKEN", "KEY", "SALT", "CREDENTIAL"];
+const STAYS: &str = "a variable in its value is not replaced, because it has no braces, is in \
+    single quotes, or no earlier line sets it once; write its value instead";
 
 /// An env file with its variables.
 struct EnvFile {
@@ -47,7 +42,7 @@ struct Placeholder<'t> {
 #[derive(Default)]
 pub(crate) struct Replaced {
     pub(crate) text: String,
-    /// [`STAYS`] or [`WITHOUT_BRACES`].
+    /// Present if a variable stays text.
     pub(crate) note: Option<&'static str>,
 }
 
@@ -128,24 +123,20 @@ impl EnvFile {
     /// Replaces the placeholders in the value of a variable. It stops soon after `bytes_max`.
     fn replace(
         &self,
-        (name, text, own): (&str, &str, Definition),
+        (_, text, own): (&str, &str, Definition),
         bytes_max: usize,
         value_of: impl Fn(&str) -> String,
     ) -> Replaced {
         // A second dollar sign would make a reference a text.
         let is_literal = own.quote.is_some() || text.contains("$${");
-        let password = password_in(name, text);
 
         let (mut found, mut end) = (Replaced::default(), 0);
         for it in self.placeholders(text) {
-            let is_doubtful =
-                !it.has_braces && password.contains(&it.place.start) && it.place != password;
-            if is_literal || is_doubtful || !self.is_set(&it, own.line) {
+            if is_literal || !it.has_braces || !self.is_set(&it, own.line) {
                 found.note = Some(STAYS);
             } else if found.text.len() <= bytes_max {
                 found.text += text.get(end..it.place.start).unwrap_or_default();
                 found.text += &value_of(it.name);
-                found.note = found.note.or((!it.has_braces).then_some(WITHOUT_BRACES));
                 end = it.place.end;
             }
         }
@@ -158,20 +149,6 @@ impl EnvFile {
             format!("${{ref:#{}}}", Pointer::root().child(name))
         })
     }
-}
-
-/// The place of a password in the value of a variable: that of a URL, or the whole value. It is
-/// empty if there is none.
-fn password_in(name: &str, text: &str) -> Range<usize> {
-    if PASSWORD_WORDS.iter().any(|word| name.to_ascii_uppercase().contains(word)) {
-        return 0..text.len();
-    }
-    let in_url = || {
-        let (login, _) = text.rsplit_once('@')?;
-        let (_, password) = login.split_once("://")?.1.split_once(':')?;
-        Some(login.len() - password.len()..login.len())
-    };
-    in_url().unwrap_or_default()
 }
 
 /// The text that a program gets for a value of an env file. Numbers keep their notation.
@@ -194,16 +171,6 @@ pub(crate) fn with_references(body: &[u8], format: &str) -> Option<Vec<u8>> {
         return None;
     }
     Some(Source::new(format, body.to_vec())?.patched(&wanted)?.bytes().to_vec())
-}
-
-/// The notes about the references that [`with_references`] makes from names without braces.
-pub(crate) fn notes_of_references(body: &[u8], format: &str) -> Vec<String> {
-    let Some(file) = EnvFile::read(body, format) else { return vec![] };
-    let mut all = file.with_placeholders();
-    all.retain(|it| file.with_references(*it).note == Some(WITHOUT_BRACES));
-    all.iter()
-        .map(|(name, _, own)| format!("line {}: {name}: {WITHOUT_BRACES}", own.line))
-        .collect()
 }
 
 /// The variables with placeholders, with the values instead. Variables can multiply one another, so
@@ -268,15 +235,13 @@ mod tests {
     fn documents_and_secrets_replace_the_same_placeholders() {
         let first = "HOST=db\nURL=//${HOST}\n";
         for (line, value, reference) in [
-            ("A=pg://$HOST/x", "pg://db/x", "pg://${ref:#/HOST}/x"),
-            ("A=$URL/${HOST:-b}", "//db/db", "${ref:#/URL}/${ref:#/HOST}"),
+            ("A=pg://${HOST}/$HOST", "pg://db/$HOST", "pg://${ref:#/HOST}/$HOST"),
+            ("A=${URL}/${HOST:-b}", "//db/db", "${ref:#/URL}/${ref:#/HOST}"),
             ("A=$HOSTS$$HOST\\$HOST$", "$HOSTS$$HOST\\$HOST$", "$HOSTS$$HOST\\$HOST$"),
-            ("A='$HOST'", "$HOST", "$HOST"),
-            ("PASSWORD=x$HOST", "x$HOST", "x$HOST"),
-            ("OTHER_PW=x$HOST", "x$HOST", "x$HOST"),
-            ("A=pg://a:x$HOST@$HOST", "pg://a:x$HOST@db", "pg://a:x$HOST@${ref:#/HOST}"),
-            ("A=pg://a:$HOST@b", "pg://a:db@b", "pg://a:${ref:#/HOST}@b"),
-            ("PASSWORD=$HOST", "db", "${ref:#/HOST}"),
+            ("A='${HOST}'", "${HOST}", "${HOST}"),
+            ("A=hello $HOST", "hello $HOST", "hello $HOST"),
+            ("A=pg://a:x$HOST@$HOST", "pg://a:x$HOST@$HOST", "pg://a:x$HOST@$HOST"),
+            ("PASSWORD=$HOST", "$HOST", "$HOST"),
         ] {
             let (text, (name, _)) = (format!("{first}{line}\n"), line.split_once('=').unwrap());
             assert_eq!(with_values(&text, 100).unwrap()[name].text, value);
@@ -284,6 +249,6 @@ mod tests {
             assert_eq!(document.unwrap().step(name), Some(&Value::text(reference)));
         }
         assert!(with_values("A=pa$word$2b$10\n", 100).unwrap().is_empty());
-        assert!(with_values("A=1234\nB=$A$A$A\nC=$B$B$B\n", 40).is_none());
+        assert!(with_values("A=1234\nB=${A}${A}${A}\nC=${B}${B}${B}\n", 40).is_none());
     }
 }

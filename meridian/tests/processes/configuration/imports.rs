@@ -97,7 +97,7 @@ fn an_import_ends_with_what_it_could_not_keep() {
     for (at, (name, text, note)) in [
         ("database.yml", "size: <%= 2 * 3 %>\n", "--format text"),
         ("appsettings.Production.json", r#"{"WriteTo": [{"Args": {}}]}"#, "/WriteTo"),
-        (".env", "HOST=db\nURL=pg://$HOST/x\n", "line 2: URL: $NAME is replaced"),
+        (".env", "HOST=db\nURL=pg://${HOST}/$HOST\n", "line 2: programs get the $NAME in URL"),
     ]
     .into_iter()
     .enumerate()
@@ -110,7 +110,7 @@ fn an_import_ends_with_what_it_could_not_keep() {
     let shown =
         member.run_ok("ann", &format!("flag import checkout {}", member.file("f.json", &flags)));
     assert!(shown.lines().last().unwrap().contains("without the members that are null"), "{shown}");
-    assert!(member.run_ok("ann", "config get checkout/d2 --env prod").contains("pg://db/x"));
+    assert!(member.run_ok("ann", "config get checkout/d2 --env prod").contains("pg://db/$HOST"));
 }
 
 #[test]
