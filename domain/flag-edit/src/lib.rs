@@ -29,6 +29,6 @@ mod history;
 pub use self::fields::FlagFields;
 pub use self::history::{FlagChange, FlagChanges, FlagHistory};
 pub use self::rejection::FlagRejection;
-pub use self::request::{FlagEdits, Launch, Operation, PreparedEdits, stored_keys_notice};
+pub use self::request::{FlagEdits, Launch, Operation, PreparedEdits};
 pub use self::rule::{Rollout, RuleChange};
 pub use self::switch::Switch;

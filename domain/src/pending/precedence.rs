@@ -2,10 +2,10 @@
 //!
 //! | work | another value | the value that the path has already |
 //! |---|---|---|
-//! | a scheduled change | is its conflict | holds it like a conflict |
+//! | a scheduled change | is its conflict | does not affect it |
 //! | a rollout | is its conflict, which aborts it | aborts it |
 //! | a forecast | suspends it, by its stamp | suspends it |
-//! | the step of a run | lets it wait for an approval | the same |
+//! | the step of a run | lets it wait for an approval | does not affect it |
 //!
 //! Guardrails and rotations protect users, so no write switches them off.
 
@@ -16,7 +16,6 @@ use meridian_configuration::change::plan::{author, read_waiting};
 use meridian_configuration::change::set::ChangeSet;
 use meridian_configuration::change::touched::Touched;
 use meridian_configuration::change::{ChangeOperation, ConfigIntent, restatement};
-use meridian_configuration::name::ChangeId;
 use meridian_configuration::reader::RowReader;
 use meridian_core::actor;
 use meridian_core::rejection::Rejection;
@@ -68,13 +67,6 @@ fn of_restatements(call: Call<'_>, set: &ChangeSet) -> Result<Vec<Txn>, Rejectio
             found.push(steering::suspend(call, &piece.name.parse()?)?);
         }
     }
-
-    // The steps of a schedule do not overrule one another, and a directory replaces its own proposals.
-    if set.not_before_ms == 0 && set.owner.is_empty() {
-        for piece in list(call, Kind::Schedule, Scope::Near(&restated)).unwrap_or_default() {
-            found.push(restatement::object(call, &ChangeId::new(&piece.name)?, &restated)?);
-        }
-    }
     Ok(found)
 }
 
@@ -92,8 +84,9 @@ fn of_runs(call: Call<'_>, set: &ChangeSet, person: &str) -> Result<Vec<Txn>, Re
 
     let reader = RowReader::of(call.view);
     let mut written = Touched::of_edits(&reader, &set.edits).values;
+    let restated = restatement::restated(&reader, &set.edits)?.values;
     // A stop holds by itself, and must fit into the reserve of a full tenant.
-    written.retain(|value| !value.is_switch());
+    written.retain(|value| !value.is_switch() && !restated.contains(value));
     let each = runs.iter().map(|stored| {
         stored.hold(&actor::name(person), |step| {
             let planned = run::of_step(&reader, step).values;

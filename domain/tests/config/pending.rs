@@ -119,35 +119,54 @@ fn plans_and_explanations_name_only_the_work_on_their_values() {
 }
 
 #[test]
-fn a_write_of_the_old_value_overrules_a_scheduled_change_until_it_is_rebased() {
-    let mut fixture = ConfigFixture::with_newest_level();
-    fixture.schedule_in(1, "sale", vec![path(PROD, "/max", "500")]);
-    fixture.schedule_in(1, "retry", vec![path(PROD, "/retry/wait", "5")]);
-    fixture.commit("ann", vec![path(PROD, "/max", "100")]).unwrap();
+fn a_write_that_changes_nothing_for_readers_blocks_no_schedule() {
+    const CHILD: &str = "shop/limits@environment/prod-eu";
+    let own = r#"{"max":100,"unit":1}"#;
+    for (layer, write, expected) in [
+        (PROD, path(PROD, "/max", "100"), "accepted"),
+        (PROD, content(PROD, own), "accepted"),
+        (PROD, path(PROD, "/max", "101"), "CONFIG_MOVED"),
+        // The child inherits the value.
+        (CHILD, path(CHILD, "/max", "100"), "accepted"),
+        (CHILD, content(CHILD, own), "accepted"),
+        (CHILD, path(CHILD, "/max", "101"), "CONFIG_MOVED"),
+    ] {
+        for scheduled in [path(layer, "/max", "500"), content(layer, r#"{"max":500,"unit":1}"#)] {
+            let (mut fixture, case) =
+                (ConfigFixture::with_newest_level(), format!("{write:?} {scheduled:?}"));
+            fixture
+                .commit("ann", vec![content(PROD, own), content(CHILD, r#"{"unit":1}"#)])
+                .unwrap();
+            fixture.schedule_in(1, "sale", vec![scheduled]);
+            fixture.commit("ann", vec![write.clone()]).unwrap();
 
-    assert_eq!(fixture.apply_an_hour_later("sale"), "CHANGE_DECLINED");
-    assert_eq!(fixture.apply_an_hour_later("retry"), "accepted");
-    fixture.operation("sam", ChangeOperation::Rebase { change: change_id("sale") }).unwrap();
-    assert_eq!(fixture.apply_an_hour_later("sale"), "accepted");
+            assert_eq!(fixture.apply_an_hour_later("sale"), expected, "{case}");
+            let values = fixture.get("shop/limits", "prod-eu").unwrap();
+            assert_eq!(values.contains(r#""max":500"#), expected == "accepted", "{case}");
+        }
+    }
 }
 
 #[test]
-fn a_write_of_the_old_value_also_overrules_an_emergency_change() {
-    let mut fixture = ConfigFixture::with_newest_level();
-    let set = ChangeSet {
-        not_before_ms: fixture.tenant.now_ms + HOUR_MS,
-        break_glass: true,
-        reason: "the sale".into(),
-        ..ChangeSet::new(change_id("sale"), vec![path(PROD, "/max", "500")])
-    };
-    fixture.operation("sam", ChangeOperation::Propose(set)).unwrap();
-    fixture.commit("ann", vec![path(PROD, "/max", "100")]).unwrap();
+fn a_schedule_does_not_release_a_new_flag_with_the_name_of_a_removed_one() {
+    let defaults = "shop/flags@defaults";
+    let described = FLAGS.replace(r#""default""#, r#""description":"new","default""#);
+    for (between, expected) in [(r#"{"flags":{}}"#, "CONFIG_MOVED"), (&described, "accepted")] {
+        let mut fixture = ConfigFixture::with_newest_level();
+        fixture.commit("ann", vec![content(defaults, FLAGS)]).unwrap();
+        fixture.schedule_in(1, "launch", rules(&[("rollout", 100)]));
+        for text in [between, FLAGS] {
+            fixture.commit("ann", vec![content(defaults, text)]).unwrap();
+        }
+        assert_eq!(fixture.apply_an_hour_later("launch"), expected);
 
-    let problems = fixture.plan(&change_id("sale")).problems;
-    assert!(problems.iter().any(|it| it.contains("overruled by as:ann")), "{problems:?}");
-    assert_eq!(fixture.apply_an_hour_later("sale"), "CHANGE_DECLINED");
-    fixture.operation("sam", ChangeOperation::Rebase { change: change_id("sale") }).unwrap();
-    assert_eq!(fixture.apply_an_hour_later("sale"), "accepted");
+        if expected != "accepted" {
+            assert!(!fixture.get("shop/flags", "prod").unwrap().contains("rollout"));
+            let change = change_id("launch");
+            fixture.operation("sam", ChangeOperation::Rebase { change }).unwrap();
+            assert_eq!(fixture.apply_an_hour_later("launch"), "accepted");
+        }
+    }
 }
 
 #[test]

@@ -5,6 +5,7 @@
 use std::mem::take;
 
 use meridian_domain::access::Action;
+use meridian_domain::change::description::Hint;
 use meridian_domain::change::set::ChangeSet;
 use meridian_domain::config::name::SecretName;
 use meridian_domain::config::query::{ChangePreview, Disclosure, Written};
@@ -93,13 +94,18 @@ fn with_work(
     mut described: EffectDescription,
     near: &WorkNearWrite,
 ) -> EffectDescription {
-    if !(near.touched.is_empty() && near.flags.is_empty())
-        && let Ok(tenant) = pipeline.known_tenant(ctx)
-        && let Ok(hints) = pipeline.answer_from_view(&tenant, ctx, near)
-    {
-        described.hints.splice(0..0, hints.content.into_iter().map(description::hint));
-    }
+    let hints = pending_work(pipeline, ctx, near);
+    described.hints.splice(0..0, hints.into_iter().map(description::hint));
     described
+}
+
+/// The hints about the pending work on what a request touches.
+pub fn pending_work(pipeline: &Pipeline, ctx: &RequestContext, near: &WorkNearWrite) -> Vec<Hint> {
+    if near.touched.is_empty() && near.flags.is_empty() {
+        return vec![];
+    }
+    let Ok(tenant) = pipeline.known_tenant(ctx) else { return vec![] };
+    pipeline.answer_from_view(&tenant, ctx, near).map(|hints| hints.content).unwrap_or_default()
 }
 
 /// Describes the direct write of a secret, unless it only waits for approval.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use meridian_data_plane::service::Answer;
+use meridian_domain::pending::WorkNearWrite;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_proto::api::flag as wire;
 use meridian_proto::api::v1::flag_service_server::FlagService;
@@ -11,6 +12,8 @@ use meridian_proto::api::v1::{
     FlagStatesRequest, FlagStatesResponse,
 };
 use tonic::{Request, Response};
+
+use super::description::pending_work;
 
 pub struct Flags {
     pipeline: Arc<Pipeline>,
@@ -27,8 +30,22 @@ impl FlagService for Flags {
     async fn edits(&self, request: Request<FlagEditsRequest>) -> Answer<FlagEditsResponse> {
         let ctx = self.pipeline.context(&request)?;
         let read = wire::edits(request.into_inner())?;
-        let prepared = self.pipeline.read(&ctx, &read, Consistency::Linearizable).await?;
-        Ok(Response::new(wire::write_edits(prepared.content)))
+        let mut prepared =
+            self.pipeline.read(&ctx, &read, Consistency::Linearizable).await?.content;
+
+        // Without edits, no write follows whose answer would list the rollouts and schedules.
+        if prepared.edits.is_empty()
+            && let Ok(touched) = read.touched()
+        {
+            let hints = pending_work(
+                &self.pipeline,
+                &ctx,
+                &WorkNearWrite { touched, ..WorkNearWrite::default() },
+            );
+            let notices = hints.iter().map(|hint| format!("{}; see `{}`", hint.text, hint.command));
+            prepared.notices.extend(notices);
+        }
+        Ok(Response::new(wire::write_edits(prepared)))
     }
 
     async fn states(&self, request: Request<FlagStatesRequest>) -> Answer<FlagStatesResponse> {

@@ -17,7 +17,7 @@ use super::arguments::{ChangeOptions, DocumentPath, Target};
 use super::profiles::reject_profiles;
 use super::show::{self, time};
 use super::submit::submit_edits;
-use super::{layer_file, masks, notes};
+use super::{layer_file, masks, notes, pending};
 use crate::failure::Failure;
 use crate::input;
 use crate::out::Out;
@@ -278,7 +278,12 @@ pub(super) async fn edit(
     }
     let after = kept.read()?;
     if *after == **before.bytes() {
-        return Ok(out.line("nothing changed")?);
+        out.line("nothing changed")?;
+        pending::report(client, |item| {
+            pending::is_of_document(item, &layer.application, &layer.document)
+        })
+        .await;
+        return Ok(());
     }
     notes::report("your text", &after, format);
     let written = held.and_then(|held| held.source);

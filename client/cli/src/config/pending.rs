@@ -1,11 +1,14 @@
-//! The work that will change an explained document or flag by itself.
+//! The work that will change values by itself: for `explain`, and for commands that write nothing.
 
 use meridian_client::Client;
 use meridian_client::config::api;
+use meridian_domain::change::set::ChangeSet;
 use meridian_domain::config::pointer::Pointer;
+use meridian_domain::config::query::WAITING_PLANS_MAX;
 use serde_json::{Value, json};
 
-use super::Target;
+use super::{Target, time};
+use crate::approval::waiting_plan;
 use crate::failure::Failure;
 use crate::out::{Out, plain};
 
@@ -48,4 +51,62 @@ pub(crate) fn print(out: &mut Out, all: &[api::PendingWork]) -> Result<(), Failu
         out.aside(plain(&format!("note: {text}; see `{command}`")))?;
     }
     Ok(())
+}
+
+/// Whether a row of a plan is a layer of a document. The application `*` shares its readers with all.
+pub(crate) fn is_of_document(item: &api::ChangeItem, application: &str, document: &str) -> bool {
+    let is_shared = |name: &str| matches!(name, "" | "*");
+    item.layer.as_ref().is_some_and(|layer| {
+        layer.document == document
+            && (layer.application == application
+                || is_shared(&layer.application)
+                || is_shared(application))
+    })
+}
+
+/// Lists the rollouts and schedules that edit certain rows, on standard error. A member does so in
+/// the answer to a write; this is for a command that has found nothing to send.
+///
+/// The command has succeeded, and its caller may lack the permission for changes, so errors are ignored.
+pub(crate) async fn report(client: &Client, is_concerned: impl Fn(&api::ChangeItem) -> bool) {
+    let listed = client.change_waiting(api::ListWaitingRequest {}).await;
+    let mut changes = listed.map(|all| all.changes).unwrap_or_default();
+    if changes.is_empty() {
+        return;
+    }
+    let rollouts = client.rollouts(false).await.unwrap_or_default();
+    let is_rolled_out = |id: &str| rollouts.iter().any(|rollout| rollout.change == id);
+    changes.retain(|change| change.not_before_unix_ms != 0 || is_rolled_out(&change.id));
+    changes.sort_by_key(|change| (!is_rolled_out(&change.id), change.not_before_unix_ms));
+
+    for api::WaitingChange { id, not_before_unix_ms, .. } in changes.iter().take(WAITING_PLANS_MAX)
+    {
+        let Ok(plan) = waiting_plan(client, id).await else { continue };
+        let mut rows = plan.items.iter().filter(|item| is_concerned(item));
+        let Some(first) = rows.next() else { continue };
+        let what = match rows.count() {
+            0 => first.what.clone(),
+            more => format!("{} and {more} more", first.what),
+        };
+
+        let text = if is_rolled_out(id) {
+            format!(
+                "the rollout of {id} gives some instances other values of {what}; see `meridian rollout show {id}`"
+            )
+        } else {
+            let when = match *not_before_unix_ms {
+                ChangeSet::WHEN_APPROVED => "as soon as its approvals count".into(),
+                at_ms => format!("at {}", time(at_ms)),
+            };
+            format!(
+                "the pending change {id} is scheduled to change {what} {when}; see `meridian change plan {id}`"
+            )
+        };
+        eprintln!("meridian: note: {}", plain(&text));
+    }
+    if changes.len() > WAITING_PLANS_MAX {
+        eprintln!(
+            "meridian: note: further pending changes may change these values; see `meridian change list`"
+        );
+    }
 }

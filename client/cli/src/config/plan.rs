@@ -74,7 +74,7 @@ fn rest_of_plan(out: &mut Out, plan: &api::PlanChangeResponse) -> Result<(), Fai
     running_revisions(out, plan)?;
     reassigned_users(out, plan)?;
     on_call::print(out, &plan.on_call)?;
-    replaced_keys(out, plan)?;
+    replaced_keys(plan).try_for_each(|line| out.line(line))?;
     for change in &plan.aborts_rollouts {
         let line = format!("aborts the rollout of {change}");
         out.line(out.colour(&plain(&line), false))?;
@@ -304,20 +304,19 @@ fn reassigned_users(out: &mut Out, plan: &api::PlanChangeResponse) -> Result<(),
 }
 
 /// Prints how many stored keys of segments are new or removed.
-fn replaced_keys(out: &mut Out, plan: &api::PlanChangeResponse) -> Result<(), Failure> {
-    for replaced in &plan.replaced_keys {
+/// A line for each segment that gets other stored keys.
+pub(crate) fn replaced_keys(plan: &api::PlanChangeResponse) -> impl Iterator<Item = String> {
+    plan.replaced_keys.iter().map(|replaced| {
         let layer = replaced.layer.clone().unwrap_or_default();
         let application = match layer.application.as_str() {
             "" => "*",
             name => name,
         };
-        let line = format!(
+        plain(&format!(
             "{application} at {}: segment {} has {} stored keys, {} added and {} removed",
             layer.place, replaced.segment, replaced.count, replaced.added, replaced.removed
-        );
-        out.line(plain(&line))?;
-    }
-    Ok(())
+        ))
+    })
 }
 
 fn replaced_json(replaced: &api::ReplacedKeys) -> Value {

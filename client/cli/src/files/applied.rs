@@ -1,13 +1,14 @@
 //! Sends the digests of what an owner applies: with the change of their objects, or after it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use meridian_client::config::api;
 use meridian_client::{Client, Kind};
 use meridian_domain::change::directory_owners::IMPORT_PREFIX;
 
 use super::state::ConfigObject;
-use crate::config::ChangeOptions;
+use super::tree::LayerKey;
+use crate::config::{ChangeOptions, pending};
 use crate::failure::Failure;
 
 /// The maximum size of the digests in one request, in bytes, and their number. The others follow,
@@ -87,6 +88,16 @@ impl Owner {
             }
         }
     }
+}
+
+/// Lists the rollouts and schedules of documents whose files equal the store.
+pub(super) async fn report_pending<T>(client: &Client, documents: &BTreeMap<LayerKey, T>) {
+    let is_concerned = |item: &api::ChangeItem| {
+        documents
+            .keys()
+            .any(|(application, name, _)| pending::is_of_document(item, application, name))
+    };
+    pending::report(client, is_concerned).await;
 }
 
 /// The digests that fit a change, and the others.

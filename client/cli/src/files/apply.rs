@@ -1,25 +1,30 @@
 //! `meridian plan` and `meridian apply`: one change that brings the files of a directory into a
 //! cluster, or several [steps](super::steps) if one cannot hold them.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Args, ValueEnum};
 use meridian_client::config::api;
 use meridian_client::{Client, Kind};
+use meridian_domain::change::set::ChangeSet;
+use meridian_domain::config::key::Key;
 use meridian_domain::hex::hex;
 use meridian_domain::limits::{CHANGE_EDITS_MAX, REASON_BYTES_MAX};
 use meridian_domain::text::counted;
 use serde_json::json;
 
-use super::applied::{Owner, digests_of_step, split_digests};
+use super::applied::{Owner, digests_of_step, report_pending, split_digests};
 use super::checkout::Checkout;
 use super::comparison::{Comparison, Scope};
 use super::digest::hash;
 use super::reconcile::{Outcome, report_kept};
+use super::state::ConfigObject;
 use super::steps::{Steps, is_removal, is_too_large, may_fit, preview};
 use super::tree::Tree;
 use super::{markdown, secrets, settled, texts};
+use crate::approval::waiting_plan;
 use crate::config::{ChangeMode, ChangeOptions, SecretFiles, is_incomplete, plan, submit_files};
 use crate::failure::Failure;
 use crate::out::{Out, plain};
@@ -163,14 +168,47 @@ fn ticket_of(urls: &[String]) -> String {
     ticket.trim_end().to_owned()
 }
 
-/// Ends the waiting changes of a directory, which has a newer state now. A member has withdrawn
-/// them already if that state was a change.
-async fn supersede(client: &Client, found: &Outcome, newer: &str) -> Result<(), Failure> {
-    for id in found.waiting.iter().filter(|id| *id != newer) {
-        match client.change_withdraw(api::WithdrawChangeRequest { id: id.clone() }).await {
-            Err(error) if *error.kind() != Kind::NotFound => return Err(error.into()),
-            _ => eprintln!("meridian: change {id} is withdrawn, because it has earlier files"),
+/// Lists the pending changes of the owner that the member has withdrawn, and withdraws the
+/// proposals for files that have the values of the store again, as after a revert in Git. Such
+/// files edit nothing, so the member cannot know of them, and they leave a schedule alone.
+async fn supersede(
+    client: &Client,
+    files: &Tree,
+    found: &Outcome,
+    newer: &str,
+) -> Result<(), Failure> {
+    let earlier: Vec<_> = found.waiting.iter().filter(|id| *id != newer).collect();
+    if earlier.is_empty() {
+        return Ok(());
+    }
+    let Ok(remaining) = client.change_waiting(api::ListWaitingRequest {}).await else {
+        return Ok(());
+    };
+
+    // Each directory creates the environments and applications that it uses.
+    let objects = files.digests().into_keys().filter(|object| {
+        !matches!(object, ConfigObject::Environment(_) | ConfigObject::Application(_))
+            || found.objects.contains(object)
+    });
+    let rows: BTreeSet<String> =
+        objects.filter_map(|object| Some(Key::decode(&object.key()?)?.to_string())).collect();
+
+    for id in earlier {
+        if let Some(change) = remaining.changes.iter().find(|change| change.id == *id) {
+            let has_own_row = |plan: api::PlanChangeResponse| {
+                plan.items.iter().any(|item| rows.contains(&item.what))
+            };
+            if change.not_before_unix_ms > ChangeSet::WHEN_APPROVED
+                || !waiting_plan(client, id).await.is_ok_and(has_own_row)
+            {
+                continue;
+            }
+            match client.change_withdraw(api::WithdrawChangeRequest { id: id.clone() }).await {
+                Err(error) if *error.kind() != Kind::NotFound => return Err(error.into()),
+                _ => {}
+            }
         }
+        eprintln!("meridian: change {id} is withdrawn, because it has earlier files");
     }
     Ok(())
 }
@@ -249,7 +287,12 @@ impl Plan {
             out.line(markdown::comment(&self.files.owner, &found, kept)?.trim_end())?;
         } else {
             report_kept(kept);
-            if differs { plan(out, &found)? } else { report_no_differences(out, &files, &outcome)? }
+            if differs {
+                plan(out, &found)?;
+            } else {
+                report_no_differences(out, &files, &outcome)?;
+                report_pending(client, &files.documents).await;
+            }
         }
         if is_incomplete(&found) || !found.violations.is_empty() {
             return Ok(ExitCode::FAILURE);
@@ -287,8 +330,9 @@ impl Apply {
             report_no_differences(out, files, &found)?;
             if !matches!(mode, ChangeMode::DryRun) {
                 self.files.owner().record(client, &found.files).await;
-                supersede(client, &found, "").await?;
+                supersede(client, files, &found, "").await?;
             }
+            report_pending(client, &files.documents).await;
             return Ok(ExitCode::SUCCESS);
         }
 
@@ -311,7 +355,7 @@ impl Apply {
                     if matches!(mode, ChangeMode::Commit) {
                         self.files.owner().record(client, rest).await;
                     }
-                    supersede(client, &found, &name).await?;
+                    supersede(client, files, &found, &name).await?;
                     return Ok(ExitCode::SUCCESS);
                 }
             }
@@ -332,7 +376,7 @@ impl Apply {
             ChangeMode::Commit => {
                 self.files.owner().clear(client, &found.cleared).await?;
                 Box::pin(self.commit_steps(client, out, files, steps, found.files.clone())).await?;
-                supersede(client, &found, "").await?;
+                supersede(client, files, &found, "").await?;
             }
             _ => Box::pin(self.propose_step(client, out, files, steps, &found)).await?,
         }
@@ -437,7 +481,7 @@ impl Apply {
             let proposed = self.submit(client, out, files, found, edits, &own).await;
             if !(proposed.as_ref().is_err_and(is_too_large) && steps.shrink()) {
                 let name = proposed.map_err(|failure| steps.explain(failure))?;
-                supersede(client, found, &name).await?;
+                supersede(client, files, found, &name).await?;
                 break;
             }
         }

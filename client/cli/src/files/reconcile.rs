@@ -46,7 +46,7 @@ pub(super) struct Outcome {
     /// Empty digests for the layers of deleted applications and environments. Once a step has
     /// created those again, the recorded digests would make the remaining layers stay deleted.
     pub(super) cleared: Vec<api::AppliedFile>,
-    /// The waiting changes of the owner, which this state supersedes.
+    /// The pending changes of the owner, which this state may supersede.
     pub(super) waiting: Vec<String>,
     /// Whether the cluster stores what owners have applied.
     pub(super) keeps_files: bool,

@@ -17,7 +17,7 @@ use super::divide::{Part, divide, ordered};
 use super::edit::{content, target_of};
 use super::query::{invalid, read_or_empty};
 use crate::config::{
-    ChangeMode, ChangeOptions, DocumentPath, LayerOptions, document_json, read_content,
+    ChangeMode, ChangeOptions, DocumentPath, LayerOptions, document_json, pending, read_content,
     set_content, submit_change, wire,
 };
 use crate::failure::Failure;
@@ -230,7 +230,12 @@ impl Import {
     ) -> Result<(), Failure> {
         if parts.iter().all(|part| part.added == 0) {
             if !matches!(self.options.mode(), ChangeMode::Commit) {
-                return Ok(out.line("nothing changed")?);
+                out.line("nothing changed")?;
+                pending::report(client, |item| {
+                    pending::is_of_document(item, &self.application, DOCUMENT)
+                })
+                .await;
+                return Ok(());
             }
             Owner::import("flags").record(client, digests).await;
 

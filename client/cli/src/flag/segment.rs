@@ -14,8 +14,6 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use meridian_client::Client;
 use meridian_client::config::api;
 use meridian_client::segment::{SegmentKeys, StoredChange};
-use meridian_domain::flag_edit::stored_keys_notice;
-use meridian_domain::flags::effect::with_stored_keys;
 use meridian_domain::flags::{Context, DOCUMENT, Definitions, StoredKeys};
 use meridian_runtime::clock::unix_s;
 use serde_json::{Value, json};
@@ -23,7 +21,9 @@ use serde_json::{Value, json};
 use super::edit::{Content, based_on, content, escaped, target_of};
 use super::key_file;
 use super::query::{ALL, compile, read, read_or_empty};
-use crate::config::{ChangeMode, ChangeOptions, DocumentPath, LayerOptions, Target, submit_edits};
+use crate::config::{
+    ChangeMode, ChangeOptions, DocumentPath, LayerOptions, Target, pending, submit_edits,
+};
 use crate::failure::Failure;
 use crate::flag_name::{reject_surplus, split_application};
 use crate::out::Out;
@@ -116,11 +116,6 @@ pub(super) enum SegmentCommand {
         #[command(flatten)]
         target: Target,
     },
-}
-
-/// Says that some programs do not get flags.
-fn warn_about_clients(flags: &[&str]) {
-    eprintln!("meridian: {}", stored_keys_notice(flags));
 }
 
 fn missing(application: &str, segment: &str) -> Failure {
@@ -302,7 +297,7 @@ impl<'p> Segment<'p> {
     }
 
     async fn import(
-        mut self,
+        self,
         client: &Client,
         out: &mut Out,
         keys: &[String],
@@ -339,7 +334,7 @@ impl<'p> Segment<'p> {
 
     /// Adds and removes keys.
     async fn edit(
-        mut self,
+        self,
         client: &Client,
         out: &mut Out,
         add: &[String],
@@ -382,20 +377,11 @@ impl<'p> Segment<'p> {
     }
 
     /// The edits that also make the segment use other stored keys.
-    fn edits(&mut self, change: Option<StoredChange>, mut edits: Vec<api::Edit>) -> Vec<api::Edit> {
+    fn edits(&self, change: Option<StoredChange>, mut edits: Vec<api::Edit>) -> Vec<api::Edit> {
         let Some(StoredChange { keys, .. }) = change else {
             return edits;
         };
-        let name = &self.path.name;
-        edits.push(self.owner.switch(name, &keys));
-        let segment = self.definitions.segments.entry(name.clone()).or_default();
-        if segment.keys.replace(keys).is_none() {
-            let affected = with_stored_keys(&self.definitions);
-            let affected: Vec<&str> = affected.into_iter().collect();
-            if !affected.is_empty() {
-                warn_about_clients(&affected);
-            }
-        }
+        edits.push(self.owner.switch(&self.path.name, &keys));
         edits
     }
 
@@ -408,7 +394,14 @@ impl<'p> Segment<'p> {
         options: &ChangeOptions,
     ) -> Result<(), Failure> {
         if edits.is_empty() {
-            return Ok(out.line("nothing changed")?);
+            out.line("nothing changed")?;
+            let segment = format!("/segments/{}/", escaped(&self.path.name));
+            let is_concerned = |item: &api::ChangeItem| {
+                pending::is_of_document(item, &self.path.application, DOCUMENT)
+                    && item.differences.iter().any(|it| it.path.starts_with(&segment))
+            };
+            pending::report(client, is_concerned).await;
+            return Ok(());
         }
         submit_edits(client, out, options, edits).await?;
         if let Some(StoredChange { keys, added, removed }) = change {

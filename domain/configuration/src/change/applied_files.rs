@@ -159,10 +159,11 @@ impl Read for AppliedFiles {
             let file = AppliedFile { object, digest: held.row.state.clone() };
             file.allows(Visibility::of(call.principal), Verb::Read).then_some((file, held.revision))
         });
+        let waiting = directory_owners::waiting(&reader, call.principal, &self.owner)?;
         Ok(OwnerState {
             files: each.collect(),
             shared: directory_owners::shared(call.view, call.principal, &self.owner)?,
-            waiting: directory_owners::waiting(&reader, call.principal, &self.owner)?,
+            waiting: waiting.into_iter().map(|change| change.set.id).collect(),
         })
     }
 

@@ -1,4 +1,4 @@
-//! Directories of files as owners: an object has one owner, and an owner has one waiting change.
+//! Directories of files as owners: an object has one owner, and one pending change of that owner.
 //!
 //! A directory *holds* the objects for which it has an [applied file](super::applied_files). The
 //! one that has held an object longest is its owner, so no further row is needed.
@@ -7,13 +7,13 @@
 //! |---|---|
 //! | removes an object that another one holds | rejected |
 //! | writes the document, schema or binding of another owner | it becomes the only holder |
-//! | has edits | the other waiting changes of that directory are withdrawn |
+//! | edits an object that a pending change of that directory edits | that change is withdrawn |
 //!
 //! So a file can move between two directories in any order, and only the last holder removes it.
 //! Environments and applications have no owner, because each directory lists those that it uses.
 //! Imports have applied files, too, but hold nothing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use meridian_access::principal::Principal;
@@ -25,11 +25,12 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use crate::change::history::ChangedRow;
+use crate::change::impact::Impact;
 use crate::change::set::ChangeSet;
 use crate::change::{ChangeOperation, WaitingChange, permissions};
 use crate::key::{Key, RowKind};
 use crate::name::ChangeId;
-use crate::reader::{RowReader, Rows as _};
+use crate::reader::{Draft, RowReader, Rows as _};
 use crate::rejection::ConfigRejection;
 use crate::visibility::Visibility;
 
@@ -118,27 +119,71 @@ pub(super) fn takeovers(
     Ok(ops)
 }
 
+/// The pending changes that a change of their directory replaces, because it edits the same objects.
+pub(super) fn superseded(
+    draft: &Draft<'_, '_>,
+    impact: &Impact,
+    principal: &Principal,
+    set: &ChangeSet,
+    rows: &[ChangedRow],
+) -> Result<Vec<ChangeId>, Rejection> {
+    if rows.is_empty() {
+        return Ok(vec![]);
+    }
+    let mut earlier = waiting(draft.stored(), principal, &set.owner)?;
+    earlier.retain(|change| change.set.id != set.id);
+    if earlier.is_empty() {
+        return Ok(vec![]);
+    }
+
+    // The second set lacks the edits that no reader notices, such as one of a comment.
+    let (mut edited, mut noticed) = (BTreeSet::new(), BTreeSet::new());
+    for row in rows {
+        let Some(key) = Key::decode(&row.key) else { continue };
+        let is_noticed = match &key {
+            Key::Content(_) => {
+                let [before, after] = [draft.stored().get(&key)?, draft.get(&key)?]
+                    .map(|held| held.map(|held| held.content()).transpose());
+                before? != after? && !impact.reached.is_empty()
+            }
+            Key::Schema(_) | Key::Binding(_) | Key::Secret(_) => true,
+            // Each directory creates those that it uses.
+            Key::Environment(_) | Key::Application(_) if row.before.is_some() => true,
+            _ => continue,
+        };
+        edited.insert(&row.key);
+        noticed.extend(is_noticed.then_some(&row.key));
+    }
+
+    earlier.retain(|change| {
+        let objects = if change.set.scheduled_ms().is_some() { &noticed } else { &edited };
+        change.bases.iter().any(|(key, _)| objects.contains(key))
+    });
+    Ok(earlier.into_iter().map(|change| change.set.id).collect())
+}
+
 /// The waiting changes of a directory that the caller may withdraw. Anybody can name any owner, so
 /// the name gives no permission. Only its rollout ends a change that instances already use.
 pub(super) fn waiting(
     reader: &RowReader<'_>,
     principal: &Principal,
     directory: &str,
-) -> Result<Vec<ChangeId>, Rejection> {
+) -> Result<Vec<WaitingChange>, Rejection> {
     if !is_directory(directory) {
         return Ok(vec![]);
     }
     let mut found = vec![];
     for (key, held) in reader.peek(&RowKind::Waiting.prefix(), true)? {
-        let Key::Waiting(change) = key else { continue };
-        if !held.state::<WaitingChange>().is_ok_and(|it| *it.set.owner == *directory)
-            || reader.get(&Key::Rollout(change.clone()))?.is_some()
+        let (Key::Waiting(change), Ok(waiting)) = (key, held.state::<WaitingChange>()) else {
+            continue;
+        };
+        if *waiting.set.owner != *directory || reader.get(&Key::Rollout(change.clone()))?.is_some()
         {
             continue;
         }
-        let withdrawal = ChangeOperation::Withdraw { change: change.clone() };
+        let withdrawal = ChangeOperation::Withdraw { change };
         if Visibility::of(principal).allows_all(&permissions::write(reader.view(), &withdrawal)?) {
-            found.push(change);
+            found.push(waiting);
         }
     }
     Ok(found)

@@ -8,14 +8,17 @@ use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 use meridian_core::view::View;
 
+use crate::change::diff::{Difference, diff};
+use crate::change::named_list::Layered;
 use crate::change::reapply::has_same_parents;
 use crate::change::row_history::RowHistory;
 use crate::change::set::ChangeSet;
 use crate::change::{WaitingChange, layer_states};
 use crate::key::Key;
+use crate::layer::{Layer, Place};
 use crate::name::ChangeId;
 use crate::pointer::Pointer;
-use crate::reader::{RowReader, Rows as _};
+use crate::reader::{Draft, RowReader, Rows as _};
 use crate::rejection::ConfigRejection;
 use crate::row::{ChangedRow, RowState as _};
 use crate::value::Value;
@@ -107,22 +110,87 @@ impl<'v> LaterEdits<'v> {
     /// and the changes for an earlier time that its author has scheduled or [knew of](WaitingChange::follows).
     pub fn yield_to(&self, waiting: &WaitingChange, layer: &Bytes, path: &Pointer) -> bool {
         let mut edits = self.of_path(layer, path).peekable();
-        edits.peek().is_some() && edits.all(|edit| edit.yields_to(waiting))
+        edits.peek().is_some()
+            && edits.all(|edit| edit.yields_to(waiting) || self.is_ignored_by(waiting, edit, path))
     }
 
     /// Whether a change that restores the value of its proposal may replace all edits of a path.
     /// It was scheduled to undo the first edit by any author, such as the start of a sale.
     pub fn may_be_undone(&self, waiting: &WaitingChange, layer: &Bytes, path: &Pointer) -> bool {
-        let edits = self.of_path(layer, path).filter(|edit| !edit.change.is_of_forecast());
+        let edits = self.of_path(layer, path).filter(|edit| {
+            !edit.change.is_of_forecast() && !self.is_ignored_by(waiting, edit, path)
+        });
         edits.collect::<Vec<_>>().into_iter().rev().skip(1).all(|edit| edit.yields_to(waiting))
     }
 
     /// Whether a path of a layer has an edit, and the latest is neither scheduled nor a forecast's.
-    pub fn is_last_written_by_hand(&self, layer: &Bytes, path: &Pointer) -> bool {
-        let latest = self.of_path(layer, path).next();
+    pub fn is_last_written_by_hand(
+        &self,
+        waiting: &WaitingChange,
+        layer: &Bytes,
+        path: &Pointer,
+    ) -> bool {
+        let latest =
+            self.of_path(layer, path).find(|edit| !self.is_ignored_by(waiting, edit, path));
         latest.is_some_and(|it| {
             it.not_before_ms <= ChangeSet::WHEN_APPROVED && !it.change.is_of_forecast()
         })
+    }
+
+    /// Whether an edit that a waiting change may not replace has removed a path of a layer.
+    pub fn have_removed(&self, waiting: &WaitingChange, layer: &Bytes, path: &Pointer) -> bool {
+        self.of_path(layer, path).filter(|edit| !edit.yields_to(waiting)).any(|edit| {
+            let has_path = |content: Option<Value>| content.is_some_and(|it| it.at(path).is_some());
+            self.contents(edit).is_ok_and(|sides| sides.map(has_path) == [true, false])
+        })
+    }
+
+    /// An edit that has changed nothing for any reader does not block a schedule. It still ends a
+    /// rollout, whose instances have another value.
+    fn is_ignored_by(&self, waiting: &WaitingChange, edit: &LaterEdit, path: &Pointer) -> bool {
+        let rollout = Key::Rollout(waiting.set.id.clone());
+        waiting.set.not_before_ms != 0
+            && RowReader::of(self.view).get(&rollout).is_ok_and(|row| row.is_none())
+            && self.only_repeats_inherited(edit, path).unwrap_or(false)
+    }
+
+    /// Whether an edit of a path has only added or removed values that the layer inherited anyway.
+    fn only_repeats_inherited(&self, edit: &LaterEdit, path: &Pointer) -> Result<bool, Rejection> {
+        // What other layers inherit differs between their readers.
+        let Some(Key::Content(
+            layer @ Layer {
+                application: Some(_),
+                place: Place::Defaults | Place::Environment(_),
+                ..
+            },
+        )) = Key::decode(&edit.item.key)
+        else {
+            return Ok(false);
+        };
+
+        let [before, after] = self.contents(edit)?;
+        let mut leaves = diff(before.as_ref(), after.as_ref());
+        leaves.retain(|it| path.is_prefix_of(&it.pointer) || it.pointer.is_prefix_of(path));
+        // An empty object is a leaf, but the layer inherits its members.
+        let value = |side: Option<Value>| side.filter(|it| *it != Value::empty());
+        let mut repeated = vec![];
+        for Difference { pointer, before, after } in leaves {
+            match (value(before), value(after)) {
+                (None, None) => {}
+                (Some(_), Some(_)) => return Ok(false),
+                (Some(own), None) | (None, Some(own)) => repeated.push((pointer, own)),
+            }
+        }
+
+        let reader = RowReader::of(self.view);
+        let then = Layered::then(&Draft::over(&reader), &layer, None, edit.revision - 1)?;
+        Ok(repeated.iter().all(|(pointer, own)| then.inherited(pointer) == Some(own)))
+    }
+
+    /// The values of a layer before and after an edit.
+    fn contents(&self, edit: &LaterEdit) -> Result<[Option<Value>; 2], Rejection> {
+        let item = layer_states::load_item(self.view, &edit.item)?;
+        Ok([&item.before, &item.after].map(|state| Value::decode(state.as_ref()?).ok()))
     }
 
     /// The edits of a path of a layer, latest first.
@@ -132,9 +200,7 @@ impl<'v> LaterEdits<'v> {
         path: &'e Pointer,
     ) -> impl Iterator<Item = &'e LaterEdit> {
         let has_changed = |edit: &&LaterEdit| {
-            let Ok(item) = layer_states::load_item(self.view, &edit.item) else { return true };
-            let [before, after] = [&item.before, &item.after]
-                .map(|state| state.as_ref().and_then(|state| Value::decode(state).ok()));
+            let Ok([before, after]) = self.contents(edit) else { return true };
             let at = |content: &Option<Value>| content.as_ref().and_then(|it| it.at(path)).cloned();
             // Or something above the path was removed.
             at(&before) != at(&after) || !has_same_parents(before.as_ref(), after.as_ref(), path)

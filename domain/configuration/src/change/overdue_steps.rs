@@ -7,7 +7,7 @@
 //! | the later step | the earlier one |
 //! |---|---|
 //! | has the same author, and replaces all of its values and rules | is withdrawn |
-//! | does so for a step of another author that it [follows](WaitingChange::follows) | is [overruled](super::restatement) |
+//! | does so for a step of another author that it [follows](WaitingChange::follows) | is [overruled](Verdict::Overruled) |
 //! | restores one of its values, sets its switch of a flag, or gives one of its rules to nobody | is overruled |
 //! | stops a flag that it edits | waits for the stop, or is overruled if they have a value in common |
 //!
@@ -16,19 +16,22 @@
 use std::collections::BTreeSet;
 
 use meridian_core::actor::Actor;
-use meridian_core::limits;
+use meridian_core::key::Space;
 use meridian_core::rejection::Rejection;
-use meridian_core::txn::Txn;
+use meridian_core::txn::{Op, Txn};
+use meridian_core::{level, limits};
 
 use crate::change::named_list::Entry;
 use crate::change::plan::{check_applicable, read_waiting_row, withdrawals};
+use crate::change::review::{REMARKS_MAX, Remark, Verdict, dated_stamps, standing_objections};
 use crate::change::rule_intention::RuleIntention;
 use crate::change::set::Edit;
 use crate::change::touched::{NewValue, Touched, TouchedValue};
-use crate::change::{WaitingChange, restatement, scheduled_end, waiting};
+use crate::change::{WaitingChange, scheduled_end, waiting};
 use crate::key::Key;
-use crate::reader::{RowReader, Rows as _};
+use crate::reader::{DecodedRow, RowReader, Rows as _};
 use crate::rejection::ConfigRejection;
+use crate::row::{Row, RowState as _};
 use crate::value::Value;
 
 /// What a later step does to one that it supersedes.
@@ -82,7 +85,8 @@ pub(super) fn end_earlier(
         let Some(fate) = fate(&reader, earlier, &touched, change)? else { continue };
         let id = &earlier.set.id;
         let (held, _) = read_waiting_row(&reader, id)?;
-        txn.compares.push(restatement::unchanged(id, &held));
+        txn.compares
+            .push(Space::CONFIG.unchanged(Key::Waiting(id.clone()).encode(), held.revision));
 
         match fate {
             Fate::Delayed => {}
@@ -93,13 +97,50 @@ pub(super) fn end_earlier(
                      {id}` deletes it",
                     change.set.id
                 );
-                let remark = restatement::overrule(&reader, &held, &change.author, &text, now_ms)?;
+                let remark = overrule(&reader, &held, &change.author, &text, now_ms)?;
                 txn.success.extend(remark);
             }
         }
     }
     txn.success.extend(withdrawals(reader.view(), &withdrawn, &change.author, now_ms));
     Ok(())
+}
+
+/// The operation that overrules the waiting change in a row, unless it is overruled already.
+fn overrule(
+    reader: &RowReader<'_>,
+    held: &DecodedRow,
+    author: &str,
+    text: &str,
+    now_ms: u64,
+) -> Result<Option<Op>, Rejection> {
+    let mut waiting: WaitingChange = held.state()?;
+    // Until all members can read that verdict, an objection stands in.
+    let verdict = if reader.level() >= level::OVERRULED_CHANGES {
+        Verdict::Overruled
+    } else {
+        Verdict::Declined
+    };
+    if reader.level() < level::CHANGE_COMMENTS
+        || standing_objections(reader.view(), &waiting)?.iter().any(|it| it.verdict == verdict)
+    {
+        return Ok(None);
+    }
+
+    if waiting.remarks.len() >= 2 * REMARKS_MAX {
+        // The audit trail has the remark that makes room.
+        let oldest = waiting.remarks.iter().position(|it| !it.is_objection());
+        let Some(oldest) = oldest else { return Ok(None) };
+        waiting.remarks.remove(oldest);
+    }
+    waiting.remarks.push(Remark {
+        author: author.into(),
+        at_ms: now_ms,
+        text: text.into(),
+        verdict,
+    });
+    let row = Row::new(waiting.encode(), dated_stamps(held));
+    Ok(Some(Space::CONFIG.put(Key::Waiting(waiting.set.id).encode(), row.encode())))
 }
 
 /// The changes that the leader tries to apply.

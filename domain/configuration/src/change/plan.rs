@@ -17,7 +17,7 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
 use crate::binding::rows::KeyBindingState;
-use crate::change::directory_owners::{self, takeovers};
+use crate::change::directory_owners::{superseded, takeovers};
 use crate::change::guard::approvals::{self, Tally};
 use crate::change::guard::prepared_write::PreparedWrite;
 use crate::change::guard::{self, Claim, exception_uses, scope};
@@ -123,17 +123,14 @@ pub fn plan(call: Call<'_>, intent: &ConfigIntent) -> Result<Txn, Rejection> {
         ChangeOperation::Propose(set) => {
             check_no_rollout(&reader, &set.id)?;
             let set = applied_files::permitted(set, principal, Verb::Propose);
-            let ended = supersede(&reader, principal, &set, &caller, now_ms)?;
-            let mut txn = propose(&reader, &caller, now_ms, &set, false, &may_see)?;
-            txn.success.extend(ended);
-            Ok(txn)
+            propose(&reader, &caller, now_ms, &set, Proposal::New(principal), &may_see)
         }
         ChangeOperation::Rebase { change } => {
             check_no_rollout(&reader, change)?;
             let (held, waiting) = read_waiting_row(&reader, change)?;
             check_rebase(view, &held, &waiting, &caller)?;
             let set = waiting::rebased(&reader, &waiting)?;
-            propose(&reader, &caller, now_ms, &set, true, &may_see)
+            propose(&reader, &caller, now_ms, &set, Proposal::Rebased, &may_see)
         }
         ChangeOperation::Approve { change, hash } => {
             approve(&reader, principal, &caller, now_ms, change, hash)
@@ -172,22 +169,6 @@ pub(super) fn withdrawals(
         ops.push(put(&Key::Withdrawal, &Row::new(bytes::Bytes::new(), stamps)));
     }
     ops
-}
-
-/// The operations that withdraw the earlier waiting changes of a directory.
-fn supersede(
-    reader: &RowReader<'_>,
-    principal: &Principal,
-    set: &ChangeSet,
-    caller: &str,
-    now_ms: u64,
-) -> Result<Vec<Op>, Rejection> {
-    if set.edits.is_empty() {
-        return Ok(vec![]);
-    }
-    let mut earlier = directory_owners::waiting(reader, principal, &set.owner)?;
-    earlier.retain(|change| *change != set.id);
-    Ok(withdrawals(reader.view(), &earlier, caller, now_ms))
 }
 
 /// Plans the end of a rollout: applies its change, with the same checks as without a rollout.
@@ -278,7 +259,7 @@ pub fn propose_for(
     set: &ChangeSet,
 ) -> Result<Txn, Rejection> {
     mandate.check_change(view, set, now_ms)?;
-    propose(&RowReader::of(view), mandate.author, now_ms, set, false, &|_| false)
+    propose(&RowReader::of(view), mandate.author, now_ms, set, Proposal::ForPerson, &|_| false)
 }
 
 /// Plans a commit for a person, with their present permissions. Breaking the glass needs their permission `bypass`.
@@ -467,7 +448,11 @@ fn commit(
         more_guards.extend(key_guards);
         ops.extend(secret::value_ops(reader, &draft, set)?);
     }
-    let files = owner_ops(&draft, set, &items, by, &now, waiting.is_none())?;
+    let mut files = owner_ops(&draft, set, &items, by, &now)?;
+    if waiting.is_none() {
+        let earlier = superseded(&draft, &impact, by.principal, set, &items)?;
+        files.extend(withdrawals(reader.view(), &earlier, by.author, by.now_ms));
+    }
     if waiting.is_some() {
         ops.push(delete(&Key::Waiting(set.id.clone())));
     } else if reader.get(&Key::Waiting(set.id.clone()))?.is_some()
@@ -554,23 +539,18 @@ fn pass_guard(
     Ok(passage)
 }
 
-/// The operations that have no effect on programs: they say who has applied what. `is_new`: the
-/// change has not waited.
+/// The operations that have no effect on programs: they say who has applied what.
 fn owner_ops(
     draft: &Draft<'_, '_>,
     set: &ChangeSet,
     items: &[ChangedRow],
     by: &CommitContext<'_>,
     now: &WriteStamp,
-    is_new: bool,
 ) -> Result<Vec<Op>, Rejection> {
     let reader = draft.stored();
     let mut ops = applied_files::ops(set, now);
     ops.extend(ownership::of_change(draft, set, by.principal)?);
     ops.extend(takeovers(reader.view(), set, items)?);
-    if is_new {
-        ops.extend(supersede(reader, by.principal, set, by.author, by.now_ms)?);
-    }
     Ok(ops)
 }
 
@@ -629,16 +609,27 @@ pub(crate) fn read_waiting_row(
     Ok((held, waiting))
 }
 
-/// Plans a proposal. Violations reject it; missing approvals and freeze windows do not. `is_rebased`: the change was waiting
-/// already.
+/// How a change comes to be proposed.
+#[derive(Clone, Copy)]
+enum Proposal<'p> {
+    /// By a request of this caller. It supersedes earlier changes of its directory.
+    New(&'p Principal),
+    /// By automation, in the name of a person.
+    ForPerson,
+    /// The change was waiting already.
+    Rebased,
+}
+
+/// Plans a proposal. Violations reject it; missing approvals and freeze windows do not.
 fn propose(
     reader: &RowReader<'_>,
     caller: &str,
     now_ms: u64,
     set: &ChangeSet,
-    is_rebased: bool,
+    proposal: Proposal<'_>,
     may_see: MaySee<'_>,
 ) -> Result<Txn, Rejection> {
+    let is_rebased = matches!(proposal, Proposal::Rebased);
     set.check()?;
     if set.edits.is_empty() {
         return Err(ConfigRejection::Incomplete { what: "edits" }.into());
@@ -671,6 +662,10 @@ fn propose(
     let mut bases: Vec<(bytes::Bytes, Revision)> = vec![];
     let items = changed_rows(&draft)?;
     takeovers(reader.view(), set, &items)?;
+    let earlier = match proposal {
+        Proposal::New(principal) => superseded(&draft, &impact, principal, set, &items)?,
+        Proposal::ForPerson | Proposal::Rebased => vec![],
+    };
     for item in items {
         let key = Key::decode(&item.key).ok_or(ConfigRejection::Unreadable { what: "a key" })?;
         bases.push((item.key, reader.get(&key)?.map_or(0, |held| held.revision)));
@@ -696,6 +691,7 @@ fn propose(
     waiting.follows = scheduled_end::followed(reader, &waiting)?;
     let row = Row::new(waiting.encode(), vec![now]);
     let mut txn = guarded_txn(reader, vec![put(&key, &row)], &[])?;
+    txn.success.extend(withdrawals(reader.view(), &earlier, caller, now_ms));
     txn.compares.extend(key_guards);
     segment::mark_used(&draft, now_ms, &mut txn)?;
     Ok(txn)

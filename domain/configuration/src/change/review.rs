@@ -56,7 +56,7 @@ pub enum Verdict {
     Declined,
     /// The change was declined, and approved or proposed again since then.
     Settled,
-    /// A [later decision](super::restatement) about its values holds the change until it is
+    /// A [later step](super::overdue_steps) for its values holds the change until it is
     /// proposed again. No exception passes this, and it does not depend on its author.
     Overruled,
 }

@@ -8,7 +8,7 @@
 //! The earlier rows come from the history of configuration, so that changes which were stored by earlier versions profit, too.
 //! Without that history, a changed row is a conflict.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use meridian_core::rejection::Rejection;
@@ -23,9 +23,10 @@ use crate::change::reapply::SamePath;
 use crate::change::rule_intention::RuleIntention;
 use crate::change::set::schema::SchemaEdit;
 use crate::change::set::{ChangeSet, Edit};
-use crate::change::{WaitingChange, later_switch, secret, switches};
+use crate::change::touched::Touched;
+use crate::change::{WaitingChange, later_switch, reauthorization, secret, switches};
 use crate::key::{Key, RowKind};
-use crate::layer::Layer;
+use crate::layer::{Layer, Place};
 use crate::pointer::Pointer;
 use crate::reader::{Draft, RowReader, Rows as _};
 use crate::rejection::ConfigRejection;
@@ -45,8 +46,41 @@ pub(super) fn apply(
     repeat_edits(draft, waiting, &moved, same_path, now)?;
     repeat_rules(draft, waiting, &moved, same_path, now)?;
     match same_path {
-        SamePath::Conflicts => later_switch::check(draft, waiting),
+        SamePath::Conflicts => {
+            check_removed_flags(draft.stored(), waiting)?;
+            later_switch::check(draft, waiting)
+        }
         SamePath::IsReplaced => Ok(()),
+    }
+}
+
+/// Fails with a conflict if a scheduled change edits a flag that was removed after its proposal. A
+/// new flag of that name is another feature, which the change must not release.
+fn check_removed_flags(reader: &RowReader<'_>, waiting: &WaitingChange) -> Result<(), Rejection> {
+    let edits = &waiting.set.edits;
+    if waiting.set.not_before_ms == 0 || edits.iter().all(|edit| edit.flag_layer().is_none()) {
+        return Ok(());
+    }
+    let Some(row) = reader.get(&Key::Waiting(waiting.set.id.clone()))? else { return Ok(()) };
+    let proposed = reauthorization::acted_at(&row, &waiting.author);
+
+    // The definition of a flag is in the defaults, so its removal edits another layer than the change.
+    let (mut flags, mut since) = (BTreeSet::new(), BTreeMap::new());
+    for value in Touched::of_edits(&RowReader::of(reader.view()), edits).values {
+        let defaults = Key::Content(Layer { place: Place::Defaults, ..value.layer.clone() });
+        if value.flag().is_some()
+            && !value.switches_off()
+            && reader.get(&defaults)?.is_some_and(|held| held.revision > proposed)
+        {
+            since.insert(defaults.encode(), proposed);
+            flags.insert((defaults.encode(), value.path.first_steps(2)));
+        }
+    }
+
+    let later = LaterEdits::of(reader, &since)?;
+    match flags.iter().find(|(layer, flag)| later.have_removed(waiting, layer, flag)) {
+        Some((layer, flag)) => Err(later.conflict(&decode(layer)?, flag, proposed).into()),
+        None => Ok(()),
     }
 }
 
@@ -390,7 +424,7 @@ impl<'m, 's, 'v> Repetition<'m, 's, 'v> {
         diff(before, after).into_iter().map(|difference| difference.pointer).find(|path| {
             !switches.contains(path)
                 && before.and_then(|it| it.at(path)) == present.and_then(|it| it.at(path))
-                && self.moved.later.is_last_written_by_hand(&key, path)
+                && self.moved.later.is_last_written_by_hand(self.waiting, &key, path)
         })
     }
 }

@@ -63,7 +63,7 @@ impl Launch {
             let changes = step.changes(after.at(&at), call.now_ms, &mut notices)?;
             difference::write(&mut after, &at, &changes, true);
         }
-        notices.extend(step.check(&after)?);
+        step.check(&after)?;
         let mut launched = vec![];
         difference::collect(&at, without_rules.as_ref(), after.at(&at), &mut launched);
         if self.place == creation.place {

@@ -37,7 +37,6 @@ use meridian_core::shell::quote;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 use meridian_flags::definition::FlagDefinition;
-use meridian_flags::effect::with_stored_keys;
 use meridian_flags::{DOCUMENT, Definitions, FlagSet};
 
 pub use self::launch::Launch;
@@ -151,7 +150,7 @@ impl Read for FlagEdits {
         let mut after = (*present).clone();
         let resolved = forms.map(|forms| forms.as_resolved(&changes));
         difference::write(&mut after, &at, resolved.as_ref().unwrap_or(&changes), true);
-        notices.extend(self.check(&after)?);
+        self.check(&after)?;
         Ok(PreparedEdits { edits: self.edits(call.view, &changes)?, notices })
     }
 
@@ -412,18 +411,11 @@ impl FlagEdits {
         Ok(ConfigRejection::Conflict { what: at.to_string(), expected, found, who }.into())
     }
 
-    /// Rejects the problems of this definition; those of others do not prevent the change. Returns a notice.
-    fn check(&self, definitions: &Value) -> Result<Option<String>, FlagRejection> {
+    /// Rejects the problems of this definition; those of others do not prevent the change.
+    fn check(&self, definitions: &Value) -> Result<(), FlagRejection> {
         let checked = Definitions::parse(&json::write(definitions))
-            .and_then(|definitions| FlagSet::compile(&definitions).map(|_| definitions));
-        let problems = match checked {
-            Ok(definitions) => {
-                let is_affected = !matches!(self.operation, Operation::Segment(_))
-                    && with_stored_keys(&definitions).contains(self.name.as_str());
-                return Ok(is_affected.then(|| stored_keys_notice(&[&self.name])));
-            }
-            Err(problems) => problems,
-        };
+            .and_then(|definitions| FlagSet::compile(&definitions));
+        let Err(problems) = checked else { return Ok(()) };
         let own = self.pointer().to_string();
         let problems = problems.iter().filter(|problem| {
             let rest = problem.pointer.strip_prefix(&own);
@@ -431,7 +423,7 @@ impl FlagEdits {
         });
         let problems: Vec<String> =
             problems.map(|problem| format!("{}: {}", problem.pointer, problem.message)).collect();
-        if problems.is_empty() { Ok(None) } else { Err(FlagRejection::Definition { problems }) }
+        if problems.is_empty() { Ok(()) } else { Err(FlagRejection::Definition { problems }) }
     }
 
     fn edits(&self, view: &dyn View, changes: &[FieldChange]) -> Result<Vec<Edit>, Rejection> {
@@ -462,15 +454,6 @@ impl FlagEdits {
         }
         Ok(edits)
     }
-}
-
-/// Says that some programs do not get these flags.
-pub fn stored_keys_notice(flags: &[&str]) -> String {
-    format!(
-        "clients of flagd that evaluate flags in their own process do not get {}, because of the stored keys of a segment; let a \
-         server evaluate for them",
-        flags.join(", ")
-    )
 }
 
 fn value_of(flag: &FlagDefinition) -> Result<Value, FlagRejection> {

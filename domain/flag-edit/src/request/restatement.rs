@@ -1,10 +1,12 @@
 //! An operation that asks for what the flag has already.
 //!
-//! Usually it has no edits. But a waiting change could replace that value, and only a write that
-//! names it [overrules](meridian_configuration::change::restatement) a schedule or a rollout.
+//! Usually it has no edits. But only a write that names a value
+//! [ends a rollout](meridian_configuration::change::restatement) of it, or can be scheduled to
+//! restore it after a pending change.
 
 use meridian_configuration::change::WaitingChange;
 use meridian_configuration::change::set::Edit;
+use meridian_configuration::change::touched::Touched;
 use meridian_configuration::key::{Key, RowKind};
 use meridian_configuration::pointer::Pointer;
 use meridian_configuration::reader::{RowReader, Rows as _};
@@ -16,6 +18,11 @@ use super::{FlagEdits, Operation};
 use crate::rule::ROLLOUT;
 
 impl FlagEdits {
+    /// The definition of the flag or the segment, for the notes about pending work on it.
+    pub fn touched(&self) -> Result<Touched, Rejection> {
+        Ok(Touched::path(self.layer()?, self.pointer()))
+    }
+
     /// The edit that sets the named rule or default again, if a change of its layer is waiting.
     pub(super) fn restatement(&self, view: &dyn View) -> Result<Option<Edit>, Rejection> {
         let (layer, reader) = (self.layer()?, RowReader::of(view));

@@ -1,4 +1,4 @@
-//! Directories as owners: of objects, of one waiting change, and of the commit that was applied.
+//! Directories as owners: of objects, of pending changes, and of the commit that was applied.
 
 use std::process::Command;
 
@@ -62,6 +62,40 @@ fn newer_files_supersede_the_waiting_change_of_their_directory() {
         let waiting = member.run_ok("ann", "-o simple change list");
         assert!(waiting.lines().count() == count && waiting.contains("unrelated"), "{waiting}");
     }
+}
+
+#[test]
+fn apply_withdraws_only_the_pending_changes_of_its_objects() {
+    let (member, folder) = with_checkout();
+    let apply = |name: &str, document: &str, text: &str, options: &str| {
+        member.conf(&format!("{name}/applications.yaml"), "checkout: {}\nshop: {}\n");
+        member.conf(&format!("{name}/documents/shop/{document}/defaults.yaml"), text);
+        member.run_ok("ci", format!("apply -f {folder}/{name} {options}").trim_end())
+    };
+    let pending = || member.run_ok("ann", "-o simple change list");
+
+    // All three create the application.
+    apply("a", "a", "max: 1\n", "--propose=first");
+    apply("b", "b", "max: 1\n", "--propose=second");
+    apply("c", "c", "max: 1\n", "");
+    apply("c", "c", "max: 5\n", "--propose=sale --not-before 1h");
+    assert_eq!(pending().lines().count(), 3, "{}", pending());
+
+    // No reader notices these.
+    let file = member.file("c.yaml", "max: 1\n");
+    for shown in [
+        apply("c", "c", "max: 1\n", ""),
+        apply("c", "c", "# as before\nmax: 1\n", ""),
+        member.run_ok("ann", &format!("config set shop/c --file {file}")),
+        member.run_ok("ann", &format!("import shop/c --file {file}")),
+    ] {
+        assert!(shown.contains("sale is scheduled to change"), "{shown}");
+    }
+    assert_eq!(pending().lines().count(), 3, "{}", pending());
+
+    assert!(apply("c", "c", "max: 2\n", "").contains("change sale is withdrawn"));
+    assert!(apply("a", "a", "max: 2\n", "").contains("change first is withdrawn"));
+    assert!(pending().lines().count() == 1 && pending().contains("second"), "{}", pending());
 }
 
 #[test]

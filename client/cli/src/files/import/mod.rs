@@ -295,6 +295,7 @@ impl ImportOptions {
             }
             converted.show(out, None)?;
             out.note("no differences")?;
+            super::applied::report_pending(client, &converted.documents).await;
             return Ok(ExitCode::SUCCESS);
         }
 

@@ -11,7 +11,7 @@ use meridian_domain::config::format::json;
 use meridian_domain::config::source::Source;
 
 use crate::config::{
-    ChangeMode, ChangeOptions, Sources, layer_file, parse_document, plan, submit_files,
+    ChangeMode, ChangeOptions, Sources, layer_file, parse_document, pending, plan, submit_files,
 };
 use crate::failure::Failure;
 use crate::files::applied::Owner;
@@ -103,6 +103,14 @@ impl LayerImport<'_> {
 
         let (mode, edits, digests) = (self.options.mode(), found.difference.edits, found.files);
         if edits.is_empty() {
+            if let api::Edit::SetContent(set) | api::Edit::SetFlatContent(set) = &self.edit
+                && let Some(api::ConfigLayer { application, document, .. }) = &set.layer
+            {
+                pending::report(client, |item| {
+                    pending::is_of_document(item, application, document)
+                })
+                .await;
+            }
             match mode {
                 ChangeMode::DryRun => return plan(out, &api::PlanChangeResponse::default()),
                 ChangeMode::Commit => owner.record(client, &digests).await,

@@ -21,6 +21,7 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand};
 use meridian_client::config::api;
 use meridian_client::{Client, Kind};
+use meridian_domain::config::key::Key;
 use meridian_domain::secret::{SecretName, VALUE_BYTES_MAX};
 use meridian_domain::text::counted;
 use serde_json::json;
@@ -295,6 +296,12 @@ impl ImportOptions {
             write(client, &plan).await?;
         }
         self.show(out, &plan, &found.skipped)?;
+
+        let kept = plan.iter().filter(|(.., action)| action.comparison().is_some());
+        let kept: Vec<_> = kept.map(|(name, ..)| Key::Secret(name.clone()).to_string()).collect();
+        if !kept.is_empty() {
+            crate::config::pending::report(client, |item| kept.contains(&item.what)).await;
+        }
         if let Some(application) = self.application.as_ref().filter(|_| self.apply) {
             let env = self.env.as_ref().map(|name| format!(" --env {name}")).unwrap_or_default();
             eprintln!(

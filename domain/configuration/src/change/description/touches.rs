@@ -45,6 +45,15 @@ impl Selection<'_> {
                 _ => {}
             }
         }
+
+        // A file that changes no value still states all values of its layer.
+        for edit in edits.iter().take(EXAMINED_MAX) {
+            if let Edit::SetContent { layer, .. } = edit
+                && self.impact.is_some_and(|it| it.effects.is_empty() && !it.is_partial)
+            {
+                found.values.extend(Touched::path(layer.clone(), Pointer::root()).values);
+            }
+        }
         found.values.retain(|value| {
             visibility.row_disclosure(&Key::Content(value.layer.clone())) == Disclosure::Full
         });

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use meridian_core::rejection::Rejection;
 use meridian_core::text::excerpt;
 use meridian_core::verb::Verb;
+use meridian_flags::DOCUMENT;
 
 use super::list_edit::ListEdit;
 use super::parts::{LayerEdit, promotable_layer};
@@ -133,6 +134,11 @@ impl Expander<'_, '_> {
             self.found.warnings.push(warning);
         }
 
+        let promoted: BTreeSet<&Pointer> = leaves.iter().map(|leaf| leaf.0).collect();
+        for leaf in edit.differences.iter().filter(|it| promoted.contains(&it.pointer)) {
+            self.warn_of_lost_keys(source, &layer, &leaf.pointer, leaf.before.as_ref())?;
+        }
+
         // Removals come first, because a value can become an object. New members keep the order that they have in the source.
         let order = after.map(leaf_positions).unwrap_or_default();
         leaves.sort_by_key(|(pointer, _)| order.get(*pointer).copied());
@@ -140,6 +146,33 @@ impl Expander<'_, '_> {
             self.promote_leaf(&layer, pointer.clone(), value.clone(), after)?;
         }
         lists.iter().try_for_each(|list| self.promote_list(&layer, list, after))
+    }
+
+    /// The stored keys of a segment are one value. Only their hashes are known, and each set has its
+    /// own salt, so single keys cannot be moved to a target that has other keys than the source had.
+    fn warn_of_lost_keys(
+        &mut self,
+        source: &Layer,
+        target: &Layer,
+        at: &Pointer,
+        before: Option<&Value>,
+    ) -> Result<(), Rejection> {
+        let [section, segment, field] = at.steps() else { return Ok(()) };
+        if (target.document.as_str(), &**section, &**field) != (DOCUMENT, "segments", "keys") {
+            return Ok(());
+        }
+
+        let of_source = Layered::now(&self.draft, source, None)?;
+        let of_target = Layered::now(&self.draft, target, self.content(target)?)?;
+        let held = of_target.own(at).or_else(|| of_target.inherited(at));
+        if held.is_some() && held != before.or_else(|| of_source.inherited(at)) {
+            self.found.warnings.push(format!(
+                "this replaces all stored keys of the segment {segment} at {}, which differ from those at {}; to keep \
+                 them, run `meridian flag segment add` or `remove` there instead",
+                target.place, source.place
+            ));
+        }
+        Ok(())
     }
 
     /// Sets or removes a value in the target. `source` is the content of the source after the change.
