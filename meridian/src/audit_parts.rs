@@ -108,7 +108,7 @@ impl NewParts {
 
     pub fn warn(&self) {
         if let Some(problem) = self.problem() {
-            eprintln!(
+            meridian_cli::note!(
                 "meridian: {problem}. Keys and values are not affected; see \"Missing parts\" in \
                  docs/audit.md"
             );

@@ -141,7 +141,7 @@ impl Alerts {
                 // The silence exists, even if the caller may not list it.
                 let all = client.silences().await.unwrap_or_default();
                 if silence.from.is_none() && all.iter().any(|it| it.id == id && it.alerts == 0) {
-                    eprintln!("meridian: the silence matches no alert that fires now");
+                    note!("meridian: the silence matches no alert that fires now");
                 }
                 format!("created the silence {}", created.insert(id))
             }

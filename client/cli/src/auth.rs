@@ -111,7 +111,7 @@ async fn enable(global: &GlobalOptions, out: &mut Out, no_password: bool) -> Res
     }
     client.auth_enable().await?;
     report(out, true, "authentication is enabled; log in with --user root")?;
-    eprintln!(
+    note!(
         "Create break-glass shares now, with `meridian break-glass make`: they restore access if nobody can log in as root."
     );
     Ok(())

@@ -180,13 +180,11 @@ impl Backup {
                     client.backup_set_with_warning(set.change(&current)).await?;
                 show_setting(out, &setting)?;
                 if let Some(reason) = untried {
-                    eprintln!("warning: the location could not be tried: {reason}");
-                    eprintln!(
-                        "  Nothing is archived until it works; see `meridian backup status`."
-                    );
+                    note!("warning: the location could not be tried: {reason}");
+                    note!("  Nothing is archived until it works; see `meridian backup status`.");
                 }
                 if !setting.location.is_empty() && setting.location != current.location {
-                    eprintln!("{SECRETS_NOTICE}");
+                    note!("{SECRETS_NOTICE}");
                 }
             }
             Verb::Pause => show_setting(out, &client.backup_set(paused(true)).await?)?,
@@ -244,7 +242,7 @@ impl Waiting {
             // Not all of them delay the backup.
             for problem in &status.problems {
                 if !shown.contains(problem) {
-                    eprintln!("meridian: the backups have a problem: {problem}");
+                    note!("meridian: the backups have a problem: {problem}");
                 }
             }
             shown.clone_from(&status.problems);

@@ -56,7 +56,7 @@ pub(super) fn check(periods: &[BackupKeyPeriod]) -> Result<(), Failure> {
 
     if let Some(period) = periods.iter().rfind(is_closed) {
         let [_, (_, time)] = ends(period);
-        eprintln!(
+        note!(
             "meridian: the present keys cannot restore the secrets of some points up to {time}: \
              keep the earlier keys for as long as you need these backups"
         );

@@ -70,7 +70,7 @@ impl BreakGlass {
                     for share in &created {
                         out.line(share)?;
                     }
-                    eprintln!(
+                    note!(
                         "{needed} of these {shares} shares give all permissions. Give each share to another person \
                          now: they are not stored and not shown again."
                     );
@@ -102,7 +102,7 @@ impl BreakGlass {
                 let until = rfc3339(expires);
                 out.show(&json!({"token": token, "expires": until}), |out| {
                     out.line(&token)?;
-                    eprintln!("the token gives all permissions until {until}; use it with --token");
+                    note!("the token gives all permissions until {until}; use it with --token");
                     Ok(())
                 })?;
             }

@@ -191,7 +191,7 @@ impl KeyedCertificate {
         if end < request.not_after {
             request.not_after = end;
             let date = end.date();
-            eprintln!(
+            note!(
                 "meridian: the authority expires on {date}, and this certificate with it: {NEW_AUTHORITY}"
             );
         }

@@ -8,7 +8,7 @@ use super::failure::Failure;
 /// Fails if standard input is not a terminal.
 pub(super) fn confirm(what: &str, name: &str) -> Result<(), Failure> {
     require_terminal(what)?;
-    eprint!("{what}, which cannot be undone. Enter its name to continue: ");
+    ask(&format!("{what}, which cannot be undone. Enter its name to continue: "));
     if answer()? == name { Ok(()) } else { Err(not_confirmed()) }
 }
 
@@ -18,20 +18,20 @@ pub(super) fn confirm_undoable(what: &str) -> Result<(), Failure> {
     if !can_ask() {
         return Ok(());
     }
-    eprint!("{what}. Continue? [y/N] ");
+    ask(&format!("{what}. Continue? [y/N] "));
     if is_yes()? { Ok(()) } else { Err(not_confirmed()) }
 }
 
 /// As [`confirm`], for a step that cannot be undone and has no name.
 pub(super) fn confirm_final(what: &str) -> Result<(), Failure> {
     require_terminal(what)?;
-    eprint!("{what}, which cannot be undone. Continue? [y/N] ");
+    ask(&format!("{what}, which cannot be undone. Continue? [y/N] "));
     if is_yes()? { Ok(()) } else { Err(Failure::general("not confirmed; nothing was changed")) }
 }
 
 /// Asks whether to act on what the terminal has just shown. `question` has no question mark.
 pub(super) fn confirm_reading(question: &str) -> Result<(), Failure> {
-    eprint!("{question}? [y/N] ");
+    ask(&format!("{question}? [y/N] "));
     if is_yes()? { Ok(()) } else { Err(Failure::general("not confirmed; nothing was changed")) }
 }
 
@@ -45,6 +45,12 @@ fn require_terminal(what: &str) -> Result<(), Failure> {
         return Ok(());
     }
     Err(Failure::usage(format!("{what}, which cannot be undone")).hint("add --yes to confirm"))
+}
+
+/// The answer can depend on the notes so far.
+fn ask(question: &str) {
+    super::notes::release();
+    eprint!("{question}");
 }
 
 fn is_yes() -> Result<bool, Failure> {

@@ -153,7 +153,7 @@ async fn instances(
     } else if found.unheard.is_empty() {
         out.line(NO_DRIFT)?;
         if InstanceList::read(client, request.clone(), 1).await?.instances.is_empty() {
-            eprintln!("no instance has reported what it uses within the last 15 minutes");
+            note!("no instance has reported what it uses within the last 15 minutes");
         }
     }
     if outcome == Outcome::Same && !found.unheard.is_empty() {
@@ -202,22 +202,19 @@ fn print(
             ))?;
         }
         if report.excepted > 0 {
-            eprintln!("differences with an exception: {}", report.excepted);
+            note!("differences with an exception: {}", report.excepted);
         }
         if report.hidden > 0 {
-            eprintln!(
-                "documents that you may not read, and that were not compared: {}",
-                report.hidden
-            );
+            note!("documents that you may not read, and that were not compared: {}", report.hidden);
         }
         match secrets {
             Some(0) => {}
-            Some(1) => eprintln!("1 secret not compared: {SECRETS}"),
-            Some(secrets) => eprintln!("{} not compared: {SECRETS}", counted(secrets, "secret")),
-            None => eprintln!("secrets were not compared: {SECRETS}"),
+            Some(1) => note!("1 secret not compared: {SECRETS}"),
+            Some(secrets) => note!("{} not compared: {SECRETS}", counted(secrets, "secret")),
+            None => note!("secrets were not compared: {SECRETS}"),
         }
         for problem in &report.problems {
-            eprintln!("this exception does not apply: {problem}");
+            note!("this exception does not apply: {problem}");
         }
         Ok(())
     })?;

@@ -266,9 +266,9 @@ async fn unseal(
     let Some(problem) = unsealed.problem else {
         return Ok(ExitCode::SUCCESS);
     };
-    eprintln!("{problem}");
+    note!("{problem}");
     if unsealed.is_pending {
-        eprintln!("The slot follows by itself: `meridian keys status` shows it.");
+        note!("The slot follows by itself: `meridian keys status` shows it.");
         return Ok(ExitCode::SUCCESS);
     }
     Ok(ExitCode::FAILURE)
@@ -340,7 +340,7 @@ fn create_key(path: &Path) -> Result<Vec<u8>, Failure> {
     let failed = |error| Failure::io(&format!("cannot create {}", path.display()), &error);
     written.map_err(failed)?;
     if std::io::stderr().is_terminal() {
-        eprintln!("created {}: keep a copy in a safe place", path.display());
+        note!("created {}: keep a copy in a safe place", path.display());
     }
     Ok(key.to_vec())
 }

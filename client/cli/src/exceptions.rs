@@ -15,7 +15,7 @@ async fn open(client: &Client) -> Result<Vec<api::OpenException>, Failure> {
         let request = api::ListExceptionsRequest { limit: u32::MAX, before_revision };
         let page = client.change_exceptions(request).await?;
         if page.unrecorded {
-            eprintln!(
+            note!(
                 "meridian: uses of exceptions are only listed from `meridian upgrade finish` on; until then, see `meridian config history`"
             );
         }

@@ -8,6 +8,7 @@ use meridian_domain::rejection::{Detail, Rejection};
 use serde_json::json;
 
 use super::details::Details;
+use super::notes;
 use super::out::{OutputFormat, plain, plain_lines};
 
 /// An error of a command. The exit codes are documented in [`super::EXIT_CODES`].
@@ -221,18 +222,30 @@ impl Failure {
 
     /// Writes the error to standard error and returns the exit code.
     pub fn report(&self, form: Option<OutputFormat>) -> ExitCode {
-        if !self.is_output_closed {
-            let mut stderr = io::stderr().lock();
-            let colours = stderr.is_terminal() && !super::variables::is_set("NO_COLOR");
-            let text = match form {
-                Some(OutputFormat::Json) => format!("{}\n", self.to_json()),
-                _ => self.to_text(colours),
-            };
-            // If standard error is closed as well, the exit code is the only report.
-            let _ = stderr.write_all(text.as_bytes());
+        if self.is_output_closed {
+            notes::release();
+            return ExitCode::from(self.code);
         }
+
+        let colours = io::stderr().is_terminal() && !super::variables::is_set("NO_COLOR");
+        let text = match form {
+            Some(OutputFormat::Json) => format!("{}\n", with_notes(self.to_json(), notes::take())),
+            _ => self.to_text(colours),
+        };
+        // If standard error is closed as well, the exit code is the only report.
+        let _ = io::stderr().write_all(text.as_bytes());
         ExitCode::from(self.code)
     }
+}
+
+/// Adds the notes of a command to its error, if there are any.
+fn with_notes(mut json: serde_json::Value, notes: Vec<String>) -> serde_json::Value {
+    let error = json.get_mut("error").and_then(serde_json::Value::as_object_mut);
+    if let Some(error) = error.filter(|_| !notes.is_empty()) {
+        let notes = notes.into_iter().map(|note| without_prefix(&note, "meridian"));
+        error.insert("notes".into(), notes.collect());
+    }
+    json
 }
 
 /// Removes `PREFIX: ` from the beginning of a message, also behind what [`Failure::within`] has added.

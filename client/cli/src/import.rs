@@ -105,7 +105,7 @@ impl Remarks {
             notes::report(name, body, format);
         }
         for line in &self.lines {
-            eprintln!("meridian: {line}");
+            note!("meridian: {line}");
         }
     }
 }
@@ -251,7 +251,7 @@ fn config_map(file: &FilePath, document: &Value, remarks: &mut Remarks) -> Optio
     if !has("apiVersion", "v1") || !has("kind", "ConfigMap") {
         return None;
     }
-    eprintln!("meridian: {} is a ConfigMap, so its `data` is imported", file.display());
+    note!("meridian: {} is a ConfigMap, so its `data` is imported", file.display());
     let binary = manifest.get("binaryData").and_then(Value::as_object);
     for (name, _) in binary.into_iter().flatten() {
         remarks.binary(name);

@@ -201,7 +201,7 @@ impl Incidents {
                     }
                 }
                 let revision = report.revision;
-                eprintln!(
+                note!(
                     "meridian: the report shows revision {revision}; --revision {revision} repeats it"
                 );
             }
@@ -261,7 +261,7 @@ async fn print_consequences(client: &Client, number: u32) {
         log.chunk_by(|one, next| one.unix_ms == next.unix_ms).next_back().unwrap_or_default();
     // The first entry repeats the request.
     for entry in last.iter().filter(|entry| entry.kind == "status").skip(1) {
-        eprintln!("meridian: {}", plain(&entry.text));
+        note!("meridian: {}", plain(&entry.text));
     }
 
     let now_ms = unix_time().as_millis() as u64;
@@ -273,7 +273,7 @@ async fn print_consequences(client: &Client, number: u32) {
                 environment => environment,
             };
             let (until, reason) = (time(window.until_unix_ms), plain(&window.reason));
-            eprintln!(
+            note!(
                 "meridian: {place} is frozen until {until} ({reason}); \
                  `meridian freeze delete {name} --break-glass -m REASON` ends that"
             );
@@ -403,10 +403,10 @@ fn timeline(out: &mut Out, found: &api::IncidentTimelineResponse) -> Result<(), 
         let rows = rows.collect();
         out.table(&["TIME", "WHO", "WHAT", "RECORD"], rows)?;
         if found.omitted > 0 {
-            eprintln!("later events are omitted: at least {}", found.omitted);
+            note!("later events are omitted: at least {}", found.omitted);
         }
         if !found.audited {
-            eprintln!("without the audit trail, which needs the permission `audit.read`");
+            note!("without the audit trail, which needs the permission `audit.read`");
         }
         Ok(())
     })

@@ -129,14 +129,14 @@ impl InstanceList {
     /// Prints on standard error what is missing in the output.
     fn warn(&self) {
         for member in &self.unheard {
-            eprintln!("member {member} did not answer: instances may be missing");
+            note!("member {member} did not answer: instances may be missing");
         }
         if self.more {
-            eprintln!("there may be more instances: see --limit");
+            note!("there may be more instances: see --limit");
         }
         let unlisted = self.unreported_count - self.unreported.len() as u64;
         if unlisted > 0 {
-            eprintln!("and {unlisted} more clients that do not report what they use");
+            note!("and {unlisted} more clients that do not report what they use");
         }
     }
 

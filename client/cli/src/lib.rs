@@ -9,6 +9,9 @@
 //! Only results go to standard output; errors, hints and progress go to standard error. Programs can rely on the fields
 //! of `-o json`, on the exit codes below, and on the `simple` format, which prints keys and values as raw bytes.
 
+#[macro_use]
+pub mod notes;
+
 pub mod archive;
 mod child;
 mod clients;
@@ -114,6 +117,7 @@ pub use self::run::start_if_reporter;
 pub use self::synonyms::complete_error;
 pub use self::usage_error::report_usage;
 
+use std::io::IsTerminal as _;
 use std::process::ExitCode;
 
 use clap::{ArgMatches, Args, Command, FromArgMatches as _, Subcommand};
@@ -497,11 +501,11 @@ pub fn run(
         None => None,
     };
 
-    // Programs parse the standard error of a failed command with `-o json`, so notes wait for success.
-    let mut notes = sdk_variables::ignored(matches, whole);
-    let mut print_notes = || notes.drain(..).for_each(|note| eprintln!("meridian: {note}"));
-    if !matches!(form, Some(out::OutputFormat::Json)) {
-        print_notes();
+    if form == Some(out::OutputFormat::Json) && !std::io::stderr().is_terminal() {
+        notes::hold();
+    }
+    for ignored in sdk_variables::ignored(matches, whole) {
+        note!("meridian: {ignored}");
     }
 
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
@@ -518,7 +522,7 @@ pub fn run(
     runtime.shutdown_timeout(std::time::Duration::from_millis(200));
     match outcome {
         Ok(code) => {
-            print_notes();
+            notes::release();
             code
         }
         Err(failure) => failure.report(form),

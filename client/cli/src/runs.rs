@@ -162,7 +162,7 @@ impl Verb {
                     && let Ok(halts) = client.halts(api::GetHaltsRequest {}).await
                     && (halts.cluster.is_some() || halts.tenant.is_some())
                 {
-                    eprintln!("meridian: automation is halted; steps wait for `meridian resume`");
+                    note!("meridian: automation is halted; steps wait for `meridian resume`");
                 }
             }
             Self::Approve { step } => step.confirm("approve", client, out).await?,
@@ -214,7 +214,7 @@ fn step_json(step: &api::RunStep) -> Value {
 /// Prints the problems of a document, such as a field without an effect. Documents of earlier versions can have some.
 fn print_problems(problems: &[String]) {
     for problem in problems {
-        eprintln!("meridian: problem in {problem}");
+        note!("meridian: problem in {problem}");
     }
 }
 

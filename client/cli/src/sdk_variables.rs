@@ -22,7 +22,7 @@ pub(crate) fn choose(setting: &str, own: &str, variable: &str) -> String {
     match read(variable) {
         Some(value) if own.is_empty() => return value,
         Some(value) if value != own => {
-            eprintln!("meridian: {setting} is {own:?}, so {variable}={value} is ignored");
+            note!("meridian: {setting} is {own:?}, so {variable}={value} is ignored");
         }
         _ => {}
     }

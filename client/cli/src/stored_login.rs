@@ -76,7 +76,7 @@ pub(crate) fn read() -> Vec<StoredLogin> {
         return vec![];
     };
     serde_json::from_slice(&text).unwrap_or_else(|_| {
-        eprintln!("meridian: {} is damaged; `meridian login` replaces it", path.display());
+        note!("meridian: {} is damaged; `meridian login` replaces it", path.display());
         vec![]
     })
 }

@@ -121,7 +121,7 @@ pub(super) fn select(
         return Err(Failure::general(text).hint("select one with --archive CLUSTER/EPOCH"));
     };
     if !others.is_empty() {
-        eprintln!(
+        meridian_cli::note!(
             "meridian: {location} contains the archives of several clusters. The newest one is used; select another one with \
              --archive CLUSTER/EPOCH{}",
             list(&open, all)

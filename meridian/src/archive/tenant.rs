@@ -17,7 +17,7 @@ pub(crate) fn read_tenant(args: &RestoreTenant, read: ReadTenant<'_>) -> Result<
     let found = find(args, &scratch, read);
     spinner.finish_and_clear();
     scratch.remove()?;
-    eprintln!("meridian: {}", found?);
+    meridian_cli::note!("meridian: {}", found?);
     Ok(())
 }
 

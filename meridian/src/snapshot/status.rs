@@ -21,7 +21,7 @@ pub(super) fn run(out: &mut Out, path: &Path) -> Result<(), Failure> {
     let missing = attached_parts(&OsDisk::new(), path, &mut |_| Ok(()));
     let missing = missing.map_err(|fault| snapshot_failure(path, &fault))?;
     if missing > 0 {
-        eprintln!("meridian: {missing} records of the audit trails are not in this file");
+        meridian_cli::note!("meridian: {missing} records of the audit trails are not in this file");
     }
     show(out, &inspection, missing)
 }

@@ -102,6 +102,31 @@ async fn keys_are_put_got_watched_and_deleted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_json_error_contains_the_notes_that_a_success_prints() {
+    let member = TestMember::start().await;
+    run(&member, "app create shop").await.ok();
+    let folder = tempfile::tempdir().unwrap();
+    let (document, keys) = (folder.path().join("limits.yaml"), folder.path().join("keys"));
+    std::fs::write(&document, "fast: yes\n").unwrap();
+    std::fs::write(&keys, "ann\nbob\n").unwrap();
+
+    for (line, note) in [
+        (format!("config set shop/limits --file {}", document.display()), "YAML 1.1"),
+        (format!("flag segment import shop vips --file {}", keys.display()), "beginning with"),
+    ] {
+        let refused = run(&member, &format!("{line} --env missing -o json")).await;
+        let error: Value = serde_json::from_str(&refused.err).unwrap();
+        assert!(error["error"]["notes"].to_string().contains(note), "{refused:?}");
+
+        let as_text = run(&member, &format!("{line} --env missing")).await;
+        assert!(as_text.err.starts_with("meridian: ") && as_text.err.contains(note), "{as_text:?}");
+        let done = run(&member, &format!("{line} -o json")).await;
+        assert!(done.json().is_object() && done.err.contains(note), "{done:?}");
+    }
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_watch_says_that_it_waits_and_that_its_key_is_a_document() {
     let member = TestMember::start().await;
     run(&member, "app create shop").await.ok();

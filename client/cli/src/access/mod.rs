@@ -163,7 +163,7 @@ fn report_with_hints(
 /// Also with `-o json`, because scripts rarely look for hints, and their logs have standard error.
 fn report_hints(hints: &[AccessHint]) {
     for hint in hints {
-        eprintln!("meridian: note: {}", plain(&hint.text));
+        note!("meridian: note: {}", plain(&hint.text));
     }
 }
 

@@ -220,16 +220,16 @@ impl IssueArgs {
                 Some(_) => "lasts until it is revoked".to_owned(),
                 None => format!("expires {}", rfc3339_ms(token.expires_ms)),
             };
-            eprintln!("token {} for {} {end}; it is not shown again", token.id, holder(token));
+            note!("token {} for {} {end}; it is not shown again", token.id, holder(token));
             if let Some(public) = &token.public {
-                eprintln!("it may be published, and gets only {}", purpose(public));
+                note!("it may be published, and gets only {}", purpose(public));
             } else if let Some(application) = &self.app {
                 let defaults = "the defaults, but in no environment";
                 let place = self.env.as_ref().map_or(defaults, Environment::as_str);
-                eprintln!("it reads the values, flags and secrets of {application} in {place}");
+                note!("it reads the values, flags and secrets of {application} in {place}");
             }
             if token.is_unconfirmed {
-                eprintln!(
+                note!(
                     "it has only permissions that you have, unless another administrator runs `meridian access token confirm {}`",
                     token.id
                 );

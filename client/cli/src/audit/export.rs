@@ -39,7 +39,7 @@ pub(super) async fn run(
     file.finish().await?;
     progress_bar.finish_and_clear();
     if unsigned > 0 {
-        eprintln!(
+        note!(
             "the newest records ({unsigned}) are not signed yet, and not in the file: export again in a few seconds"
         );
     }

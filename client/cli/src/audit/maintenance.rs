@@ -98,7 +98,7 @@ pub(super) async fn gaps(
         Ok(out.table(&["SOURCE", "POSITION", "STATE"], rows)?)
     })?;
     if lost > 0 {
-        eprintln!(
+        note!(
             "{} lost: logins, denials and audited reads after the shown position may be missing on \
              the trail; writes are not. An administrator of the cluster records the cause with \
              `meridian audit acknowledge --reason TEXT`",
@@ -157,7 +157,7 @@ pub(super) async fn prune(
     let text = format!("the first record with a body is {oldest}");
     out.done(&json!({"oldest": oldest}), text)?;
     if oldest < before {
-        eprintln!("meridian: bodies are pruned in groups of 256 records");
+        note!("meridian: bodies are pruned in groups of 256 records");
     }
     Ok(())
 }

@@ -298,7 +298,7 @@ fn unsigned(what: &str) -> Failure {
 }
 
 fn note_untrusted(records: u64, signers: &[String]) {
-    eprintln!(
+    note!(
         "Note: the last {records} records have no trusted signature. The newest checkpoint names \
          the key {:?}, which is not among the trusted keys\n  Next: {NEW_KEYS}",
         signers.join(", ")
@@ -450,7 +450,7 @@ fn report(out: &mut Out, path: &str, verified: &Verified) -> Result<(), Failure>
         if unsigned > 0 && !verified.untrusted_signers.is_empty() {
             note_untrusted(unsigned, &verified.untrusted_signers);
         } else if unsigned > 0 {
-            eprintln!("Note: the last {unsigned} records are not signed yet; export again after the next checkpoint");
+            note!("Note: the last {unsigned} records are not signed yet; export again after the next checkpoint");
         }
         Ok(())
     })

@@ -185,7 +185,7 @@ async fn show_scopes(client: &Client, out: &mut Out, environment: &str) -> Resul
         };
         out.table(&["ENVIRONMENT", "SCOPE TAGS"], found.iter().map(row).collect())?;
         if found.is_empty() {
-            eprintln!("set them with `meridian compliance scope --env NAME --add TAG`; see `--help` for all tags");
+            note!("set them with `meridian compliance scope --env NAME --add TAG`; see `--help` for all tags");
         }
         Ok(())
     })

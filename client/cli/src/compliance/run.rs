@@ -120,7 +120,7 @@ impl Run {
         out.line(summary(response))?;
         let hidden = count(results, "not_applicable");
         if hidden > 0 && !self.all {
-            eprintln!(
+            note!(
                 "{hidden} controls do not apply, because no environment has their scope tag: `--all` lists them, `meridian compliance scope` sets tags"
             );
         }

@@ -40,7 +40,7 @@ impl EnvFileOptions {
             && Format::named(format) == Some(Format::Env)
             && let Some(warning) = env_readers::warning(&String::from_utf8_lossy(file))
         {
-            eprintln!("meridian: {warning}");
+            note!("meridian: {warning}");
         }
     }
 

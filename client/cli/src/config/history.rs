@@ -69,9 +69,7 @@ impl HistoryArgs {
         out.show(&json!({"changes": changes_json(&changes), "next": before}), |out| {
             show_changes(out, &changes)?;
             if let Some(before) = before {
-                eprintln!(
-                    "meridian: there may be older changes: add --before {before}, or --limit 0"
-                );
+                note!("meridian: there may be older changes: add --before {before}, or --limit 0");
             }
             Ok(())
         })
@@ -128,11 +126,11 @@ async fn run(
     out.show(&json, |out| {
         show_changes(out, &changes)?;
 if has_others {
-eprintln!("meridian: these are the edits of its layers; references, secrets or settings have changed it, too: add --env NAME");
+note!("meridian: these are the edits of its layers; references, secrets or settings have changed it, too: add --env NAME");
 }
         if let Some(next) = next {
             let command = next_command(of, find, next);
-            eprintln!("meridian: there are older changes: `{command}` shows the next {limit}, --limit 0 all");
+            note!("meridian: there are older changes: `{command}` shows the next {limit}, --limit 0 all");
         }
         Ok(())
     })

@@ -194,7 +194,7 @@ pub(super) fn report(name: &str, body: &[u8], format: &str) {
     let Some(file) = EnvFile::read(body, format) else { return };
     for (variable, _) in file.variables.as_object().into_iter().flatten() {
         if let Some(own) = file.definitions.get(&**variable).filter(|own| own.quote == Some('`')) {
-            eprintln!(
+            note!(
                 "meridian: {name}, line {}: backticks are quotes here and in dotenv for Node, but not for Python",
                 own.line
             );
@@ -202,7 +202,7 @@ pub(super) fn report(name: &str, body: &[u8], format: &str) {
     }
     for (variable, text, own) in file.with_placeholders() {
         let has_braces = file.placeholders(text).iter().any(|it| it.has_braces);
-        eprintln!(
+        note!(
             "meridian: {name}, line {}: programs get the {} in {variable} as text; write ${{ref:#/NAME}} for a variable of the \
              same document",
             own.line,

@@ -28,7 +28,7 @@ pub(super) fn check(
         let hint = "this requires `reveal` on the secret, and that it was not erased";
         return Err(Failure::general(problem).hint(hint));
     }
-    eprintln!("meridian: {problem}");
+    note!("meridian: {problem}");
     Ok(())
 }
 

@@ -102,10 +102,10 @@ pub(crate) async fn report(client: &Client, is_concerned: impl Fn(&api::ChangeIt
                 "the pending change {id} is scheduled to change {what} {when}; see `meridian change plan {id}`"
             )
         };
-        eprintln!("meridian: note: {}", plain(&text));
+        note!("meridian: note: {}", plain(&text));
     }
     if changes.len() > WAITING_PLANS_MAX {
-        eprintln!(
+        note!(
             "meridian: note: further pending changes may change these values; see `meridian change list`"
         );
     }

@@ -29,7 +29,7 @@ pub(crate) fn read_value(file: Option<&Path>) -> Result<Vec<u8>, Failure> {
     // Standard input without a name has always lost its last line break, also after several lines.
     if file.is_none() && std::str::from_utf8(&value).is_ok() {
         if value.ends_with(b"\n") {
-            eprintln!(
+            note!(
                 "meridian: the last line break was removed; keys in PEM may need it, and `--file -` keeps it"
             );
         }

@@ -139,7 +139,7 @@ impl Cost {
 /// What is missing in an export, on standard error: the file has only data.
 fn warn(report: &Report) {
     for note in &report.notes {
-        eprintln!("note: {note}");
+        note!("note: {note}");
     }
 }
 

@@ -18,7 +18,7 @@ pub(super) async fn run(client: &Client, yes: bool, out: &mut Out) -> Result<(),
         show_loss(out, &keys)?;
     }
     for endpoint in silent {
-        eprintln!("{endpoint} does not answer: if it still opens the keys, they are not lost");
+        note!("{endpoint} does not answer: if it still opens the keys, they are not lost");
     }
     if !yes {
         let what =

@@ -220,7 +220,7 @@ impl Experiments {
             && let Ok((_, report)) = client.experiment(&name.name).await
         {
             for warning in &report.warnings {
-                eprintln!("meridian: warning: {}", plain(warning));
+                note!("meridian: warning: {}", plain(warning));
             }
         }
         Ok(ExitCode::SUCCESS)

@@ -101,7 +101,7 @@ impl Measurement {
     /// Most guardrails count errors, and are useless without `:decrease`.
     pub(super) fn warn_of_directions(&self) {
         for guardrail in self.guardrails.iter().filter(|metric| !metric.decrease) {
-            eprintln!(
+            note!(
                 "meridian: the guardrail {} stops variants with lower values; if less is \
                  better, remove the experiment and create it with `:decrease`",
                 guardrail.name
@@ -136,7 +136,7 @@ impl Start {
         })?;
 
         for warning in warnings {
-            eprintln!("meridian: {}", plain(&warning));
+            note!("meridian: {}", plain(&warning));
         }
         self.measurement.warn_of_directions();
         Ok(())

@@ -81,7 +81,7 @@ impl Owner {
 
             // A directory may repeat what the caller cannot write.
             if *error.kind() != Kind::Denied && error.code() != Some("CHANGE_LACKS") {
-                eprintln!(
+                note!(
                     "meridian: the cluster has not noted all files as applied; repeat the command: {error}"
                 );
                 return;

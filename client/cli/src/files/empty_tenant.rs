@@ -47,7 +47,7 @@ impl EmptyTenant {
             }
         }
 
-        eprintln!(
+        note!(
             "meridian: this is too large for one change: in an empty tenant, `meridian apply` takes several steps, and is not atomic"
         );
         let mut steps = Steps::new(edits, files, &Tree::default());
@@ -57,7 +57,7 @@ impl EmptyTenant {
                 result => result?,
             }
             steps.advance();
-            eprintln!("meridian: checked {}", steps.progress());
+            note!("meridian: checked {}", steps.progress());
         }
         Ok(tenant)
     }

@@ -78,7 +78,7 @@ impl Comparison<'_> {
 
 pub(super) fn report_kept(kept: &[String]) {
     for line in kept {
-        eprintln!("meridian: {}", plain(line));
+        note!("meridian: {}", plain(line));
     }
 }
 

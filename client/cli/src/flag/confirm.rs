@@ -47,7 +47,7 @@ pub(super) async fn confirm(
         let (current, others) = instances(&found);
         missing.extend(others);
         if missing.is_empty() {
-            eprintln!(
+            note!(
                 "in use by all members and {current} instances; {} other clients do not report what they use",
                 found.unreported_count
             );

@@ -53,7 +53,7 @@ impl FlagPath {
         };
         let prepared = client.flag_edits(request).await?;
         for notice in prepared.notices {
-            eprintln!("meridian: {}", plain(&notice));
+            note!("meridian: {}", plain(&notice));
         }
         Ok(prepared.edits.into_iter().filter_map(|edit| edit.edit).collect())
     }

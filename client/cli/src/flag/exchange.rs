@@ -92,7 +92,7 @@ fn note_remote_flags(definitions: &Definitions) {
     let count = names.len();
     names.truncate(NAMES_MAX);
     if count > 0 {
-        eprintln!(
+        note!(
             "meridian: SDKs ask a member for {count} of these flags ({}), for example because of their hashing. In an outage, new \
              users get the default in the code, unless the program uses an agent",
             names.join(", ")
@@ -140,7 +140,7 @@ impl Check {
             }
             Err(problems) if is_json => {
                 for problem in &problems.locate(&text) {
-                    eprintln!("{}: {problem}", self.file.display());
+                    note!("{}: {problem}", self.file.display());
                 }
                 Ok(ExitCode::from(1))
             }
@@ -168,10 +168,10 @@ impl ForeignFile {
     fn report(&self, notes: &Problems) {
         let file = self.file.display();
         for note in notes {
-            eprintln!("{file}: {note}");
+            note!("{file}: {note}");
         }
         if notes.omitted() > 0 {
-            eprintln!("{file}: and {} more", notes.omitted());
+            note!("{file}: and {} more", notes.omitted());
         }
     }
 }
@@ -211,7 +211,7 @@ impl Import {
         let (digests, left) = self.merge(client, &imported, &known, &mut parts).await?;
         let written = self.submit(client, out, (imported, known), parts, &digests).await;
         if let Some(left) = left {
-            eprintln!(
+            note!(
                 "meridian: flags of earlier imports keep their state, because this file lacks them or they were left out{}; \
                  `meridian flag remove` removes one",
                 out::plain(&left)
@@ -246,7 +246,7 @@ impl Import {
         parts.retain(|part| part.added > 0);
 
         if imported.has_recent_test() && !known.has_recent_test() {
-            eprintln!("meridian: {NEEDS_RECENT_CLIENTS}");
+            note!("meridian: {NEEDS_RECENT_CLIENTS}");
         }
         note_remote_flags(&imported);
         if parts.len() > 1 {
@@ -254,9 +254,9 @@ impl Import {
             known.segments.extend(imported.segments);
             known.flags.extend(imported.flags);
             check_together(&known)?;
-            eprintln!("{} changes, one after the other:", parts.len());
+            note!("{} changes, one after the other:", parts.len());
             for Part { layer, added, .. } in &parts {
-                eprintln!("  {}: {added} flags, segments and groups", layer.place);
+                note!("  {}: {added} flags, segments and groups", layer.place);
             }
         }
         self.write(client, out, parts, digests).await
@@ -379,7 +379,7 @@ impl Import {
                 )),
             })?;
             if count > 1 && !matches!(self.options.mode(), ChangeMode::Commit) {
-                eprintln!(
+                note!(
                     "this is the first of {count} changes; after it is applied, the same command continues"
                 );
                 break;
@@ -415,7 +415,7 @@ pub(super) fn export(out: &mut Out, definitions: &Definitions) -> Result<(), Fai
     FlagSet::compile(definitions).map_err(|problems| invalid(&problems))?;
     let export = flagd::write(definitions, flagd::Reader::Any);
     for problem in &export.omitted {
-        eprintln!("meridian: {problem}");
+        note!("meridian: {problem}");
     }
     Ok(out.json(&export.document)?)
 }

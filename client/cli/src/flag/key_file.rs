@@ -72,7 +72,7 @@ pub(super) fn read(file: &Path, column: Option<&str>) -> Result<Vec<String>, Fai
         return Err(Failure::general(format!("{}: the file has no keys", file.display())));
     }
     let first = keys.get(..SHOWN_MAX).unwrap_or(&keys);
-    eprintln!("meridian: keys in {}: {}, beginning with {first:?}", file.display(), keys.len());
+    note!("meridian: keys in {}: {}, beginning with {first:?}", file.display(), keys.len());
     Ok(keys)
 }
 

@@ -406,7 +406,7 @@ impl<'p> Segment<'p> {
         submit_edits(client, out, options, edits).await?;
         if let Some(StoredChange { keys, added, removed }) = change {
             let stored = summary(&self.path.name, keys.count, added, removed);
-            eprintln!("meridian: {stored}");
+            note!("meridian: {stored}");
         }
         Ok(())
     }

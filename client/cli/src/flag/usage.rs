@@ -52,9 +52,7 @@ impl UsageByFlag {
         let flags = flags.filter(|(name, _)| only.is_none_or(|only| only == *name));
         let flags: BTreeMap<_, _> = flags.collect();
         for member in &usage.unheard {
-            eprintln!(
-                "member {member} did not answer: evaluations of the last minutes may be missing"
-            );
+            note!("member {member} did not answer: evaluations of the last minutes may be missing");
         }
         let json = {
             let flags = flags.iter().map(|(name, flag)| {

@@ -142,10 +142,10 @@ async fn find_plan(client: &Client, place: &str) -> Result<(String, RolloutPlan)
             let value = Format::Json.read(&found.body);
             let value = value.map_err(|error| Failure::usage(format!("{place}: {error}")))?;
             for field in Purpose::RolloutPlan.new_ignored_fields(None, &value) {
-                eprintln!("meridian: {place}: Meridian ignores {field}");
+                note!("meridian: {place}: Meridian ignores {field}");
             }
             for field in unknown_fields(place, &value)? {
-                eprintln!("meridian: problem in {place}{field}");
+                note!("meridian: problem in {place}{field}");
             }
             Ok((place.into(), RolloutPlan::default()))
         }
@@ -173,7 +173,7 @@ fn plan_of_file(path: &str, bytes: &[u8]) -> Result<Plan, Failure> {
             .hint("`meridian schema catalogue canary --example` is a valid plan"));
     }
     for field in Purpose::RolloutPlan.new_ignored_fields(None, &value) {
-        eprintln!("meridian: {path}: Meridian ignores {field}");
+        note!("meridian: {path}: Meridian ignores {field}");
     }
     let plan = Plan::from_document(&value);
     plan.map_err(|error| Failure::usage(format!("{path}: {error}")))

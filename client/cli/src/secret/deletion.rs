@@ -62,9 +62,7 @@ pub(super) async fn delete(
     out.notes(|_| {
         if let Some(until) = until {
             let arguments = name.arguments();
-            eprintln!(
-                "meridian: until {until}, `meridian secret restore {arguments}` brings it back"
-            );
+            note!("meridian: until {until}, `meridian secret restore {arguments}` brings it back");
         }
         Ok(())
     })

@@ -197,7 +197,7 @@ fn read_or_create(path: &Path) -> Result<bytes::Bytes, Failure> {
     let key: [u8; KEY_BYTES] = rand::random();
     match private_file::create(path, &key) {
         Ok(()) => {
-            eprintln!("meridian: created {shown}");
+            note!("meridian: created {shown}");
             Ok(key.to_vec().into())
         }
         Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists => {

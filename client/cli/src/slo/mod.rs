@@ -144,7 +144,7 @@ fn list(out: &mut Out, found: &ServiceLevels) -> Result<(), Failure> {
         let header = ["OBJECTIVE", "STATE", "TARGET", "REACHED", "BUDGET LEFT", "PERIOD", "NOT MEASURED"];
         out.table(&header, rows.collect())?;
         if found.levels.iter().any(|level| level.state == "page") {
-            eprintln!("meridian: failures can take five minutes to reach the budget");
+            note!("meridian: failures can take five minutes to reach the budget");
         }
         if found.levels.is_empty() && found.problems.is_empty() {
             out.line("Objectives are defined in the documents `sla-targets` of applications; see docs/service-levels.md.")?;

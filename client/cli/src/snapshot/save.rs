@@ -84,7 +84,7 @@ async fn save(
     })?;
     let bytes = download(snapshot, path).await?;
     if client.is_current(&first).await.is_ok_and(|it| !it) || cut_off.contains(&first) {
-        eprintln!(
+        note!(
             "meridian: {first} has no contact with a majority, so the snapshot may lack the latest writes"
         );
     }
@@ -149,7 +149,7 @@ fn report(
     let file = path.display().to_string();
     let is_complete = records == AuditRecords::All;
     if !is_complete {
-        eprintln!(
+        note!(
             "meridian: the snapshot lacks the audit records that are missing on {endpoint}; \
              `meridian snapshot status` counts them"
         );

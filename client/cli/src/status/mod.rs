@@ -65,7 +65,7 @@ impl Status {
                     with_started(client, found.members)?
                 }
                 Err(error) if error.is_retryable() => {
-                    eprintln!(
+                    note!(
                         "meridian: only a majority of the members knows all of them; these are the given endpoints"
                     );
                     unlisted = Some(error);
@@ -186,7 +186,7 @@ pub(super) async fn client_for_members(client: &Client) -> Result<Client, Failur
 fn with_started(client: &Client, members: Vec<Member>) -> Result<Client, Failure> {
     for member in members.iter().filter(|it| it.client_urls.is_empty()) {
         let id = member_id(member.id);
-        eprintln!("meridian: member {id} is not shown, because it has not started yet");
+        note!("meridian: member {id} is not shown, because it has not started yet");
     }
     with_urls_of(client, members)
 }

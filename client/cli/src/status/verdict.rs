@@ -78,7 +78,7 @@ impl Verdict {
             Err(error) if *error.kind() == Kind::Unsupported => None,
             Err(error) => {
                 let reason = plain(error.message());
-                eprintln!("meridian: {endpoint} gives no overview of the cluster: {reason}");
+                note!("meridian: {endpoint} gives no overview of the cluster: {reason}");
                 None
             }
         }

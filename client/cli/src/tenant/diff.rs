@@ -129,7 +129,7 @@ async fn raw_bindings(client: &Client) -> Result<BTreeMap<String, [String; 2]>, 
 /// The stops, with the commands that lift them: only these distinguish the two switches of a flag.
 fn stops(tree: &Tree) -> BTreeMap<String, BTreeSet<&str>> {
     let mut found: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
-    for api::FlagStop { layer, flag, command } in &tree.stops {
+    for api::FlagStop { layer, flag, command, .. } in &tree.stops {
         let Some(api::ConfigLayer { application, place, .. }) = layer else { continue };
         let application = if application.is_empty() { "*" } else { application };
         let name = format!("stop of flag {application}/{flag} at {place}");
@@ -140,6 +140,13 @@ fn stops(tree: &Tree) -> BTreeMap<String, BTreeSet<&str>> {
 
 /// Operators of the cluster have no access to a tenant, which a denial does not tell them.
 pub(super) fn name_role(failure: Failure) -> Failure {
+    if failure.error_code() == Some("AUTH_FAILED") {
+        return failure.hint(
+            "each tenant has its own users, and a restored one has none: the user and its password \
+             must exist in both tenants, with the role meridian:reader\nor use a certificate that \
+             may read both, such as the one of `tenant restore --admin`",
+        );
+    }
     if failure.error_code() != Some("PERMISSION_DENIED") {
         return failure;
     }

@@ -285,7 +285,7 @@ impl Tenant {
                 out.show(&json, |out| {
                     out.line(format!("tenant {name} deleted"))?;
                     let (bytes, history) = (size(last.bytes), size(history_bytes));
-                    eprintln!(
+                    note!(
                         "it had {} with {bytes}, and {history} of history",
                         counted(last.keys, "key")
                     );
@@ -307,7 +307,7 @@ async fn warn_if_open(global: &GlobalOptions, client: &Client, name: &str) {
         return;
     };
     if anonymous.auth_status().await.is_ok_and(|status| !status.enabled) {
-        eprintln!(
+        note!(
             "meridian: tenant {name} has no authentication: anybody can read and write in it until \
              `meridian auth enable --tenant {name}`"
         );

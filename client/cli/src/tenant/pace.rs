@@ -8,7 +8,7 @@ const KEYS_MAX: usize = 50;
 const BYTES_MAX: usize = 64 << 10;
 
 pub(super) fn announce_parts(first: &str, second: &str) {
-    eprintln!(
+    note!(
         "meridian: {first} and {second} differ in many keys, which are swapped in parts: readers \
          see some parts before others"
     );

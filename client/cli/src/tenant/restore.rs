@@ -171,7 +171,7 @@ impl RestoreTenant {
         };
 
         for omission in &content.omissions {
-            eprintln!("meridian: not restored: {omission}");
+            note!("meridian: not restored: {omission}");
         }
         let [keys, edits] = [Space::RAW, Space::CONFIG].map(|space| count(&content.rows, space));
         let leased = content.leased;
@@ -191,7 +191,10 @@ impl RestoreTenant {
         let next = if *name == self.name || is_missing {
             String::new()
         } else {
-            format!("\nCompare them with `meridian tenant diff {} {name}`", self.name)
+            // No user is restored, so the password of the operator is not valid there.
+            let admin = Some(&self.admin).filter(|admin| !admin.is_empty());
+            let caller = admin.map_or_else(String::new, |admin| format!(", as {admin}"));
+            format!("\nCompare them with `meridian tenant diff {} {name}`{caller}", self.name)
         };
         let text = format!(
             "Restored tenant {} as {name}: {keys}, {edits} of configuration; {leased} {omitted} \
@@ -206,9 +209,7 @@ impl RestoreTenant {
     async fn create(&self, client: &Client) -> Result<Tenant, Failure> {
         let (name, admin) = (&self.new_name, &self.admin);
         if self.find_incomplete(client).await? {
-            eprintln!(
-                "meridian: an earlier restore of {name} has not finished; this one replaces it"
-            );
+            note!("meridian: an earlier restore of {name} has not finished; this one replaces it");
             client.tenant_delete(name).await?;
         }
 
@@ -344,7 +345,7 @@ impl RestoreTenant {
             warnings.extend(self.check_secrets(client).await);
         }
         for warning in &warnings {
-            eprintln!("meridian: {warning}");
+            note!("meridian: {warning}");
         }
 
         let request = self.request(Some(tenant.id));

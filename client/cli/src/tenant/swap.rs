@@ -21,6 +21,8 @@ use crate::out::Out;
 
 /// The code of the error for tenants that differ too much for one step.
 const TOO_LARGE: &str = "TENANT_SWAP_TOO_LARGE";
+/// The code of the error for a swap that is complete, but was not acknowledged.
+const ALREADY_SWAPPED: &str = "TENANT_ALREADY_SWAPPED";
 /// The kind of the hint that every plan of an agreement has.
 pub(super) const AGREEMENT: &str = "swap-agreement";
 
@@ -39,6 +41,9 @@ pub(super) struct SwapTenants {
     /// Swap only keys from this one on
     #[arg(long, value_name = "KEY")]
     from_key: Option<OsString>,
+    /// Begin a new swap if an interrupted command has already swapped the tenants, and they have changed since
+    #[arg(long)]
+    again: bool,
 }
 
 impl SwapTenants {
@@ -50,6 +55,13 @@ impl SwapTenants {
             Err(error) if error.code() == Some(TOO_LARGE) && self.has_keys() => {
                 let swapped = before_level_7::swap_in_parts(client, [first, second], self.part());
                 return self.report(out, &swapped.await?, &[None, None], false);
+            }
+            // Only after this error: members before 0.4.0 would take any step for a swap.
+            Err(error) if error.code() == Some(ALREADY_SWAPPED) && self.again => {
+                step(SwapStep::Acknowledge).await?;
+                step(SwapStep::Begin)
+                    .await
+                    .map_err(|error| advise(error).add_hint("repeat the command without --again"))?
             }
             begun => begun.map_err(advise)?,
         };
@@ -70,7 +82,7 @@ impl SwapTenants {
         // Only somebody who has seen the result may get an undo from the same command.
         self.report(out, &last.tenants, &begun.descriptions, begun.is_continued)?;
         if begun.has_position && step(SwapStep::Acknowledge).await.is_err() {
-            eprintln!(
+            note!(
                 "meridian: the member may not know that you have this result; an undo can need the command twice"
             );
         }
@@ -95,7 +107,7 @@ impl SwapTenants {
         out.done(&json, text)?;
 
         if is_continued {
-            eprintln!("meridian: this has finished the swap that an earlier command began");
+            note!("meridian: this has finished the swap that an earlier command began");
         }
         for (tenant, description) in [first, second].into_iter().zip(descriptions) {
             if let Some(description) = description {

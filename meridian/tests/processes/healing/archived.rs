@@ -386,7 +386,9 @@ async fn a_tenant_is_restored_beside_the_running_one() {
     };
     let without_admin = error(&arguments);
     assert!(without_admin.contains("--admin"), "{without_admin}");
-    assert!(without_admin.contains("read the archive up to log index"), "{without_admin}");
+    let refusal: Value = serde_json::from_str(&without_admin).unwrap();
+    let note = refusal["error"]["notes"][0].as_str().unwrap();
+    assert!(note.starts_with("read the archive up to log index"), "{without_admin}");
     arguments.push("--without-access-rules");
     let restored: Value = serde_json::from_str(&cluster.meridian(0, &arguments)).unwrap();
     assert_eq!(restored["keys"], 3, "{restored}");

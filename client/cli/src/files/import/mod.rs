@@ -235,11 +235,11 @@ impl Spring {
         let converted = spring::convert(&self.path, hints, to)?;
 
         // The repository shows neither the roles of services nor the settings of its server.
-        eprintln!(
+        note!(
             "meridian: to fetch a file with properties, or one of another profile or service, a service needs `read` on its layer"
         );
         if converted.sources.iter().any(|(file, key)| file.contains('/') && key.1.contains("__")) {
-            eprintln!(
+            note!(
                 "meridian: texts named FOLDER__FILE keep the folder in their URL; if it is one of Spring's search-paths, import that folder, too"
             );
         }
@@ -351,7 +351,7 @@ impl ImportOptions {
         let mut desired = converted.tree();
         let current = ClusterState::fetch(client, Some(&desired)).await?;
         if !current.keeps_files && !desired.originals.is_empty() {
-            eprintln!(
+            note!(
                 "meridian: this cluster stores only values, without files and comments; import again after its upgrade"
             );
         }
@@ -372,7 +372,7 @@ async fn commit_steps(
     steps: Steps,
     change: impl Fn(Vec<api::Edit>) -> api::ChangeSet,
 ) -> Result<(), Failure> {
-    eprintln!(
+    note!(
         "meridian: this is too large for one change, so it takes several steps; after an interruption, repeat the command"
     );
     let (ids, revision) = commit::all(client, steps, change).await?;
@@ -453,7 +453,7 @@ impl Converted {
         // Standard output contains only the JSON object that every change prints.
         for (title, remarks) in self.remarks() {
             for remark in remarks {
-                eprintln!("meridian: {title}: {}: {}", remark.source, remark.reason);
+                note!("meridian: {title}: {}: {}", remark.source, remark.reason);
             }
         }
         Ok(())

@@ -24,7 +24,7 @@ pub(in crate::files) async fn all(
         revision = committed.revision;
         steps.advance_at(revision);
         for warning in &committed.warnings {
-            eprintln!("meridian: {warning}");
+            note!("meridian: {warning}");
         }
         ids.push(committed.id);
     }

@@ -47,7 +47,7 @@ pub(in crate::files) async fn plan(
             None => skipped.extend(edits.iter().map(unchecked)),
         }
         steps.advance();
-        eprintln!("meridian: planned {}", steps.progress());
+        note!("meridian: planned {}", steps.progress());
     }
 
     all.plan.warnings.push(NOTICE.into());

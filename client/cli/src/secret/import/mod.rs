@@ -211,7 +211,7 @@ async fn write(
             Ok(_) => return Ok(()),
             Err(error) if error.outcome_unknown() => return Err(error.into()),
             // Unlike a change, a single secret needs no approvals, and has no common limit.
-            Err(error) => eprintln!(
+            Err(error) => note!(
                 "meridian: writing the secrets one by one, so running programs can see a mixture; one change was refused: {}",
                 Failure::from(error).message()
             ),
@@ -304,7 +304,7 @@ impl ImportOptions {
         }
         if let Some(application) = self.application.as_ref().filter(|_| self.apply) {
             let env = self.env.as_ref().map(|name| format!(" --env {name}")).unwrap_or_default();
-            eprintln!(
+            note!(
                 "meridian: a program gets them with `meridian run {application}{env} -- COMMAND`"
             );
         }
