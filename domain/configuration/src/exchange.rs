@@ -1,8 +1,8 @@
 //! The part of a tenant's configuration that a swap of two tenants moves.
 //!
 //! ```text
-//!   moves   environments, applications, content, references, schemas with their versions and bindings,
-//!           stored keys of segments
+//!   moves   environments, applications, content, references, schemas with their versions and bindings
+//!   copied  the stored keys of segments that the content refers to; labels still need the old ones
 //!   stays   history, labels, waiting changes and their rollouts, which name revisions of the tenant; secrets, which are encrypted for it;
 //!           stops of flags, freeze windows, refused exceptions and other settings
 //! ```
@@ -30,7 +30,6 @@ pub fn ranges() -> Vec<(Space, KeyRange)> {
     let mut ranges: Vec<_> = rows.map(|range| (Space::CONFIG, range)).collect();
     // This row records whether puts of raw keys are validated, so it moves with the bindings.
     ranges.push((Space::ACCESS, KeyRange::single(raw_keys::marker())));
-    ranges.push((Space::SEGMENT, KeyRange::all()));
     ranges
 }
 

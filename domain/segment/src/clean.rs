@@ -2,7 +2,7 @@
 //!
 //! | stored keys | are removed |
 //! |---|---|
-//! | of a layer, or of a change that waits for approval | never |
+//! | of a layer, of a pending change, or of the state of a label | never |
 //! | that were replaced | a week after their last use, or earlier if there are more than [`REPLACED_MAX`] |
 //! | that no change has referred to | a day after their upload |
 //! | chunks without a set, after an interrupted upload | after an hour |
@@ -12,10 +12,11 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
 
+use bytes::Bytes;
 use meridian_access::description::Description;
 use meridian_access::request::{Call, LeaderWrite};
-use meridian_configuration::key::{Key, RowKind};
-use meridian_configuration::reader::{RowReader, Rows as _};
+use meridian_configuration::change::labelled_keys;
+use meridian_configuration::key::RowKind;
 use meridian_configuration::segment::{CHUNKS, LastUse, REMOVALS, SETS, USES, put, row, row_key};
 use meridian_core::key::{KeyRange, Space};
 use meridian_core::kv::{KeyValue, Range};
@@ -24,10 +25,10 @@ use meridian_core::revision::Revision;
 use meridian_core::time::{DAY_MS, HOUR_MS};
 use meridian_core::txn::{Compare, Operand, Relation, Txn};
 use meridian_core::view::View;
-use meridian_flags::DOCUMENT;
-use meridian_flags::hashed_keys::{Sum, chunk_sums, references};
+use meridian_flags::hashed_keys::{Sum, chunk_sums};
 
 use crate::read::written_ms;
+use crate::used;
 
 /// How long replaced keys are kept.
 const REPLACED_MS: u64 = 7 * DAY_MS;
@@ -55,44 +56,40 @@ impl LeaderWrite for CleanKeys {
     }
 
     fn plan(&self, call: Call<'_>) -> Result<Txn, Rejection> {
-        let view = call.view;
-        let used = used_sums(view)?;
+        let (view, now_ms) = (call.view, call.now_ms);
+        let sets = sets(view)?;
+        let mut used = used::in_layers(view)?;
+        used.extend(used::in_pending_changes(view)?);
+
+        // The states of labels cost more to read, and only matter if a set would be removed.
         let (mut guards, mut ops) = (vec![], vec![]);
+        if !expired(&sets, &used, now_ms).is_empty() {
+            used.extend(labelled_keys::sums(view)?);
+            guards.push(nothing_written(view, Space::CONFIG, RowKind::Label.prefix()));
+        }
+
+        let expired = expired(&sets, &used, now_ms);
         let mut kept_chunks = HashSet::new();
-        let mut replaced = 0;
-        for set in sets(view)? {
+        for set in &sets {
             let key = row_key(USES, &set.sum);
-            let age_ms = call.now_ms.saturating_sub(set.last.at_ms);
-            let is_kept = if used.contains(&set.sum) {
-                if age_ms >= DAY_MS {
-                    // The time since which it is not used is then known to a day.
-                    let last = LastUse { at_ms: call.now_ms, is_draft: false };
-                    guards.push(Space::SEGMENT.unchanged(key.clone(), set.used_at));
-                    ops.push(put(key.clone(), last.encode()));
-                }
-                true
-            } else if set.last.is_draft {
-                age_ms < DAY_MS
-            } else {
-                replaced += 1;
-                replaced <= REPLACED_MAX && age_ms < REPLACED_MS
-            };
-            if is_kept {
-                kept_chunks.extend(chunk_sums(&set.head.value));
-            } else {
+            if expired.contains(&set.sum) {
                 guards.push(Space::SEGMENT.unchanged(key.clone(), set.used_at));
                 ops.extend([key, row_key(SETS, &set.sum)].map(|key| Space::SEGMENT.delete(key)));
+                continue;
+            }
+
+            kept_chunks.extend(chunk_sums(&set.head.value));
+            if used.contains(&set.sum) && now_ms.saturating_sub(set.last.at_ms) >= DAY_MS {
+                // The time since which it is not used is then known to a day.
+                guards.push(Space::SEGMENT.unchanged(key.clone(), set.used_at));
+                ops.push(put(key, LastUse { at_ms: now_ms, is_draft: false }.encode()));
             }
         }
+
         let unused = unused_chunks(call, &kept_chunks)?;
         if !unused.is_empty() {
             // No new set may have them.
-            guards.push(Compare {
-                space: Space::SEGMENT,
-                range: KeyRange::prefix(vec![SETS].into()),
-                relation: Relation::Less,
-                operand: Operand::Mod(view.revision() + 1),
-            });
+            guards.push(nothing_written(view, Space::SEGMENT, vec![SETS].into()));
             ops.extend(unused.into_iter().map(|row| Space::SEGMENT.delete(row.key)));
             ops.push(put(REMOVALS.into(), vec![1].into()));
         }
@@ -101,6 +98,27 @@ impl LeaderWrite for CleanKeys {
         }
         Ok(Txn::guarded(guards, ops))
     }
+}
+
+/// The sets that are not used, and were kept long enough. `sets` begins with the one used last.
+fn expired(sets: &[StoredSet], used: &HashSet<Sum>, now_ms: u64) -> HashSet<Sum> {
+    let mut replaced = 0;
+    let unused = sets.iter().filter(|set| !used.contains(&set.sum));
+    let expired = unused.filter(|set| {
+        let age_ms = now_ms.saturating_sub(set.last.at_ms);
+        if set.last.is_draft {
+            return age_ms >= DAY_MS;
+        }
+        replaced += 1;
+        replaced > REPLACED_MAX || age_ms >= REPLACED_MS
+    });
+    expired.map(|set| set.sum).collect()
+}
+
+/// The comparison that holds until a row with the prefix is written.
+fn nothing_written(view: &dyn View, space: Space, prefix: Bytes) -> Compare {
+    let operand = Operand::Mod(view.revision() + 1);
+    Compare { space, range: KeyRange::prefix(prefix), relation: Relation::Less, operand }
 }
 
 /// The chunks that no kept set has. Those that were written recently can belong to an upload.
@@ -149,19 +167,4 @@ fn sets(view: &dyn View) -> Result<Vec<StoredSet>, Rejection> {
     let mut sets: Vec<StoredSet> = sets.collect();
     sets.sort_by_key(|set| Reverse(set.last.at_ms));
     Ok(sets)
-}
-
-/// The sums in all layers with definitions, and in changes that wait for approval.
-fn used_sums(view: &dyn View) -> Result<HashSet<Sum>, Rejection> {
-    let reader = RowReader::of(view);
-    let mut used = HashSet::new();
-    for (key, held) in reader.peek(&RowKind::Content.prefix(), false)? {
-        if matches!(key, Key::Content(layer) if layer.document.as_str() == DOCUMENT) {
-            used.extend(references(&held.row.state));
-        }
-    }
-    for (_, held) in reader.peek(&RowKind::Waiting.prefix(), false)? {
-        used.extend(references(&held.row.state));
-    }
-    Ok(used)
 }

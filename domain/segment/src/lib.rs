@@ -16,11 +16,14 @@
 //! Deliberately absent: the keys themselves. Only their hashes are stored.
 
 mod clean;
+mod copy;
 mod read;
 mod rejection;
 mod request;
+mod used;
 
 pub use clean::CleanKeys;
+pub use copy::{CopyChunks, copy_sets};
 pub use read::{is_used, read, source};
 pub use rejection::SegmentRejection;
 pub use request::{ReadKeys, StoreChunks, StoreKeys};

@@ -62,7 +62,7 @@ pub(crate) fn chunk_row(hashes: &Bytes, now_ms: u64) -> Bytes {
     row.into()
 }
 
-fn hashes(row: &Bytes) -> Option<Bytes> {
+pub(crate) fn hashes(row: &Bytes) -> Option<Bytes> {
     let is_known = row.first() == Some(&VERSION) && row.len() >= CHUNK_HEAD_BYTES;
     is_known.then(|| row.slice(CHUNK_HEAD_BYTES..))
 }

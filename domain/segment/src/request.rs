@@ -10,6 +10,7 @@ use meridian_access::principal::Caller;
 use meridian_access::reach::Reach;
 use meridian_access::request::{Call, FeatureWrite, Read, Required};
 use meridian_configuration::change::history::revision_of;
+use meridian_configuration::change::labelled_keys;
 use meridian_configuration::layer::Layer;
 use meridian_configuration::paths::{layer_path, path};
 use meridian_configuration::reader::RowReader;
@@ -179,9 +180,17 @@ impl FeatureWrite for StoreKeys {
     }
 }
 
-/// Concurrent uploads may exceed this limit slightly.
+/// Concurrent uploads may exceed this limit slightly. The sets of labels do not count, so that a
+/// label for each release never prevents an upload; the quota limits them.
 fn check_count(view: &dyn View) -> Result<(), Rejection> {
-    if Space::SEGMENT.count(view, KeyRange::prefix(vec![SETS].into()))? >= SETS_MAX {
+    let mut count = Space::SEGMENT.count(view, KeyRange::prefix(vec![SETS].into()))?;
+    if count >= SETS_MAX {
+        for sum in labelled_keys::sums(view)? {
+            count -= usize::from(row(view, row_key(SETS, &sum))?.is_some());
+        }
+    }
+
+    if count >= SETS_MAX {
         return Err(SegmentRejection::TooMany { limit: SETS_MAX }.into());
     }
     Ok(())

@@ -31,6 +31,10 @@ rejections! {
         Predecessor { tenant: String, other: String } => Precondition "TENANT_SWAP_PREDECESSOR",
             "the present {tenant} could read that data even after an undo; if both have the same owner, its administrator runs \
              `meridian tenant allow-swap {tenant} {other}`";
+        /// The request may repeat that swap, or ask for a new one.
+        #[error("meridian: an interrupted command has already swapped {tenant} and {other}, and their data has changed since; nothing was swapped now")]
+        AlreadySwapped { tenant: String, other: String } => Precondition "TENANT_ALREADY_SWAPPED",
+            "that swap is complete; to swap the tenants once more, add --again (in the API, send SWAP_STEP_ACKNOWLEDGE first)";
         /// The request to delete everything does not name the tenant.
         #[error("meridian: confirm the deletion with the name of the tenant")]
         NotConfirmed => Invalid Request "ERASURE_NOT_CONFIRMED";

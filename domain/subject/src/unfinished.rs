@@ -6,7 +6,8 @@
 //! ```
 //!
 //! The second row stays after the last part, until a caller acknowledges the result. Otherwise the
-//! repetition of a command whose last answer was lost would undo the whole swap.
+//! repetition of a command whose last answer was lost would undo the whole swap. Once the data has
+//! changed, the same command can also mean a new swap, and is [rejected](check_unchanged).
 //!
 //! A partly swapped tenant cannot be deleted. If it disappears anyway, the other one keeps its row
 //! as a mark, until a new swap replaces it.
@@ -16,9 +17,11 @@ use meridian_configuration::change::description::{Hint, HintKind};
 use meridian_configuration::name::ChangeId;
 use meridian_core::codec::StoredRow;
 use meridian_core::encoding;
-use meridian_core::key::Space;
+use meridian_core::key::{KeyRange, Space};
+use meridian_core::kv::KeyValue;
 use meridian_core::name::TenantName;
 use meridian_core::rejection::Rejection;
+use meridian_core::revision::Revision;
 use meridian_core::shell::quote_bytes;
 use meridian_core::swap::SwapRejection;
 use meridian_core::txn::{Compare, Op};
@@ -152,6 +155,49 @@ pub fn position(
         Ok::<_, Rejection>(found.map(|(_, it)| it).filter(|it| it.selection == *selection))
     };
     Ok(of(first, second)?.and(of(second, first)?))
+}
+
+/// Rejects the repetition of a complete swap of `ranges` if one of their rows has changed since.
+pub fn check_unchanged(
+    [first, second]: [&dyn View; 2],
+    ranges: &[(Space, KeyRange)],
+) -> Result<(), Rejection> {
+    if has_changed(first, second, ranges)? || has_changed(second, first, ranges)? {
+        let [tenant, other] = [first, second].map(|view| view.tenant().name.to_string());
+        return Err(SubjectRejection::AlreadySwapped { tenant, other }.into());
+    }
+    Ok(())
+}
+
+/// Whether `own` may have changed since the last step of its swap with `other`.
+fn has_changed(
+    own: &dyn View,
+    other: &dyn View,
+    ranges: &[(Space, KeyRange)],
+) -> Result<bool, Rejection> {
+    let (swapped_at, before) = (last_step(own)?, last_step(other)? - 1);
+    if own.compacted() > swapped_at {
+        return Ok(true);
+    }
+
+    // A large step writes its keys at further revisions. Those have the values of the other tenant.
+    let value = |rows: Vec<KeyValue>| rows.into_iter().find(|it| it.lease == 0).map(|it| it.value);
+    for (space, range) in ranges {
+        for (key, _) in own.changed_keys(*space, range, swapped_at) {
+            let key = KeyRange::single(key);
+            if other.compacted() > before
+                || value(space.rows(own, key.clone())?) != value(space.rows_at(other, key, before)?)
+            {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
+}
+
+/// The first revision of the last step of a swap.
+fn last_step(view: &dyn View) -> Result<Revision, Rejection> {
+    Ok(Space::SUBJECT.row(view, SWAP.into())?.map_or(0, |row| row.mod_revision))
 }
 
 /// Rejects a new swap of a tenant whose restore or last swap is not finished.

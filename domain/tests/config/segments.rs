@@ -1,6 +1,8 @@
 //! Stored keys of segments: uploads that end anywhere, changes that refer to them, and their removal.
 
 use meridian_domain::change::ChangeOperation;
+use meridian_domain::change::set::Edit;
+use meridian_domain::config::name::RevisionLabel;
 use meridian_domain::flags::{HashedKeys, StoredKeys};
 use meridian_domain::intent::{FeatureWrite, Intent};
 use meridian_domain::key::Space;
@@ -160,6 +162,63 @@ fn unused_keys_are_removed_after_some_time() {
     }
     assert_eq!(found(&fixture), [false; 4]);
     assert_eq!(fixture.rows(), 1, "the time of the last removal");
+}
+
+#[test]
+fn a_label_keeps_the_keys_of_its_state_until_it_is_removed() {
+    for (imports, later_ms, is_compacted) in
+        [(110, HOUR_MS, false), (1, 8 * DAY_MS, false), (3, 8 * DAY_MS, true)]
+    {
+        let mut fixture = ConfigFixture::with_segment();
+        let sets: Vec<_> = (0..4 + imports).map(|number| keys(number..number + 10)).collect();
+        let label = |number| RevisionLabel::new(&format!("v{number}")).unwrap();
+        for (number, set) in sets.iter().enumerate() {
+            fixture.tenant.now_ms += 1_000;
+            fixture.upload(set);
+            fixture.switch(set.stored()).unwrap();
+            if number == 1 || number == 3 {
+                let edit = Edit::SetLabel { name: label(number), revision: 0 };
+                fixture.commit("ann", vec![edit]).unwrap();
+            }
+        }
+        if is_compacted {
+            fixture.tenant.compacted = fixture.tenant.revision;
+        }
+
+        let found = |fixture: &ConfigFixture| {
+            [0, 1, 2, 3].map(|number| fixture.stored(sets[number].stored()) == "accepted")
+        };
+        for _ in 0..2 {
+            fixture.clean_after(later_ms);
+            assert_eq!(found(&fixture), [false, true, false, true], "{imports} imports");
+        }
+        assert!(fixture.load(sets[1].stored()).hashes().eq(sets[1].hashes()));
+
+        fixture.commit("ann", vec![Edit::RemoveLabel { name: label(1) }]).unwrap();
+        fixture.clean_after(8 * DAY_MS);
+        assert_eq!(found(&fixture), [false, false, false, true], "{imports} imports");
+        fixture.switch(sets[3].stored()).unwrap();
+    }
+}
+
+#[test]
+fn the_sets_of_labels_do_not_count_towards_the_limit() {
+    let mut fixture = ConfigFixture::with_segment();
+    for number in 0..1_001 {
+        let set = keys([number]);
+        fixture.upload(&set);
+        if number < 2 {
+            fixture.switch(set.stored()).unwrap();
+        }
+        if number == 0 {
+            let name = RevisionLabel::new("first").unwrap();
+            fixture.commit("ann", vec![Edit::SetLabel { name, revision: 0 }]).unwrap();
+        }
+    }
+
+    let mut uploads = ConfigFixture::uploads(&keys([1_001])).into_iter();
+    let stored = uploads.try_for_each(|write| fixture.tenant.write("anonymous", write).map(drop));
+    assert_eq!(code(stored), "SEGMENT_TOO_MANY_SETS");
 }
 
 #[test]

@@ -247,6 +247,86 @@ async fn the_same_command_continues_an_interrupted_swap() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_swap_that_nobody_acknowledged_does_not_pass_for_a_later_one() {
+    let member = with_documents(0).await;
+    let (live, copy) = (client(&member, "a").await, client(&member, "b").await);
+    for tenant in ["a", "b"] {
+        run(&member, &format!("--tenant {tenant} config set shop/d0 /owner {tenant}")).await.ok();
+    }
+    // With these, one step writes several revisions.
+    for number in 0..3 {
+        copy.put(format!("k/{number}"), vec![7_u8; 1 << 20]).await.unwrap();
+    }
+    let interrupted = || copy.tenant_swap_step("a", "b", TenantPart::default(), SwapStep::Begin);
+
+    // Keys of leases are no part of a swap.
+    interrupted().await.unwrap();
+    let lease = run(&member, "--tenant a lease grant 600 -o json").await.json();
+    let put = format!("--tenant a kv put held x --lease {}", lease["id"].as_str().unwrap());
+    run(&member, &put).await.ok();
+    assert_eq!(run(&member, "tenant swap a b -o json").await.json()["continued"], true);
+    assert!(live.get("k/2").await.unwrap().is_some());
+
+    for change in ["a kv put new x", "b kv del k/1", "b config set shop/d0 /more 1"] {
+        interrupted().await.unwrap();
+        run(&member, &format!("--tenant {change}")).await.ok();
+        for line in ["tenant swap a b", "tenant swap b a"] {
+            assert_refused(&member, line, "TENANT_ALREADY_SWAPPED").await;
+            assert_eq!(owner(&member, "shop/d0").await, "a");
+        }
+
+        assert_eq!(
+            run(&member, "tenant swap a b --again -o json").await.json()["continued"],
+            false
+        );
+        assert_eq!(owner(&member, "shop/d0").await, "b");
+    }
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_earlier_keys_of_segments_stay_for_labels_and_a_revert() {
+    let member = with_documents(0).await;
+    let folder = tempfile::tempdir().unwrap();
+    // The keys of `b` need several writes.
+    for (tenant, count) in [("a", 3), ("b", 80_000)] {
+        let file = folder.path().join(tenant);
+        let keys: Vec<_> = (0..count).map(|number| format!("{tenant}{number}")).collect();
+        std::fs::write(&file, keys.join("\n")).unwrap();
+        let import = format!("flag segment import shop vips --file {}", file.display());
+        let rule = "flag rule shop pay vip --segment vips --serve on";
+        for line in [&import, "flag create shop pay", rule, "label set before"] {
+            run(&member, &format!("--tenant {tenant} {line}")).await.ok();
+        }
+    }
+    let assert_vips = async |tenant: &str, options: &str, of: &str| {
+        for user in ["a", "b"] {
+            let line = format!(
+                "--tenant {tenant} flag evaluate shop pay --targeting-key {user}2{options}"
+            );
+            let found = run(&member, &format!("{line} -o json")).await.json();
+            assert_eq!(found["value"], user == of, "{line}: {found}");
+        }
+    };
+
+    run(&member, "tenant swap a b").await.ok();
+    let swap = history(&member, "--limit 1").await.remove(0);
+    for (tenant, other) in [("a", "b"), ("b", "a")] {
+        let put = run(&member, &format!("--tenant {tenant} kv put later x -o json")).await.json();
+        run(&member, &format!("--tenant {tenant} kv compact {}", put["revision"])).await.ok();
+        assert_vips(tenant, "", other).await;
+        assert_vips(tenant, " --at before", tenant).await;
+    }
+
+    let revert = format!("--tenant a change revert {}", swap["id"].as_str().unwrap());
+    run_all(&member, &[&revert, "--tenant b config rollback --to before"]).await;
+    for tenant in ["a", "b"] {
+        assert_vips(tenant, "", tenant).await;
+    }
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn rows_are_only_restored_into_an_incomplete_tenant() {
     let member = with_documents(0).await;
     let client = client(&member, "default").await;

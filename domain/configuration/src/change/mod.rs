@@ -105,6 +105,7 @@ mod inherited_lists;
 mod kept_effects;
 pub(crate) mod kill_switch;
 mod label_effects;
+pub mod labelled_keys;
 mod later_edits;
 mod later_switch;
 pub mod layer_files;

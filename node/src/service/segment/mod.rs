@@ -74,7 +74,7 @@ impl Segments {
         obsolete: Option<StoredKeys>,
     ) -> Result<(), RequestError> {
         let mut known: HashSet<Sum> = base.chunks().map(|chunk| chunk.sum).collect();
-        let bytes_max = WRITE_BYTES.min(self.pipeline.settings.request_bytes() / 2);
+        let bytes_max = write_bytes_max(&self.pipeline);
         let mut attempt = 1;
         loop {
             let new = keys.chunks().filter(|chunk| !known.contains(&chunk.sum));
@@ -94,6 +94,11 @@ impl Segments {
             }
         }
     }
+}
+
+/// The maximum size of the hashes in one write with the settings of this member, in bytes.
+pub(super) fn write_bytes_max(pipeline: &Pipeline) -> usize {
+    WRITE_BYTES.min(pipeline.settings.request_bytes() / 2)
 }
 
 fn is_missing(rejection: &Rejection) -> bool {

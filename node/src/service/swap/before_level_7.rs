@@ -1,7 +1,7 @@
 //! A swap in a cluster whose log entries cannot have the transactions of the tenants yet.
 //!
 //! ```text
-//!   secrets  -->  origins, use of the exception  -->  swap  -->  record
+//!   secrets  -->  origins, keys of segments, use of the exception  -->  swap  -->  record
 //! ```
 //!
 //! After a crash in between, people review a swap that did not happen, but never miss one that did.
@@ -75,7 +75,8 @@ fn divide(txn: Txn) -> (Vec<SecretRow>, Vec<Op>, Vec<Op>) {
                 let (key, value) = (put.key.clone(), put.value.clone().unwrap_or_default());
                 secrets.push(SecretRow { key, value, is_sealed: put.space == Space::SECRET });
             }
-            (Space::SUBJECT, _) | (Space::CONFIG, Some(RowKind::OpenException)) => before.push(op),
+            (Space::SUBJECT | Space::SEGMENT, _)
+            | (Space::CONFIG, Some(RowKind::OpenException)) => before.push(op),
             (Space::ACCESS, _) | (Space::CONFIG, Some(RowKind::History)) => after.push(op),
             _ => {}
         }

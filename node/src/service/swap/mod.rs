@@ -6,7 +6,8 @@
 //! ```
 //!
 //! The entry has a guarded transaction for each tenant, with all that belongs to the step: record,
-//! exception, stops, secrets, origins and position. If a guard fails, the step is planned again.
+//! exception, stops, secrets, sets of segment keys, origins and position. If a guard fails, the
+//! step is planned again.
 
 mod before_level_7;
 pub mod effect;
@@ -16,7 +17,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use meridian_domain::access::Principal;
 use meridian_domain::change::guard::exchange::is_agreed;
-use meridian_domain::change::swap::{self, Side};
+use meridian_domain::change::swap;
 use meridian_domain::command::AdminCommand;
 use meridian_domain::config::row::WriteStamp;
 use meridian_domain::config::validation::swapped_keys;
@@ -26,6 +27,7 @@ use meridian_domain::level;
 use meridian_domain::name::TenantId;
 use meridian_domain::query::Call;
 use meridian_domain::rejection::Rejection;
+use meridian_domain::segment::copy_sets;
 use meridian_domain::subject::origin::{self, AddOrigins};
 use meridian_domain::subject::protection::is_protected;
 use meridian_domain::subject::unfinished::{self, SwapPosition};
@@ -43,6 +45,8 @@ use meridian_proto::api::v1::{SwapStep, SwapTenantsRequest};
 use meridian_storage::mvcc::exchange::{Work, first_beyond};
 use meridian_storage::store::Tenant;
 use meridian_storage::store::view::TenantView;
+
+use super::segment::write_bytes_max;
 
 /// How often a step is planned while others change the configuration of its tenants.
 const PLANS_MAX: usize = 16;
@@ -66,6 +70,19 @@ struct Step {
     position: Option<SwapPosition>,
 }
 
+/// What one tenant gets with a step.
+struct Side {
+    txn: Txn,
+    /// If there are any, they must be written first, and the step must be planned again.
+    staging: Vec<Intent>,
+}
+
+impl From<swap::Side> for Side {
+    fn from(side: swap::Side) -> Self {
+        Self { txn: side.txn, staging: side.staging.into_iter().map(Intent::feature).collect() }
+    }
+}
+
 impl Swap<'_> {
     /// Writes the step that the request asks for, unless an earlier attempt of it has done so.
     pub async fn run(&self, ctx: &RequestContext) -> Result<(), RequestError> {
@@ -84,7 +101,7 @@ impl Swap<'_> {
             if !(first.staging.is_empty() && second.staging.is_empty()) {
                 for (tenant, side) in self.tenants.iter().zip([first, second]) {
                     for write in side.staging {
-                        write_in(self.pipeline, tenant, Intent::feature(write)).await?;
+                        write_in(self.pipeline, tenant, write).await?;
                     }
                 }
                 ctx.restart(self.pipeline.settings.request_timeout());
@@ -152,7 +169,7 @@ impl Swap<'_> {
 
         let has_configuration = ranges.iter().any(|(space, _)| *space != Space::RAW);
         let mut sides = if has_configuration {
-            swap::plan([first, second], &self.stamp, reason)?
+            swap::plan([first, second], &self.stamp, reason)?.map(Side::from)
         } else {
             [(); 2].map(|()| Side { txn: Txn::guarded(vec![], vec![]), staging: vec![] })
         };
@@ -162,13 +179,17 @@ impl Swap<'_> {
             side.txn.compares.extend(guards);
         }
 
-        for ((Side { txn, .. }, tenant), (own, other)) in
+        for ((Side { txn, staging }, tenant), (own, other)) in
             sides.iter_mut().zip(&self.tenants).zip(pairs)
         {
             if has_configuration {
                 let secrets = Secrets::new(self.pipeline).for_exchange(other, tenant)?;
                 let values = secrets.into_iter().flat_map(|it| it.rows).filter(|it| it.is_sealed);
                 txn.success.extend(values.map(|row| Space::SECRET.put(row.key, row.value)));
+
+                let bytes_max = write_bytes_max(self.pipeline);
+                let chunks = copy_sets([own, other], txn, self.stamp.at_ms, bytes_max)?;
+                staging.extend(chunks.into_iter().map(Intent::feature));
             }
 
             let call = Call::new(own, &Principal::System, self.stamp.at_ms);
@@ -203,7 +224,11 @@ impl Swap<'_> {
             (SwapStep::Unspecified, ..) | (SwapStep::Begin, None, _) => {
                 self.first_step(views).map(Some)
             }
-            (SwapStep::Begin | SwapStep::Continue | SwapStep::Acknowledge, ..) => Ok(None),
+            (SwapStep::Begin, Some(_), None) => {
+                unfinished::check_unchanged([first, second], &wire::swap_ranges(self.request))?;
+                Ok(None)
+            }
+            (SwapStep::Continue | SwapStep::Acknowledge, ..) => Ok(None),
         }
     }
 
