@@ -40,7 +40,9 @@
 //! The feature `tower` adds the layers; everything else is always there. A service that only uses
 //! keys can depend on `meridian-client-keys` instead, which needs half as many crates.
 
-// `client/keys` also compiles the modules of the first two groups, and has its own of the third.
+// `client/keys` also compiles the first two groups of modules. Only that crate sets `keys_only`.
+#![allow(unexpected_cfgs)]
+
 mod connect;
 mod connection_problem;
 mod error;
@@ -51,6 +53,7 @@ mod request_id;
 mod restart;
 mod retry;
 mod time;
+mod tls;
 
 mod contender;
 mod election;
@@ -61,10 +64,6 @@ mod lock;
 mod registration;
 mod tenant;
 mod watch;
-
-mod cached_keys;
-mod counting;
-mod tls;
 
 pub mod access;
 pub mod alert;

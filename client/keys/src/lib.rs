@@ -49,8 +49,6 @@ mod tenant;
 #[path = "../../src/watch/mod.rs"]
 mod watch;
 
-mod cached_keys;
-mod counting;
 #[cfg_attr(feature = "tls", path = "../../src/tls/mod.rs")]
 #[cfg_attr(not(feature = "tls"), path = "without_tls.rs")]
 mod tls;

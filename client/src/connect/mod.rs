@@ -9,6 +9,8 @@
 //! This module does not know the meaning of the calls and does not resolve names itself.
 
 mod call;
+#[cfg_attr(keys_only, path = "../../keys/src/without_counting.rs")]
+mod counting;
 mod credentials;
 mod epoch;
 mod guard;
@@ -54,7 +56,6 @@ use shared::SharedState;
 pub(crate) use unreachable::{START_PATIENCE, Unreachable};
 use variables::ConfigDefaults;
 
-use crate::counting::Counting;
 use crate::error::{Error, Result};
 use crate::options::{Login, Options};
 use crate::request_count::RequestCount;
@@ -97,7 +98,7 @@ pub(crate) struct Inner {
     /// The requests that the program has served or sent, for rollouts.
     pub(crate) requests: RequestCount,
     /// The requests of this client, for the service levels of the store.
-    pub(crate) counting: Counting,
+    counting: counting::Counting,
     pub(crate) named_tenant: named_tenant::NamedTenant,
     pub(crate) shared: SharedState,
     /// The cluster id that the members reported last. Zero if unknown.
@@ -105,7 +106,7 @@ pub(crate) struct Inner {
     /// The revision of the last change. Zero if there was none.
     changed: AtomicI64,
     /// Cancelled when the client is dropped.
-    pub(crate) stop: CancellationToken,
+    stop: CancellationToken,
     _probes: DropGuard,
 }
 
@@ -169,7 +170,7 @@ impl Client {
                 budget: Budget::new(),
                 session: Session::default(),
                 requests: RequestCount::default(),
-                counting: Counting::default(),
+                counting: counting::Counting::default(),
                 named_tenant: named_tenant::NamedTenant::default(),
                 shared: SharedState::default(),
                 cluster: AtomicU64::new(0),

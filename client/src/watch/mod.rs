@@ -20,7 +20,7 @@
 
 mod cancellation;
 mod cursor;
-pub(crate) mod live;
+mod live;
 mod reader;
 mod rollback;
 mod stream;

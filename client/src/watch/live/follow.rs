@@ -19,9 +19,9 @@ use crate::watch::rollback::check_rollback;
 
 /// The keys of a map, and the client that reads them.
 #[derive(Debug)]
-pub(crate) struct Source {
-    pub(crate) client: Client,
-    pub(crate) keys: Keys,
+pub(super) struct Source {
+    pub(super) client: Client,
+    pub(super) keys: Keys,
     pub(super) keys_max: usize,
 }
 
@@ -31,7 +31,7 @@ fn restored() -> Error {
 
 impl Source {
     /// Reads all keys at one revision. `patience` limits the wait for the first page.
-    pub(crate) async fn list(&self, patience: Duration, is_first: bool) -> Result<KeySnapshot> {
+    pub(super) async fn list(&self, patience: Duration, is_first: bool) -> Result<KeySnapshot> {
         // A member that is cut off may have older keys than the map.
         let client = if is_first { self.client.allowing_stale() } else { self.client.clone() };
         let mut pages = client.pages(self.keys.clone());

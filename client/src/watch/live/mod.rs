@@ -10,6 +10,8 @@
 //! a cache, it can start during an outage.
 
 mod batches;
+#[cfg_attr(keys_only, path = "../../../keys/src/without_cache.rs")]
+mod cache;
 mod follow;
 mod snapshot;
 
@@ -26,11 +28,9 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use batches::Queue;
 pub use batches::{KeyBatch, KeyBatches, ResetReason};
-pub(crate) use follow::Source;
-pub(crate) use snapshot::Entries;
+use follow::Source;
 pub use snapshot::KeySnapshot;
 
-use crate::cached_keys;
 use crate::connect::Client;
 use crate::error::{Error, Kind, Result};
 use crate::keys::Keys;
@@ -69,9 +69,9 @@ impl Client {
 #[must_use = "nothing is opened before it is awaited"]
 pub struct LiveKeysBuilder {
     source: Source,
-    pub(crate) cache: Option<PathBuf>,
+    cache: Option<PathBuf>,
     /// Whether the program has set the cache. `MERIDIAN_CACHE` is often meant for documents only.
-    pub(crate) may_start_empty: bool,
+    may_start_empty: bool,
 }
 
 impl LiveKeysBuilder {
@@ -81,23 +81,33 @@ impl LiveKeysBuilder {
         self
     }
 
+    /// Sets the folder of the [cache](crate::config::Configuration::cache). If no member answers within two seconds, the map then starts
+    /// with the keys that it has stored last, or without keys, and is stale. With only
+    /// `MERIDIAN_CACHE`, it never starts without stored keys.
+    #[cfg(not(keys_only))]
+    pub fn cache(mut self, folder: impl Into<PathBuf>) -> Self {
+        self.cache = Some(folder.into());
+        self.may_start_empty = true;
+        self
+    }
+
     async fn open(self) -> Result<LiveKeys> {
         match self.cache {
-            Some(folder) => cached_keys::open(self.source, &folder, self.may_start_empty).await,
+            Some(folder) => cache::open(self.source, &folder, self.may_start_empty).await,
             None => LiveKeys::without_cache(self.source).await,
         }
     }
 }
 
 impl LiveKeys {
-    pub(crate) async fn without_cache(source: Source) -> Result<Self> {
+    async fn without_cache(source: Source) -> Result<Self> {
         let snapshot = source.list(Duration::MAX, true).await?;
         let shared = Shared::new(MapState::listed(snapshot));
         Self::start(source, shared, None, CancellationToken::new()).await
     }
 
     /// Follows the keys until `stop` is cancelled. `reset` says why they have to be read again first.
-    pub(crate) async fn start(
+    async fn start(
         source: Source,
         shared: Arc<Shared>,
         reset: Option<ResetReason>,
@@ -159,20 +169,20 @@ pub struct KeysStatus {
 }
 
 #[derive(Default)]
-pub(crate) struct Shared {
+struct Shared {
     state: Mutex<MapState>,
     /// Notified when a queue has something new, and after each attempt to open the watch.
     changed: Notify,
     /// Has a permit while the cache lacks changes of members.
-    pub(crate) unsaved: Notify,
+    unsaved: Notify,
 }
 
 #[derive(Default)]
-pub(crate) struct MapState {
-    pub(crate) snapshot: KeySnapshot,
+struct MapState {
+    snapshot: KeySnapshot,
     /// Why there is no watch.
     trouble: Option<Error>,
-    pub(crate) cache_trouble: Option<String>,
+    cache_trouble: Option<String>,
     /// The stream of the watch, which knows about failures that the watch survives.
     stream: Option<Arc<Mailbox>>,
     /// Whether an attempt to open the watch has ended.
@@ -183,24 +193,19 @@ pub(crate) struct MapState {
 }
 
 impl MapState {
-    /// Keys from the cache, because the members could not be read.
-    pub(crate) fn cached(snapshot: KeySnapshot, why: Error, cache_trouble: Option<String>) -> Self {
-        Self { snapshot, trouble: Some(why), cache_trouble, has_tried: true, ..Self::default() }
-    }
-
     /// The state after the keys were read, and before the watch is open.
-    pub(crate) fn listed(snapshot: KeySnapshot) -> Self {
+    fn listed(snapshot: KeySnapshot) -> Self {
         let trouble = Error::of(Kind::Unavailable, OPERATION, "no member has opened the watch");
         Self { snapshot, trouble: Some(trouble), ..Self::default() }
     }
 }
 
 impl Shared {
-    pub(crate) fn new(state: MapState) -> Arc<Self> {
+    fn new(state: MapState) -> Arc<Self> {
         Arc::new(Self { state: Mutex::new(state), ..Self::default() })
     }
 
-    pub(crate) fn state(&self) -> MutexGuard<'_, MapState> {
+    fn state(&self) -> MutexGuard<'_, MapState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

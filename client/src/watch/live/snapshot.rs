@@ -9,23 +9,23 @@ use meridian_core::kv::KeyValue;
 
 use crate::watch::Event;
 
-pub(crate) type Entries = BTreeMap<Bytes, KeyValue>;
+pub(super) type Entries = BTreeMap<Bytes, KeyValue>;
 
 /// Identifies the history to which revisions belong.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct History {
+pub(super) struct History {
     /// Increases when the client uses a cluster of another epoch.
     pub(super) generation: u64,
     /// The epoch and the id of the cluster; `None` for etcd.
-    pub(crate) cluster: Option<(u64, u64)>,
+    pub(super) cluster: Option<(u64, u64)>,
 }
 
 /// The keys of a [`LiveKeys`](crate::LiveKeys) at one revision. It never changes. Cheap to clone.
 #[derive(Clone, Default)]
 pub struct KeySnapshot {
-    pub(crate) entries: Arc<Entries>,
-    pub(crate) revision: i64,
-    pub(crate) history: History,
+    pub(super) entries: Arc<Entries>,
+    pub(super) revision: i64,
+    pub(super) history: History,
 }
 
 impl std::fmt::Debug for KeySnapshot {

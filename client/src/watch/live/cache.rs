@@ -3,7 +3,7 @@
 //! They are stored like a document of the application `$keys`. Its name is the Base64 of the first key, and its environment that of the
 //! end of the range. Its content is `{"kvs": [..]}`, with entries as in etcd's JSON gateway.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -22,28 +22,18 @@ use crate::config::live::cache::{CacheEntry, CacheFile, with_cache_trouble};
 use crate::connect::{Client, START_PATIENCE, Unreachable};
 use crate::error::Error;
 use crate::keys::Keys;
-use crate::watch::live::{Entries, MapState, Shared, Source};
-use crate::watch::{KeySnapshot, LiveKeys, LiveKeysBuilder, ResetReason};
+use crate::watch::live::follow::Source;
+use crate::watch::live::snapshot::{Entries, KeySnapshot};
+use crate::watch::live::{LiveKeys, MapState, ResetReason, Shared};
 
 /// In place of an application, which cannot have this name.
 const KEYS: &str = "$keys";
 /// The pause after a write. Each one contains all keys.
 const WRITE_PAUSE: Duration = Duration::from_secs(1);
 
-impl LiveKeysBuilder {
-    /// Sets the folder of the [cache](crate::config::Configuration::cache). If no member answers within two seconds, the map then starts
-    /// with the keys that it has stored last, or without keys, and is stale. With only
-    /// `MERIDIAN_CACHE`, it never starts without stored keys.
-    pub fn cache(mut self, folder: impl Into<PathBuf>) -> Self {
-        self.cache = Some(folder.into());
-        self.may_start_empty = true;
-        self
-    }
-}
-
 /// Opens a map with a cache in `folder`. `may_start_empty`: also if there are neither members nor
 /// stored keys.
-pub(crate) async fn open(
+pub(super) async fn open(
     source: Source,
     folder: &Path,
     may_start_empty: bool,
@@ -99,7 +89,14 @@ async fn first_state(
     if let Some(why) = &cache_trouble {
         tracing::warn!(%why, "the cached keys are not used");
     }
-    Ok((MapState::cached(stored, error, cache_trouble), Some(ResetReason::Cached)))
+    let state = MapState {
+        snapshot: stored,
+        trouble: Some(error),
+        cache_trouble,
+        has_tried: true,
+        ..MapState::default()
+    };
+    Ok((state, Some(ResetReason::Cached)))
 }
 
 /// The cache file of a map.

@@ -12,9 +12,9 @@ use crate::retry::Effect;
 pub(crate) struct Counting {}
 
 impl Counting {
-    pub(crate) fn is_reporting(&self) -> bool {
+    pub(super) fn is_reporting(&self) -> bool {
         false
     }
 
-    pub(crate) fn record(&self, _: &Client, _: Effect, _: Duration, _: Option<&Error>) {}
+    pub(super) fn record(&self, _: &Client, _: Effect, _: Duration, _: Option<&Error>) {}
 }

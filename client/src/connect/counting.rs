@@ -22,7 +22,9 @@ use meridian_instance::latency::{MINUTES_MAX, class_of};
 use meridian_runtime::task;
 use tokio_util::sync::CancellationToken;
 
-use crate::connect::{Call, Client, Destination, Member, ServerKind, WeakClient};
+use super::call::Destination;
+use super::pool::ServerKind;
+use super::{Call, Client, Member, WeakClient};
 use crate::error::{Error, Kind, Result};
 use crate::retry::{Delivery, Effect};
 
@@ -174,12 +176,12 @@ impl Counting {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn is_reporting(&self) -> bool {
+    pub(super) fn is_reporting(&self) -> bool {
         self.is_reporting.load(Ordering::Relaxed)
     }
 
     /// Counts a request that has ended.
-    pub(crate) fn record(
+    pub(super) fn record(
         &self,
         client: &Client,
         effect: Effect,
