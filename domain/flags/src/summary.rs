@@ -1,7 +1,8 @@
 //! What the users of a flag get, in a few words: `on for staff and 25 %`, `on, except for minors`.
 //!
-//! Groups of users are named after their rules. Rules that never change a result are left out, and
-//! reported. "Enabled" is the switch of a flag; "on" and "off" are variants.
+//! A group of users has the name of its rule. If nobody has named the rule, its condition describes
+//! the group: `on for country=US`. Rules that never change a result are left out, and reported.
+//! "Enabled" is the switch of a flag; "on" and "off" are variants.
 
 use std::collections::BTreeMap;
 
@@ -9,13 +10,25 @@ use serde_json::Value;
 
 use crate::comparison::translation::{Analysis, Scope};
 pub use crate::comparison::words::PROGRAM_DEFAULT;
-use crate::comparison::words::percent;
+use crate::comparison::words::{of_condition, percent};
 use crate::comparison::{Effort, Undecided};
 use crate::context::TARGETING_KEY;
-use crate::definition::{Definitions, FlagDefinition, Percent, RuleDefinition};
+use crate::definition::{
+    Definitions, FlagDefinition, Percent, RuleDefinition, is_generated_rule_name,
+};
 
 /// The maximum number of groups of users that a summary names.
 const GROUPS_MAX: usize = 4;
+/// The maximum length of a condition in a summary, in characters.
+const CONDITION_CHARS_MAX: usize = 80;
+
+/// How a summary describes the users of a rule that nobody has named.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Conditions {
+    Shown,
+    /// As "some users". Conditions can name people, so notifications leave them out.
+    Hidden,
+}
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Summary {
@@ -41,6 +54,16 @@ pub fn summary(flag: &str, definitions: &Definitions) -> String {
 impl Summary {
     /// Beyond the limit of `effort`, the words name all rules.
     pub fn of(name: &str, definitions: &Definitions, effort: &Effort) -> Self {
+        Self::with_conditions(name, definitions, effort, Conditions::Shown)
+    }
+
+    /// As [`Self::of`], for readers who may not see the conditions of rules.
+    pub fn with_conditions(
+        name: &str,
+        definitions: &Definitions,
+        effort: &Effort,
+        conditions: Conditions,
+    ) -> Self {
         let Some((flag, scope)) = definitions.flags.get(name).zip(Scope::of(definitions, name))
         else {
             return Self::default();
@@ -59,7 +82,9 @@ impl Summary {
             (!flag.is_on()).then(|| flag.off_variant().unwrap_or(PROGRAM_DEFAULT).to_owned());
         match disabled.or(uniform) {
             Some(words) => Self { words, is_uniform: true, idle_rules },
-            None => Self { words: words(flag, &idle_rules), is_uniform: false, idle_rules },
+            None => {
+                Self { words: words(flag, &idle_rules, conditions), is_uniform: false, idle_rules }
+            }
         }
     }
 }
@@ -124,8 +149,8 @@ fn can_apply(rule: &RuleDefinition) -> bool {
 /// A variant, and who gets it unless an earlier group applies.
 type Group<'f> = (&'f str, String);
 
-fn words(flag: &FlagDefinition, idle: &[IdleRule]) -> String {
-    let (groups, rest) = groups(flag, idle);
+fn words(flag: &FlagDefinition, idle: &[IdleRule], conditions: Conditions) -> String {
+    let (groups, rest) = groups(flag, idle, conditions);
     let is_false = |variant: &str| flag.variants.get(variant) == Some(&Value::Bool(false));
     let exceptions = groups.iter().take_while(|(variant, _)| *variant == rest).count();
     let (exceptions, others) = groups.split_at(exceptions);
@@ -177,7 +202,11 @@ fn listed(groups: &[Group<'_>]) -> String {
 }
 
 /// The groups in the order in which they apply, and the variant of the rest.
-fn groups<'f>(flag: &'f FlagDefinition, idle: &[IdleRule]) -> (Vec<Group<'f>>, &'f str) {
+fn groups<'f>(
+    flag: &'f FlagDefinition,
+    idle: &[IdleRule],
+    conditions: Conditions,
+) -> (Vec<Group<'f>>, &'f str) {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
     for variant in flag.users.values().flatten() {
         *counts.entry(variant).or_default() += 1;
@@ -192,12 +221,16 @@ fn groups<'f>(flag: &'f FlagDefinition, idle: &[IdleRule]) -> (Vec<Group<'f>>, &
     for rule in rules.filter(|rule| idle.iter().all(|idle| idle.name != rule.name)) {
         let other = if rule.split.is_some() { "a split" } else { "a computed variant" };
         let variant = rule.serve.as_deref().unwrap_or(other);
-        if let Some(who) = audience(rule) {
+        if let Some(who) = audience(rule, conditions) {
             groups.push((variant, who));
         } else {
             rest = divide(flag, rule, &mut groups).unwrap_or(variant);
             break;
         }
+    }
+
+    if conditions == Conditions::Hidden {
+        groups.dedup();
     }
 
     // Groups at the end that get the same as the rest say nothing.
@@ -208,16 +241,31 @@ fn groups<'f>(flag: &'f FlagDefinition, idle: &[IdleRule]) -> (Vec<Group<'f>>, &
 }
 
 /// To whom a rule applies. `None`: to everybody.
-fn audience(rule: &RuleDefinition) -> Option<String> {
+fn audience(rule: &RuleDefinition, conditions: Conditions) -> Option<String> {
     let share =
         rule.percent.filter(|share| *share != Percent::WHOLE).map(|share| share.to_string());
     let share = share.or_else(|| rule.ramp.as_ref().map(|_| "a scheduled share".to_owned()));
     let share = share.map(|share| with_unit(share, rule));
-    match (share, rule.condition.is_some()) {
-        (Some(share), true) => Some(format!("{share} of {}", rule.name)),
-        (None, true) => Some(rule.name.clone()),
-        (share, false) => share,
+
+    let group = match (unnamed_condition(rule), conditions) {
+        (Some(condition), Conditions::Shown) => Some(condition),
+        (Some(_), Conditions::Hidden) => Some("some users".to_owned()),
+        (None, _) => rule.condition.as_ref().map(|_| rule.name.clone()),
+    };
+    match (share, group) {
+        (Some(share), Some(group)) => Some(format!("{share} of {group}")),
+        (share, group) => share.or(group),
     }
+}
+
+/// The condition of a rule in a few words, if it has one and nobody has named the rule.
+pub fn unnamed_condition(rule: &RuleDefinition) -> Option<String> {
+    let condition = rule.condition.as_ref().filter(|_| is_generated_rule_name(&rule.name))?;
+    let mut words = of_condition(condition);
+    if let Some((end, _)) = words.char_indices().nth(CONDITION_CHARS_MAX) {
+        words.replace_range(end.., "…");
+    }
+    Some(words)
 }
 
 fn with_unit(share: String, rule: &RuleDefinition) -> String {

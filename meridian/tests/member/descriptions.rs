@@ -241,6 +241,27 @@ async fn an_edit_of_a_flag_says_who_gets_another_variant() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_rule_without_a_name_is_described_once_by_its_condition() {
+    let secured = start().await;
+    run_all(&secured, &["flag create shop/pay"]).await;
+    let script = r#"
+        $ flag rule shop/pay rule-8035 --attribute country=US --serve on --percent 10 --env dev
+        flag shop/pay: off → on for 10 % of country=US in dev
+        $ flag rule shop/pay rule-8035 --percent 20 --env dev
+        flag shop/pay: on for 10 % of country=US → on for 20 % of country=US in dev; rule for country=US 10 % → 20 %
+        $ flag rule shop/pay rule-8035 --remove --env dev
+        flag shop/pay: on for 20 % of country=US → off in dev; rule removed (was: if country is "US", for 20 % of the users, serve on)
+        $ flag rule shop/pay rule-2 --attribute team=a,b,c,d,e,f --serve on --env dev
+        flag shop/pay: off → on for team=a,b,c,d,e (+1) in dev; rule added: if team is one of ["a","b","c","d","e","f"], serve on
+        $ flag rule shop/pay rule-3 --attribute team=a --serve on --env dev
+        flag shop/pay: rule added in dev: if team is "a", serve on; nobody gets another variant
+        note: rule for team=a of flag shop/pay changes no result: no user reaches it and meets its condition; the first rule that applies decides
+    "#;
+    transcript(&secured, &secured.root, script).await;
+    secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn protection_is_described_with_its_numbers_and_dates() {
     let secured = start().await;
     let script = "

@@ -11,7 +11,7 @@ use super::question::{LogicResult, Question};
 use super::{Case, Move};
 use crate::Variant;
 use crate::context::TARGETING_KEY;
-use crate::definition::{AttributeTest, Condition, Timestamp};
+use crate::definition::{AttributeTest, Condition, Scalar, Timestamp};
 
 /// Stands for the variant of a context that gets none.
 pub const PROGRAM_DEFAULT: &str = "the program's default";
@@ -174,6 +174,48 @@ fn of_attribute(name: &str, possible: &Possible<'_, '_>, values_max: usize) -> V
         found.push((false, format!("{name}!={}", list(&excluded, values_max))));
     }
     found
+}
+
+/// A condition as its author wrote it: `country=US`, `(segment staff or age>=18)`.
+pub(crate) fn of_condition(condition: &Condition) -> String {
+    let all = |parts: &[Condition], word| joined(parts.iter().map(of_condition).collect(), word);
+    match condition {
+        Condition::All(parts) if parts.is_empty() => "everybody".into(),
+        Condition::Any(parts) if parts.is_empty() => "nobody".into(),
+        Condition::All(parts) => all(parts, " and "),
+        Condition::Any(parts) => all(parts, " or "),
+        Condition::Not(inner) => format!("(not {})", of_condition(inner)),
+        Condition::Attribute { name, tests } => of_tests(name, tests),
+        Condition::Segment(name) => format!("segment {name}"),
+        Condition::Flag { flag, variants } => format!("(flag {flag} is {})", variants.join(" or ")),
+        Condition::Slot { group, slot } => format!("slot {slot} of group {group}"),
+        Condition::After(time) => format!("time>={time}"),
+        Condition::Before(time) => format!("time<{time}"),
+        Condition::Logic(_) => "a condition in JSON logic".into(),
+    }
+}
+
+fn of_tests(name: &str, tests: &[AttributeTest]) -> String {
+    let one_of = |values: &[Scalar]| {
+        let values: Vec<Value> = values.iter().cloned().map(Value::from).collect();
+        format!("{name}={}", list(&values, VALUES_MAX))
+    };
+    let each = tests.iter().map(|test| match test {
+        AttributeTest::Equals(value) => one_of(std::slice::from_ref(value)),
+        AttributeTest::In(values) => one_of(values),
+        AttributeTest::Exists(true) => format!("users with {name}"),
+        AttributeTest::Exists(false) => format!("users without {name}"),
+        AttributeTest::EarlierThan(time) => format!("{name}<{time}"),
+        AttributeTest::LaterThan(time) => format!("{name}>{time}"),
+        AttributeTest::Element(inner) | AttributeTest::AsNumber(inner) => of_tests(name, inner),
+        other => of_test(name, other),
+    });
+    joined(each.collect(), " and ")
+}
+
+/// Several parts are in parentheses, because a summary joins its groups with "and", too.
+fn joined(parts: Vec<String>, word: &str) -> String {
+    <[String; 1]>::try_from(parts).map_or_else(|all| format!("({})", all.join(word)), |[one]| one)
 }
 
 fn of_test(name: &str, test: &AttributeTest) -> String {

@@ -45,7 +45,7 @@ pub use self::flag::{FlagDefinition, PUBLIC, Requirement};
 pub use self::group::GroupDefinition;
 pub use self::keys::KeyList;
 pub use self::reference::Reference;
-pub use self::rule::{Percent, RampStep, RuleDefinition};
+pub use self::rule::{Percent, RampStep, RuleDefinition, is_generated_rule_name};
 pub use self::scalar::Scalar;
 pub use self::segment::SegmentDefinition;
 pub(crate) use self::split::only_part;

@@ -50,6 +50,14 @@ pub struct RuleDefinition {
     pub logic: Option<Value>,
 }
 
+/// Whether a name has the form `rule-NUMBER`. The console and imports give such names to rules that
+/// nobody has named, because every rule needs an identifier.
+pub fn is_generated_rule_name(name: &str) -> bool {
+    name.strip_prefix("rule-").is_some_and(|number| {
+        !number.is_empty() && number.bytes().all(|digit| digit.is_ascii_digit())
+    })
+}
+
 impl RuleDefinition {
     pub(crate) fn is_enabled(&self) -> bool {
         self.enabled.unwrap_or(true)

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use meridian_flags::comparison::{Case, Comparison, Effort, Verdict, compare};
-use meridian_flags::summary::{IdleRule, PROGRAM_DEFAULT, Summary};
+use meridian_flags::summary::{Conditions, IdleRule, PROGRAM_DEFAULT, Summary};
 use meridian_flags::{Context, Definitions, FlagSet, Hashing};
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -369,4 +369,37 @@ fn a_summary_names_the_rules_that_decide() {
             .map(|it| format!("{}{}", it.name, if it.is_unreachable { "!" } else { "" }));
         assert_eq!((&*found.words, &*names.collect::<String>()), (expected, idle), "{rules}");
     }
+}
+
+#[test]
+fn a_summary_describes_a_rule_without_a_name_by_its_condition() {
+    let summary = |name: &str, fields: &str, conditions| {
+        let mut definitions = flag(&format!(r#""serve":"on",{fields}"#), "");
+        definitions.flags.get_mut("f").unwrap().rules[0].name = name.into();
+        Summary::with_conditions("f", &definitions, &Effort::default(), conditions).words
+    };
+    let long = format!(r#"{{"attribute":"id","equals":"{}"}}"#, "é".repeat(200));
+
+    for (condition, expected) in [
+        (r#"{"attribute":"country","equals":"US"}"#, "country=US"),
+        (r#"{"attribute":"v","in":["2.10","b"]}"#, r#"v="2.10",b"#),
+        (r#"{"attribute":"age",">=":18,"<":65}"#, "(age>=18 and age<65)"),
+        (r#"{"attribute":"groups","some":{"in":["qa"]}}"#, "groups=qa"),
+        (r#"{"attribute":"email","exists":false}"#, "users without email"),
+        (
+            r#"{"any":[{"segment":"staff"},{"not":{"attribute":"plan","equals":"free"}}]}"#,
+            "(segment staff or (not plan=free))",
+        ),
+        (&long, &format!("id={}…", "é".repeat(77))),
+    ] {
+        let rule = format!(r#""if":{condition}"#);
+        assert_eq!(summary("rule-8035", &rule, Conditions::Shown), format!("on for {expected}"));
+        assert_eq!(summary("rule-1", &rule, Conditions::Hidden), "on for some users");
+        for name in ["beta", "rule-", "rule-of-three", "rule-1a"] {
+            assert_eq!(summary(name, &rule, Conditions::Shown), format!("on for {name}"));
+        }
+    }
+
+    let share = r#""if":{"segment":"staff"},"percent":10"#;
+    assert_eq!(summary("rule-2", share, Conditions::Shown), "on for 10 % of segment staff");
 }

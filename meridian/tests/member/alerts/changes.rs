@@ -259,6 +259,7 @@ async fn a_message_names_the_new_rules_of_a_flag_without_their_conditions() {
     let share = |percent| json!({"name": "rollout", "percent": percent, "serve": "on"});
     let staff =
         json!({"name": "staff", "if": {"attribute": "id", "equals": "u-17"}, "serve": "on"});
+    let unnamed = json!({"name": "rule-8035", "if": staff["if"], "serve": "on"});
     for (rules, expected) in [
         (json!([share(10)]), "off → on for 10 % in eu"),
         (
@@ -267,6 +268,14 @@ async fn a_message_names_the_new_rules_of_a_flag_without_their_conditions() {
         ),
         (json!([staff, share(50)]), "on for staff and 10 % → on for staff and 50 % in eu"),
         (json!([staff]), "on for staff and 50 % → on for staff in eu"),
+        (
+            json!([]),
+            "on for staff → off in eu; rule staff removed (was: serve on, under a condition)",
+        ),
+        (
+            json!([unnamed]),
+            "off → on for some users in eu; rule added: serve on, under a condition",
+        ),
     ] {
         test.run(&format!("config set shop/flags /flags/pay/rules {rules} --env eu")).await;
         let [applied] = test.messages(["applied"]).await;

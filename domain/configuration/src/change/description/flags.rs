@@ -1,7 +1,8 @@
 //! The facts about edits of flags, their rules, and segments. Conditions and lists of users can name people, so messages leave them out.
 
 use meridian_core::text::shorten;
-use meridian_flags::definition::{FlagDefinition, PUBLIC};
+use meridian_flags::definition::{FlagDefinition, PUBLIC, is_generated_rule_name};
+use meridian_flags::summary::unnamed_condition;
 
 use super::served::DECIDING;
 use super::values::{Origin, Sides, below, changed_members, of_value, of_values};
@@ -208,6 +209,12 @@ impl Edited<'_> {
         if let [("percent", shares @ [Some(_), Some(_)])] =
             changed_members(sides).collect::<Vec<_>>()[..]
         {
+            // This sentence lacks the terms of the rule, so the label must identify it.
+            let rule = new.filter(|_| self.detail.is_complete());
+            let rule = rule.and_then(|rule| serde_json::from_str(&json::write(rule)).ok());
+            let who = rule.as_ref().and_then(unnamed_condition);
+            let who = who.filter(|who| self.detail.allows(&at, who));
+            let label = who.map_or(label, |who| format!("{}: rule for {who}", self.label));
             return about
                 .transition(&label, shares.map(|it| Some(format!("{} %", json::write(it?)))));
         }
@@ -222,6 +229,10 @@ impl Edited<'_> {
             (before, after) if before.is_empty() || before == after => format!(": {after}"),
             (before, after) => format!(": {after} (was: {before})"),
         };
+
+        // The terms say more about a rule than a generated name does.
+        let is_unnamed = is_generated_rule_name(name) && !tail.is_empty();
+        let label = if is_unnamed { format!("{}: rule", self.label) } else { label };
         let unshown = [old, new].map(|side| side.map(|_| String::new()));
         Fact { before, after, tail, ..about.transition(&label, unshown) }
     }

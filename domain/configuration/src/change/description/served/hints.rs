@@ -4,7 +4,7 @@ use meridian_core::shell::quote;
 use meridian_flags::Definitions;
 use meridian_flags::comparison::{Effort, Verdict, compare};
 use meridian_flags::definition::{FlagDefinition, RuleDefinition};
-use meridian_flags::summary::{IdleRule, PROGRAM_DEFAULT, Summary};
+use meridian_flags::summary::{IdleRule, PROGRAM_DEFAULT, Summary, unnamed_condition};
 
 use crate::change::description::values::Sides;
 use crate::change::description::{Hint, HintKind, listed};
@@ -78,10 +78,17 @@ fn idle_rules(full: &str, name: &str, sides: [&Excerpt; 2], effort: &Effort) -> 
         } else {
             "its users get the same variant without it"
         };
-        let text = format!("rule {} of flag {full} changes no result: {why}", idle.name);
+        let rule = new.iter().find(|rule| rule.name == idle.name);
+        let rule = rule.map_or_else(|| idle.name.clone(), title);
+        let text = format!("rule {rule} of flag {full} changes no result: {why}");
         Hint { kind: HintKind::IdleRule, text, command: String::new() }
     });
     each.collect()
+}
+
+/// What follows the word "rule" in a hint: `staff`, or `for country=US` if nobody has named it.
+fn title(rule: &RuleDefinition) -> String {
+    unnamed_condition(rule).map_or_else(|| rule.name.clone(), |who| format!("for {who}"))
 }
 
 /// The warning about a rule that serves `false`, if earlier rules give the feature to some of its users.
@@ -116,13 +123,14 @@ fn partial_exclusion(
     };
     let earlier = flag.rules.iter().take_while(|rule| rule.name != exclusion.name);
     let earlier = earlier.filter(|rule| !excludes(rule)).take(EARLIER_RULES_MAX);
-    let names: Vec<&str> =
-        earlier.take_while(|_| !effort.is_spent()).filter(overlaps).map(|it| &*it.name).collect();
+    let earlier: Vec<_> = earlier.take_while(|_| !effort.is_spent()).filter(overlaps).collect();
 
-    let (rule, first) = (&exclusion.name, names.first()?);
+    let (rule, first) = (&exclusion.name, &earlier.first()?.name);
+    let groups = earlier.iter().map(|it| unnamed_condition(it).unwrap_or_else(|| it.name.clone()));
     let text = format!(
-        "rule {rule} of flag {full} does not exclude users for whom an earlier rule decides: {}",
-        listed(&names)
+        "rule {} of flag {full} does not exclude users for whom an earlier rule decides: {}",
+        title(exclusion),
+        listed(&groups.collect::<Vec<_>>())
     );
     let command = place.and_then(option).map(|option| {
         format!(

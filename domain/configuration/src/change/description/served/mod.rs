@@ -15,12 +15,13 @@ pub use self::hints::still_off;
 
 use meridian_core::text::shorten;
 use meridian_flags::comparison::{Comparison, Effort, Verdict};
-use meridian_flags::summary::Summary;
+use meridian_flags::definition::{AttributeTest, Condition, RuleDefinition};
+use meridian_flags::summary::{Conditions, Summary, unnamed_condition};
 
 use super::flags::named_rules;
 use super::sentence::Results;
 use super::values::{Sides, below, member_names};
-use super::{Action, Detail, Fact, Subject, counted};
+use super::{Action, Detail, Fact, Role, Subject, counted};
 use crate::change::flag_excerpt::{Excerpt, Kind, Part, affected_flags, edited_parts};
 use crate::name::Application;
 use crate::pointer::Pointer;
@@ -144,7 +145,18 @@ impl Affected<'_> {
         let is_summarized = is_on
             && was_on != Some(false)
             && edits.iter().all(|edit| self.is_last_share(edit, sides));
-        let mut all = results.with_edits(&self.label, edits, is_summarized);
+
+        // A summary that quotes the condition of a new rule needs neither its terms nor an example.
+        let is_quoted = matches!(
+            (&results.headline, edits.as_slice()),
+            (Some(headline), [edit]) if self.is_quoted(edit, &new, &headline.after)
+        );
+        let repeats_headline = is_quoted && results.cases.len() == 1;
+        let mut all = results.with_edits(&self.label, edits, is_summarized || is_quoted);
+        for example in all.iter_mut().filter(|it| repeats_headline && it.role == Role::Example) {
+            example.role = Role::Repetition;
+        }
+
         if let Some(first) = all.first_mut().filter(|_| !self.is_edited()) {
             first.tail = format!(" (depends on {} {})", self.cause.kind.name(), self.cause.name);
         }
@@ -167,6 +179,38 @@ impl Affected<'_> {
             })
     }
 
+    /// Whether an edit adds a rule without a name, of which `summary` leaves nothing out.
+    fn is_quoted(&self, edit: &Fact, after: &Excerpt, summary: &str) -> bool {
+        let flag = after.definitions.flags.get(&self.about.name);
+        let rule = flag.and_then(|flag| flag.rules.iter().find(|rule| rule.name == edit.part));
+        let Some(rule) = rule.filter(|_| edit.action == Action::Created) else { return false };
+
+        // The words for other conditions and fields are abbreviated or missing.
+        let is_exact = match &rule.condition {
+            Some(Condition::Segment(_)) => true,
+            Some(Condition::Attribute { tests, .. }) => !tests
+                .iter()
+                .any(|it| matches!(it, AttributeTest::Element(_) | AttributeTest::AsNumber(_))),
+            _ => false,
+        };
+        let is_plain = matches!(
+            rule,
+            RuleDefinition {
+                description: None,
+                enabled: None,
+                ramp: None,
+                by: None,
+                seed: None,
+                serve: Some(_),
+                ..
+            }
+        );
+        let is_complete = |words: &str| !words.ends_with('…') && !words.contains("(+");
+        is_exact
+            && is_plain
+            && unnamed_condition(rule).is_some_and(|it| is_complete(&it) && summary.contains(&it))
+    }
+
     fn is_edited(&self) -> bool {
         self.cause == Part { kind: Kind::Flag, name: &self.about.name }
     }
@@ -176,7 +220,11 @@ impl Affected<'_> {
     }
 
     fn summary(&self, excerpt: &Excerpt, effort: &Effort) -> Summary {
-        let summary = Summary::of(&self.about.name, &excerpt.definitions, effort);
+        let conditions =
+            if self.detail.is_complete() { Conditions::Shown } else { Conditions::Hidden };
+        let summary =
+            Summary::with_conditions(&self.about.name, &excerpt.definitions, effort, conditions);
+
         // The name of a rule can be that of a person.
         if summary.is_uniform || self.detail.allows(&self.path("rules"), &summary.words) {
             return summary;
