@@ -441,6 +441,7 @@ impl Edits {
                 return Err(Failure::usage(format!("{text:?} does not have the form {SET}"))
                     .hint("if the key really ends with this sign, use `meridian config set`"));
             }
+            notes::report_value(path, value);
             all.push(api::Edit::SetPath(api::SetPath {
                 layer: Some(layer(of)?),
                 path: super::config::typed_path(path)?,

@@ -21,8 +21,8 @@ pub(super) struct Lease {
 enum Verb {
     /// Create a lease
     Grant {
-        /// Time to live without renewal, in seconds
-        #[arg(value_parser = clap::value_parser!(u64).range(1..=LEASE_TTL_SECONDS_MAX as u64))]
+        /// Time to live without renewal: seconds, or a duration such as 5m
+        #[arg(value_parser = parse_ttl)]
         ttl: u64,
         /// Id of the lease (hexadecimal); default: chosen by the cluster
         #[arg(long, value_parser = parse_id, allow_hyphen_values = true)]
@@ -55,6 +55,14 @@ enum Verb {
     },
     /// List leases
     List,
+}
+
+fn parse_ttl(text: &str) -> Result<u64, String> {
+    let seconds = crate::time::parse_seconds(text)?;
+    if seconds > LEASE_TTL_SECONDS_MAX as u64 {
+        return Err(format!("the maximum is {LEASE_TTL_SECONDS_MAX} seconds"));
+    }
+    Ok(seconds)
 }
 
 /// Parses a lease id: the bits of a signed number, in hexadecimal.

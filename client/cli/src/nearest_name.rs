@@ -29,10 +29,47 @@ pub(crate) async fn complete(failure: Failure, client: &Client) -> Failure {
         return failure
             .hint(format!("it has a value in {places}; choose the environment with --env"));
     }
-    match tokio::time::timeout(PATIENCE, names(client, kind, &name)).await {
-        Ok(Ok(known)) => suggest(failure, &name, &known),
-        _ => failure,
+    if kind == "label"
+        && let Some(hint) = time_instead_of_label(&name)
+    {
+        return failure.first_hint(&hint);
     }
+
+    // These are the first objects that a command misses in the wrong tenant.
+    let is_top_level = matches!(kind, "application" | "environment");
+    let Ok(Ok(known)) = tokio::time::timeout(PATIENCE, names(client, kind, &name)).await else {
+        return failure;
+    };
+    if is_top_level
+        && nearest(&name, &known).is_none()
+        && let Ok(Some(tenant)) = tokio::time::timeout(PATIENCE, tenant_among_others(client)).await
+    {
+        let hint = format!("this is the tenant `{tenant}`; choose another one with --tenant");
+        return failure.first_hint(&hint);
+    }
+    suggest(failure, &name, &known)
+}
+
+/// How to write a time that was taken for a label. Labels can have such names, so the meaning of
+/// the text must not depend on whether one exists.
+fn time_instead_of_label(name: &str) -> Option<String> {
+    if crate::time::is_date(name) {
+        return Some(format!("for the beginning of the day, write {name}T00:00"));
+    }
+    let length = match name {
+        "yesterday" | "today" => "24h",
+        _ => humantime::parse_duration(name).map(|_| name).ok()?,
+    };
+    Some(format!("for a time, write \"{length} ago\", or a date and time such as 2026-01-31T12:00"))
+}
+
+/// The tenant of the command, unless it is known to be the only one.
+async fn tenant_among_others(client: &Client) -> Option<String> {
+    let me = client.access_whoami().await.ok()?;
+
+    // With authentication, asking for the list could leave a denial in the audit trail.
+    let is_alone = !me.authenticated && client.tenants().await.is_ok_and(|all| all.len() == 1);
+    (!is_alone).then_some(me.tenant)
 }
 
 /// The environments in which a secret has a value of its own.

@@ -265,11 +265,28 @@ const OPTIONS: &[(&str, &str)] = &[
 ];
 
 /// What replaces an option of other tools: the command, the options, and the suggestion.
-const ABSENT_OPTIONS: &[(&str, &[&str], &str)] = &[(
-    "kv put",
-    &["--ttl", "--expire", "--expires"],
-    "a key expires with its lease: `meridian lease grant SECONDS` prints an ID for `meridian kv put KEY VALUE --lease ID`",
-)];
+const ABSENT_OPTIONS: &[(&str, &[&str], &str)] = &[
+    (
+        "kv put",
+        &["--ttl", "--expire", "--expires"],
+        "a key expires with its lease: `meridian lease grant SECONDS` prints an ID for `meridian kv put KEY VALUE --lease ID`",
+    ),
+    (
+        "kv put",
+        &["--env", "-e"],
+        "keys have no environments; use `meridian config set APPLICATION/DOCUMENT /PATH VALUE --env NAME`",
+    ),
+    (
+        "kv get",
+        &["--env", "-e"],
+        "keys have no environments; use `meridian config get APPLICATION/DOCUMENT --env NAME`",
+    ),
+    (
+        "kv del",
+        &["--env", "-e"],
+        "keys have no environments; use `meridian config unset APPLICATION/DOCUMENT /PATH --env NAME`",
+    ),
+];
 
 /// What to do with a value that a command does not accept without an option.
 const MISPLACED_VALUES: &[(&str, &str)] = &[

@@ -51,6 +51,15 @@ pub(crate) fn parse_future(text: &str) -> Result<u64, String> {
     parse_local(text).map_err(|error| format!("{error}, or a duration from now such as 2h"))
 }
 
+/// Parses a positive number of seconds: `30`, or a duration such as `30s` or `5m`.
+pub(crate) fn parse_seconds(text: &str) -> Result<u64, String> {
+    let whole = |length: Duration| (length.subsec_nanos() == 0).then_some(length.as_secs());
+    let seconds = text.parse().ok().or_else(|| whole(humantime::parse_duration(text).ok()?));
+    seconds.filter(|seconds| *seconds > 0).ok_or_else(|| {
+        "expected a whole number of seconds from 1, or a duration such as 30s or 5m".to_owned()
+    })
+}
+
 /// A time in RFC 3339, for people and programs.
 pub(crate) fn rfc3339(time: SystemTime) -> String {
     let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();

@@ -33,6 +33,51 @@ async fn limits_are_named_in_their_errors() {
     secured.member.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn common_mistakes_are_answered_with_the_right_command() {
+    let secured = SecuredMember::with(&[("encryption", "true")]).await;
+    let root = &*secured.root;
+    let setup = [
+        "app create shop",
+        "config set shop/app /a 1",
+        "flag create shop/pay",
+        "flag rollout shop/pay 50",
+    ];
+    run_all(&secured, &setup).await;
+
+    let steps = [
+        (root, "config set billing/app /a 1", "no this is the tenant `default`"),
+        (root, "config get shop/app --env prod", "no this is the tenant `default`"),
+        (root, "lease grant 30s", "ok TTL(30s)"),
+        (root, "lease grant 2m", "ok TTL(120s)"),
+        (root, "lease grant 45", "ok TTL(45s)"),
+        (root, "lease grant 1500ms", "no a whole number of seconds"),
+        (root, "lease grant 0", "no a whole number of seconds"),
+        (root, "lease grant 1000y", "no the maximum is"),
+        (root, "lock job --ttl 1m -- true", "ok"),
+        (root, "kv restore a --to 1h", "no lists revisions with their times"),
+        (root, "kv diff a --from 0", "no expected a revision"),
+        (root, "config rollback --to yesterday", "no write \"24h ago\""),
+        (root, "config rollback --to 2026-01-31", "no write 2026-01-31T00:00"),
+        (root, "config get shop/app --at 2026-01-31", "no write 2026-01-31T00:00"),
+        (root, "config get shop/app --at 2h", "no write \"2h ago\""),
+        (root, "label set yesterday", "ok"),
+        (root, "config set shop/app /a 2", "ok"),
+        (root, "config rollback --to yesterday", "ok /a: 2 → 1"),
+        (root, "config set shop/app /b {a:1}", "ok stored as text, because it is not valid JSON"),
+        (root, "change create --set shop/app#/c=[1,", "ok because it is not valid JSON"),
+        (root, "change create --set shop/app#/d=", "ok the value for /d is empty"),
+        (root, "secret put shop/new", "ok the new secret has an empty value"),
+        (root, "flag evaluate shop/pay", "ok add --targeting-key"),
+        (root, "kv get shop/app", "no `meridian config get APPLICATION/DOCUMENT`"),
+        (root, "kv get a --env prod", "no keys have no environments"),
+        (root, "kv put a 1 --env prod", "no keys have no environments"),
+        (root, "kv del a --env prod", "no keys have no environments"),
+    ];
+    expect(&secured, &steps).await;
+    secured.member.stop().await;
+}
+
 /// Commands have an empty standard input here.
 #[tokio::test(flavor = "multi_thread")]
 async fn empty_input_replaces_nothing_without_an_option() {

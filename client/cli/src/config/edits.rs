@@ -46,6 +46,7 @@ impl SetArgs {
         let layer = self.layer.wire(&self.path);
         match (&self.pointer, &self.value, &self.file) {
             (Some(pointer), Some(value), _) => {
+                notes::report_value(pointer, value);
                 let edit = api::Edit::SetPath(api::SetPath {
                     layer: Some(layer),
                     path: super::typed_path(pointer)?,

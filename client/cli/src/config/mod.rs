@@ -316,9 +316,6 @@ impl DocumentQuery {
 /// The error of a read, `at` an earlier time or now. What was missing then may exist now.
 pub(super) fn failure_at(at: Option<&str>, error: Error) -> Failure {
     match at {
-        Some(at) if error.missing() == Some("label") && crate::time::is_date(at) => {
-            Failure::from(error).hint(format!("for the beginning of the day, write {at}T00:00"))
-        }
         Some(at) if is_document_missing(&error) => Failure::from(error).hint(format!(
             "this is the state at {at}; `meridian config history` shows when the document was created"
         )),

@@ -59,6 +59,21 @@ pub(crate) fn report(file: &str, body: &[u8], format: &str) {
     }
 }
 
+/// Prints the note about a value from the command line that the shell has probably altered.
+pub(crate) fn report_value(path: &str, value: &str) {
+    if value.is_empty() {
+        eprintln!(
+            "meridian: the value for {path} is empty; if it is a reference such as '${{secret:NAME}}', put it in single quotes"
+        );
+    } else if value.trim_start().starts_with(['{', '['])
+        && let Err(error) = serde_json::from_str::<serde::de::IgnoredAny>(value)
+    {
+        eprintln!(
+            "meridian: the value for {path} is stored as text, because it is not valid JSON: {error}"
+        );
+    }
+}
+
 /// The number of the first line of a YAML file with ERB, or with a symbol such as `:warn`.
 fn line_of_ruby(body: &[u8], format: &str) -> Option<usize> {
     Format::named(format.trim_start_matches('.')).filter(|it| *it == Format::Yaml)?;

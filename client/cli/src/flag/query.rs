@@ -91,9 +91,16 @@ impl FlagQuery {
             Some(api::When::UnixMs(unix_ms)) => unix_ms as i64 / 1_000,
             Some(when) => time_of(client, when).await?,
         };
-        set.explain(&self.name.flag, &context, time_s).map_err(|error| {
+        let explained = set.explain(&self.name.flag, &context, time_s).map_err(|error| {
             unknown(format!("flag {:?}: {error}", self.name.flag), &self.name, &definitions)
-        })
+        })?;
+
+        if self.context.targeting_key.is_none() && explained.lacks_targeting_key() {
+            eprintln!(
+                "meridian: rules with a percentage were skipped, because they need a user: add --targeting-key"
+            );
+        }
+        Ok(explained)
     }
 }
 

@@ -10,7 +10,7 @@ use meridian_domain::change::diff_lines::{self, Line, Mark};
 use serde_json::{Map, Value, json};
 
 use super::history::{has_value, require_versions, version_json};
-use super::{key_bytes, revision};
+use super::{key_bytes, parse_revision};
 use crate::failure::Failure;
 use crate::out::{Out, size};
 
@@ -22,10 +22,10 @@ pub(super) struct DiffArgs {
     #[arg(long, requires = "from")]
     prefix: bool,
     /// The first revision [default: the one before the last change of the key]
-    #[arg(long, value_name = "REVISION", value_parser = revision())]
+    #[arg(long, value_name = "REVISION", value_parser = parse_revision)]
     from: Option<i64>,
     /// The second revision [default: the current one]
-    #[arg(long, value_name = "REVISION", value_parser = revision())]
+    #[arg(long, value_name = "REVISION", value_parser = parse_revision)]
     to: Option<i64>,
 }
 

@@ -21,7 +21,7 @@ pub(super) struct HistoryArgs {
     #[arg(long, default_value_t = 20, value_name = "VERSIONS")]
     limit: u32,
     /// Show only versions before this revision
-    #[arg(long, value_name = "REVISION", value_parser = super::revision())]
+    #[arg(long, value_name = "REVISION", value_parser = super::parse_revision)]
     before: Option<i64>,
 }
 

@@ -10,7 +10,6 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use bytes::Bytes;
-use clap::builder::RangedI64ValueParser;
 use clap::{Args, Subcommand, ValueEnum};
 use meridian_client::{
     Client, Delete, DeleteResult, Keys, Order, Put, PutResult, Range, RangeResult, SortBy,
@@ -63,8 +62,10 @@ fn explain_compaction(failure: Failure) -> Failure {
 }
 
 /// Parses a revision. Zero would silently mean another one.
-fn revision() -> RangedI64ValueParser {
-    RangedI64ValueParser::new().range(1..)
+fn parse_revision(text: &str) -> Result<i64, &'static str> {
+    text.parse().ok().filter(|revision| *revision > 0).ok_or(
+        "expected a revision, which is a number from 1; `meridian kv history KEY` lists revisions with their times",
+    )
 }
 
 /// A key or a range of keys.
@@ -284,9 +285,15 @@ impl GetArgs {
                 return Err(Failure::not_found(text).hint(hint));
             }
             let text = format!("key \"{key}\" does not exist");
-            return Err(Failure::not_found(text).hint(
+            let failure = Failure::not_found(text).hint(
                 "`meridian kv get PREFIX --prefix --keys-only` lists keys, and `meridian kv history KEY` shows a deleted one",
-            ));
+            );
+            return Err(match key.split('/').collect::<Vec<_>>()[..] {
+                [application, document] if !application.is_empty() && !document.is_empty() => failure.add_hint(
+                    "documents of configuration are not keys: read one with `meridian config get APPLICATION/DOCUMENT`",
+                ),
+                _ => failure,
+            });
         }
         self.show(out, &found)
     }

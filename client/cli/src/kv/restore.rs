@@ -8,7 +8,7 @@ use meridian_client::{Client, GuardOptions};
 use serde_json::{Map, Value, json};
 
 use super::history::require_versions;
-use super::{diff, key_bytes, revision};
+use super::{diff, key_bytes, parse_revision};
 use crate::confirmation::{can_ask, confirm_reading};
 use crate::failure::Failure;
 use crate::out::Out;
@@ -21,13 +21,13 @@ pub(super) struct RestoreArgs {
     #[arg(long)]
     prefix: bool,
     /// The revision whose values are restored; `meridian kv history` lists those of a key
-    #[arg(long, value_name = "REVISION", value_parser = revision())]
+    #[arg(long, value_name = "REVISION", value_parser = parse_revision)]
     to: i64,
     /// Only show what would change
     #[arg(long)]
     dry_run: bool,
     /// Fail instead of overwriting a write after this revision, such as that of a dry run
-    #[arg(long, value_name = "REVISION", value_parser = revision())]
+    #[arg(long, value_name = "REVISION", value_parser = parse_revision)]
     unchanged_since: Option<i64>,
     /// The reason, for the audit trail
     #[arg(long, short = 'm', value_name = "TEXT")]

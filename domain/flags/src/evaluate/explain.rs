@@ -45,6 +45,20 @@ pub enum Decision {
     Continues,
 }
 
+/// Why a rule with a share was skipped; it follows the name of the attribute.
+const NO_UNIT: &str = "does not identify a unit";
+
+impl Explanation {
+    /// Whether a rule was skipped because the context has no usable targeting key.
+    pub fn lacks_targeting_key(&self) -> bool {
+        let cause = format!("`{TARGETING_KEY}` {NO_UNIT}");
+        self.steps.iter().any(|step| {
+            step.because.starts_with(&cause)
+                || step.explanation.as_ref().is_some_and(|it| it.lacks_targeting_key())
+        })
+    }
+}
+
 impl FlagSet {
     /// Evaluates a flag and records each step.
     pub fn explain(
@@ -149,9 +163,7 @@ impl<'s> Evaluator<'s, '_> {
                 let unit = exposure.map(|exposure| &exposure.unit);
                 let unit = unit.or(split.map(|split| &split.unit));
                 let by = unit.map_or("", |unit| unit.by.path());
-                format!(
-                    "`{by}` does not identify a unit: it must be text or a whole number up to {WHOLE_MAX}"
-                )
+                format!("`{by}` {NO_UNIT}: it must be text or a whole number up to {WHOLE_MAX}")
             }
             Applied::Excluded => {
                 let place = exposure.map(|exposure| self.place(&exposure.unit, 100));
