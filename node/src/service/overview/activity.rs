@@ -7,6 +7,10 @@ use meridian_proto::api::v1::{ActivityInterval, ActivityKind, ClusterActivity};
 
 /// The activity of the cluster in the window that ends now.
 pub(super) fn merge(members: Vec<ClusterActivity>, now_ms: u64) -> ClusterActivity {
+    // A member forgets its writes when it restarts. Before that time, a sum of zero means "unknown".
+    let first = |member: &ClusterActivity| member.intervals.first().map(|it| it.start_unix_ms);
+    let complete_from_ms = members.iter().map(|it| first(it).unwrap_or(now_ms)).max();
+
     let mut merged = ClusterActivity::default();
     let mut intervals: BTreeMap<u64, ActivityInterval> = BTreeMap::new();
     for member in members {
@@ -17,6 +21,7 @@ pub(super) fn merge(members: Vec<ClusterActivity>, now_ms: u64) -> ClusterActivi
         merged.events.extend(member.events);
         merged.interval_seconds = member.interval_seconds;
     }
+    intervals.retain(|start_ms, sum| sum.writes > 0 || Some(*start_ms) >= complete_from_ms);
     merged.intervals = intervals.into_values().collect();
 
     // Every member records an election, and one that was cut off does so late.
@@ -50,6 +55,26 @@ mod tests {
 
     fn event(at_unix_ms: u64, text: &str) -> ActivityEvent {
         ActivityEvent { at_unix_ms, kind: ActivityKind::Election.into(), text: text.into() }
+    }
+
+    #[test]
+    fn intervals_that_a_restarted_member_has_forgotten_do_not_count_as_idle() {
+        let member = |intervals: &[(u64, u32)]| {
+            let each = intervals.iter().map(|&(start_unix_ms, writes)| ActivityInterval {
+                start_unix_ms,
+                ..interval(writes, 0.0, 0.0)
+            });
+            ClusterActivity { intervals: each.collect(), ..ClusterActivity::default() }
+        };
+        let steady = member(&[(0, 0), (5_000, 2), (10_000, 0)]);
+
+        for (restarted, expected) in [
+            (member(&[(10_000, 0)]), member(&[(5_000, 2), (10_000, 0)])),
+            (member(&[]), member(&[(5_000, 2)])),
+            (member(&[(0, 0), (5_000, 0), (10_000, 0)]), steady.clone()),
+        ] {
+            assert_eq!(merge(vec![steady.clone(), restarted], 15_000), expected);
+        }
     }
 
     #[test]
