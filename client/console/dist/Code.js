@@ -1,4 +1,4 @@
-import{w as ne,y as te,s as ae,p as ie,D as N,j as l,i as v,L as oe,l as P,M as re,B as se,t as A,o as W,g as i,E,F as le,q as S,k as p,H as C,u as c,a as ce}from"./svelte.js";import{d as K,X as ue,al as G,ao as J,aq as U,f as M,a9 as me}from"./parts.js";import{P as de}from"./feed.js";const t=n=>JSON.stringify(n),F=n=>JSON.stringify(n??{}),H=({application:n,environment:e})=>`from meridian_config import Client
+import{w as ne,y as te,s as ae,p as ie,D as N,j as l,i as v,L as oe,l as P,M as re,B as se,t as A,o as W,g as i,E,F as le,q as S,k as p,H as C,u as c,a as ce}from"./svelte.js";import{d as K,X as ue,al as G,ap as J,ar as U,f as M,aa as me}from"./parts.js";import{P as de}from"./feed.js";const t=n=>JSON.stringify(n),F=n=>JSON.stringify(n??{}),H=({application:n,environment:e})=>`from meridian_config import Client
 
 with Client() as client:
     config = client.config(${t(n)}${e&&`, environment=${t(e)}`})`,ge={name:"Python",install:"pip install './meridian/client/python[flags]'",document:(n,e)=>`${H(n)}
@@ -14,7 +14,7 @@ console.log(values.get());
 await client.close();`,flag:(n,e,a)=>`${V(n)}
 const user = { targetingKey: "ann" };
 console.log(await config.flag(${t(e)}, ${F(a)}, user));
-await client.close();`},z="git.example.com/meridian.git/client/go",q=({application:n,environment:e},a,r)=>`package main
+await client.close();`},z="git.example.com/meridian.git/client/go",B=({application:n,environment:e},a,r)=>`package main
 
 import (
 	"context"
@@ -37,8 +37,8 @@ func main() {
 		log.Fatal(err)
 	}
 	${r}
-}`,ve={name:"Go",install:`go mod edit -replace=${z}=./meridian/client/go && go mod tidy`,document:(n,e)=>q(n,`values, err := meridian.OpenLive[any](ctx, config.Document(${t(e)})) // follows every change`,"fmt.Println(*values.Get())"),flag:(n,e,a)=>{const r=a===!1?`flags.Bool(ctx, ${t(e)}, false, user)`:`flags.Evaluate(ctx, ${t(e)}, user).Value`;return q(n,"flags, err := config.Flags(ctx, nil)",`user := map[string]any{"targetingKey": "ann"}
-	fmt.Println(${r})`)}},B=({application:n,environment:e},a,r)=>`import io.meridian.config.MeridianClient;
+}`,ve={name:"Go",install:`go mod edit -replace=${z}=./meridian/client/go && go mod tidy`,document:(n,e)=>B(n,`values, err := meridian.OpenLive[any](ctx, config.Document(${t(e)})) // follows every change`,"fmt.Println(*values.Get())"),flag:(n,e,a)=>{const r=a===!1?`flags.Bool(ctx, ${t(e)}, false, user)`:`flags.Evaluate(ctx, ${t(e)}, user).Value`;return B(n,"flags, err := config.Flags(ctx, nil)",`user := map[string]any{"targetingKey": "ann"}
+	fmt.Println(${r})`)}},q=({application:n,environment:e},a,r)=>`import io.meridian.config.MeridianClient;
 import ${a};
 
 public class Main {
@@ -48,9 +48,9 @@ public class Main {
       ${r}
     }
   }
-}`,pe={name:"Java",install:"mvn -f meridian/client/java install -DskipTests  # then depend on io.meridian:meridian-config",document:(n,e)=>B(n,"java.nio.charset.StandardCharsets",`// Follows every change. Pass your own parser, such as one of Jackson.
+}`,pe={name:"Java",install:"mvn -f meridian/client/java install -DskipTests  # then depend on io.meridian:meridian-config",document:(n,e)=>q(n,"java.nio.charset.StandardCharsets",`// Follows every change. Pass your own parser, such as one of Jackson.
       var values = config.document(${t(e)}).live(json -> new String(json, StandardCharsets.UTF_8));
-      System.out.println(values.get());`),flag:(n,e)=>B(n,"java.util.Map",`var user = Map.of("targetingKey", "ann");
+      System.out.println(values.get());`),flag:(n,e)=>q(n,"java.util.Map",`var user = Map.of("targetingKey", "ann");
       System.out.println(config.evaluate(${t(e)}, user).value());`)},X=(n,e)=>`use meridian_client::Client;
 use meridian_client::${n};
 

@@ -69,6 +69,7 @@ export const SCREENS = [
   'flags?app=checkout&flag=basket&env=prod&do=rules',
   'flags?app=checkout&flag=basket&env=prod&do=details',
   'flags?app=storefront&flag=colour&env=staging&do=off',
+  'flags?app=checkout&flag=basket&env=staging&do=turn-on',
   'flags?app=checkout&view=segments',
   'flags?app=checkout&view=segments&do=new',
   'secrets',

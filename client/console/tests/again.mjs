@@ -174,9 +174,10 @@ export function again(visit) {
     await page.keyboard.press('Control+k');
     for (const [text, expected] of [
       ['switch off lighthouse', 'Disable lighthouse in staging'],
-      ['enable lighthouse', 'lighthouse is already enabled in staging'],
+      ['enable lighthouse', 'Turn on lighthouse in staging'],
+      ['enable lighthouse in prod', 'Enable lighthouse in prod'],
       ['kill lighthouse everywhere', 'Disable lighthouse everywhere'],
-      ['switch on lighthouse in prod', 'Enable lighthouse in prod'],
+      ['switch on lighthouse in prod', 'Turn on lighthouse in prod'],
       ['switch off lighthouse prod', /lighthouse is already disabled in prod, by .*bob/],
     ]) {
       await page.getByRole('combobox', { name: 'Find' }).fill(text);

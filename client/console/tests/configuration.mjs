@@ -97,7 +97,7 @@ export function configuration(visit) {
     for (const { application, document, environment } of effects) {
       await page.getByRole('heading', { name: new RegExp(`^${application}/${document} in .*${environment}`) }).first().waitFor();
     }
-    assert.equal(await page.getByRole('button', { name: 'Apply' }).count(), 0, 'approvals are missing');
+    assert.ok(await page.getByRole('button', { name: 'Apply' }).isDisabled(), 'approvals are missing');
     await page.getByRole('button', { name: 'Withdraw' }).click();
     await page.getByText('No change waits for approval').waitFor();
     await visit.close(page);

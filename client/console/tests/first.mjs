@@ -75,11 +75,14 @@ export function first() {
     for (const line of ['app create shop', 'env create prod --approvals 1', 'config set shop/limits /max 7 --propose --apply-when-approved -m sale']) await cli(line);
     const person = await context.browser.person();
     const page = await person.open(member.url, 'home?tenant=reviews');
-    await page.getByRole('button', { name: 'Decline sale' }).click();
+    await page.getByRole('link', { name: 'Review sale' }).click();
+    await page.getByRole('button', { name: 'Decline…' }).click();
     await page.getByLabel('What has to be different?').fill('too early');
     await page.getByRole('dialog').getByRole('button', { name: 'Decline' }).click();
-    await page.getByText('declined by console').waitFor();
-    await page.getByRole('button', { name: 'Approve sale' }).click();
+    await page.getByText(/Declined by .*console/).waitFor();
+    await page.getByRole('button', { name: 'Approve' }).click();
+    await page.waitForURL(/applied=/);
+    await go(page, 'home?tenant=reviews');
     await page.getByRole('link', { name: /^Undo new document shop.limits/ }).waitFor();
     await person.leave();
   });

@@ -183,7 +183,7 @@ export function forms() {
     const page = pages.ed;
     await go(page, 'flags?app=shop&env=prod');
     const look = (name) => page.getByRole('switch', { name: `shop/${name} in prod` }).locator('span').evaluate((track) => getComputedStyle(track).justifyContent);
-    assert.deepEqual([await look('half'), await look('idle')], ['end', 'center']);
+    assert.deepEqual([await look('half'), await look('idle')], ['end', 'normal']);
   });
 
   test('the command of a comparison with the defaults works', async () => {

@@ -164,10 +164,12 @@ export function release() {
   test('an approval is asked for again when another change has altered the effect', async () => {
     for (const name of ['staff', 'friends']) await cli(`flag rule shop pay ${name} --attribute team=${name} --serve on --env prod --propose=${name} -m ${name}`);
     await go(approver, 'home');
-    const button = (name) => approver.getByRole('button', { name: `Approve ${name}` });
+    const button = (name) => approver.getByRole('link', { name: `Review ${name}` });
     for (const name of ['staff', 'friends']) {
       await button(name).click();
-      await approver.getByText(`Approved: ${name}`).waitFor();
+      await approver.getByRole('button', { name: 'Approve' }).click();
+      await approver.getByText('You have approved this change.').waitFor();
+      await go(approver, 'home');
       await button(name).waitFor({ state: 'detached' });
     }
     await cli('change apply staff');

@@ -142,7 +142,7 @@ const TASKS = {
     }
     await cli('change apply first');
     await open(page, 'changes?waiting=second');
-    await page.getByRole('button', { name: 'Roll out…' }).waitFor();
+    await page.getByRole('button', { name: 'Roll out…', disabled: false }).waitFor();
     await settled(page);
     await press(page, 'Apply');
     await inForce(page);
@@ -172,8 +172,9 @@ const TASKS = {
     assert.equal(await page.getByText('Nothing needs you now').count(), 0);
     await page.unroute('**/v1/waiting*');
     for (const route of held) await route.continue().catch(() => {});
-    await press(page, 'Approve two');
-    await page.getByText('Approved: two').waitFor();
+    await page.getByRole('link', { name: 'Review two' }).click();
+    await press(page, 'Approve');
+    await page.getByText('You have approved this change.').waitFor();
     for (const name of ['one', 'two']) await root(`change apply ${name}`);
   },
 

@@ -18,6 +18,7 @@ import { configuration } from './configuration.mjs';
 import { connections, versions } from './connection.mjs';
 import { context, topic, visitor } from './context.mjs';
 import { daily } from './daily.mjs';
+import { decisions } from './decisions.mjs';
 import { first } from './first.mjs';
 import { flags } from './flags.mjs';
 import { forms } from './forms.mjs';
@@ -32,6 +33,7 @@ import { roles } from './roles.mjs';
 import { screens } from './screens.mjs';
 import { secrets } from './secrets.mjs';
 import { spoken } from './spoken.mjs';
+import { switches } from './switches.mjs';
 import { teams } from './teams.mjs';
 import { users } from './users.mjs';
 import { values } from './values.mjs';
@@ -63,6 +65,8 @@ describe('console', { concurrency: true }, () => {
     topic('applications', applications);
     topic('release', release);
     topic('forms', forms);
+    topic('decisions', decisions);
+    topic('switches', switches);
   });
   topic('own members', () => {
     describe('users', { concurrency: true }, users);

@@ -440,12 +440,14 @@ export function users() {
 
       await shared.signIn('cat', 'home');
       await page.locator('li .after', { hasText: name }).waitFor();
-      await page.getByRole('button', { name: 'Approve a clearer name' }).press('Enter');
-      await hasFocus(page.getByRole('status').filter({ hasText: 'Approved: a clearer name' }));
+      await page.getByRole('link', { name: 'Review a clearer name' }).press('Enter');
+      await page.getByRole('button', { name: 'Approve', disabled: false }).press('Enter');
+      await hasFocus(page.getByRole('status').filter({ hasText: 'You have approved this change.' }));
 
       await shared.signIn('joe', 'home');
-      await page.getByRole('button', { name: 'Apply a clearer name' }).press('Enter');
-      await hasFocus(page.getByRole('status').filter({ hasText: 'In force: a clearer name' }));
+      await page.getByRole('link', { name: 'Review a clearer name' }).press('Enter');
+      await page.getByRole('button', { name: 'Apply', disabled: false }).press('Enter');
+      await page.waitForURL(/applied=/);
       await go(page, 'documents?app=payments&doc=database&env=prod&path=/poolName');
       await page.getByText('Reason: a clearer name').waitFor();
       // The defaults are protected, but a change in staging would not be one of the defaults.
@@ -454,14 +456,14 @@ export function users() {
       await page.locator('dl > div', { hasText: /^At once/ }).getByText('joe', { exact: true }).waitFor();
     });
 
-    test('a small change is approved and applied in the list of waiting changes', async () => {
+    test('the list of pending changes leads to the page where a change is approved and applied', async () => {
       const ann = { env: { MERIDIAN_USER: 'ann', MERIDIAN_PASSWORD: PASSWORD } };
       await member.cli(['config', 'set', 'payments/retry', '/numRetries', '6', '--env', 'prod', '--propose', '-m', 'fewer attempts'], ann);
       const page = await shared.signIn('bob', 'changes');
       await page.locator('li', { hasText: 'fewer attempts' }).getByText(/payments.retry .* in prod/).waitFor();
-      await page.getByRole('button', { name: 'Approve fewer attempts' }).click();
-      await page.getByRole('button', { name: 'Apply fewer attempts' }).click();
-      await page.getByText('In force: fewer attempts').waitFor();
+      await page.getByRole('link', { name: 'Review fewer attempts' }).click();
+      for (const name of ['Approve', 'Apply']) await page.getByRole('button', { name }).click();
+      await page.waitForURL(/applied=/);
       assert.match(await member.cli(['config', 'get', 'payments/retry', '--env', 'prod'], ROOT), /numRetries: 6/);
       await go(page, 'home');
       await page.getByRole('link', { name: /^Undo payments.retry .numRetries: .*6 in prod/ }).click();
@@ -479,8 +481,9 @@ export function users() {
       const row = (id) => page.getByRole('listitem').filter({ has: page.getByRole('link', { name: id, exact: true }) });
       await row('tuning').locator('.before', { hasText: '2000' }).waitFor();
       await row('smaller').getByText(/^storefront.page .* in prod/).first().waitFor();
-      await row('lengthy').getByRole('link', { name: 'Read it first…' }).waitFor();
-      assert.equal(await page.getByRole('button', { name: 'Approve lengthy' }).count(), 0);
+      await row('lengthy').getByRole('link', { name: 'Review lengthy' }).click();
+      await page.getByRole('button', { name: 'Approve' }).waitFor();
+      await page.getByText('note 39').first().waitFor();
       for (const id of ['tuning', 'smaller', 'lengthy']) await member.cli(['change', 'withdraw', id], ann);
 
       const change = (value) => [{ application: 'payments', document: 'routes', place: 'environment/staging', path: '/region', value }];
@@ -507,7 +510,8 @@ export function users() {
       const page = await shared.signIn('cat');
       const entry = page.locator('li', { hasText: 'more patience' });
       await entry.locator('.after', { hasText: '900ms' }).waitFor();
-      await page.getByRole('button', { name: 'Decline more patience' }).click();
+      await page.getByRole('link', { name: 'Review more patience' }).click();
+      await page.getByRole('button', { name: 'Decline…' }).click();
       const dialog = page.getByRole('dialog');
       await dialog.getByLabel('What has to be different?').fill('customers do not wait so long');
       await dialog.getByRole('button', { name: 'Decline' }).click();
@@ -551,10 +555,9 @@ export function users() {
       await theirs.getByText('more items').first().waitFor();
       await tabTo(theirs, 'more items');
       await theirs.keyboard.press('Enter');
-      // The buttons in the list have longer names.
       await theirs.getByRole('button', { name: 'Approve', exact: true }).waitFor();
       await theirs.keyboard.press('a');
-      await theirs.getByRole('button', { name: 'Apply', exact: true }).waitFor();
+      await theirs.getByRole('button', { name: 'Apply', disabled: false }).waitFor();
       await theirs.keyboard.press('x');
       await theirs.getByRole('button', { name: 'Undo this change…' }).waitFor();
       assert.match(await member.cli(['config', 'get', 'checkout/limits', '--env', 'prod'], ROOT), /max_items: 120/);

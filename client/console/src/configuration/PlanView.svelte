@@ -24,12 +24,10 @@
     isWhole?: boolean;
     /** Whether only the effect is shown, without conditions and instances. */
     isBrief?: boolean;
-    /** Whether it is in a row of a list. */
-    isRow?: boolean;
     /** Called to remove an override that keeps the change from an environment. */
     onfollow?: (value: UnreachedValue) => void;
   }
-  const { plan, hidesNeeds = false, isWhole = false, isBrief = false, isRow = false, onfollow }: Props = $props();
+  const { plan, hidesNeeds = false, isWhole = false, isBrief = false, onfollow }: Props = $props();
 
   /** Environments that are named in a heading. */
   const TARGETS_MAX = (() => (isWhole ? Infinity : 6))();
@@ -129,13 +127,13 @@
   <p class="muted">This changes nothing.</p>
 {:else}
   <div class="plan" class:brief={isBrief}>
-    <Sentences of={plan.description} limit={isWhole ? Infinity : SENTENCES_SHOWN} isLarge={!isRow} hasExamples={isWhole || !isRow} />
+    <Sentences of={plan.description} limit={isWhole ? Infinity : SENTENCES_SHOWN} isLarge hasExamples />
     <Unreached of={plan.unreached ?? []} {onfollow} />
     {#each hints as { kind, text, command }, place (place)}
       <div class="data">
         <p><State tone="warning">{sentence(text)}</State></p>
         {#if remedies?.[kind]}<p class="remedy">{remedies[kind]}</p>
-        {:else if command && !isRow}<p class="remedy"><code>{command}</code><Copy text={command} what="remedy" /></p>{/if}
+        {:else if command}<p class="remedy"><code>{command}</code><Copy text={command} what="remedy" /></p>{/if}
       </div>
     {/each}
     {#each warnings as warning (warning)}<p class="data"><State tone="warning">{sentence(warning)}</State></p>{/each}
@@ -166,7 +164,7 @@
       </section>
     {/if}
 
-    {#if !isRow}<Reached {plan} />{/if}
+    <Reached {plan} />
     {#if missing.length > 0 && !hidesNeeds && !isBrief}<p class="data"><State tone="pending">Needs {missingText(missing)}</State></p>{/if}
 
     {#if hidesValues}<p class="muted">You may not read the hidden values. The role <code>meridian:reader</code> shows them.</p>{/if}
@@ -200,12 +198,10 @@
       <p class="muted">It also changes something that you may not see.</p>
     {/if}
 
-    {#if needsDetails || !isRow}
-      <details class="folded" open={needsDetails}>
-        <summary>Details</summary>
-        <div class="plan">{@render details()}</div>
-      </details>
-    {/if}
+    <details class="folded" open={needsDetails}>
+      <summary>Details</summary>
+      <div class="plan">{@render details()}</div>
+    </details>
   </div>
 {/if}
 

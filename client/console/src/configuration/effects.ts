@@ -57,27 +57,6 @@ export function isFullyDescribed({ description, effects, items }: Plan): boolean
   return description.statements.every(hasValue) && !effects.some(({ differences }) => differences.some(isUnusual));
 }
 
-/** A row of a list shows no more lines of an effect, and no longer ones. */
-const ROW_LINES_MAX = 10;
-const ROW_CHARS_MAX = 200;
-
-/** Whether the whole effect of a change fits into a row of a list. */
-export function isShort(plan: Plan): boolean {
-  const groups = groupEffects(plan.effects);
-  const parts = [...groups, ...plan.items.filter((item) => !item.layer || groups.length === 0)];
-  const differences = parts.flatMap((part) => part.differences);
-  // Plans in a list do not say how the stored keys of a segment differ.
-  if (plan.effects_hidden > 0 || differences.some(({ path }) => /^\/segments\/[^/]+\/keys$/.test(path))) return false;
-  const sentences = (plan.description?.statements ?? []).filter((one) => isMain(one) || isExample(one)).map((one) => one.text);
-  const details = [
-    ...groups.map((group) => group.targets.join(', ')),
-    ...differences.flatMap(({ before = '', after = '', lines: all }) => (all?.length ? all.map((line) => line.text) : [before.length > after.length ? before : after])),
-    ...(groups.length > 0 ? plan.items.flatMap(fileLinesOf).map((line) => line.text) : []),
-  ];
-  const lines = [...sentences, ...(isFullyDescribed(plan) ? [] : details), ...plan.unreached.map((one) => one.text), ...plan.warnings];
-  return lines.length <= ROW_LINES_MAX && lines.every((line) => line.length <= ROW_CHARS_MAX);
-}
-
 /** A condition for applying a change. */
 export interface Need {
   text: string;

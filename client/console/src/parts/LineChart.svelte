@@ -37,12 +37,17 @@
     let isOpen = false;
     return all
       .map(({ at, value }) => {
-        // A line of no length makes a value between two gaps visible.
-        const step = value == null ? '' : `${isOpen ? 'L' : 'M'}${x(at)} ${y(value).toFixed(1)}${isOpen ? '' : 'h0'}`;
+        const step = value == null ? '' : `${isOpen ? 'L' : 'M'}${x(at)} ${y(value).toFixed(1)}`;
         isOpen = value != null;
         return step;
       })
       .join('');
+  }
+
+  /** A value between two gaps is part of no line, so it gets a dot: a line of no length with round ends. */
+  function dots({ points: all }: Series): string {
+    const isAlone = (place: number) => all[place - 1]?.value == null && all[place + 1]?.value == null;
+    return all.map(({ at, value }, place) => (value != null && isAlone(place) ? `M${x(at)} ${y(value).toFixed(1)}h0` : '')).join('');
   }
 </script>
 
@@ -56,7 +61,7 @@
     <svg viewBox="0 0 {WIDTH} {HEIGHT}" preserveAspectRatio="none" role="img" aria-label={caption}>
       {#each lines as line (line.value)}<path class="scale" d="M0 {y(line.value)}H{WIDTH}" />{/each}
       {#each marks as mark, place (place)}<path class="scale" d="M{x(mark.at)} 0V{HEIGHT}" />{/each}
-      {#each series as one, place (place)}<path class={one.look} d={path(one)} />{/each}
+      {#each series as one, place (place)}<path class={one.look} d={path(one)} /><path class="dots {one.look}" d={dots(one)} />{/each}
     </svg>
     <div class="labels muted" aria-hidden="true">
       {#each lines as line (line.value)}<span style:top="{(100 * y(line.value)) / HEIGHT}%">{line.label}</span>{/each}
@@ -111,6 +116,11 @@
     stroke: var(--warning);
     stroke-width: 1;
     stroke-dasharray: 1 3;
+  }
+
+  .dots {
+    stroke-width: 7;
+    stroke-dasharray: none;
   }
 
   .scale {

@@ -2,6 +2,7 @@
 
 import type { Component } from 'svelte';
 
+import { readCluster } from '../api/cluster';
 import type { Api } from '../api/description';
 import { below, on, type Question } from '../api/may.svelte';
 import { get } from '../api/request';
@@ -44,6 +45,12 @@ function usedIf<T>(path: string, test: (answer: T) => unknown): ScreenEntry['isU
   return async (signal) => !!test(await get<T>(path, { signal }));
 }
 
+/** Members can be in several regions without a placement policy. */
+async function hasRegions(signal: AbortSignal): Promise<boolean> {
+  const [{ policy }, { members }] = await Promise.all([get<Api['GetPlacementResponse']>('/v1/placement', { signal }), readCluster(signal)]);
+  return !!policy || new Set(members.map(({ region }) => region)).size > 1;
+}
+
 const OPERATION: ScreenEntry[] = [
   { name: 'cluster', title: 'Cluster', icon: 'cluster', letter: 'c', needs: CLUSTER, load: () => import('./cluster/Cluster.svelte') },
   {
@@ -52,7 +59,7 @@ const OPERATION: ScreenEntry[] = [
     icon: 'regions',
     letter: 'r',
     needs: CLUSTER,
-    isUsed: usedIf<Api['GetPlacementResponse']>('/v1/placement', (placement) => placement.policy),
+    isUsed: hasRegions,
     load: () => import('./regions/Regions.svelte'),
   },
   {

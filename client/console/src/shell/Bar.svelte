@@ -42,6 +42,8 @@
   repeat(blocker, POLL_MS, () => blocker.data !== undefined || connection.lostAt > 0);
   // Home also shows tasks, and its verdict does not say how old they are.
   const isExplained = $derived(!isWritable && !cluster.problem && router.screen !== 'home');
+  /** That screen says itself that the member does not answer, and since when. */
+  const isSilenceShown = $derived(router.screen === 'cluster' && (probe.silentSince > 0 || !!cluster.problem?.isTemporary));
   probe.start();
 </script>
 
@@ -51,7 +53,7 @@
       <State tone="bad">No writes</State>
       <span class="data">{sentence(blocker.data)} {isLost ? `What you see is from ${time(connection.lostAt)}.` : ''}</span>
     </p>
-  {:else if isLost && !isExplained}
+  {:else if isLost && !isExplained && !isSilenceShown}
     <p>
       <State tone="warning">Connection lost</State>
       <span>
@@ -59,7 +61,7 @@
         The page connects again by itself.
       </span>
     </p>
-  {:else if probe.silentSince > 0 && connection.lostAt === 0}
+  {:else if probe.silentSince > 0 && connection.lostAt === 0 && !isSilenceShown}
     <p>
       <State tone="warning">No answer</State>
       <span>This member has not answered since {time(probe.silentSince)}. What you see may be outdated.</span>

@@ -10,8 +10,8 @@ import { readPending, titleOfChange } from '../configuration/pending';
 import { ago, authorOf, personOf } from '../parts/format';
 import type { Entry, Group } from '../parts/Picker.svelte';
 import { router } from '../router.svelte';
-import { type Flag, isDisabled, isSwitched, readSwitcher } from '../screens/flags/flag';
-import { stateText } from '../screens/flags/state';
+import { type Flag, hasAudience, isDisabled, isSwitched, readSwitcher } from '../screens/flags/flag';
+import { isOn, stateText } from '../screens/flags/state';
 
 /** Users with the longest word in their names, of which those with all words are shown. */
 const PEOPLE_MAX = 1_000;
@@ -26,6 +26,7 @@ const ACTIONS = {
   switch: /^(switch|turn|off|on|disable|enable|kill|stop)$/i,
   off: /^(off|disable|kill|stop)$/i,
   on: /^(on|enable)$/i,
+  enable: /^enable$/i,
   everywhere: /^everywhere$/i,
   rotate: /^(rotate|renew)$/i,
 };
@@ -58,9 +59,19 @@ async function readSwitches(words: readonly string[], environments: readonly str
   const typed = others.length > 1 ? others.findLast((word) => environments.includes(word)) : undefined;
   const environment = typed ?? router.environment;
   const { flags } = await read(others.filter((word) => word !== typed).join(' '), signal, environment);
-  const entries = flags.filter((one) => one.definition).map(async ({ application, flag: name, definition }, place): Promise<Entry> => {
+  const entries = flags.filter((one) => one.definition).map(async ({ application, flag: name, definition, summary }, place): Promise<Entry> => {
     const flag = JSON.parse(definition) as Flag;
-    const enables = !says(ACTIONS.off) && (says(ACTIONS.on) || isDisabled(flag));
+    // Search results do not say whether everybody gets the same. The summary is then the name of that variant.
+    const isUniform = Object.hasOwn(flag.variants, summary) || !hasAudience(flag);
+    const isOff = !isOn({ flag, summary, isUniform });
+    const enables = !says(ACTIONS.off) && (says(ACTIONS.on) || isOff || isDisabled(flag));
+
+    // "Enable" asks for less than "turn on", unless the flag is enabled already.
+    if (enables && isOff && !says(ACTIONS.everywhere) && !(says(ACTIONS.enable) && isDisabled(flag))) {
+      const address = router.to('flags', { app: application, flag: name, env: environment, do: 'turn-on' });
+      return { title: `Turn on ${name} in ${environment || 'the defaults'}`, detail: application, icon: 'flags', address };
+    }
+
     // No environment can enable what is disabled everywhere.
     const everywhere = says(ACTIONS.everywhere) || (enables && flag.killed === true);
     const [state, where] = [enables ? 'on' : 'off', everywhere ? 'everywhere' : `in ${environment || 'the defaults'}`];

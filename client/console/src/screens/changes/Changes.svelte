@@ -2,7 +2,7 @@
 <script lang="ts">
   import { below, May } from '../../api/may.svelte';
   import { Resource } from '../../api/resource.svelte';
-  import { type Pending, PLANS_MAX, readPending, readPlans, withPlan } from '../../configuration/pending';
+  import { PLANS_MAX, readPending, readPlans, withPlan } from '../../configuration/pending';
   import { command, option } from '../../parts/command';
   import Empty from '../../parts/Empty.svelte';
   import Filter from '../../parts/Filter.svelte';
@@ -15,8 +15,6 @@
   import { router } from '../../router.svelte';
   import AppliedChange from './AppliedChange.svelte';
   import AppliedList from './AppliedList.svelte';
-  import Decided from './Decided.svelte';
-  import type { Decision } from './decision';
   import Labels from './Labels.svelte';
   import { periodOf } from './period';
   import WaitingChange from './WaitingChange.svelte';
@@ -43,13 +41,6 @@
     return ids.length > 0 && !isHistory && !isLabels ? (signal) => readPlans(ids, signal) : undefined;
   }, ['changes', 'config']);
   const found = $derived(matching.map((one) => withPlan(one, one.plan ?? plans.data?.get(one.id))));
-
-  /** The last decision in the list. */
-  let decided = $state.raw<{ change: Pending; decision: Decision }>();
-  function finish(change: Pending, decision: Decision): void {
-    decided = { change, decision };
-    waiting.refresh();
-  }
 </script>
 
 {#if router.get('waiting')}{#key router.get('waiting')}<WaitingChange id={router.get('waiting')} />{/key}
@@ -77,7 +68,6 @@
     {:else if isHistory}
       <AppliedList text={find.value.trim()} />
     {:else}
-      {#if decided}{#key decided}<div class="decided"><Decided {...decided} /></div>{/key}{/if}
       <Loaded of={waiting}>
         {#snippet children(changes)}
           {#if changes.length === 0}
@@ -88,16 +78,10 @@
           {:else}
             {#if changes.length > 10 || router.get('find')}<p class="tools"><Filter name="find" label="Person, reason or ticket" /></p>{/if}
             {#if found.length === 0}<Empty title="No waiting change contains “{find.value}”" />{/if}
-            <WaitingList changes={found} ondone={finish} />
+            <WaitingList changes={found} />
           {/if}
         {/snippet}
       </Loaded>
     {/if}
   </Screen>
 {/if}
-
-<style>
-  .decided {
-    margin-bottom: 12px;
-  }
-</style>

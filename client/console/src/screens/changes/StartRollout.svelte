@@ -1,10 +1,18 @@
 <!-- Gives the values of a waiting change to some instances first. -->
 <script lang="ts">
-  import Action from '../../parts/Action.svelte';
+  import { post } from '../../api/request';
   import { command } from '../../parts/command';
+  import FormDialog from '../../parts/FormDialog.svelte';
   import { router } from '../../router.svelte';
+  import { requireUnchanged } from './decision';
 
-  const { change, onclose }: { change: string; onclose: () => void } = $props();
+  interface Props {
+    change: string;
+    /** The hash of the version that the page has displayed. */
+    seen: string;
+    onclose: () => void;
+  }
+  const { change, seen, onclose }: Props = $props();
 
   const PLANS: Record<string, string> = {
     canary: '1 %, 10 % and 50 % of the instances, 10 minutes each',
@@ -13,21 +21,15 @@
   };
   let plan = $state('canary');
 
-  function show(): void {
+  async function submit(): Promise<void> {
+    await requireUnchanged(change, seen);
+    await post('/v1/rollouts', { change, plan_name: plan });
     onclose();
     router.open(router.to('rollouts', { change }));
   }
 </script>
 
-<Action
-  title="Roll out {change}"
-  action="Start"
-  path="/v1/rollouts"
-  body={{ change, plan_name: plan }}
-  commands={[command('rollout', 'start', change, '--plan', plan)]}
-  {onclose}
-  ondone={show}
->
+<FormDialog title="Roll out {change}" action="Start" commands={[command('rollout', 'start', change, '--plan', plan)]} {submit} {onclose}>
   <fieldset>
     <legend>Who gets the new values first?</legend>
     {#each Object.entries(PLANS) as [name, meaning] (name)}
@@ -35,7 +37,7 @@
     {/each}
   </fieldset>
   <p class="muted">The rollout stops by itself if instances reject the values or report more errors. Own steps: <code>meridian rollout start --help</code></p>
-</Action>
+</FormDialog>
 
 <style>
   fieldset {

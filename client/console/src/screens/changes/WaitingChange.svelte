@@ -39,9 +39,10 @@
   const may = $derived(permittedBy(plan.data));
   const reading = new May(() => plan.data && { values: onChange('read', plan.data.items) });
   const me = $derived(reviewer());
-  /** The user approves what was shown first. If the content or its effect changes, they must look again. */
+  /** Every decision covers the version that was shown first. If the content or its effect changes, they must look again. */
   let seen = $state('');
   let isBusy = $state(false);
+  let hasApprovedHere = $state(false);
   let problem = $state.raw<Problem>();
 
   $effect(() => {
@@ -51,13 +52,15 @@
   const isOther = $derived(!!plan.data && seen !== '' && hashOf(plan.data) !== seen);
   const isOwn = $derived(plan.data?.author === me);
   const isComplete = $derived(!!plan.data && isReady(plan.data, clock.now));
-  const canApply = $derived(isComplete && !rollouts.has(id) && may.apply);
+  const canApply = $derived(isComplete && !rollouts.has(id) && may.apply && !isOther);
   const canApprove = $derived(!!plan.data && may.approve && awaits(plan.data, me) && !isOther && plan.data.moved.length === 0);
   const objections = $derived(plan.data ? objectionsOf(plan.data) : []);
   const canDecline = $derived(!!plan.data && may.approve && !isOwn && !isOther && !hasDeclined(plan.data, me));
+  const canRebase = $derived(may.propose && (!!plan.data?.moved.length || (isOwn && objections.length > 0)));
+  const isApproved = $derived(!!plan.data?.approvals.some(({ who }) => who === me));
   const close = () => router.change({ do: undefined });
 
-  async function act(verb: Exclude<Decision, 'decline'>): Promise<void> {
+  async function act(verb: Decision): Promise<void> {
     isBusy = true;
     problem = undefined;
     // An operator applies changes whose pages they may not open afterwards.
@@ -65,6 +68,7 @@
     const description = plan.data?.description;
     try {
       await decide(id, verb, seen);
+      hasApprovedHere = verb === 'approve';
       if (verb === 'rebase') seen = '';
       if (verb === 'apply' && isClosed) {
         router.open(router.to('changes'));
@@ -78,6 +82,9 @@
     }
     isBusy = false;
   }
+
+  /** The button that has approved is disabled now, so its result gets the focus. */
+  const takeFocus = (note: HTMLElement) => void (hasApprovedHere && note.focus());
 
   function press(event: KeyboardEvent): void {
     const letter = shortcuts.letter(event);
@@ -93,22 +100,18 @@
 
 <Screen title={plan.data?.reason || `Change ${id}`} command={command('change', 'plan', id)}>
   {#snippet actions()}
+    <!-- Buttons are disabled instead of removed. Otherwise an action of somebody else would move another one under the pointer. -->
     {#if plan.data}
-      {#if canApprove}
-        <button class="button" class:primary={!isComplete} type="button" disabled={isBusy} onclick={() => act('approve')}>Approve</button>
+      {#if may.approve && !isOwn}
+        <button class="button" class:primary={canApprove && !isComplete} type="button" disabled={isBusy || !canApprove} onclick={() => act('approve')}>Approve</button>
+        <button class="button" type="button" disabled={isBusy || !canDecline} onclick={() => router.change({ do: 'decline' })}>Decline…</button>
       {/if}
-      {#if canDecline}
-        <button class="button" type="button" disabled={isBusy} onclick={() => router.change({ do: 'decline' })}>Decline…</button>
-      {/if}
-      {#if canApply}
-        <button class="button primary" type="button" disabled={isBusy} onclick={() => act('apply')}>Apply</button>
-        <button class="button" type="button" disabled={isBusy} onclick={() => router.change({ do: 'rollout' })}>Roll out…</button>
-      {/if}
-      {#if (plan.data.moved.length > 0 || (isOwn && objections.length > 0)) && may.propose}
-        <button class="button primary" type="button" disabled={isBusy} onclick={() => act('rebase')}>Propose again on the current configuration</button>
+      {#if may.apply}
+        <button class="button" class:primary={canApply} type="button" disabled={isBusy || !canApply} onclick={() => act('apply')}>Apply</button>
+        <button class="button" type="button" disabled={isBusy || !canApply} onclick={() => router.change({ do: 'rollout' })}>Roll out…</button>
       {/if}
       {#if may.propose}
-        <button class="button danger" type="button" disabled={isBusy} onclick={() => act('withdraw')}>Withdraw</button>
+        <button class="button danger" type="button" disabled={isBusy || isOther} onclick={() => act('withdraw')}>Withdraw</button>
       {/if}
     {/if}
   {/snippet}
@@ -130,6 +133,12 @@
               <p class="data"><State tone="warning">Your approval will not count for {deniedEnvironments(data)}: you may not approve everything that changes there.</State></p>
             {:else if canApprove && data.effects_hidden > 0}
               <p><State tone="warning">It also changes documents that you may not see. Where it does, it needs the approval of somebody who may approve those, too.</State></p>
+            {/if}
+            {#if isApproved}
+              <p class="data approved" role="status" tabindex="-1" {@attach takeFocus}>
+                {#if deniedEnvironments(data)}<State tone="warning">Your approval does not count for {deniedEnvironments(data)}.</State>
+                {:else}<State tone="good">You have approved this change.</State>{/if}
+              </p>
             {/if}
             {#each objections as one (one.who)}
               <p class="data" role="alert"><State tone="bad"><strong>Declined by <bdi>{identityOf(one.who_name || one.who)}</bdi></strong></State>: {one.text}</p>
@@ -154,6 +163,9 @@
               <p><State tone="warning">It cannot be applied until it is proposed again, which replaces what others have set for the same values or rules.</State></p>
             {:else if data.trigger === 'approval'}<p><State tone="pending">It is applied as soon as it has all approvals.</State></p>
             {:else if canApprove && data.trigger === 'request'}<p class="muted">Approving does not apply it.</p>{/if}
+            {#if canRebase}
+              <div><button class="button primary" type="button" disabled={isBusy || isOther} onclick={() => act('rebase')}>Propose again on the current configuration</button></div>
+            {/if}
             {#if isOwn && !isComplete && objections.length === 0}
               <div>
                 <p class="muted">Somebody else must approve your change.</p>
@@ -173,7 +185,13 @@
   </div>
 </Screen>
 
-{#if router.get('do') === 'rollout'}<StartRollout change={id} onclose={close} />{/if}
+{#if router.get('do') === 'rollout'}<StartRollout change={id} {seen} onclose={close} />{/if}
 {#if router.get('do') === 'decline' && plan.data}
   <Decline {id} title={titleOfChange({ ...plan.data, id })} hash={seen} ondone={() => plan.refresh()} onclose={close} />
 {/if}
+
+<style>
+  .approved {
+    outline: none;
+  }
+</style>

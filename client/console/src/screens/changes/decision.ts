@@ -1,9 +1,9 @@
 // Approving, declining and applying a waiting change.
 
 import { objectionsOf } from '../../api/approval';
-import type { Plan } from '../../api/configuration';
+import { hashOf, type Plan, readWaitingPlan } from '../../api/configuration';
 import { connection } from '../../api/connection.svelte';
-import { path, send } from '../../api/request';
+import { path, Problem, send } from '../../api/request';
 import { needsOf } from '../../configuration/effects';
 
 /** Whether a change can be applied now. */
@@ -16,10 +16,23 @@ const OWN_NAME = 'console';
 export const reviewer = (): string => (connection.access.state === 'signed-in' ? connection.access.actor : `as:${OWN_NAME}`);
 export const reviewerHeaders = (): Record<string, string> => (connection.access.state === 'open' ? { 'Meridian-As': OWN_NAME } : {});
 
-export type Decision = 'approve' | 'decline' | 'apply' | 'rebase' | 'withdraw';
+export type Decision = 'approve' | 'apply' | 'rebase' | 'withdraw';
 
-/** `seen` is the hash of the change that the user has looked at. */
-export async function decide(id: string, decision: Exclude<Decision, 'decline'>, seen: string): Promise<void> {
-  if (decision === 'withdraw') await send('DELETE', path`/v1/waiting/${id}`);
-  else await send('POST', `${path`/v1/waiting/${id}`}/${decision}`, decision === 'approve' ? { query: { hash: seen }, headers: reviewerHeaders() } : {});
+/** The page may have missed the event of a replacement, and the member checks the hash only for approving and declining. */
+export async function requireUnchanged(id: string, seen: string): Promise<void> {
+  const present = await readWaitingPlan(id, new AbortController().signal);
+  if (hashOf(present) === seen) return;
+  throw new Problem({ status: 409, code: 'CHANGE_REPLACED', message: 'Nothing was done, because the change or its effect is different now.' });
+}
+
+/** `seen` is the hash of the version that the page has displayed. */
+export async function decide(id: string, decision: Decision, seen: string): Promise<void> {
+  const address = path`/v1/waiting/${id}`;
+  if (decision === 'approve') {
+    await send('POST', `${address}/approve`, { query: { hash: seen }, headers: reviewerHeaders() });
+    return;
+  }
+
+  await requireUnchanged(id, seen);
+  await (decision === 'withdraw' ? send('DELETE', address) : send('POST', `${address}/${decision}`));
 }

@@ -4,8 +4,8 @@
   import { probe } from '../../api/probe.svelte';
   import { repeat, Resource } from '../../api/resource.svelte';
   import { command } from '../../parts/command';
-  import { count } from '../../parts/format';
-  import Loaded from '../../parts/Loaded.svelte';
+  import { count, time } from '../../parts/format';
+  import ProblemNote from '../../parts/ProblemNote.svelte';
   import Screen from '../../parts/Screen.svelte';
   import State from '../../parts/State.svelte';
   import Charts from './Charts.svelte';
@@ -27,59 +27,57 @@
 </script>
 
 <Screen title="Cluster" command={command('status')}>
-  <Loaded of={cluster}>
-    {#snippet children(data)}
-      <div class="stack" class:isBelowProblem={!!cluster.problem}>
-        {#if isSilent}
-          <section class="answer">
-            <State tone="warning"><strong>This member does not answer</strong></State>
-            <p class="row">
-              What follows is outdated. Other members can know more:
-              {#each addresses(data.members) as address (address)}<a class="data" href="{address}/ui/#/cluster">{address}</a>{:else}there are none.{/each}
-            </p>
-          </section>
-        {:else if data.verdict}
-          <Verdict verdict={data.verdict} />
-        {/if}
-
-        <section class="part" class:isOutdated={isSilent} aria-label="Regions and members">
-          <Topology cluster={data} />
-          {#if data.members.length === 1}
-            <p class="muted">
-              Production needs three members or more. <code>meridian dev --nodes 3</code> starts a local cluster;
-              <code>meridian member add</code> adds members to this one.
-            </p>
-          {/if}
+  <!-- `Loaded` would add a second warning above older data. -->
+  {#if cluster.data}
+    {@const data = cluster.data}
+    <div class="stack">
+      {#if isSilent}
+        <section class="answer">
+          <State tone="warning"><strong>This member does not answer</strong></State>
+          {#if cluster.problem?.status}<p class="data">{cluster.problem.message}</p>{/if}
+          <p class="row">
+            What follows is from {time(cluster.receivedAt)} and may be outdated. Other members can know more:
+            {#each addresses(data.members) as address (address)}<a class="data" href="{address}/ui/#/cluster">{address}</a>{:else}there are none.{/each}
+          </p>
         </section>
+      {:else if data.verdict}
+        <Verdict verdict={data.verdict} />
+      {/if}
 
-        {#if data.activity}
-          <section class="part" class:isOutdated={isSilent}>
-            <h2>Last minutes</h2>
-            {#if data.members.some((one) => !one.answered)}<p class="muted">Writes through members that do not answer are missing.</p>{/if}
-            <Charts activity={data.activity} />
-          </section>
+      <section class="part" class:isOutdated={isSilent} aria-label="Regions and members">
+        <Topology cluster={data} />
+        {#if data.members.length === 1}
+          <p class="muted">
+            Production needs three members or more. <code>meridian dev --nodes 3</code> starts a local cluster;
+            <code>meridian member add</code> adds members to this one.
+          </p>
         {/if}
+      </section>
 
+      {#if data.activity}
         <section class="part" class:isOutdated={isSilent}>
-          <h2>Members</h2>
-          <Members members={data.members} />
-          <dl class="facts">
-            <div><dt>Term</dt><dd>{count(data.term)}</dd></div>
-            <div><dt>Epoch</dt><dd>{count(data.epoch)}</dd></div>
-            <div><dt>Cluster</dt><dd class="mono">{data.cluster_id}</dd></div>
-            <div><dt>Alarms</dt><dd class="data">{data.alarms.join(', ') || 'none'}</dd></div>
-          </dl>
+          <h2>Last minutes</h2>
+          {#if data.members.some((one) => !one.answered)}<p class="muted">Writes through members that do not answer are missing.</p>{/if}
+          <Charts activity={data.activity} />
         </section>
-      </div>
-    {/snippet}
-  </Loaded>
+      {/if}
+
+      <section class="part" class:isOutdated={isSilent}>
+        <h2>Members</h2>
+        <Members members={data.members} />
+        <dl class="facts">
+          <div><dt>Term</dt><dd>{count(data.term)}</dd></div>
+          <div><dt>Epoch</dt><dd>{count(data.epoch)}</dd></div>
+          <div><dt>Cluster</dt><dd class="mono">{data.cluster_id}</dd></div>
+          <div><dt>Alarms</dt><dd class="data">{data.alarms.join(', ') || 'none'}</dd></div>
+        </dl>
+      </section>
+    </div>
+  {:else if cluster.problem}<ProblemNote problem={cluster.problem} />
+  {:else}<p class="loading muted">Loading…</p>{/if}
 </Screen>
 
 <style>
-  .isBelowProblem {
-    margin-top: 24px;
-  }
-
   .part {
     display: grid;
     grid-template-columns: minmax(0, 1fr);

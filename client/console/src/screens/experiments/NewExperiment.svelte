@@ -9,6 +9,7 @@
   import Icon from '../../parts/Icon.svelte';
   import { router } from '../../router.svelte';
   import { readDefinitions } from '../flags/flag';
+  import { titleOf } from '../flags/rules';
 
   const { onclose }: { onclose: () => void } = $props();
 
@@ -45,7 +46,7 @@
   /** Only a rule that splits users can be measured. */
   const splits = $derived(
     Object.entries(definitions.data?.flags ?? {}).flatMap(([flag, { rules }]) =>
-      (rules ?? []).flatMap((rule) => (rule.split && rule.split.length > 1 ? [{ flag, rule: rule.name, variants: rule.split.map(([variant]) => variant) }] : [])),
+      (rules ?? []).flatMap((rule) => (rule.split && rule.split.length > 1 ? [{ flag, rule: rule.name, title: titleOf(rule), variants: rule.split.map(([variant]) => variant) }] : [])),
     ),
   );
   const chosen = $derived(splits.find((one) => one.flag === fields.flag && one.rule === fields.rule));
@@ -125,7 +126,7 @@
       <span>Flag and rule</span>
       <select class="input" value={chosen ? String(splits.indexOf(chosen)) : ''} onchange={(event) => choose(event.currentTarget.value)}>
         <option value="" disabled>choose</option>
-        {#each splits as one, place (place)}<option value={String(place)}>{one.flag}, rule {one.rule}: {one.variants.join(', ')}</option>{/each}
+        {#each splits as one, place (place)}<option value={String(place)}>{one.flag}, rule {one.title}: {one.variants.join(', ')}</option>{/each}
       </select>
       {#if splits.length === 0}
         <span>

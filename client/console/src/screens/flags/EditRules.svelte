@@ -8,11 +8,10 @@
   import { pretty } from '../../parts/format';
   import Icon from '../../parts/Icon.svelte';
   import State from '../../parts/State.svelte';
-  import { conditionText } from './condition';
   import { type Flag, type Rule, served } from './flag';
   import FlagDialog from './FlagDialog.svelte';
   import RuleFields from './RuleFields.svelte';
-  import { faultOf, formOfRule, isGeneral, newRule, type RuleForm, ruleOf, withAdded } from './rules';
+  import { audienceOf, faultOf, formOfRule, isGeneral, nameOf, newRule, type RuleForm, ruleOf, withAdded } from './rules';
   import Trial from './Trial.svelte';
 
   interface Props {
@@ -31,7 +30,7 @@
   // Both views are one field, because they show the same list.
   const form = new Fields(draft, () => ({ list: { rules: (flag.rules ?? []).map(formOfRule), json: '' } }), {
     revision: () => revision,
-    describe: ({ list }) => list.rules.map((rule) => `${rule.name}${rule.enables ? '' : ' (skipped)'}: ${summary(rule, '')}`).join('\n'),
+    describe: ({ list }) => list.rules.map((rule) => `${rule.name || 'rule'}${rule.enables ? '' : ' (skipped)'}: ${summary(rule, '')}`).join('\n'),
     merge: (before, mine, theirs) => {
       const rules = mine.list.json ? undefined : withAdded(before.list.rules, mine.list.rules, theirs.list.rules);
       return rules && { list: { rules, json: '' } };
@@ -44,7 +43,7 @@
   let open = $state((() => (flag.rules?.length === 1 ? form.values.list.rules[0]?.id : undefined))());
   const isJsonView = $derived(fields.json !== '');
 
-  const names = $derived(fields.rules.map((rule) => rule.name));
+  const names = $derived(fields.rules.map(nameOf));
   const faults = $derived(fields.rules.map((rule) => faultOf(rule, names)));
   const written = $derived.by(() => {
     if (isJsonView) return isJson(fields.json) ? fields.json : undefined;
@@ -55,8 +54,8 @@
 
   function summary(rule: RuleForm, fault: string): string {
     if (fault) return fault;
-    const { if: condition, ...result } = ruleOf(rule);
-    return `${condition === undefined ? 'everybody' : conditionText(condition)}: ${served(result)}`;
+    const stored = ruleOf(rule);
+    return `${audienceOf(stored)}: ${served(stored)}`;
   }
 
   function add(): void {
@@ -91,17 +90,18 @@
     {:else}
       <ol>
         {#each fields.rules as rule, at (rule.id)}
+          {@const label = rule.name || `rule ${at + 1}`}
           <li class="rule">
             <div class="head">
               <button class="toggle" type="button" aria-expanded={open === rule.id} onclick={() => (open = open === rule.id ? undefined : rule.id)}>
                 <Icon name="chevron" />
-                <span class="data"><strong>{rule.name || 'new rule'}</strong> <span class="muted">{summary(rule, faults[at] ?? '')}</span></span>
+                <span class="data"><strong>{rule.name}</strong> <span class:muted={!!rule.name || !!faults[at]}>{summary(rule, faults[at] ?? '')}</span></span>
               </button>
               <div class="controls">
-                <label><input type="checkbox" bind:checked={rule.enables} aria-label="Use {rule.name}" />Use</label>
-                <button class="button quiet small" type="button" disabled={at === 0} aria-label="Move {rule.name} up" onclick={() => move(at, at - 1)}>Up</button>
-                <button class="button quiet small" type="button" disabled={at === fields.rules.length - 1} aria-label="Move {rule.name} down" onclick={() => move(at, at + 1)}>Down</button>
-                <button class="button quiet small" type="button" aria-label="Remove {rule.name}" onclick={() => fields.rules.splice(at, 1)}>Remove</button>
+                <label><input type="checkbox" bind:checked={rule.enables} aria-label="Use {label}" />Use</label>
+                <button class="button quiet small" type="button" disabled={at === 0} aria-label="Move {label} up" onclick={() => move(at, at - 1)}>Up</button>
+                <button class="button quiet small" type="button" disabled={at === fields.rules.length - 1} aria-label="Move {label} down" onclick={() => move(at, at + 1)}>Down</button>
+                <button class="button quiet small" type="button" aria-label="Remove {label}" onclick={() => fields.rules.splice(at, 1)}>Remove</button>
               </div>
             </div>
             {#if open === rule.id}<div class="body"><RuleFields {rule} {variants} {segments} /></div>{/if}
@@ -114,7 +114,7 @@
       {#if !isJsonView}<button class="button" type="button" onclick={add}><Icon name="plus" />Add a rule</button>{/if}
       <button class="button quiet" type="button" disabled={written === undefined} onclick={switchView}>{isJsonView ? 'Show as forms' : 'Show as JSON'}</button>
     </div>
-    <Trial {application} {environment} {name} {edits} />
+    <Trial {application} {environment} {name} rules={isJsonView || written === undefined ? (flag.rules ?? []) : fields.rules.map(ruleOf)} {edits} />
   {/snippet}
 </FlagDialog>
 

@@ -12,16 +12,17 @@
   import Table from '../../parts/Table.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
-  import { conditionText } from './condition';
   import EditFlag from './EditFlag.svelte';
   import EditRules from './EditRules.svelte';
-  import { isDisabled, isExpired, isPublic, nextStep, pathOf, percent, readUsage, type Rule, served, splitOf, staysOn } from './flag';
+  import { isDisabled, isExpired, isNamed, isPublic, nextStep, pathOf, percent, readUsage, served, splitOf, staysOn } from './flag';
   import FlagHistory from './FlagHistory.svelte';
   import RollOut from './RollOut.svelte';
+  import { audienceOf } from './rules';
   import { type FlagState, isInactive, stateText, toneOf } from './state';
   import Switch from './Switch.svelte';
   import Switcher from './Switcher.svelte';
   import Trial from './Trial.svelte';
+  import TurnOn from './TurnOn.svelte';
   import WithStored from './WithStored.svelte';
 
   interface Props {
@@ -58,7 +59,6 @@
   const isLaunched = $derived(!isInactive(of) && of.isUniform);
   /** Disabling it would change nothing for anybody. */
   const isDormant = $derived(isInactive(of) && !isDisabled(flag));
-  const condition = (rule: Rule) => (rule.if === undefined ? 'everybody' : conditionText(rule.if));
 </script>
 
 <div class="stack">
@@ -135,8 +135,8 @@
               {@const shares = splitOf(rule, clock.now)}
               {@const next = nextStep(rule, clock.now)}
               <tr>
-                <td class="data strong">{rule.name}{rule.enabled === false ? ' (skipped)' : ''}</td>
-                <td class="data">{condition(rule)}</td>
+                <td class={isNamed(rule) ? 'data strong' : 'muted'}>{isNamed(rule) ? rule.name : 'unnamed'}{rule.enabled === false ? ' (skipped)' : ''}</td>
+                <td class="data">{audienceOf(rule)}</td>
                 <td class="data">
                   {served(rule, clock.now)}
                   {#if (rule.split?.length ?? 0) > 1 && environment && may.is('experiment')}
@@ -159,7 +159,7 @@
       </Table>
     </section>
 
-    <Trial {application} {environment} {name} {environments} />
+    <Trial {application} {environment} {name} rules={flag.rules ?? []} {environments} />
   {/if}
 
   <section class="form">
@@ -196,6 +196,8 @@
 
 {#if /^(on|off)(-everywhere)?$/.test(action)}
   {#key action}<Switch {of} enables={action.startsWith('on')} everywhere={action.endsWith('-everywhere')} {onclose} />{/key}
+{:else if action === 'turn-on'}
+  <TurnOn {of} {onclose} />
 {:else if action === 'rollout'}
   <RollOut {application} {place} {name} {flag} {revision} {onclose} />
 {:else if action === 'code'}

@@ -10,9 +10,10 @@
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
   import { type Flag, isDisabled, isExpired, isPublic, type LastUse, UNUSED, UNUSED_MS, USAGE_ENVIRONMENTS_MAX } from './flag';
-  import { type FlagState, hasState, isInactive, stateText, toneOf } from './state';
+  import { type FlagState, hasState, isOn, stateText, toneOf } from './state';
   import Switch from './Switch.svelte';
   import Toggle from './Toggle.svelte';
+  import TurnOn from './TurnOn.svelte';
 
   interface Props {
     states: readonly FlagState[];
@@ -59,12 +60,18 @@
       return !wanted || [...row.cells.values()].some((one) => hasState(one, wanted));
     }),
   );
-  const address = ({ application, name }: Row, environment: string, action?: string) => router.to('flags', { app: application, flag: name, env: environment, do: action });
+  const address = ({ application, name }: Pick<Row, 'application' | 'name'>, environment: string, action?: string) => router.to('flags', { app: application, flag: name, env: environment, do: action });
 
   /** The flag whose switch was pressed. The list stays behind its dialog. */
   const action = $derived(router.get('do'));
-  const switched = $derived(/^(on|off)$/.test(action) ? states.find((one) => keyOf(one) === router.get('of') && one.environment === router.get('at')) : undefined);
-  const press = (one: FlagState) => router.change({ do: isDisabled(one.flag) ? 'on' : 'off', of: keyOf(one), at: one.environment });
+  const switched = $derived(/^(turn-on|on|off)$/.test(action) ? states.find((one) => keyOf(one) === router.get('of') && one.environment === router.get('at')) : undefined);
+  const onclose = () => router.change({ do: undefined, of: undefined, at: undefined });
+
+  function press(one: FlagState): void {
+    // Such a flag serves `true` while it is disabled, so only another variant for that case turns it off.
+    if (isOn(one) && isDisabled(one.flag)) router.open(address(one, one.environment, 'details'));
+    else router.change({ do: isOn(one) ? 'off' : 'turn-on', of: keyOf(one), at: one.environment });
+  }
 </script>
 
 {#if wanted === UNUSED && !usage.isLoading && !isCertain}
@@ -103,9 +110,8 @@
                   <div class="cell">
                     <Toggle
                       label="{keyOf(row)} in {environment || 'the defaults'}"
-                      isEnabled={!isDisabled(here.flag)}
-                      isInactive={isInactive(here)}
-                      canPress={isDisabled(here.flag) ? here.mayChange : here.mayDisable}
+                      isOn={isOn(here)}
+                      canPress={isOn(here) && !isDisabled(here.flag) ? here.mayDisable : here.mayChange}
                       onpress={() => press(here)}
                     />
                     <a class={toneOf(here)} href={address(row, environment, here.mayChange && !isDisabled(here.flag) ? 'rollout' : undefined)}>{stateText(here)}</a>
@@ -130,7 +136,8 @@
 
 {#if switched}
   {#key `${action} ${keyOf(switched)} ${switched.environment}`}
-    <Switch of={switched} enables={action === 'on'} everywhere={false} onclose={() => router.change({ do: undefined, of: undefined, at: undefined })} />
+    {#if action === 'turn-on'}<TurnOn of={switched} {onclose} />
+    {:else}<Switch of={switched} enables={action === 'on'} everywhere={false} {onclose} />{/if}
   {/key}
 {/if}
 

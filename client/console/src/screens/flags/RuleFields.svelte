@@ -2,7 +2,7 @@
 <script lang="ts">
   import Icon from '../../parts/Icon.svelte';
   import ConditionFields from './ConditionFields.svelte';
-  import type { RuleForm } from './rules';
+  import { generateName, type RuleForm } from './rules';
 
   interface Props {
     /** Changed in place. */
@@ -25,8 +25,8 @@
 
 <div class="form">
   <div class="field">
-    <label class="field"><span>Name</span><input class="input" bind:value={rule.name} spellcheck="false" /></label>
-    <span class="muted">Summaries call the users of the rule by this name, as in “on for staff”.</span>
+    <label class="field"><span>Name</span><input class="input" bind:value={rule.name} oninput={() => (rule.generated ||= generateName())} placeholder="optional" spellcheck="false" /></label>
+    <span class="muted">Summaries call the users of the rule by this name, as in “on for staff”. Without a name, they show the condition.</span>
   </div>
   <ConditionFields condition={rule.condition} {segments} otherwise="everybody" />
   <label class="field">

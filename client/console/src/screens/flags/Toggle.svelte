@@ -1,20 +1,15 @@
-<!-- The switch of a flag. Pressing it changes nothing yet: it opens the dialog with the effect. -->
+<!-- The switch of a flag: whether anybody gets the feature. Pressing it changes nothing yet: it opens the dialog with the effect. -->
 <script lang="ts">
   interface Props {
     label: string;
-    isEnabled: boolean;
-    /** Whether nobody gets the feature. */
-    isInactive: boolean;
+    isOn: boolean;
     canPress: boolean;
     onpress: () => void;
   }
-  const { label, isEnabled, isInactive, canPress, onpress }: Props = $props();
-
-  const isIdle = $derived(isEnabled && isInactive);
-  const title = $derived(isIdle ? 'Enabled, but off for everybody' : isEnabled ? 'Enabled' : 'Disabled');
+  const { label, isOn, canPress, onpress }: Props = $props();
 </script>
 
-<button type="button" role="switch" class:isIdle aria-checked={isEnabled} aria-label={label} {title} disabled={!canPress} onclick={onpress}><span></span></button>
+<button type="button" role="switch" aria-checked={isOn} aria-label={label} title={isOn ? 'Turn off…' : 'Turn on…'} disabled={!canPress} onclick={onpress}><span></span></button>
 
 <style>
   /* The target is higher than the track, without moving the text beside it. */
@@ -49,17 +44,6 @@
   [aria-checked='true'] span {
     justify-content: end;
     background: var(--good);
-  }
-
-  /* Neither on, nor disabled: pressing it still stops the flag. */
-  .isIdle[aria-checked] span {
-    justify-content: center;
-    background: none;
-    box-shadow: inset 0 0 0 1px var(--control);
-  }
-
-  .isIdle span::before {
-    background: var(--control);
   }
 
   button:disabled {

@@ -11,19 +11,22 @@
   import State from '../../parts/State.svelte';
   import Table from '../../parts/Table.svelte';
   import { router } from '../../router.svelte';
-  import type { Explanation } from './flag';
+  import type { Explanation, Rule } from './flag';
+  import { titleOf } from './rules';
   import { deciding, PEOPLE_MAX, peopleOf, type Results, resultText, test, type TrialResult, typesOf } from './trial';
 
   interface Props {
     application: string;
     environment: string;
     name: string;
+    /** The rules of the flag in `environment`, after the edits. */
+    rules: readonly Rule[];
     /** A change that is not made. */
     edits?: readonly Edit[];
     /** Environments in which it can be tested, too. */
     environments?: readonly string[];
   }
-  const { application, environment, name, edits = [], environments = [] }: Props = $props();
+  const { application, environment, name, rules, edits = [], environments = [] }: Props = $props();
 
   const may = new May(() => ({ evaluate: onLayer('evaluate', { application, document: 'flags', place: environment ? `environment/${environment}` : 'defaults' }) }));
 
@@ -47,16 +50,23 @@
     for (const one of all) counts.set(resultText(one), (counts.get(resultText(one)) ?? 0) + 1);
     return [...counts].map(([variant, number]) => `${variant} ${number}`).join(', ');
   }
+
+  /** Other flags and environments can have another rule with the same generated name. */
+  function subjectOf(subject: string, isOwn: boolean): string {
+    const rule = isOwn ? rules.find((one) => subject === `rule ${one.name}`) : undefined;
+    return rule ? `rule ${titleOf(rule)}` : subject;
+  }
+
   const isMoved = ({ now, then }: Results, row: number) => !!then && resultText(now[row]) !== resultText(then[row]);
 </script>
 
-{#snippet steps(explained: Explanation)}
+{#snippet steps(explained: Explanation, isOwn: boolean)}
   <ol>
     {#each explained.steps as step, place (place)}
       <li class="data">
         <State tone={step.decision === 'decides' ? 'good' : 'neutral'}>{step.decision === 'decides' ? 'decides' : 'goes on'}</State>
-        <strong>{step.subject.replaceAll('`', '')}</strong>: {step.because.replaceAll('`', '')}
-        {#if step.explanation}{@render steps(step.explanation)}{/if}
+        <strong>{subjectOf(step.subject.replaceAll('`', ''), isOwn)}</strong>: {step.because.replaceAll('`', '')}
+        {#if step.explanation}{@render steps(step.explanation, false)}{/if}
       </li>
     {/each}
   </ol>
@@ -112,7 +122,10 @@
                       <td class="data">
                         {#if isMoved(one, row)}<span class="muted">{resultText(one.now[row])} →</span> <State tone="pending"><strong>{resultText(last)}</strong></State>
                         {:else}<strong>{resultText(last)}</strong>{/if}
-                        {#if last && !('error' in last)}<details><summary class="muted">{deciding(last)}</summary>{@render steps(last)}</details>{/if}
+                        {#if last && !('error' in last)}
+                          {@const isOwn = one.place === environment}
+                          <details><summary class="muted">{subjectOf(deciding(last), isOwn)}</summary>{@render steps(last, isOwn)}</details>
+                        {/if}
                       </td>
                     {/each}
                   </tr>

@@ -137,6 +137,9 @@ export function pathOf(...names: string[]): string {
 
 export const segmentPathOf = (name: string): string => pathOf(name).replace('/flags', '/segments');
 
+/** Every rule needs an identifier, so the console and imports generate one. The member recognizes the same form. */
+export const isNamed = ({ name }: Pick<Rule, 'name'>): boolean => !/^rule-\d+$/.test(name);
+
 export const isDisabled = ({ enabled, killed }: Flag): boolean => killed === true || enabled === false;
 
 /** Whether a switch would leave the flag as it is. */
@@ -186,6 +189,32 @@ export function rolloutOf(flag: Flag): { variant: string; percent: string } {
   const on = Object.entries(flag.variants).find(([, value]) => value === true);
   return { variant: rule?.serve ?? on?.[0] ?? Object.keys(flag.variants)[0] ?? '', percent: String(rule?.percent ?? '') };
 }
+
+/** Whether a variant means that a user does not get the feature. Without a variant, services use the default in their code. */
+export function isOffVariant({ variants, off }: Flag, variant: string | undefined): boolean {
+  if (variant === undefined || !Object.hasOwn(variants, variant)) return true;
+  const value = variants[variant];
+  return typeof value === 'boolean' ? !value : variant === off || variant === 'off';
+}
+
+/** Whether a rule decides for all users who reach it. */
+const isFinal = (rule: Rule): boolean => rule.enabled !== false && rule.if === undefined && !rule.ramp && (rule.percent ?? 100) === 100;
+
+/** Whether the definition gives the feature to some users while the flag is enabled. Conditions are assumed to match somebody. */
+export function hasAudience(flag: Flag): boolean {
+  const isOn = (variant: string | undefined) => !isOffVariant(flag, variant);
+  if (Object.values(flag.users ?? {}).some(isOn)) return true;
+
+  for (const rule of flag.rules ?? []) {
+    if (rule.enabled === false || rule.percent === 0) continue;
+    if (rule.logic !== undefined || isOn(rule.serve) || rule.split?.some(([variant, weight]) => weight > 0 && isOn(variant))) return true;
+    if (isFinal(rule)) return false;
+  }
+  return isOn(flag.default);
+}
+
+/** The rule that must serve a variant so that all remaining users get it. A rollout behind a rule for everybody would reach nobody. */
+export const lastRuleOf = ({ rules }: Flag): string => rules?.find(isFinal)?.name ?? ROLLOUT;
 
 /** What a rule serves, in words. */
 export function served(rule: Rule, now = Date.now()): string {

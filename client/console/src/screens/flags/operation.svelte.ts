@@ -10,6 +10,7 @@ import { Settled } from '../../parts/settled.svelte';
 export type Operation =
   | { create: { description: string; owner: string }; launch?: { place: string; rollout: { percent: string } } }
   | { rollout: { percent: string; variant: string; others?: string; enable: boolean } }
+  | { rule: { rule: string; serve: string; percent: string; enabled: boolean } }
   | { switch: { on: boolean; everywhere: boolean } }
   | { remove: Record<string, never> }
   /** The fields of a flag or a segment, as JSON. */
@@ -61,6 +62,11 @@ export class Prepared {
   /** Whether the edits belong to an earlier state of the form. */
   get isOutdated(): boolean {
     return !this.#settled.isCurrent || this.#answer.isOther;
+  }
+
+  /** Whether there is a request, and no answer to it yet. */
+  get isMissing(): boolean {
+    return this.#settled.value !== 'null' && !this.#answer.data;
   }
 
   /** Whether the definition is already as the form says. */

@@ -2,13 +2,16 @@
 
 import { read, write } from '../../api/json';
 import { localTime, pretty } from '../../parts/format';
-import { conditionOf, type ConditionForm, faultOfCondition, formOfCondition } from './condition';
-import type { Rule } from './flag';
+import { conditionOf, type ConditionForm, conditionText, faultOfCondition, formOfCondition } from './condition';
+import { isNamed, type Rule } from './flag';
 
 export interface RuleForm {
   /** Identifies the rule while its name is typed. */
   id: number;
+  /** Empty if nobody has named the rule. */
   name: string;
+  /** The identifier of the rule while it has no name. */
+  generated: string;
   enables: boolean;
   condition: ConditionForm;
   result: 'serve' | 'split' | 'logic';
@@ -30,7 +33,8 @@ export const universalTime = (local: string): string => new Date(local).toISOStr
 export function formOfRule(rule: Rule, id = 0): RuleForm {
   return {
     id,
-    name: rule.name,
+    name: isNamed(rule) ? rule.name : '',
+    generated: isNamed(rule) ? '' : rule.name,
     enables: rule.enabled !== false,
     condition: formOfCondition(rule.if),
     result: rule.serve !== undefined ? 'serve' : rule.split ? 'split' : 'logic',
@@ -43,11 +47,20 @@ export function formOfRule(rule: Rule, id = 0): RuleForm {
   };
 }
 
+/** Pending changes are merged by the names of their rules, so two people must not get the same one. */
+export const generateName = (): string => `rule-${1_000 + Math.floor(Math.random() * 9_000)}`;
+
+export const nameOf = ({ name, generated }: RuleForm): string => name.trim() || generated;
+
+/** The users to whom a rule applies, in words. */
+export const audienceOf = (rule: Pick<Rule, 'if'>): string => (rule.if === undefined ? 'everybody' : conditionText(rule.if));
+
+/** What follows the word "rule": its name, or `for country is US` if nobody has named it. */
+export const titleOf = (rule: Rule): string => (isNamed(rule) ? rule.name : `for ${audienceOf(rule)}`);
+
 /** A new rule, which nobody matches by accident: it has a condition to fill in. */
 export function newRule(variant: string): RuleForm {
-  // Waiting changes are merged by the names of their rules, so two people must not get the same one.
-  const name = `rule-${1_000 + Math.floor(Math.random() * 9_000)}`;
-  const rule = { ...formOfRule({ name, serve: variant }, Math.random()), source: '' };
+  const rule = { ...formOfRule({ name: generateName(), serve: variant }, Math.random()), source: '' };
   return { ...rule, condition: { join: 'all', tests: [{ attribute: '', comparison: 'equals', value: '', type: '' }], json: '' } };
 }
 
@@ -64,7 +77,7 @@ export function withAdded(before: RuleForm[], mine: RuleForm[], theirs: RuleForm
     if (rule.source) continue;
     // It stays before the same rule, such as a rollout.
     const next = mine.slice(place).find(({ source }) => source);
-    const at = all.findIndex(({ name }) => name === next?.name);
+    const at = all.findIndex((one) => !!next && nameOf(one) === nameOf(next));
     all.splice(at < 0 ? all.length : at, 0, rule);
   }
   return all;
@@ -78,7 +91,7 @@ export function ruleOf(form: RuleForm): Rule {
   const wanted = before && same(before.condition, form.condition) ? condition : conditionOf(form.condition);
   return {
     ...others,
-    name: form.name.trim(),
+    name: nameOf(form),
     ...(wanted !== undefined && { if: wanted }),
     ...(form.result === 'serve' && { serve: form.serve }),
     ...(form.result === 'split' && { split: form.split.map(({ variant, weight }): [string, number] => [variant, Number(weight)]) }),
@@ -95,8 +108,8 @@ const isShare = (text: string) => text.trim() !== '' && Number(text) >= 0 && Num
 
 /** What is missing in a rule; empty if it is complete. The server checks everything else. */
 export function faultOf(form: RuleForm, names: readonly string[]): string {
-  if (!form.name.trim()) return 'The rule needs a name.';
-  if (names.filter((name) => name === form.name).length > 1) return `There are two rules with the name ${form.name}.`;
+  if (!nameOf(form)) return 'The rule needs a name.';
+  if (names.filter((name) => name === nameOf(form)).length > 1) return `There are two rules with the name ${nameOf(form)}.`;
   if (form.result === 'split') {
     if (form.split.length === 0) return 'Add a variant.';
     if (!form.split.every(({ weight }) => /^\d+$/.test(weight.trim()))) return 'Shares of variants are whole numbers.';

@@ -3,7 +3,7 @@
 import type { Api } from '../../api/description';
 import { get, path, Problem } from '../../api/request';
 import type { Tone } from '../../parts/State.svelte';
-import { type Definitions, type Flag, isDisabled, isExpired, readDefinitions, staysOn } from './flag';
+import { type Definitions, type Flag, isDisabled, isExpired, isOffVariant, readDefinitions, staysOn } from './flag';
 
 /** What the user may do with the flags of an application in one environment, at once or after approval. */
 export interface Rights {
@@ -22,6 +22,9 @@ export interface FlagState extends Rights {
   /** Whether everybody gets one variant, whose name is the summary. */
   isUniform: boolean;
 }
+
+/** What the users of a flag get. */
+type Served = Pick<FlagState, 'flag' | 'summary' | 'isUniform'>;
 
 /** The flags of an application in one environment. */
 export interface Overview extends Definitions, Rights {
@@ -72,13 +75,16 @@ export async function readStates(places: readonly (readonly [string, string])[],
 }
 
 /** "Enabled" and "disabled" are about the switch, "on" and "off" are what users get. */
-export function stateText({ flag, summary, isUniform }: Pick<FlagState, 'flag' | 'summary' | 'isUniform'>): string {
+export function stateText({ flag, summary, isUniform }: Served): string {
   if (!isDisabled(flag)) return isUniform ? `${summary} for everybody` : summary;
   return `disabled${flag.killed ? ' everywhere' : ''}${staysOn(flag) ? ', but on' : ''}`;
 }
 
-/** Whether the flag is disabled, or everybody gets `false` or the variant `off` from it. */
-export const isInactive = ({ flag, summary, isUniform }: FlagState): boolean => isDisabled(flag) || (isUniform && (flag.variants[summary] === false || (summary === 'off' && flag.variants.off !== true)));
+/** Whether the flag is disabled, or everybody gets a variant that means "off". */
+export const isInactive = ({ flag, summary, isUniform }: Served): boolean => isDisabled(flag) || (isUniform && isOffVariant(flag, summary));
+
+/** Whether anybody gets the feature. The switch of a flag shows this. */
+export const isOn = (state: Served): boolean => (isDisabled(state.flag) ? staysOn(state.flag) : !isInactive(state));
 
 /** A disabled flag is a problem only if users still get the feature. */
 export const toneOf = (state: FlagState): Tone => (isDisabled(state.flag) && staysOn(state.flag) ? 'warning' : isInactive(state) ? 'neutral' : 'good');

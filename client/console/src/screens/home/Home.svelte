@@ -12,7 +12,6 @@
   import { repeat, Resource } from '../../api/resource.svelte';
   import FirstDialog from '../../configuration/first/FirstDialog.svelte';
   import FirstSteps from '../../configuration/first/FirstSteps.svelte';
-  import type { Pending } from '../../configuration/pending';
   import Timeline from '../../configuration/Timeline.svelte';
   import { clock } from '../../parts/clock.svelte';
   import { command } from '../../parts/command';
@@ -25,8 +24,7 @@
   import { router } from '../../router.svelte';
   import { sharedTasks } from '../../shell/tasks.svelte';
   import { shortId, summaryOf } from '../alerts/alert';
-  import Decided from '../changes/Decided.svelte';
-  import { type Decision, isReady } from '../changes/decision';
+  import { isReady } from '../changes/decision';
   import WaitingList from '../changes/WaitingList.svelte';
   import Verdict from '../cluster/Verdict.svelte';
   import { toneOf } from '../incidents/incident';
@@ -95,11 +93,6 @@
   const exceptions = new Resource(() => (mayReview ? readToReview : undefined), ['changes', 'config']);
   const toReview = $derived(exceptions.data ?? []);
   let reviewsShown = $state(TASKS_SHOWN);
-  let decided = $state.raw<{ change: Pending; decision: Decision }>();
-  function finish(change: Pending, decision: Decision): void {
-    decided = { change, decision };
-    tasks.refresh();
-  }
   const visits = readVisits();
   const needsUser = $derived(incidents.length + mine.length + toReview.length + tasks.firing.length + tasks.rollouts.length > 0);
   /** Until then, the page cannot say that nothing needs the user. */
@@ -116,8 +109,6 @@
   <div class="stack">
     {#if verdict}<Verdict {verdict} isBrief />{/if}
     {#if timeline.problem?.isTemporary && !isWorthShowing(timeline.problem)}<p class="muted">Tasks and recent changes cannot be read now, and may be outdated.</p>{/if}
-
-    {#if decided}{#key decided}<Decided {...decided} />{/key}{/if}
 
     {#if exceptions.problem && isWorthShowing(exceptions.problem)}<ProblemNote problem={exceptions.problem} />{/if}
 
@@ -136,7 +127,7 @@
             {@render others(incidents, 'incident', router.to('incidents'))}
           </ul>
         {/if}
-        {#if mine.length > 0}<WaitingList changes={mine.slice(0, TASKS_SHOWN)} ondone={finish} />{/if}
+        {#if mine.length > 0}<WaitingList changes={mine.slice(0, TASKS_SHOWN)} />{/if}
         {#if mine.length > TASKS_SHOWN}<ul>{@render others(mine, 'waiting change', router.to('changes'))}</ul>{/if}
         <ul>
           {#each tasks.firing.slice(0, TASKS_SHOWN) as alert (alert.id)}

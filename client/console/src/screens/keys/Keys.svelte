@@ -19,6 +19,7 @@
   import KeyDetails from './KeyDetails.svelte';
   import { Level } from './level.svelte';
   import NewKey from './NewKey.svelte';
+  import OtherTenants from './OtherTenants.svelte';
   import Restore from './Restore.svelte';
 
   const prefix = $derived(fromParameter(router.get('prefix')));
@@ -144,6 +145,7 @@
           </Empty>
         {:else}
           <Empty of="key" all={{ verb: 'list', scope: { prefix: '' } }} title="No keys yet" command={command('kv', 'put', 'greeting', 'hello')}>
+            <OtherTenants />
             <p>Keys are for etcd's clients and for data of your own. Configuration has a screen of its own: <a href={router.to('documents')}>Documents</a></p>
           </Empty>
         {/if}

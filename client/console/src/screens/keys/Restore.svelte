@@ -97,7 +97,9 @@
   {onclose}
 >
   {#snippet effect()}
-    {#if restore.revision === 0}<p class="muted">Enter the number of a revision to see what would change.</p>{/if}
+    {#if restore.revision === 0}
+      <p class="muted">Enter the number of a revision to see what would change. To go back to a time, find its revision in the history of a key.</p>
+    {/if}
     <Loaded of={preview}>
       {#snippet children({ changes, skipped })}
         <p role="status">

@@ -18,6 +18,7 @@
   import Table from '../../parts/Table.svelte';
   import When from '../../parts/When.svelte';
   import { router } from '../../router.svelte';
+  import Continue from './Continue.svelte';
   import { audience, condition, progress, type Rollout, secondsLeft, toneOf, using } from './rollout';
 
   const { change }: { change: string } = $props();
@@ -50,17 +51,15 @@
   const limit = $derived(1 / (rollout?.plan?.false_alarms || FALSE_ALARMS));
 
   const asked = $derived(router.get('do'));
-  const ask = (wanted: 'abort' | 'finish' | undefined) => router.change({ do: wanted });
+  const ask = (wanted: 'approve' | 'resume' | 'abort' | 'finish' | undefined) => router.change({ do: wanted });
   let problem = $state.raw<Problem>();
   let isBusy = $state(false);
 
-  async function act(verb: 'pause' | 'resume' | 'approve'): Promise<void> {
+  async function pause(): Promise<void> {
     isBusy = true;
     problem = undefined;
     try {
-      // A decision is about the state on this page. If that is outdated, the next step would be a later one.
-      const seen = verb === 'pause' ? undefined : rollout?.transitions.at(-1)?.unix_ms;
-      await send('POST', `${path`/v1/rollouts/${change}`}/${verb}`, { query: { seen_unix_ms: seen } });
+      await send('POST', path`/v1/rollouts/${change}/pause`);
     } catch (error) {
       problem = Problem.from(error);
     }
@@ -94,13 +93,13 @@
     <a class="button quiet" href={router.to('rollouts')}>All rollouts</a>
     {#if isActive && rollout}
       {#if gate === 'approval' && may.is('approve')}
-        <button class="button" type="button" disabled={isBusy || !isSeen} onclick={() => act('approve')}>Approve the next step</button>
+        <button class="button" type="button" onclick={() => ask('approve')}>Approve the next step…</button>
       {/if}
       {#if may.is('apply')}
         {#if rollout.status === 'running'}
-          <button class="button" type="button" disabled={isBusy} onclick={() => act('pause')}>Pause</button>
+          <button class="button" type="button" disabled={isBusy} onclick={pause}>Pause</button>
         {:else}
-          <button class="button primary" type="button" disabled={isBusy} onclick={() => act('resume')}>Resume</button>
+          <button class="button primary" type="button" onclick={() => ask('resume')}>Resume…</button>
         {/if}
         <button class="button" type="button" onclick={() => ask('finish')}>Finish now…</button>
         <button class="button danger" type="button" onclick={() => ask('abort')}>Stop…</button>
@@ -228,7 +227,9 @@
   </Loaded>
 </Screen>
 
-{#if asked === 'abort'}
+{#if (asked === 'approve' || asked === 'resume') && rollout}
+  <Continue {rollout} verb={asked} {effect} isReviewed={isSeen || asked === 'resume'} onclose={() => (ask(undefined), found.refresh())} />
+{:else if asked === 'abort'}
   <Action
     title="Stop this rollout?"
     action="Stop"
