@@ -393,7 +393,7 @@ async fn list(client: &Client, out: &mut Out) -> Result<(), Failure> {
 fn show_problems(all: &[api::WaitingChange]) {
     for change in all {
         for problem in &change.problems {
-            eprintln!("meridian: {}: {}", change.id, plain(problem));
+            note!("meridian: {}: {}", change.id, plain(problem));
         }
     }
 }

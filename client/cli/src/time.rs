@@ -17,9 +17,9 @@ pub(crate) fn parse_local(text: &str) -> Result<u64, TimestampError> {
         let local = at.to_rfc3339_opts(SecondsFormat::AutoSi, true);
         let utc = at.with_timezone(&Utc).to_rfc3339_opts(SecondsFormat::AutoSi, true);
         if local == utc {
-            eprintln!("meridian: {text} is {utc}");
+            note!("meridian: {text} is {utc}");
         } else {
-            eprintln!("meridian: {text} is {local} ({utc})");
+            note!("meridian: {text} is {local} ({utc})");
         }
     }
     timestamp::unix_ms(text, &at)

@@ -21,37 +21,35 @@ pub(crate) fn report(file: &str, body: &[u8], format: &str) {
     if Format::named(format.trim_start_matches('.')) == Some(Format::Env) {
         let names = node_dotenv::differences(&Format::Env.decode(body).unwrap_or_default());
         if !names.is_empty() {
-            eprintln!("meridian: {file}: {}: {}", names.join(", "), node_dotenv::NOTE);
+            note!("meridian: {file}: {}: {}", names.join(", "), node_dotenv::NOTE);
         }
     }
 
     let scalars = ambiguous_scalars(body, format);
     if !scalars.is_empty() {
-        eprintln!(
+        note!(
             "meridian: {file}: these have another type here than in YAML 1.1 (PyYAML, Ruby, Helm, Ansible): {}; write true, \
              false or a decimal number, or put text and names in quotes",
             scalars.join(", ")
         );
     }
     if let Some(line) = line_of_ruby(body, format) {
-        eprintln!(
+        note!(
             "meridian: {file}: line {line} has a template or symbol of Ruby, which programs get as a text in quotes; use --format text \
              to keep the file as it is"
         );
     }
     if let Some(line) = markdown_fence(body, format) {
-        eprintln!(
+        note!(
             "meridian: {file}: line {line} looks like a fence of Markdown, but is stored as a key; remove such lines"
         );
     }
     if is_too_large(body, format) {
-        eprintln!(
-            "meridian: {file} is too large to be stored with its comments; only its values are"
-        );
+        note!("meridian: {file} is too large to be stored with its comments; only its values are");
     }
     let names = textual_booleans(body, format);
     if !names.is_empty() {
-        eprintln!(
+        note!(
             "meridian: {file}: stored as text, not as a boolean: {}; write true or false without capitals and quotation marks for a \
              boolean",
             names.join(", ")
@@ -62,13 +60,13 @@ pub(crate) fn report(file: &str, body: &[u8], format: &str) {
 /// Prints the note about a value from the command line that the shell has probably altered.
 pub(crate) fn report_value(path: &str, value: &str) {
     if value.is_empty() {
-        eprintln!(
+        note!(
             "meridian: the value for {path} is empty; if it is a reference such as '${{secret:NAME}}', put it in single quotes"
         );
     } else if value.trim_start().starts_with(['{', '['])
         && let Err(error) = serde_json::from_str::<serde::de::IgnoredAny>(value)
     {
-        eprintln!(
+        note!(
             "meridian: the value for {path} is stored as text, because it is not valid JSON: {error}"
         );
     }

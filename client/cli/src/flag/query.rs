@@ -96,7 +96,7 @@ impl FlagQuery {
         })?;
 
         if self.context.targeting_key.is_none() && explained.lacks_targeting_key() {
-            eprintln!(
+            note!(
                 "meridian: rules with a percentage were skipped, because they need a user: add --targeting-key"
             );
         }

@@ -274,7 +274,7 @@ impl GetArgs {
         let (found, age) = self.with_flags(client.range(self.keys.keys())).with_staleness().await?;
         if let Some(age) = age.filter(|age| *age >= NOTABLE_AGE) {
             let age = humantime::format_duration(Duration::from_secs(age.as_secs()));
-            eprintln!("meridian: the result may be stale: the member was last current {age} ago");
+            note!("meridian: the result may be stale: the member was last current {age} ago");
         }
 
         if found.count == 0 && self.keys.keys().is_one() && !self.count_only {

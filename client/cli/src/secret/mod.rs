@@ -234,7 +234,7 @@ impl Secrets {
                 };
                 if request.value.is_empty() && !allow_empty {
                     reject_if_present(client, &request.name).await?;
-                    eprintln!("meridian: the input is empty, so the new secret has an empty value");
+                    note!("meridian: the input is empty, so the new secret has an empty value");
                 }
                 replace(client, out, name, guard, Replacement::Put(request)).await?;
             }
