@@ -262,6 +262,12 @@ impl Verb {
                 let request = api::RebaseChangeRequest { id: id.clone() };
                 client.change_rebase(request).await?;
                 show_state(out, id, "is waiting again, without approvals")?;
+
+                // The stored keys of a segment are one value, so they replace those of others.
+                let planned = waiting_plan(client, id).await.unwrap_or_default();
+                for line in crate::config::replaced_keys(&planned) {
+                    eprintln!("meridian: if applied: {line}");
+                }
             }
             Self::Withdraw { id } => {
                 let request = api::WithdrawChangeRequest { id: id.clone() };

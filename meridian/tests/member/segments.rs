@@ -162,6 +162,33 @@ async fn stored_keys_decide_in_every_protocol_and_after_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn plans_say_how_many_keys_remain_and_which_flags_flagd_loses() {
+    let (secured, _) = start().await;
+    let setup = [
+        "env create trial",
+        "flag segment add checkout/vips ann bob cat dan --env prod",
+        "flag segment add checkout/vips tester --env trial",
+        "flag segment add checkout/vips eve --env trial --propose=one",
+        "change apply one",
+        "flag rule checkout/new-basket vips --env prod --segment vips --serve on --propose=rule",
+        "flag segment add checkout/vips fay --env prod --propose=late",
+        "flag segment remove checkout/vips ann --env prod",
+    ];
+    run_all(&secured, &setup).await;
+
+    for (line, expected) in [
+        ("change promote one --to prod --propose=all", "replaces all stored keys"),
+        ("change plan all", "stored keys 3 → 2"),
+        ("change rebase late", "2 added and 0 removed"),
+        ("change plan rule", "their default for all users of checkout/new-basket"),
+    ] {
+        let shown = command(&secured, line).await;
+        assert!(shown.contains(expected), "{line}: {shown}");
+    }
+    assert!(!command(&secured, "change plan late").await.contains("flagd"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_approval_is_for_exactly_the_planned_keys() {
     let (secured, token) = start().await;
     run_all(&secured, &["flag segment add checkout vips ann bob cat"]).await;

@@ -38,7 +38,7 @@ pub(super) use self::commands::{
 };
 pub(super) use self::plan::{
     INCOMPLETE, effective_document_name, effects, hash_of, is_incomplete, needs, plan, plan_json,
-    remarks_json, violation, violations,
+    remarks_json, replaced_keys, violation, violations,
 };
 pub(super) use self::secret_files::SecretFiles;
 pub(super) use self::show::{

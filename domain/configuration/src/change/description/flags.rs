@@ -1,6 +1,7 @@
 //! The facts about edits of flags, their rules, and segments. Conditions and lists of users can name people, so messages leave them out.
 
 use meridian_core::text::shorten;
+use meridian_flags::StoredKeys;
 use meridian_flags::definition::{FlagDefinition, PUBLIC, is_generated_rule_name};
 use meridian_flags::summary::unnamed_condition;
 
@@ -163,11 +164,16 @@ impl Edited<'_> {
                 return vec![about.transition(&label("condition"), sides.map(|it| it.map(words)))];
             }
             "keys" => {
+                // The numbers show whether one key or the whole list changes.
+                let count = |keys: &Value| match keys {
+                    Value::Text(text) if self.detail.allows(&at, text) => text
+                        .parse()
+                        .map(|keys: StoredKeys| keys.count.to_string())
+                        .unwrap_or_default(),
+                    _ => String::new(),
+                };
                 return vec![
-                    about.transition(
-                        &label("stored keys"),
-                        sides.map(|it| it.map(|_| String::new())),
-                    ),
+                    about.transition(&label("stored keys"), sides.map(|it| it.map(count))),
                 ];
             }
             "users" => "individual users",

@@ -1,5 +1,7 @@
 //! Edits of flags that do not have the effect that their author probably expects.
 
+use std::collections::BTreeSet;
+
 use meridian_core::shell::quote;
 use meridian_flags::Definitions;
 use meridian_flags::comparison::{Effort, Verdict, compare};
@@ -8,7 +10,7 @@ use meridian_flags::summary::{IdleRule, PROGRAM_DEFAULT, Summary, unnamed_condit
 
 use crate::change::description::values::Sides;
 use crate::change::description::{Hint, HintKind, listed};
-use crate::change::flag_excerpt::{Excerpt, Kind, edited_parts};
+use crate::change::flag_excerpt::{Excerpt, Kind, Part, affected_flags, edited_parts};
 use crate::format::json;
 use crate::layer::Place;
 use crate::name::Application;
@@ -55,7 +57,28 @@ pub(in crate::change::description) fn hints(
             found.extend(off_for_everybody(&full, place, new, &summary));
         }
     }
+    found.extend(lost_by_flagd(application, sides));
     found
+}
+
+/// The warning about flags that begin to depend on stored keys, which flagd's format cannot express.
+fn lost_by_flagd(application: &Application, sides: Sides<'_>) -> Option<Hint> {
+    let [before, after] = sides.map(|side| {
+        let segments = Kind::Segment.members(side);
+        let stored = segments.filter(|(_, it)| matches!(it.step("keys"), Some(Value::Text(_))));
+        let stored = stored.map(|(name, _)| Part { kind: Kind::Segment, name }).collect();
+        affected_flags(side, &stored).into_iter().map(|(name, _)| name).collect::<BTreeSet<_>>()
+    });
+    let lost: Vec<_> = after.difference(&before).map(|it| format!("{application}/{it}")).collect();
+
+    (!lost.is_empty()).then(|| {
+        let text = format!(
+            "clients of flagd that evaluate flags in their own process get an error and their default for \
+             all users of {}, because of the stored keys of a segment; let a server evaluate for them",
+            listed(&lost)
+        );
+        Hint { kind: HintKind::LockedOut, text, command: String::new() }
+    })
 }
 
 /// The edited rules that never change a result, and those that the edit has cut off from all users.
