@@ -266,7 +266,7 @@ impl Verb {
                 // The stored keys of a segment are one value, so they replace those of others.
                 let planned = waiting_plan(client, id).await.unwrap_or_default();
                 for line in crate::config::replaced_keys(&planned) {
-                    eprintln!("meridian: if applied: {line}");
+                    note!("meridian: if applied: {line}");
                 }
             }
             Self::Withdraw { id } => {
