@@ -206,6 +206,12 @@ impl Label {
                 out.list(&json, lines, &["LABEL", "REVISION"], rows.collect())?;
             }
             LabelVerb::Set { name, revision, options } => {
+                if name.parse::<i64>().is_ok() {
+                    return Err(Failure::usage(format!(
+                        "a label cannot be a number, because --at, --to and Spring read {name} as a revision"
+                    ))
+                    .hint(format!("add a prefix, as in `meridian label set build/{name}`")));
+                }
                 let edit =
                     api::Edit::SetLabel(api::SetLabel { name: name.clone(), revision: *revision });
                 submit_edits(client, out, options, vec![edit]).await?;

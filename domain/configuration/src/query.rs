@@ -13,6 +13,7 @@ use crate::change::WaitingChange;
 use crate::change::affected_environments::SecretEffect;
 use crate::change::affected_instances::DocumentVariants;
 use crate::change::description::EffectDescription;
+use crate::change::exported_stops::LayerValue;
 use crate::change::guard::exception_uses::ExceptionUse;
 use crate::change::history::{ChangedRow, HistoryEntry};
 use crate::change::impact::Effect;
@@ -33,6 +34,7 @@ use crate::rejection::Violation;
 use crate::row::WriteStamp;
 use crate::secret::resolve::DocumentSecrets;
 use crate::source::Source;
+use crate::stop::Switch;
 pub use crate::time::When;
 use crate::value::Value;
 pub use crate::visibility::Disclosure;
@@ -158,6 +160,16 @@ pub struct Documents {
 pub struct Stops {
     /// None means the layers for all applications.
     pub application: Option<Application>,
+}
+
+/// A stop in the answer to [`Stops`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListedStop {
+    pub switch: Switch,
+    /// The change that has made it.
+    pub change: ChangeId,
+    /// The values with which layers would have its effect.
+    pub values: Vec<LayerValue>,
 }
 
 /// Lists the documents of all applications, ordered by application and name.

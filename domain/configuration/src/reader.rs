@@ -129,8 +129,8 @@ pub trait Rows {
     /// The [level](meridian_core::level) of the cluster.
     fn level(&self) -> u32;
 
-    /// Whether these are the layers of an earlier state with the present stops, as for a label.
-    fn has_present_stops(&self) -> bool;
+    /// The present rows, if these are the rows of a label. Its readers also get the present stops.
+    fn present(&self) -> Option<&dyn Rows>;
 
     /// See [`View::spend`].
     fn spend(&self, bytes: usize) -> Result<(), Rejection>;
@@ -153,7 +153,7 @@ pub fn state<S: RowState>(held: Option<&Arc<DecodedRow>>) -> Result<Option<S>, R
 pub struct RowReader<'v> {
     view: &'v dyn View,
     at: Revision,
-    has_present_stops: bool,
+    present: Option<Box<Self>>,
     read: RefCell<ReadLog>,
 }
 
@@ -236,12 +236,12 @@ impl<'v> RowReader<'v> {
 
     /// Reads a view at an older revision; zero means the present state.
     pub fn at(view: &'v dyn View, at: Revision) -> Self {
-        Self { view, at, has_present_stops: false, read: RefCell::default() }
+        Self { view, at, present: None, read: RefCell::default() }
     }
 
-    /// See [`Rows::has_present_stops`].
-    pub(crate) fn with_present_stops(self, has_present_stops: bool) -> Self {
-        Self { has_present_stops, ..self }
+    /// See [`Rows::present`].
+    pub(crate) fn with_present(self, present: Option<Self>) -> Self {
+        Self { present: present.map(Box::new), ..self }
     }
 
     pub fn view(&self) -> &'v dyn View {
@@ -399,8 +399,8 @@ impl<'v> RowReader<'v> {
 }
 
 impl Rows for RowReader<'_> {
-    fn has_present_stops(&self) -> bool {
-        self.has_present_stops
+    fn present(&self) -> Option<&dyn Rows> {
+        self.present.as_deref().map(|reader| reader as &dyn Rows)
     }
 
     fn level(&self) -> u32 {
@@ -581,8 +581,8 @@ impl<'s, 'v> Draft<'s, 'v> {
 }
 
 impl Rows for Draft<'_, '_> {
-    fn has_present_stops(&self) -> bool {
-        self.stored.has_present_stops
+    fn present(&self) -> Option<&dyn Rows> {
+        self.stored.present()
     }
 
     fn level(&self) -> u32 {

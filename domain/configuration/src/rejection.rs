@@ -228,6 +228,10 @@ rejections! {
         #[error("meridian: {what} did not exist at this time")]
         NotYetCreated { what: String } => Precondition "CONFIG_NOT_YET_CREATED",
             "restoring this state would delete everything since then: choose a later time or revision, see `meridian config history`";
+        /// A service asks for an earlier state in an environment for which that state has no values.
+        #[error("meridian: the environment {name:?} is newer than the requested label or revision")]
+        NewerEnvironment { name: String } => Precondition "CONFIG_NEWER_ENVIRONMENT",
+            "move the label to a later revision with `meridian label set`, or give the environment a parent that the label has";
         /// The records of a swap below level 7 lack rows, or the revision lies between the swap and its records.
         #[error("meridian: the history cannot rebuild revision {revision}: it does not have the swap of tenants {change:?} completely")]
         HistoryIncomplete { revision: Revision, change: String } => Precondition "HISTORY_INCOMPLETE",

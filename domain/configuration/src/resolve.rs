@@ -24,7 +24,7 @@ use crate::rejection::{ChangeLimit, ConfigRejection};
 use crate::row::{ApplicationState, EnvironmentState};
 use crate::secret::{self, resolve::DocumentSecrets};
 use crate::shared::{MergedLayers, SharedValues};
-use crate::stop::overlay::{self, Overlay, Stops};
+use crate::stop::overlay::{self, Origin, Overlay, Reader, Stops};
 use crate::stop::{Switch, SwitchRow};
 use crate::value::Value;
 
@@ -86,6 +86,8 @@ pub struct Resolver<'r> {
     shared: SharedValues<'r>,
     schemas: SchemaReader<'r>,
     stops: Stops<'r>,
+    /// For the rows of a label: the resolver of the present rows, whose stops also hold.
+    present: Option<Box<Self>>,
     /// The number of values in all resolved documents, and its limit.
     values: Cell<usize>,
     values_max: usize,
@@ -118,6 +120,7 @@ impl<'r> Resolver<'r> {
             shared: SharedValues::new(rows),
             schemas: SchemaReader::new(rows),
             stops: Stops::new(rows),
+            present: rows.present().map(|present| Box::new(Self::new(present))),
             values: Cell::new(0),
             values_max: usize::MAX,
         }
@@ -135,6 +138,11 @@ impl<'r> Resolver<'r> {
     pub fn with_optional(mut self, application: &Application) -> Self {
         self.optional = Some(application.clone());
         self
+    }
+
+    /// Shows what the readers of a label would get if the present rows were these.
+    pub(crate) fn with_present(self, present: &'r dyn Rows) -> Self {
+        Self { present: Some(Box::new(Self::new(present))), ..self }
     }
 
     /// The bindings and schemas of the same rows.
@@ -324,23 +332,38 @@ impl<'r> Resolver<'r> {
         Ok(stops.filter(|row| places.contains(&row.switch.layer.place)).cloned().collect())
     }
 
-    /// What the stops of flags add to the layers of a target.
-    fn stop_overlay(
+    /// Puts the stops of flags above the layers of a target.
+    fn add_stops(
         &self,
         application: &Application,
         document: &Document,
         target: &Target,
-        layers: &[FilledLayer],
+        layers: &mut Vec<FilledLayer>,
     ) -> Result<Overlay, Rejection> {
+        let mut overlay = Overlay::default();
         if document.as_str() != meridian_flags::DOCUMENT {
-            return Ok(Overlay::default());
+            return Ok(overlay);
         }
-        let switches = self.stops.switches(application)?;
-        if switches.is_empty() {
-            return Ok(Overlay::default());
+
+        let present = self.present.as_deref().map(|present| (present, Origin::Present));
+        for (resolver, origin) in [(self, Origin::State)].into_iter().chain(present) {
+            let switches = resolver.stops.switches(application)?;
+            if switches.is_empty() {
+                continue;
+            }
+
+            // A present stop follows the present parents, like its answer and its approvals. An
+            // environment that was deleted has only those of the label.
+            let exists = resolver.lineage_if_exists(target.environment.as_ref())?.is_some();
+            let places = if exists { resolver } else { self }.applicable_places(
+                application,
+                document,
+                target,
+            )?;
+            let reader = Reader { application, places: &places };
+            self.stops.add(&switches, origin, reader, layers, &mut overlay);
         }
-        let places = self.applicable_places(application, document, target)?;
-        Ok(self.stops.overlay(&switches, &places, layers))
+        Ok(overlay)
     }
 
     /// The layers of a document in which a switch has a row.
@@ -353,7 +376,9 @@ impl<'r> Resolver<'r> {
             return Ok(BTreeSet::new());
         }
         let switches = self.stops.switches(application)?;
-        let layers: BTreeSet<&Layer> = switches.iter().map(|row| &row.switch.layer).collect();
+        let present = self.present.as_ref().map(|it| it.stops.switches(application)).transpose()?;
+        let all = switches.iter().chain(present.iter().flat_map(|rows| rows.iter()));
+        let layers: BTreeSet<&Layer> = all.map(|row| &row.switch.layer).collect();
         Ok(layers.into_iter().cloned().collect())
     }
 
@@ -387,8 +412,7 @@ impl<'r> Resolver<'r> {
             revision = revision.max(bound_at);
         }
 
-        let overlay = self.stop_overlay(application, document, target, &layers)?;
-        layers.extend(overlay.layers);
+        let overlay = self.add_stops(application, document, target, &mut layers)?;
         let (referred_stops, revision) = (overlay.referred, revision.max(overlay.revision));
 
         self.rows.spend(TARGET_BYTES)?;

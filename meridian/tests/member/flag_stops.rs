@@ -185,18 +185,138 @@ async fn a_directory_changes_everything_but_the_stopped_flag() {
     run_all(&secured, &["flag list shop", "flag remove shop/old"]).await;
     assert_eq!(ofrep(&secured, "old").await, Value::Null);
 
-    // The stop applies to the next flag with that name, which a rollback removes again.
-    let again = [
-        "label set empty",
-        "flag create shop/old --default on",
-        "flag off shop/old",
-        "config rollback --to empty",
-    ];
-    run_all(&secured, &again).await;
+    // A new flag with that name begins without the stop, also if that still defines the earlier one.
+    run_all(&secured, &["label set empty", "flag create shop/old --default on"]).await;
+    assert_eq!(ofrep(&secured, "old").await, true);
+    run_all(&secured, &["flag off shop/old", "config rollback --to empty"]).await;
     assert_eq!(ofrep(&secured, "old").await, false);
     run_all(&secured, &["flag create shop/old --default on"]).await;
-    assert_eq!(ofrep(&secured, "old").await, false);
-    run_all(&secured, &["flag on shop/old"]).await;
     assert_eq!(ofrep(&secured, "old").await, true);
+    secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_export_has_the_same_flags_off_in_a_copy_and_changes_nothing_in_its_own_tenant() {
+    let (secured, copy) = (start().await, SecuredMember::start().await);
+    let folder = tempfile::tempdir().unwrap();
+    let export = &*format!("export {}", folder.path().display());
+    let apply = &*format!("apply -f {} --prune", folder.path().display());
+    let source = [
+        "flag create shop/pay --default on",
+        "flag create shop/old --default on",
+        "flag create shop/kept --default on",
+        "flag on shop/pay --region eu",
+        "flag off shop/pay --env prod",
+        "flag off shop/old --everywhere",
+        export,
+    ];
+    run_all(&secured, &source).await;
+    let flags = async |member| {
+        let mut values = vec![];
+        for flag in ["pay", "pay?region=eu", "old", "kept"] {
+            values.push(ofrep(member, flag).await);
+        }
+        values
+    };
+
+    run_all(&copy, &[&format!("validate -f {}", folder.path().display()), apply]).await;
+    assert_eq!(flags(&copy).await, [false, false, false, true]);
+    expect(&copy, &[(&copy.root, apply, "ok no differences")]).await;
+
+    // The files do not undo a launch in their own tenant, and the next export passes it on.
+    let unchanged = (&*secured.root, apply, "ok no differences");
+    expect(&secured, &[unchanged]).await;
+    run_all(&secured, &["flag on shop/pay --env prod", "flag on shop/old --everywhere"]).await;
+    expect(&secured, &[unchanged]).await;
+    assert_eq!(flags(&secured).await, [true; 4]);
+
+    // If the files win, so do their kill switches.
+    run_all(&secured, &[&format!("{apply} --overwrite"), apply]).await;
+    assert_eq!(flags(&secured).await, [false, false, false, true]);
+    run_all(&secured, &["flag on shop/pay --env prod", "flag on shop/old --everywhere"]).await;
+
+    run_all(&secured, &[export]).await;
+    assert!(!folder.path().join("kill-switches.yaml").exists());
+    run_all(&copy, &[apply]).await;
+    assert_eq!(flags(&copy).await, [true; 4]);
+    secured.member.stop().await;
+    copy.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_command_for_the_flag_changes_its_variant_while_it_is_stopped() {
+    let secured = start().await;
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("flags.yaml");
+    std::fs::write(&file, "flags: {engine: {variants: {new: v2}, default: new, \"off\": new}}\n")
+        .unwrap();
+    let stopped = [
+        "flag create shop/engine --variant old=v1 --variant new=v2",
+        "flag set shop/engine --default new",
+        "flag off shop/engine --env prod",
+        &format!("config set shop/flags --file {}", file.display()),
+    ];
+    run_all(&secured, &stopped).await;
+    assert_eq!(ofrep(&secured, "engine").await, "v1");
+
+    run_all(&secured, &["flag set shop/engine --off new --env prod"]).await;
+    assert_eq!(ofrep(&secured, "engine").await, "v2");
+    run_all(&secured, &["flag set shop/engine --variant new=v3"]).await;
+    assert_eq!(ofrep(&secured, "engine").await, "v3");
+    secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn answers_name_the_children_that_a_kill_switch_misses() {
+    let secured = start().await;
+    let restart = [
+        "env create prod-eu --parent prod",
+        "flag create shop/pay --default on",
+        "flag off shop/pay --env prod",
+        "flag on shop/pay --env prod-eu",
+        "flag on shop/pay --env prod",
+    ];
+    run_all(&secured, &restart).await;
+    let (_, answer) = run(&secured, &secured.root, "flag off shop/pay --env prod").await;
+    let first = answer.lines().next().unwrap();
+    assert!(
+        first.ends_with(" (but flag shop/pay stays on in prod-eu, which has its own switch)"),
+        "{answer}"
+    );
+
+    stopper(&secured).await;
+    let separate = "env change prod-eu --approvals 2 --dry-run";
+    expect(&secured, &[(&secured.root, separate, "ok a kill switch in prod is refused unless")])
+        .await;
+    secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pinned_spring_service_in_a_newer_environment_never_gets_the_defaults_alone() {
+    let secured = start().await;
+    let steps = [
+        "config set shop/s /db dev-db",
+        "config set shop/s /db prod-db --env prod",
+        "label set v1",
+        "env create prod-us --parent prod",
+        "env create qa",
+        "config set shop/s /db later-db --env prod",
+    ];
+    run_all(&secured, &steps).await;
+
+    let key = format!("Authorization: Bearer {}", secured.root);
+    for (profiles, status, text) in [
+        ("prod-us", 200, "prod-db"),
+        ("prod,qa", 200, "prod-db"),
+        ("unknown", 200, "dev-db"),
+        ("qa", 409, "is newer than the requested label"),
+    ] {
+        let line = format!("GET /spring/shop/{profiles}/v1");
+        let answer = send_request(&secured.member.authority(), &line, &[&key], "").await;
+        assert_eq!(answer.status, status, "{profiles}: {}", answer.body);
+        assert!(answer.body.contains(text), "{profiles}: {}", answer.body);
+    }
+
+    expect(&secured, &[(&secured.root, "label set 57", "no a label cannot be a number")]).await;
     secured.member.stop().await;
 }

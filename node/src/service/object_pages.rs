@@ -4,6 +4,7 @@
 //! cannot differ. The page shares the request and one read barrier.
 
 use meridian_domain::access::Action;
+use meridian_domain::config::format::json;
 use meridian_domain::config::name::Application;
 use meridian_domain::config::query;
 use meridian_domain::config::rejection::ConfigRejection;
@@ -14,7 +15,7 @@ use meridian_member::status::RequestError;
 use meridian_member::threads::block_in_place;
 use meridian_proto::api::v1::object_name::Name;
 use meridian_proto::api::v1::{
-    FlagStop, GetContentRequest, GetSchemaRequest, ObjectContent, ObjectName, WrittenLayer,
+    FlagStop, GetContentRequest, GetSchemaRequest, ObjectContent, ObjectName, SetPath, WrittenLayer,
 };
 use meridian_proto::api::{change, config, schema};
 use prost::Message as _;
@@ -74,12 +75,8 @@ impl Reader<'_> {
 
                 let stops =
                     self.read(&query::Stops { application: query.application.clone() }).await?;
-                let stops = stops.iter().map(|switch| FlagStop {
-                    layer: Some(change::write_layer(&switch.layer)),
-                    flag: switch.flag.to_string(),
-                    command: switch.lifting_command(),
-                });
-                Ok(ObjectContent { layers, stops: stops.collect(), ..ObjectContent::default() })
+                let stops = stops.iter().map(write_stop).collect();
+                Ok(ObjectContent { layers, stops, ..ObjectContent::default() })
             }
 
             Name::Layer(layer) => {
@@ -115,5 +112,20 @@ impl Reader<'_> {
         // A denial is recorded once: with the page that reports it.
         pipeline.permits(&pipeline.known_tenant(ctx)?, &ctx.requester, Action::Read(query))?;
         Ok(pipeline.read(ctx, query, Consistency::Serializable).await?.content)
+    }
+}
+
+fn write_stop(stop: &query::ListedStop) -> FlagStop {
+    let values = stop.values.iter().map(|(layer, path, value)| SetPath {
+        layer: Some(change::write_layer(layer)),
+        path: path.to_string(),
+        value: json::write(value),
+    });
+    FlagStop {
+        layer: Some(change::write_layer(&stop.switch.layer)),
+        flag: stop.switch.flag.to_string(),
+        command: stop.switch.lifting_command(),
+        change: stop.change.to_string(),
+        values: values.collect(),
     }
 }

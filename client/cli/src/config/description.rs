@@ -53,6 +53,17 @@ pub(super) fn notes(description: Option<&EffectDescription>) -> Vec<&str> {
     hints(description).filter(|hint| hint.kind == NOTE).map(|hint| hint.text.as_str()).collect()
 }
 
+/// The end of the first line of an answer, if a kill switch misses environments. Scripts often show
+/// only that line. It begins with a space, so that the name of the change stays a word of its own.
+pub(super) fn missed_environments(description: Option<&EffectDescription>) -> String {
+    let mut missed = hints(description).filter(|hint| hint.kind == HintKind::OwnSwitch.name());
+    match (missed.next(), missed.count()) {
+        (None, _) => String::new(),
+        (Some(first), 0) => format!(" (but {})", plain(&first.text)),
+        (Some(first), more) => format!(" (but {}, and in {more} more)", plain(&first.text)),
+    }
+}
+
 /// Whether readers do not get the state that a rollback names.
 pub(super) fn still_differs(description: Option<&EffectDescription>) -> bool {
     hints(description).any(|hint| ["still-differs", "rollout-continues"].contains(&&*hint.kind))

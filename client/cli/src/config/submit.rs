@@ -109,6 +109,7 @@ async fn submit(
             } else {
                 format!("revision {revision} by change {}{more}", committed.id)
             };
+            let line = line + &description::missed_environments(committed.description.as_ref());
             if !committed.unchanged && replacement != Replacement::None {
                 lost = replacement::differences(client, &committed.id, replacement).await;
             }

@@ -98,6 +98,9 @@ impl Files {
         let mut found = comparison.outcome(client, self.prune, self.overwrite).await?;
         let secrets = self.secrets.edits()?;
         secrets::add(client, &self.owner, secrets, self.overwrite, &mut found).await;
+        if self.overwrite {
+            found.difference.edits.extend(files.repeated_stops());
+        }
         let has_edits = !found.difference.edits.is_empty();
         if let Some(commit) = missing.filter(|_| has_edits) {
             return Err(Failure::general(format!(
@@ -215,7 +218,7 @@ async fn supersede(
 
 fn report_no_differences(out: &mut Out, files: &Tree, found: &Outcome) -> Result<(), Failure> {
     // No member is asked for a plan, but "no differences" must not suggest that these flags are on.
-    for api::FlagStop { layer, flag, command } in &found.store.stops {
+    for api::FlagStop { layer, flag, command, .. } in &found.store.stops {
         let Some(api::ConfigLayer { application, document, place }) = layer else { continue };
         if files.documents.keys().any(|key| key.0 == *application && key.1 == *document) {
             let application = if application.is_empty() { "*" } else { application };
@@ -271,7 +274,7 @@ async fn planned(
 
 impl Plan {
     pub(crate) async fn run(&self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
-        let files = Tree::read(&self.files.file)?;
+        let files = Tree::read_for(client, &self.files.file).await?;
         let outcome = self.files.outcome(client, &files).await?;
         let differs = !outcome.difference.edits.is_empty();
         let found = if differs {
@@ -303,7 +306,7 @@ impl Plan {
 
 impl Apply {
     pub(crate) async fn run(&self, client: &Client, out: &mut Out) -> Result<ExitCode, Failure> {
-        let files = Tree::read(&self.files.file)?;
+        let files = Tree::read_for(client, &self.files.file).await?;
         let mut attempts = 1;
         loop {
             match self.attempt(client, out, &files).await {

@@ -16,6 +16,7 @@ use super::checkout::Checkout;
 use super::comparison::{Comparison, Scope};
 use super::digest::Digest;
 use super::export_record::{ExportRecord, Fingerprint};
+use super::kill_switches;
 use super::local_edits::{self, Merged};
 use super::outdated::{self, OutdatedFiles};
 use super::state::ConfigObject;
@@ -70,6 +71,8 @@ impl Export {
 
         texts::restore(folder, store, &comparison.recorded)?;
         let written = merged.tree.write(folder)?;
+        let is_own = |stop: &&api::FlagStop| foreign == 0 || store.has_flags_of(stop);
+        kill_switches::write(folder, store.stops.iter().filter(is_own))?;
         let outdated = outdated::remove(client, store, &files, &merged.edited).await?;
         record(&comparison, &stored, &merged, &written).write(folder)?;
 
@@ -81,13 +84,12 @@ impl Export {
                 "meridian: the files name the schema version {version}, but an empty tenant gets only the latest text, as version 1; change the number before you validate them or apply them there"
             );
         }
-        if let Some(first) = store.stops.first() {
+        if let Some(first) = store.stops.iter().find(|stop| stop.change.is_empty()) {
             let api::ConfigLayer { application, place, .. } =
                 first.layer.clone().unwrap_or_default();
             let application = if application.is_empty() { "*" } else { &application };
             eprintln!(
-                "meridian: no file contains the stops of flags ({}, such as {application}/{} at {place}); in another tenant, repeat them with `meridian flag off`",
-                store.stops.len(),
+                "meridian: this member is too old to export kill switches, such as that of {application}/{} at {place}; in another tenant, repeat them with `meridian flag off`",
                 plain(&first.flag)
             );
         }

@@ -20,6 +20,7 @@ mod empty_tenant;
 mod export;
 mod export_record;
 mod import;
+mod kill_switches;
 mod local_edits;
 mod markdown;
 mod merge;
@@ -70,7 +71,8 @@ The directory contains:
   bindings.yaml                      - {document: APPLICATION/DOCUMENT, layer: PLACE, schema: SCHEMA}
   documents/APPLICATION/DOCUMENT/    defaults.yaml, environment/prod.yaml, profile/gold.yaml, region/eu.yaml,
                                      labels/tier=canary.yaml; or .json, .toml, .properties
-  documents/_all/DOCUMENT/           the same for all applications";
+  documents/_all/DOCUMENT/           the same for all applications
+  kill-switches.yaml                 written by `export`: disables the same flags in another tenant";
 
 #[derive(Debug, Args)]
 pub(super) struct Validate {
@@ -98,7 +100,7 @@ pub(super) async fn edits_for_directory(
     directory: &Path,
     owner: &str,
 ) -> Result<Vec<api::Edit>, Failure> {
-    let desired = Tree::read(directory)?;
+    let desired = Tree::read_for(client, directory).await?;
     Ok(Comparison::fetch(client, directory, &desired, owner, Scope::Directory).await?.drift())
 }
 

@@ -8,6 +8,7 @@
 //!   documents/APPLICATION/DOCUMENT/        defaults.yaml, environment/prod.yaml, profile/gold.yaml, region/eu.yaml,
 //!                                          labels/tier=canary.yaml; or .json, .toml, .properties, .env, or a text such as .conf
 //!   documents/_all/DOCUMENT/               the same for all applications
+//!   kill-switches.yaml                     the [kill switches](super::kill_switches) of an export
 //! ```
 //!
 //! Every part is optional. Other files are errors, because they would be ignored silently; hidden files and directories
@@ -30,6 +31,7 @@ use meridian_domain::secret::usage::referenced_secrets;
 use serde::{Deserialize, Serialize};
 use serde_json::to_string;
 
+use super::kill_switches;
 use super::settings_file::SettingsFile;
 use super::state::ConfigObject;
 use crate::config::layer_file::{TEXT_EXTENSIONS, is_text_extension, text_extension};
@@ -56,7 +58,7 @@ pub(crate) struct Tree {
     pub(crate) documents: BTreeMap<LayerKey, String>,
     /// The files of layers as they were written.
     pub(crate) originals: BTreeMap<LayerKey, Source>,
-    /// The stopped flags of a cluster. A directory has none.
+    /// The kill switches of a cluster, or of the tenant from which a directory was exported.
     pub(crate) stops: Vec<api::FlagStop>,
     /// The documents from formats with flat names.
     pub(super) flat_names: BTreeSet<LayerKey>,
@@ -234,6 +236,7 @@ impl Tree {
                     }
                     "applications" => tree.applications = SettingsFile::read(&path)?.named()?,
                     "bindings" => tree.read_bindings(&path)?,
+                    kill_switches::STEM => tree.stops = kill_switches::read(&path)?,
                     _ => return Err(fault(&path, UNEXPECTED_FILE)),
                 },
                 _ => return Err(fault(&path, UNEXPECTED_FILE)),

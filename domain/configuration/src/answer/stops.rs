@@ -6,30 +6,33 @@ use meridian_core::rejection::Rejection;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 
-use super::only;
-use crate::key::{self, Key};
+use super::{latest_write, only};
+use crate::change::exported_stops;
 use crate::paths::any_key;
-use crate::query;
-use crate::reader::{RowReader, Rows as _};
-use crate::stop::{Switch, is_stop};
+use crate::query::{self, ListedStop};
+use crate::reader::{Draft, RowReader};
+use crate::stop::SwitchRow;
 use crate::visibility::Visibility;
 
 impl Read for query::Stops {
-    type Answer = Vec<Switch>;
+    type Answer = Vec<ListedStop>;
 
     fn required_permissions(&self, _: &dyn View, _: Option<&Caller>) -> Required {
         Ok(only(any_key(Verb::List)))
     }
 
-    fn answer(&self, call: Call<'_>) -> Result<Vec<Switch>, Rejection> {
+    fn answer(&self, call: Call<'_>) -> Result<Vec<ListedStop>, Rejection> {
         let (reader, visibility) = (RowReader::of(call.view), Visibility::of(call.principal));
+        let all = SwitchRow::all(&reader, self.application.as_ref())?;
+
         let mut found = vec![];
-        for (key, held) in reader.scan(&key::switches(self.application.as_ref()))? {
-            if let Key::Switch(switch) = key
-                && is_stop(Some(&held.row.state))
-                && visibility.can_read(&switch.layer)
-            {
-                found.push(switch);
+        for row in all.iter().filter(|row| row.state.is_stop()) {
+            let layer = &row.switch.layer;
+            if layer.application == self.application && visibility.can_read(layer) {
+                let mut values = exported_stops::values(&Draft::over(&reader), row, &all)?;
+                values.retain(|(layer, ..)| visibility.can_read(layer));
+                let change = latest_write(&row.held)?.change;
+                found.push(ListedStop { switch: row.switch.clone(), change, values });
             }
         }
         Ok(found)

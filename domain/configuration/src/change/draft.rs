@@ -16,8 +16,8 @@ use crate::change::plan::read_waiting;
 use crate::change::reapply::SamePath;
 use crate::change::set::{ChangeSet, Edit};
 use crate::change::{
-    consistency, earlier_switches, flat_names, history, inherited_lists, kill_switch, revert,
-    rollback, schema_edit, secret, switches, waiting,
+    consistency, earlier_switches, flat_names, history, inherited_lists, kept_variants,
+    kill_switch, revert, rollback, schema_edit, secret, switches, waiting,
 };
 use crate::format::Format;
 use crate::format::variables::{self, Case};
@@ -83,7 +83,8 @@ pub(super) fn complete(
 ) -> Result<(), Rejection> {
     draft.at_ms = now.at_ms;
     earlier_switches::keep(draft, edits, now)?;
-    switches::remove_remnants(draft, edits)?;
+    switches::end_removed_flags(draft, edits)?;
+    kept_variants::keep(draft, edits)?;
     switches::end_exceptions(draft, edits, now)?;
     flat_names::remove_unused_marks(draft, now)?;
     secret::delete_with_environments(draft, edits, now)?;

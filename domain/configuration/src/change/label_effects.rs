@@ -89,13 +89,13 @@ fn compare(
     let view = draft.unguarded();
     let oldest = from.min(to.unwrap_or(from));
     let history = RowHistory::after(view, oldest)?;
-    let old = PastState::with_present_secrets(view, from)?;
+    let old = PastState::pinned(view, from)?;
     let old_rows = old.reader();
 
     let mut moved = Draft::over(&old_rows);
     if let Some(to) = to {
         history_gaps::check_complete(view, oldest)?;
-        let new = PastState::with_present_secrets(view, to)?;
+        let new = PastState::pinned(view, to)?;
         let new_rows = new.reader();
         for key in history.keys_after(&Bytes::new(), oldest) {
             if past_difference::is_input(&key) {
@@ -113,7 +113,8 @@ fn compare(
     }
     let mut found = past_difference::compare(&moved, &history, request.focus, request.values_max)?;
 
-    // For an environment that a state does not have, Spring's clients get the documents without one.
+    // Spring's clients can get the documents without an environment for one that a state lacks: if
+    // it is named `default`, or is one of several profiles.
     if found.reached.contains(&None) {
         let resolver = Resolver::new(&old_rows);
         let known = resolver.environment_tree()?;

@@ -42,7 +42,7 @@ pub(super) fn check(draft: &Draft<'_, '_>, waiting: &WaitingChange) -> Result<()
             let Position::Off { pause, .. } = stop.state.position else { continue };
             // One schedule may end the pause that another one has begun.
             let made =
-                pause.filter(|_| waiting.set.not_before_ms != 0).unwrap_or(stop.held.revision);
+                pause.filter(|_| waiting.set.not_before_ms != 0).unwrap_or(stop.held.written_at());
             if made > proposed {
                 let what =
                     format!("the stop {:?} of {}", switch.pointer().to_string(), stop.switch.layer);

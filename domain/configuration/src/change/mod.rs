@@ -16,6 +16,8 @@
 //! | [`set`] | the edits of a change |
 //! | [`draft`] | the rows after the edits |
 //! | [`switches`], `layer_order` | the edits that stop a flag, or lift a stop; the layers that can override a stop |
+//! | `kept_variants`, `needless_stop` | the variant that a stopped flag keeps; stops of flags that are off already |
+//! | `rollback_stops`, [`exported_stops`] | the stops that a rollback repeats; their values for an export |
 //! | `flag_excerpt` | the flags that an edit of flags affects, with what they refer to |
 //! | `flat_names` | values and names below them in different layers |
 //! | `affected_documents` | the documents that the edits affect |
@@ -44,7 +46,7 @@
 //! | [`earlier_switches`] | the flags that were switched off before the cluster had stops |
 //! | `later_switch` | the conflict of a waiting change with a later stop |
 //! | [`touched`] | the values and secrets that a write or pending work changes |
-//! | [`restatement`] | a write of the present value, which wins over a scheduled change |
+//! | [`restatement`] | a write of the present value, which ends a rollout of that value |
 //! | `overdue_steps` | scheduled steps of one value that are due together |
 //! | [`review`] | declining a waiting change, and commenting on it |
 //! | [`protection`] | the approvals and freeze windows of environments |
@@ -60,7 +62,7 @@
 //! | [`layer_states`] | the earlier states of large layers, as differences |
 //! | `row_history`, `past_rows`, `later_edits` | the records of each row; its state at a revision; its edits since then |
 //! | [`applied_files`], [`applied_secret`] | what directories of files have applied last |
-//! | [`directory_owners`] | the directory that owns an object, and its one waiting change |
+//! | [`directory_owners`] | the directory that owns an object, and the pending changes that it supersedes |
 //! | [`recent_activity`] | what has happened since a revision, also without a record |
 //! | [`history_redaction`] | removing secrets from these records |
 //! | [`secret`], [`reverted_secrets`] | new versions of secrets, and old ones that return |
@@ -93,6 +95,7 @@ pub mod earlier_switches;
 mod environment_rows;
 mod equal_environments;
 pub mod error_budget;
+pub mod exported_stops;
 mod flag_excerpt;
 mod flat_names;
 pub mod guard;
@@ -103,6 +106,7 @@ pub mod history_redaction;
 pub mod impact;
 mod inherited_lists;
 mod kept_effects;
+mod kept_variants;
 pub(crate) mod kill_switch;
 mod label_effects;
 pub mod labelled_keys;
@@ -113,6 +117,7 @@ mod layer_order;
 pub mod layer_states;
 mod masks;
 mod named_list;
+mod needless_stop;
 pub mod outbound_permissions;
 mod overdue_steps;
 pub mod ownership;
@@ -142,6 +147,7 @@ pub mod reverted_secrets;
 pub mod review;
 mod rollback;
 mod rollback_permissions;
+mod rollback_stops;
 pub(crate) mod row_history;
 mod rule_intention;
 mod rule_words;

@@ -23,6 +23,7 @@ pub(super) fn is_input(key: &Key) -> bool {
             | Key::Environment(_)
             | Key::Schema(_)
             | Key::SchemaVersion(..)
+            | Key::Switch(_)
     )
 }
 

@@ -1,20 +1,24 @@
 //! What readers get from an earlier state of the configuration.
 //!
-//! ```text
-//!                  layers          secrets
-//!   a label        of that time    the present ones: a replaced password also reaches pinned programs
-//!   a revision     of that time    of that time; after a compaction only if they are unchanged
-//! ```
+//! A state consists of the layers, the [stops](crate::stop) of flags, and the keys of the segments
+//! that the layers refer to. Reads, diffs, labels and [rollbacks](super::rollback) all use it.
 //!
-//! The same holds for the [stops](crate::stop) of flags: a label has the present ones.
+//! ```text
+//!                  secrets                                  in addition to the state
+//!   a revision     of that time; after a compaction only    nothing
+//!                    if they are unchanged
+//!   a label        the present ones, so that a replaced     the present stops; newer environments, with
+//!                    password reaches pinned services         the documents of their parents
+//! ```
 //!
 //! Direct writes of secrets have no record, so the history cannot rebuild their rows. A read at a
 //! revision therefore [checks each secret](PastState::is_known), and never reveals a guess.
 
 use std::collections::BTreeMap;
 
-use meridian_core::key::{RangeEnd, Space};
+use meridian_core::key::{KeyRange, RangeEnd, Space};
 use meridian_core::kv::{KeyValue, Range, RangeReply};
+use meridian_core::limits;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 use meridian_core::view::{Overlay, RowCache, View};
@@ -25,7 +29,7 @@ use crate::change::{history, history_gaps};
 use crate::key::{self, Key, RowKind};
 use crate::name::{ChangeId, Environment, RevisionLabel, SecretName};
 use crate::reader::{RowReader, Rows as _};
-use crate::row::{LabelState, Row, RowState, WriteStamp};
+use crate::row::{EnvironmentState, LabelState, Row, RowState, WriteStamp};
 use crate::secret::{rows, usage};
 use crate::time::When;
 
@@ -47,6 +51,7 @@ pub(crate) struct PastState<'v> {
     /// The rows from the history, if the revision is compacted.
     restored: Option<PastRows<'v>>,
     has_present_secrets: bool,
+    is_pinned: bool,
 }
 
 impl<'v> PastState<'v> {
@@ -56,11 +61,17 @@ impl<'v> PastState<'v> {
         if revision == view.revision() {
             return Ok(None);
         }
-        let has_present_secrets = matches!(when, When::Label(_));
-        Ok(Some(Self { has_present_secrets, ..Self::with_present_secrets(view, revision)? }))
+        let is_pinned = matches!(when, When::Label(_));
+        let state = Self::with_present_secrets(view, revision)?;
+        Ok(Some(Self { has_present_secrets: is_pinned, is_pinned, ..state }))
     }
 
-    /// What programs get from a label of this revision, or after a complete rollback to it.
+    /// What services get from a label of this revision.
+    pub(super) fn pinned(view: &'v dyn View, revision: Revision) -> Result<Self, Rejection> {
+        Ok(Self { is_pinned: true, ..Self::with_present_secrets(view, revision)? })
+    }
+
+    /// The state of a revision, with the secrets that a rollback to it leaves.
     pub(super) fn with_present_secrets(
         view: &'v dyn View,
         revision: Revision,
@@ -71,11 +82,18 @@ impl<'v> PastState<'v> {
             history_gaps::check_readable(view, revision)?;
             restored = Some(PastRows::with_stamps(view, revision)?);
         }
-        Ok(Self { view, revision: revision.max(1), restored, has_present_secrets: true })
+        Ok(Self {
+            view,
+            revision: revision.max(1),
+            restored,
+            has_present_secrets: true,
+            is_pinned: false,
+        })
     }
 
     pub(crate) fn reader(&self) -> RowReader<'_> {
-        RowReader::at(self, self.revision).with_present_stops(self.has_present_secrets)
+        let present = self.is_pinned.then(|| RowReader::of(self.view));
+        RowReader::at(self, self.revision).with_present(present)
     }
 
     /// Whether it is certain that the environment with this lineage got the version that the rows
@@ -125,6 +143,51 @@ impl<'v> PastState<'v> {
         let value = Row::new(RowState::encode(&Versions::default()), vec![stamp]).encode();
         Ok(Some(KeyValue { key, value, create_revision: 0, mod_revision: 0, version: 1, lease: 0 }))
     }
+
+    /// The rows of a range as they were at the revision.
+    fn earlier(&self, range: &Range) -> Result<RangeReply, Rejection> {
+        match &self.restored {
+            Some(restored) => restored.range(range),
+            None => self.view.range(range),
+        }
+    }
+
+    /// Adds the environments that are newer than the state, and have an ancestor in it. They have no
+    /// layers there and get no profiles, so their readers get the documents of that ancestor.
+    fn add_newer_environments(
+        &self,
+        range: &Range,
+        found: &mut RangeReply,
+    ) -> Result<(), Rejection> {
+        let present = RowReader::of(self.view);
+        let has_ancestor = |mut parent: Option<Environment>| -> Result<bool, Rejection> {
+            for _ in 0..limits::ENVIRONMENT_DEPTH_MAX {
+                let Some(key) = parent.map(Key::Environment) else { break };
+                let single = Range::of(Space::CONFIG, KeyRange::single(key.encode()));
+                if !self.earlier(&Range { revision: self.revision, ..single })?.kvs.is_empty() {
+                    return Ok(true);
+                }
+                parent = present.state(&key)?.and_then(|state: EnvironmentState| state.parent);
+            }
+            Ok(false)
+        };
+
+        for stored in self.view.range(&Range { revision: 0, ..range.clone() })?.kvs {
+            let Err(at) = found.kvs.binary_search_by(|known| known.key.cmp(&stored.key)) else {
+                continue;
+            };
+            let row = Row::decode(&stored.value)?;
+            let state = EnvironmentState::decode(&row.state)?;
+            if has_ancestor(state.parent.clone())? {
+                // Without a revision, the changed row stays out of the cache.
+                let state = EnvironmentState { profiles: vec![], ..state }.encode();
+                let value = Row { state, ..row }.encode();
+                found.kvs.insert(at, KeyValue { value, mod_revision: 0, ..stored });
+                found.count += 1;
+            }
+        }
+        Ok(())
+    }
 }
 
 impl Overlay for PastState<'_> {
@@ -140,18 +203,24 @@ impl Overlay for PastState<'_> {
     fn read(&self, range: &Range) -> Result<RangeReply, Rejection> {
         let is_own = range.space == Space::CONFIG && range.revision == self.revision;
         let kind = RowKind::of(&range.range.start).filter(|_| is_own);
-        let is_secret = kind == Some(RowKind::Secret);
-        let mut found = match &self.restored {
-            _ if (is_secret || kind == Some(RowKind::Switch)) && self.has_present_secrets => {
-                self.view.range(&Range { revision: 0, ..range.clone() })?
+        match kind {
+            Some(RowKind::Secret) if self.has_present_secrets || self.restored.is_some() => {
+                let mut found = if self.has_present_secrets {
+                    self.view.range(&Range { revision: 0, ..range.clone() })?
+                } else {
+                    self.earlier(range)?
+                };
+                if found.kvs.is_empty() {
+                    found.kvs.extend(self.removed_secret(range)?);
+                }
+                Ok(found)
             }
-            Some(restored) => restored.range(range)?,
-            None => return self.view.range(range),
-        };
-
-        if is_secret && found.kvs.is_empty() {
-            found.kvs.extend(self.removed_secret(range)?);
+            Some(RowKind::Environment) if self.is_pinned => {
+                let mut found = self.earlier(range)?;
+                self.add_newer_environments(range, &mut found)?;
+                Ok(found)
+            }
+            _ => self.earlier(range),
         }
-        Ok(found)
     }
 }

@@ -34,8 +34,8 @@ use crate::change::record::{self, changed_rows};
 use crate::change::set::ChangeSet;
 use crate::change::{
     Approval, ChangeOperation, ConfigIntent, WaitingChange, applied_files, credentials, draft,
-    inherited_lists, layer_states, masks, overdue_steps, ownership, revert, review, rollback,
-    rule_intention, scheduled_end, secret, switches, waiting,
+    inherited_lists, layer_states, masks, needless_stop, overdue_steps, ownership, revert, review,
+    rollback, rule_intention, scheduled_end, secret, waiting,
 };
 use crate::key::{Key, KeySelector};
 use crate::name::{ChangeId, Environment};
@@ -433,7 +433,7 @@ fn commit(
         return Err(ConfigRejection::Violations { all }.into());
     }
     let passage = match pass_guard(&draft, &impact, set, by, waiting) {
-        Err(_) if waiting.is_none() && repeats_stop(&draft, &impact)? => {
+        Err(_) if waiting.is_none() && needless_stop::is_needless(&draft, &impact) == Ok(true) => {
             return Ok(PlannedCommit { txn: Txn::default(), effects: vec![], exception: vec![] });
         }
         passage => passage?,
@@ -490,11 +490,6 @@ fn commit(
     txn.compares.extend(more_guards);
     segment::mark_used(&draft, by.now_ms, &mut txn)?;
     Ok(PlannedCommit { txn, effects: impact.effects, exception })
-}
-
-/// Whether the flags are stopped already. A script that makes sure of this needs no approvals.
-fn repeats_stop(draft: &Draft<'_, '_>, impact: &Impact) -> Result<bool, Rejection> {
-    Ok(draft.is_stop && impact.effects.is_empty() && switches::are_repeated(draft)?)
 }
 
 /// Adds the violations of the written values: credentials and masks. `author_sees` is `None` for a

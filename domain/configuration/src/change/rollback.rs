@@ -9,26 +9,28 @@
 //!                                                               it names nothing else
 //! ```
 //!
+//! The flags that were stopped for the readers of these layers are [stopped again](super::rollback_stops).
 //! Deleted applications and environments return if a layer needs them. All other rows stay. That
 //! includes secrets: the systems that they belong to may not accept the earlier values any more.
 //!
 //! The plan, the [permissions](super::rollback_permissions) and the hints all use one [`Selected`].
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 
 use crate::change::revert::{OldStates, decode_key, missing_parents, restore_row};
 use crate::change::set::{Edit, Scope};
-use crate::change::{history, history_gaps};
+use crate::change::{draft, history, history_gaps, rollback_stops, switches};
 use crate::key::{self, Key};
 use crate::layer::{Layer, Place};
 use crate::name::{Application, Document, Environment};
 use crate::reader::{Draft, RowReader, Rows as _};
 use crate::rejection::ConfigRejection;
 use crate::resolve::Resolver;
-use crate::row::WriteStamp;
+use crate::row::{RowState as _, WriteStamp};
+use crate::stop::{Switch, SwitchState};
 use crate::time::When;
 
 /// How far the clock of a caller who asks for the present time may be ahead, in milliseconds.
@@ -54,6 +56,8 @@ pub(super) struct Selected {
     pub earlier: OldStates,
     /// Those of them that the rollback covers.
     keys: Vec<Key>,
+    /// The new rows of switches.
+    pub switches: BTreeMap<Switch, SwitchState>,
 }
 
 /// Applies an edit that is a rollback.
@@ -63,11 +67,18 @@ pub(super) fn apply(
     now: &WriteStamp,
 ) -> Result<(), Rejection> {
     let Some(rollback) = Rollback::of(edit) else { return Ok(()) };
-    let Selected { earlier, keys, .. } = rollback.select(draft.stored())?;
+    let Selected { earlier, keys, switches, .. } = rollback.select(draft.stored())?;
     for key in &keys {
         let state = earlier.get(key).cloned().flatten();
         if draft.get(key)?.map(|held| held.row.state.clone()) != state {
             restore_row(draft, key, &earlier, state, now)?;
+        }
+    }
+
+    // A stop alone does not bring back a deleted application or environment.
+    for (switch, state) in switches {
+        if switches::has_place(draft, &switch)? {
+            draft::set(draft, &Key::Switch(switch), Some(state.encode()), now)?;
         }
     }
     Ok(())
@@ -114,7 +125,11 @@ impl<'e> Rollback<'e> {
         }
         let keys = earlier.keys().filter(|key| self.covers(key, environments.as_ref()));
         let keys = keys.cloned().collect();
-        Ok(Selected { revision, environments, earlier, keys })
+
+        let covers =
+            |layer: &Layer| self.covers(&Key::Content(layer.clone()), environments.as_ref());
+        let switches = rollback_stops::plan(reader, self, &earlier, &covers)?;
+        Ok(Selected { revision, environments, earlier, keys, switches })
     }
 
     fn covers(self, key: &Key, environments: Option<&BTreeSet<Environment>>) -> bool {
@@ -182,7 +197,7 @@ impl<'e> Rollback<'e> {
 impl Selected {
     /// The rows that the rollback changes.
     pub(super) fn changed(&self, reader: &RowReader<'_>) -> Result<BTreeSet<Key>, Rejection> {
-        let mut found = BTreeSet::new();
+        let mut found: BTreeSet<Key> = self.switches.keys().cloned().map(Key::Switch).collect();
         for key in &self.keys {
             let state = self.earlier.get(key).and_then(Option::as_ref);
             if reader.get(key)?.as_ref().map(|held| &held.row.state) == state {

@@ -18,7 +18,7 @@ use crate::change::layer_order::{may_override, share_readers};
 use crate::change::past_state::{self, PastState};
 use crate::change::plan::read_waiting;
 use crate::change::set::{ChangeSet, Edit};
-use crate::change::{WaitingChange, draft, inherited_lists, record};
+use crate::change::{draft, inherited_lists, kept_variants};
 use crate::key::{self, Key, RowKind};
 use crate::layer::{Layer, Place};
 use crate::name::{Application, Environment};
@@ -26,12 +26,15 @@ use crate::paths::environment_of;
 use crate::pointer::Pointer;
 use crate::reader::{Draft, RowReader, Rows};
 use crate::resolve::{Resolver, ancestry};
-use crate::row::{ChangedRow, Row, RowState as _, WriteStamp};
-use crate::stop::{Field, Position, Switch, SwitchRow, SwitchState, is_stop, remnant};
+use crate::row::{ChangedRow, RowState as _, WriteStamp};
+use crate::stop::remnant::{LOOSE_BYTES_MAX, Remnant};
+use crate::stop::{
+    Field, Position, Switch, SwitchRow, SwitchState, are_one_stop, is_same_stop, is_stop,
+};
 use crate::value::Value;
 
-/// The maximum number of labelled revisions in which an unknown flag is searched.
-const LABELS_MAX: usize = 50;
+/// The maximum number of labelled revisions in which a flag is searched.
+pub(super) const LABELS_MAX: usize = 50;
 
 /// The switch that an edit names, with its value; `None` as the value if it is unset.
 pub(crate) fn named_by(edit: &Edit) -> Option<(Switch, Option<&Value>)> {
@@ -59,9 +62,9 @@ pub(super) fn apply(
         return Ok(false);
     }
     if let Some((layer, flag)) = removed_by(edit) {
-        // If only remnants are left of the flag, there is nothing to remove in the layer.
+        // If only stops are left of the flag, there is nothing to remove in the layer.
         let switch = Switch { layer: layer.clone(), flag: flag.into(), field: Field::Enabled };
-        return Ok(!with_remnants(draft, layer, flag)?.is_empty()
+        return Ok(!of_flag(draft, layer, flag)?.is_empty()
             && value_at(&*draft, layer, &switch.definition())?.is_none());
     }
     let Some((switch, value)) = named_by(edit) else { return Ok(false) };
@@ -69,13 +72,18 @@ pub(super) fn apply(
     let own = all.iter().find(|row| row.switch == switch);
 
     if value == Some(&switch.field.value(false)) {
+        let earlier = own.and_then(|row| Remnant::decode(&row.state.remnant));
+        let earlier = earlier.or_else(|| kept_variants::of_other_stop(draft, &switch));
+
         // The switch of a misspelt flag is rejected as an incomplete definition.
-        if own.is_none() && !is_defined(draft, &switch)? && !is_on_label(draft, &switch)? {
+        let is_known = own.is_some() || earlier.is_some();
+        if !is_known && !is_defined(draft, &switch)? && !is_on_label(draft, &switch)? {
             return Ok(false);
         }
+
         let (order, position) = (next_order(draft, &all), stop(draft, &switch, &all)?);
-        let remnant = remnant_in(draft, &switch, own.map_or("", |row| &row.state.remnant));
-        let state = SwitchState { order, position, remnant };
+        let remnant = kept_variants::served(draft, &switch, earlier, LOOSE_BYTES_MAX);
+        let state = SwitchState { order, position, remnant: encoded(remnant.as_ref()) };
         return draft::set(draft, &Key::Switch(switch), Some(state.encode()), now).map(|()| true);
     }
 
@@ -121,78 +129,102 @@ pub(super) fn as_stop(
     order: i64,
 ) -> Result<SwitchState, Rejection> {
     let spared = enabling_layers(reader, switch)?;
-    let remnant = remnant_in(&Draft::over(reader), switch, "");
+    let remnant = kept_variants::served(&Draft::over(reader), switch, None, LOOSE_BYTES_MAX);
+    let remnant = encoded(remnant.as_ref());
     Ok(SwitchState { order, position: Position::Off { spared, pause: None }, remnant })
 }
 
 /// The definition of a flag in the layer of its switch and in the lower ones, lowest first. A flag
 /// can be stopped whatever state its definitions are in, so this does not fail.
-fn parts_below(draft: &Draft<'_, '_>, switch: &Switch) -> Vec<Value> {
+pub(super) fn parts_below(draft: &Draft<'_, '_>, switch: &Switch) -> Vec<Value> {
     let lower = inherited_lists::lower_layers(draft, &switch.layer).unwrap_or_default();
     let at = switch.definition();
     let own = value_at(draft, &switch.layer, &at).unwrap_or_default();
     lower.iter().filter_map(|(_, content)| content.at(&at).cloned()).chain(own).collect()
 }
 
-/// The remnant for a new stop, which replaces one with `earlier`.
-fn remnant_in(draft: &Draft<'_, '_>, switch: &Switch, earlier: &str) -> Box<str> {
-    let parts = parts_below(draft, switch);
-    let parts: Vec<&Value> = parts.iter().collect();
-    if remnant::addition(earlier, &parts).is_some() {
-        return earlier.into();
-    }
-
-    // One remnant cannot serve readers with different variants, and a stop must change none.
-    let (found, resolver, at) = (remnant::of(&parts), Resolver::new(draft), switch.definition());
-    let Layer { application, document, .. } = &switch.layer;
-    let owners = BTreeSet::from([None, application.as_ref()]);
-    let layers = owners.into_iter().filter_map(|it| draft.scan(&key::layers(it, document)).ok());
-    let differs = layers.flatten().any(|(key, held)| {
-        matches!(&key, Key::Content(layer) if may_override(&resolver, layer, &switch.layer))
-            && held.content().is_ok_and(|content| {
-                content.at(&at).is_some_and(|part| remnant::is_overridden(&found, part))
-            })
-    });
-    if differs { "".into() } else { found }
+pub(super) fn encoded(remnant: Option<&Remnant>) -> Box<str> {
+    remnant.map(Remnant::encode).unwrap_or_default()
 }
 
-/// The stops of a flag that have a remnant, for the application of a layer.
-fn with_remnants(
-    draft: &Draft<'_, '_>,
-    layer: &Layer,
-    flag: &str,
-) -> Result<Vec<SwitchRow>, Rejection> {
+/// The rows of both switches of a flag, for the application of a layer.
+fn of_flag(draft: &Draft<'_, '_>, layer: &Layer, flag: &str) -> Result<Vec<SwitchRow>, Rejection> {
     let mut found = SwitchRow::all(draft, layer.application.as_ref())?;
-    found.retain(|SwitchRow { switch, state, .. }| {
+    found.retain(|SwitchRow { switch, .. }| {
         *switch.flag == *flag
-            && !state.remnant.is_empty()
-            && layer
-                .application
-                .as_ref()
-                .is_none_or(|it| switch.layer.application.as_ref() == Some(it))
+            && (layer.application.is_none() || switch.layer.application == layer.application)
     });
     Ok(found)
 }
 
-/// Lets the flags disappear that some edits have removed by name. Their stops stay.
-pub(super) fn remove_remnants(draft: &mut Draft<'_, '_>, edits: &[Edit]) -> Result<(), Rejection> {
-    // A renaming stops the new name. Programs still ask for the old one.
+/// Ends what is left of the flags that some edits remove by name. Their remnants disappear, and their
+/// stops stay. If the edits also define the name again, as those of `flag create` do, it is a new
+/// flag, which begins without these stops.
+pub(super) fn end_removed_flags(
+    draft: &mut Draft<'_, '_>,
+    edits: &[Edit],
+) -> Result<(), Rejection> {
+    // A renaming stops the new name. Services still ask for the old one.
     let stops =
         |(switch, value): (Switch, Option<&Value>)| value == Some(&switch.field.value(false));
-    if edits.iter().filter_map(named_by).any(stops) {
-        return Ok(());
-    }
+    let is_renaming = edits.iter().filter_map(named_by).any(stops);
 
+    let stored = Draft::over(draft.stored());
     for (layer, flag) in edits.iter().filter_map(removed_by) {
-        for SwitchRow { switch, state, held } in with_remnants(draft, layer, flag)? {
-            if has_place(draft, &switch)? && parts_below(draft, &switch).is_empty() {
-                let state = SwitchState { remnant: "".into(), ..state }.encode();
-                let row = held.kept_stamp().map(|stamp| Row::new(state, vec![stamp]));
-                draft.set(&Key::Switch(switch), row);
+        for row in of_flag(draft, layer, flag)? {
+            let switch = &row.switch;
+            if value_at(draft, layer, &switch.definition().child("variants"))?.is_some() {
+                if is_of_earlier_flag(&stored, layer, &row)? {
+                    draft.set(&Key::Switch(switch.clone()), None);
+                }
+            } else if !is_renaming
+                && !row.state.remnant.is_empty()
+                && has_place(draft, switch)?
+                && parts_below(draft, switch).is_empty()
+            {
+                kept_variants::replace(draft, &row, None);
             }
         }
     }
     Ok(())
+}
+
+/// Whether a row belongs to an earlier flag with the name of a new one in `layer`.
+fn is_of_earlier_flag(
+    stored: &Draft<'_, '_>,
+    layer: &Layer,
+    row: &SwitchRow,
+) -> Result<bool, Rejection> {
+    let (switch, at) = (&row.switch, row.switch.definition());
+    let is_earlier = stored.state(&Key::Switch(switch.clone()))?.as_ref() == Some(&row.state);
+    if !is_earlier || !share_readers(&Resolver::new(stored), layer, &switch.layer) {
+        return Ok(false);
+    }
+
+    // Other environments can still have the earlier flag, and need its stop.
+    let was_hidden = switch.layer == *layer && value_at(stored, layer, &at)? == Some(Value::Null);
+    Ok(was_hidden || !is_defined(stored, switch)?)
+}
+
+/// The layers of flags that a draft changes.
+pub(super) fn changed_layers(draft: &Draft<'_, '_>) -> BTreeSet<Layer> {
+    let changed = draft.changed().filter_map(|(key, _)| match Key::decode(key)? {
+        Key::Content(layer) if layer.document.as_str() == meridian_flags::DOCUMENT => Some(layer),
+        _ => None,
+    });
+    changed.collect()
+}
+
+/// The rows that can concern some layers. Most changes have one application, and need not read all.
+pub(super) fn near(
+    draft: &Draft<'_, '_>,
+    layers: &BTreeSet<Layer>,
+) -> Result<Vec<SwitchRow>, Rejection> {
+    let Some(first) = layers.first().filter(|_| draft.level() >= level::FLAG_STOPS) else {
+        return Ok(vec![]);
+    };
+    let is_narrow = layers.iter().all(|layer| layer.application == first.application);
+    SwitchRow::all(draft, first.application.as_ref().filter(|_| is_narrow))
 }
 
 /// Lets stops cover the layers that they have spared, if a file or an earlier state takes the switch
@@ -203,18 +235,8 @@ pub(super) fn end_exceptions(
     edits: &[Edit],
     now: &WriteStamp,
 ) -> Result<(), Rejection> {
-    let changed = draft.changed().filter_map(|(key, _)| match Key::decode(key)? {
-        Key::Content(layer) if layer.document.as_str() == meridian_flags::DOCUMENT => Some(layer),
-        _ => None,
-    });
-    let changed: BTreeSet<Layer> = changed.collect();
-    let Some(first) = changed.first().filter(|_| draft.level() >= level::FLAG_STOPS) else {
-        return Ok(());
-    };
-
-    // Most changes concern one application, and need not read the stops of all.
-    let is_narrow = changed.iter().all(|layer| layer.application == first.application);
-    let all = SwitchRow::all(&*draft, first.application.as_ref().filter(|_| is_narrow))?;
+    let changed = changed_layers(draft);
+    let all = near(draft, &changed)?;
     let mut spared = BTreeSet::new();
     for stop in all.iter().filter(|row| row.state.is_stop()) {
         let layers = stop.spared(&all).filter(|layer| changed.contains(layer));
@@ -262,7 +284,11 @@ fn value_in(rows: &dyn Rows, switch: &Switch) -> Result<Option<Value>, Rejection
     value_at(rows, &switch.layer, &switch.pointer())
 }
 
-fn value_at(rows: &dyn Rows, layer: &Layer, at: &Pointer) -> Result<Option<Value>, Rejection> {
+pub(super) fn value_at(
+    rows: &dyn Rows,
+    layer: &Layer,
+    at: &Pointer,
+) -> Result<Option<Value>, Rejection> {
     let held = rows.get(&Key::Content(layer.clone()))?;
     let content = held.map(|held| held.content()).transpose()?;
     Ok(content.and_then(|content| content.at(at).cloned()))
@@ -282,7 +308,7 @@ fn stop(draft: &Draft<'_, '_>, switch: &Switch, all: &[SwitchRow]) -> Result<Pos
 
     let replaced = all.iter().find(|row| row.switch == *switch);
     let unscheduled = replaced.map_or(0, |row| match row.state.position {
-        Position::Off { pause, .. } => pause.unwrap_or(row.held.revision),
+        Position::Off { pause, .. } => pause.unwrap_or(row.held.written_at()),
         Position::On | Position::Inherited => 0,
     });
     let is_scheduled = draft.not_before_ms > ChangeSet::WHEN_APPROVED;
@@ -300,7 +326,7 @@ fn own_switches(rows: &dyn Rows, switch: &Switch) -> Result<Vec<Switch>, Rejecti
 }
 
 /// The layers above that of `switch` that set it to "on".
-fn enabling_layers(rows: &dyn Rows, switch: &Switch) -> Result<Vec<Layer>, Rejection> {
+pub(super) fn enabling_layers(rows: &dyn Rows, switch: &Switch) -> Result<Vec<Layer>, Rejection> {
     let (resolver, pointer, mut found) = (Resolver::new(rows), switch.pointer(), vec![]);
     let Layer { application, document, .. } = &switch.layer;
     for (key, held) in rows.scan(&key::layers(application.as_ref(), document))? {
@@ -351,7 +377,7 @@ pub fn can_stop(draft: &Draft<'_, '_>, switch: &Switch) -> Result<bool, Rejectio
 }
 
 /// Whether the application and the environment of a switch exist.
-fn has_place(draft: &Draft<'_, '_>, switch: &Switch) -> Result<bool, Rejection> {
+pub(super) fn has_place(draft: &Draft<'_, '_>, switch: &Switch) -> Result<bool, Rejection> {
     let environment = environment_of(&Key::Switch(switch.clone())).cloned().map(Key::Environment);
     for key in environment.into_iter().chain(switch.layer.application.clone().map(Key::Application))
     {
@@ -426,6 +452,16 @@ pub(super) fn reach(
     resolver: &Resolver<'_>,
     switch: &Switch,
 ) -> Result<BTreeSet<Option<Environment>>, Rejection> {
+    // Fixing a remnant only keeps what readers get.
+    let key = Key::Switch(switch.clone());
+    let rows = [draft.stored().get(&key)?, draft.get(&key)?];
+    let after: Option<SwitchState> = draft.state(&key)?;
+    if are_one_stop(rows.each_ref().map(|held| held.as_ref().map(|held| &held.row.state)))
+        && after.and_then(|it| Remnant::decode(&it.remnant)).is_some_and(|it| it.is_fixed)
+    {
+        return Ok(BTreeSet::new());
+    }
+
     let top = match &switch.layer.place {
         Place::Environment(name) => Some(name),
         _ => None,
@@ -474,32 +510,8 @@ pub fn would_lift(rows: &dyn Rows, edits: &[Edit], changed: &[ChangedRow]) -> bo
                 && (switch.layer == stop.layer || overrides)
         })
     };
-    changed.iter().any(|row| {
-        matches!(Key::decode(&row.key), Some(Key::Switch(stop)) if is_stop(row.after.as_ref()) && lifts(&stop))
-    })
-}
-
-/// Whether a draft only repeats stops that hold already, and that no waiting change would lift.
-pub(super) fn are_repeated(draft: &Draft<'_, '_>) -> Result<bool, Rejection> {
-    let (reader, changed) = (draft.stored(), record::changed_rows(draft)?);
-    for row in &changed {
-        let Some(Key::Switch(switch)) = Key::decode(&row.key) else { return Ok(false) };
-        let all = SwitchRow::like(reader, &switch)?;
-        let latest = all.iter().max_by_key(|it| it.state.order).filter(|it| it.switch == switch);
-        let repeated = row.after.as_deref().map(SwitchState::decode).transpose()?;
-        if latest.zip(repeated).is_none_or(|(latest, it)| latest.state.position != it.position) {
-            return Ok(false);
-        }
-    }
-
-    for (_, held) in reader.scan(&RowKind::Waiting.prefix())? {
-        let WaitingChange { set, .. } = held.state()?;
-        let reverts = set.edits.iter().any(|edit| matches!(edit, Edit::Revert { .. }));
-        if reverts || would_lift(reader, &set.edits, &changed) {
-            return Ok(false);
-        }
-    }
-    Ok(true)
+    let mut stops = changed.iter().filter(|row| is_stop(row.after.as_ref()) && !is_same_stop(row));
+    stops.any(|row| matches!(Key::decode(&row.key), Some(Key::Switch(stop)) if lifts(&stop)))
 }
 
 /// The edits that would give another flag or tenant the same stops. `selected` are rows of `rows`.

@@ -453,6 +453,15 @@ pub(super) fn repeat_state(
     if present == before || present == after {
         return Ok(Some(after.cloned()));
     }
+
+    // The remnant of a stop follows the layers, so a change of it is no conflict.
+    if let Key::Switch(_) = key {
+        if crate::stop::are_one_stop([before, after]) {
+            return Ok(Some(present.cloned()));
+        }
+        return Ok(crate::stop::are_one_stop([before, present]).then(|| after.cloned()));
+    }
+
     let (Some(before), Some(after), Some(present)) = (before, after, present) else {
         return Ok(None);
     };

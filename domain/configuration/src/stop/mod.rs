@@ -13,11 +13,14 @@
 //!
 //! A stop *spares* a higher layer in two cases: an environment had enabled the flag itself before
 //! the stop, or a later request has switched it on there. That ends for good when the layer loses
-//! its value for the switch. The layers of a label can be older than that value, so pinned programs
-//! are exempt without it.
+//! its value for the switch.
+//!
+//! Stops are part of every earlier state. A rollback repeats those of its state, and lifts none
+//! (`change::rollback_stops`). Readers of a label get those of its state, and the present ones.
 //!
 //! A stop outlives its flag, application and environment, because a rollback can bring them back.
-//! Its `remnant` keeps what programs get while the flag is off.
+//! Only a new flag of the same name begins without it. Its `remnant` keeps what services get while
+//! the flag is off.
 
 pub(crate) mod overlay;
 pub(crate) mod remnant;
@@ -93,12 +96,17 @@ pub fn is_stop(state: Option<&bytes::Bytes>) -> bool {
     state.is_some_and(|state| SwitchState::decode(state).is_ok_and(|it| it.is_stop()))
 }
 
+/// Whether two states of a row are one stop, apart from its remnant.
+pub(crate) fn are_one_stop(states: [Option<&bytes::Bytes>; 2]) -> bool {
+    let [one, other] = states.map(|state| {
+        SwitchState::decode(state?).ok().filter(SwitchState::is_stop).map(|it| it.order)
+    });
+    one.is_some() && one == other
+}
+
 /// Whether a change has left a stop as it is, apart from its remnant.
 pub fn is_same_stop(row: &ChangedRow) -> bool {
-    let order = |state: &Option<bytes::Bytes>| {
-        SwitchState::decode(state.as_deref()?).ok().filter(SwitchState::is_stop).map(|it| it.order)
-    };
-    order(&row.before).is_some_and(|before| Some(before) == order(&row.after))
+    are_one_stop([row.before.as_ref(), row.after.as_ref()])
 }
 
 /// The row of a switch.

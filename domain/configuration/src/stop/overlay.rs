@@ -11,7 +11,8 @@ use std::sync::Arc;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 
-use super::{Switch, SwitchRow, remnant};
+use super::remnant::Remnant;
+use super::{Switch, SwitchRow};
 use crate::layer::{Layer, Place};
 use crate::name::Application;
 use crate::pointer::Pointer;
@@ -36,10 +37,35 @@ struct InForce<'s> {
     addition: Option<Value>,
 }
 
-/// What stops add to the document of a target.
+/// The rows from which stops come.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Origin {
+    /// Those of the layers.
+    State,
+    /// The present ones, while the layers are those of a label.
+    Present,
+}
+
+/// The reader of a document.
+#[derive(Clone, Copy)]
+pub(crate) struct Reader<'t> {
+    pub application: &'t Application,
+    /// The places that apply, lowest first.
+    pub places: &'t [Place],
+}
+
+impl Reader<'_> {
+    /// The precedence of a layer; `None` if it does not apply.
+    fn height(self, layer: &Layer) -> Option<(usize, bool)> {
+        let place = self.places.iter().position(|place| *place == layer.place)?;
+        let applies = layer.application.as_ref().is_none_or(|it| it == self.application);
+        applies.then_some((place, layer.application.is_some()))
+    }
+}
+
+/// What stops add to the document of a target, apart from layers.
 #[derive(Default)]
 pub(crate) struct Overlay {
-    pub layers: Vec<FilledLayer>,
     /// The stops of flags whose definition may result from a reference.
     pub referred: Vec<Switch>,
     /// The newest revision of the rows that apply.
@@ -60,57 +86,67 @@ impl<'r> Stops<'r> {
         Ok(found)
     }
 
-    /// `places` apply to the target, and `layers` are those of them with content; both lowest first.
-    pub(crate) fn overlay(
+    /// Appends the stops that hold for a reader to its layers, which are ordered lowest first.
+    pub(crate) fn add(
         &self,
         switches: &[SwitchRow],
-        places: &[Place],
-        layers: &[FilledLayer],
-    ) -> Overlay {
-        let height = |layer: &Layer| {
-            let place = places.iter().position(|place| *place == layer.place)?;
-            Some((place, layer.application.is_some()))
-        };
-
-        let (mut overlay, mut in_force) = (Overlay::default(), BTreeMap::<_, Vec<_>>::new());
+        origin: Origin,
+        reader: Reader<'_>,
+        layers: &mut Vec<FilledLayer>,
+        overlay: &mut Overlay,
+    ) {
+        let mut in_force = BTreeMap::<_, Vec<_>>::new();
         for row in switches {
-            let Some(own) = height(&row.switch.layer) else { continue };
+            let Some(own) = reader.height(&row.switch.layer) else { continue };
             overlay.revision = overlay.revision.max(row.held.revision);
-
-            let pointer = row.switch.pointer();
-            let is_exempt = |filled: &FilledLayer| {
-                height(&filled.layer) > Some(own)
-                    && filled.content.at(&pointer).is_some()
-                    && row.spares(&filled.layer, switches)
-            };
-            let is_exempt_on_label = || {
-                self.rows.has_present_stops()
-                    && row.spared(switches).any(|layer| height(layer) > Some(own))
-            };
-            if !row.state.is_stop() || layers.iter().any(is_exempt) || is_exempt_on_label() {
+            if !row.state.is_stop() {
                 continue;
             }
 
-            // A switch without the rest of its definition would make all flags invalid.
+            let pointer = row.switch.pointer();
+            let mut with_switch = layers.iter().filter(|it| it.content.at(&pointer).is_some());
+            let is_above = |layer: &Layer| reader.height(layer) > Some(own);
+            let is_left_out = match origin {
+                Origin::State => {
+                    with_switch.any(|it| is_above(&it.layer) && row.spares(&it.layer, switches))
+                }
+                // The layers of a label can be older than the value of a spared layer, and its state
+                // can have the same stop.
+                Origin::Present => {
+                    row.spared(switches).any(is_above)
+                        || with_switch.any(|it| it.has_stops && it.layer == row.switch.layer)
+                }
+            };
+            if is_left_out {
+                continue;
+            }
+
+            // Pinned readers get the variant of their label, which no later file has changed.
+            let remnant = match origin {
+                Origin::State => Remnant::decode(&row.state.remnant),
+                Origin::Present => Remnant::decode(&row.state.remnant).map(Remnant::loosened),
+            };
             let at = row.switch.definition();
             let parts: Vec<&Value> = layers.iter().filter_map(|it| it.content.at(&at)).collect();
-            let addition = || remnant::addition(&row.state.remnant, &parts);
-            match definition(layers, &row.switch.flag) {
+
+            // A switch without the rest of its definition would make all flags invalid.
+            let addition = match (definition(layers, &row.switch.flag), remnant) {
                 // Each application can have its own variant for a flag that all share.
-                Some(Value::Object(_)) => {
-                    let addition = row.switch.layer.application.as_ref().and_then(|_| addition());
-                    in_force.entry(own).or_default().push(InForce { row, addition });
+                (Some(Value::Object(_)), remnant) => remnant
+                    .filter(|_| row.switch.layer.application.is_some())
+                    .and_then(|it| it.addition(&parts)),
+                (None, Some(remnant)) => remnant.addition(&[]),
+                (Some(Value::Null), Some(remnant)) if remnant.is_fixed => remnant.addition(&[]),
+                (Some(Value::Text(_)), _) => {
+                    overlay.referred.push(row.switch.clone());
+                    continue;
                 }
-                None if !row.state.remnant.is_empty() => {
-                    in_force.entry(own).or_default().push(InForce { row, addition: addition() });
-                }
-                Some(Value::Text(_)) => overlay.referred.push(row.switch.clone()),
-                _ => {}
-            }
+                _ => continue,
+            };
+            in_force.entry(own).or_default().push(InForce { row, addition });
         }
 
-        overlay.layers = in_force.into_values().filter_map(|it| self.layer_of(&it)).collect();
-        overlay
+        layers.extend(in_force.into_values().filter_map(|it| self.layer_of(&it)));
     }
 
     /// The layer for stops of one place, in which each leaf has the stamp of its stop.
@@ -152,12 +188,15 @@ impl<'r> Stops<'r> {
     }
 }
 
-/// The definition of a flag in the highest layer that has one, or the value that replaces its parent.
+/// The [part](part_of) of a flag in the highest layer that has one.
 fn definition<'l>(layers: &'l [FilledLayer], flag: &str) -> Option<&'l Value> {
-    layers.iter().rev().find_map(|filled| {
-        ["flags", flag].into_iter().try_fold(&*filled.content, |value, step| {
-            value.as_object().map_or(Some(value), |object| object.get(step))
-        })
+    layers.iter().rev().find_map(|filled| part_of(&filled.content, flag))
+}
+
+/// The definition of a flag in the content of a layer, or the value that replaces its parent.
+pub(crate) fn part_of<'c>(content: &'c Value, flag: &str) -> Option<&'c Value> {
+    ["flags", flag].into_iter().try_fold(content, |value, step| {
+        value.as_object().map_or(Some(value), |object| object.get(step))
     })
 }
 

@@ -1,64 +1,115 @@
 //! What a stop keeps of the definition of its flag: the variant that is served while it is off.
 //!
-//! A rollback or a file can remove the definition, or only its field `off`. Programs would then use
-//! the default in their code, which may be "on". So the stop supplies what is missing, until it is
-//! lifted or a request removes the flag by name. It also keeps `false` from becoming `true`. Any
-//! other variant can be chosen for a stopped flag, because the first one may have been wrong.
+//! ```text
+//!   remnant    is served                                       written by
+//!   loose      if the layers lack that variant, or if they     `flag off`; a request that names the
+//!                turn `false` into `true`                        variant for "off"
+//!   fixed      whatever the layers say                         a write that would change the variant
+//!                                                                without naming it
+//! ```
+//!
+//! A remnant only becomes fixed with such a write (`change::kept_variants`). So reading never has to
+//! guess whether the layers differ from the stop on purpose, as they can in the data of 0.4.0.
 
 use crate::format::json;
 use crate::merge::{self, Strategies};
 use crate::pointer::Pointer;
 use crate::value::Value;
 
-/// A stop must fit into the reserve of a full store. With a larger variant, it has no remnant.
-const BYTES_MAX: usize = 512;
+/// A stop must fit into the reserve of a full store. With a larger variant, it has no loose remnant.
+pub(crate) const LOOSE_BYTES_MAX: usize = 512;
+/// The write that fixes a remnant does not use the reserve.
+pub(crate) const FIXED_BYTES_MAX: usize = 64 << 10;
 const DESCRIPTION: &str = "The definition of this flag was removed while it was stopped.";
+/// A fixed remnant has this field with the value `false`. Members of 0.4.0 add it to the definition
+/// like the other fields, which changes nothing for a flag that is off.
+const MARK: &str = "enabled";
 
-/// The remnant of a flag, as JSON; empty if it has none. `definitions` are its parts in the layers,
-/// lowest first.
-pub(crate) fn of(definitions: &[&Value]) -> Box<str> {
-    let kept = || {
-        let (merged, _) = merge::merged_value(definitions, &Strategies::default())?;
-        let off @ Value::Text(name) = merged.step("off")? else { return None };
-        let variant = Pointer::root().child("variants").child(name);
-
-        let mut remnant = Value::empty();
-        remnant.set_at(&Pointer::root().child("off"), off.clone());
-        remnant.set_at(&variant, merged.at(&variant)?.clone());
-        Some(json::write(&remnant))
-    };
-
-    // Nothing would keep the target of a reference from being removed.
-    kept().filter(|text| text.len() <= BYTES_MAX && !text.contains("${")).unwrap_or_default().into()
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Remnant {
+    /// The name of the variant.
+    pub name: Box<str>,
+    value: Value,
+    pub is_fixed: bool,
 }
 
-/// What a remnant adds to the definition of its flag, if anything. `parts` are that definition in
-/// the layers, lowest first.
-pub(crate) fn addition(remnant: &str, parts: &[&Value]) -> Option<Value> {
-    let mut kept = json::read(remnant.as_bytes()).ok()?;
-    if parts.is_empty() {
-        kept.set_at(&Pointer::root().child("description"), Value::text(DESCRIPTION));
-        return Some(kept);
+impl Remnant {
+    /// The loose remnant of a flag. `parts` are its definition in the layers, lowest first.
+    pub(crate) fn of(parts: &[&Value], bytes_max: usize) -> Option<Self> {
+        let (merged, _) = merge::merged_value(parts, &Strategies::default())?;
+        let found = Self::in_definition(&merged)?;
+
+        // Nothing would keep the target of a reference from being removed.
+        let text = found.encode();
+        (text.len() <= bytes_max && !text.contains("${")).then_some(found)
     }
 
-    let highest = |at: &Pointer| parts.iter().rev().find_map(|part| part.at(at));
-    let variants = Pointer::root().child("variants");
-    let served = match highest(&Pointer::root().child("off")) {
-        Some(Value::Text(name)) => highest(&variants.child(name)),
-        _ => None,
-    };
-    let (_, wanted) = kept.at(&variants)?.as_object()?.iter().next()?;
-    let is_needed = served.is_none_or(|it| *it == true.into() && *wanted == false.into());
+    fn in_definition(definition: &Value) -> Option<Self> {
+        let Value::Text(name) = definition.step("off")? else { return None };
+        let value = definition.step("variants")?.step(name)?.clone();
+        Some(Self { name: Box::from(&**name), value, is_fixed: false })
+    }
 
-    // A variant of another type would make all flags invalid.
-    let others = parts.iter().filter_map(|part| part.at(&variants)?.as_object()).flatten();
-    let mut others = others.map(|(_, value)| value).filter(|value| **value != Value::Null);
-    let is_valid = others.all(|value| value.kind() == wanted.kind());
-    (is_needed && is_valid).then_some(kept)
-}
+    /// Parses the JSON in the row of a stop; `None` if it is empty.
+    pub(crate) fn decode(text: &str) -> Option<Self> {
+        let stored = json::read(text.as_bytes()).ok()?;
+        Some(Self { is_fixed: stored.step(MARK).is_some(), ..Self::in_definition(&stored)? })
+    }
 
-/// Whether the part of a definition in another layer serves something else while the flag is off.
-pub(crate) fn is_overridden(remnant: &str, part: &Value) -> bool {
-    let Ok(kept) = json::read(remnant.as_bytes()) else { return false };
-    kept.leaves().iter().any(|(at, value)| part.at(at).is_some_and(|own| own != *value))
+    pub(crate) fn encode(&self) -> Box<str> {
+        let mut stored = self.definition();
+        if self.is_fixed {
+            stored.set_at(&Pointer::root().child(MARK), false.into());
+        }
+        json::write(&stored).into()
+    }
+
+    pub(crate) fn loosened(self) -> Self {
+        Self { is_fixed: false, ..self }
+    }
+
+    pub(crate) fn fixed(self) -> Self {
+        Self { is_fixed: true, ..self }
+    }
+
+    /// The fields of a definition that serve this variant.
+    pub(crate) fn definition(&self) -> Value {
+        let mut fields = Value::empty();
+        fields.set_at(&Pointer::root().child("off"), Value::text(&self.name));
+        fields.set_at(&Pointer::root().child("variants").child(&self.name), self.value.clone());
+        fields
+    }
+
+    /// What this adds to the definition of its flag, if anything. `parts` are that definition in the
+    /// layers, lowest first.
+    pub(crate) fn addition(&self, parts: &[&Value]) -> Option<Value> {
+        if parts.is_empty() {
+            let mut whole = self.definition();
+            whole.set_at(&Pointer::root().child("description"), Value::text(DESCRIPTION));
+            return Some(whole);
+        }
+
+        let highest = |at: &Pointer| parts.iter().rev().find_map(|part| part.at(at));
+        let variants = Pointer::root().child("variants");
+        let served = match highest(&Pointer::root().child("off")) {
+            Some(Value::Text(name)) => highest(&variants.child(name)).map(|value| (name, value)),
+            _ => None,
+        };
+        let is_needed = served.is_none_or(|(name, value)| {
+            *value == true.into() && self.value == false.into()
+                || self.is_fixed && (**name != *self.name || *value != self.value)
+        });
+
+        // A variant of another type would make all flags invalid.
+        let others = parts.iter().filter_map(|part| part.at(&variants)?.as_object()).flatten();
+        let mut others = others.map(|(_, value)| value).filter(|value| **value != Value::Null);
+        let is_valid = others.all(|value| value.kind() == self.value.kind());
+        (is_needed && is_valid).then(|| self.definition())
+    }
+
+    /// Whether the part of a definition in another layer serves something else while the flag is off.
+    pub(crate) fn is_overridden(&self, part: &Value) -> bool {
+        let fields = self.definition();
+        fields.leaves().iter().any(|(at, value)| part.at(at).is_some_and(|own| own != *value))
+    }
 }

@@ -6,6 +6,7 @@
 
 mod launch;
 mod restatement;
+mod stopped;
 
 use std::sync::Arc;
 
@@ -19,7 +20,7 @@ use meridian_configuration::format::json;
 use meridian_configuration::key::Key;
 use meridian_configuration::layer::{Layer, Place, Target};
 use meridian_configuration::merge::{Strategies, merged_value};
-use meridian_configuration::name::{Application, Document, Environment};
+use meridian_configuration::name::{Application, Document};
 use meridian_configuration::paths::{effective_path, layer_path, path};
 use meridian_configuration::pointer::Pointer;
 use meridian_configuration::query::{Effective, When};
@@ -28,12 +29,10 @@ use meridian_configuration::rejection::ConfigRejection;
 use meridian_configuration::resolve::Resolver;
 use meridian_configuration::stop::{self, Field};
 use meridian_configuration::value::Value;
-use meridian_configuration::visibility::Visibility;
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Requirements;
 use meridian_core::revision::Revision;
-use meridian_core::shell::quote;
 use meridian_core::verb::Verb;
 use meridian_core::view::View;
 use meridian_flags::definition::FlagDefinition;
@@ -233,54 +232,8 @@ impl FlagEdits {
         }
 
         let edits = switch.edits(&layer, &layers, &stops, &at);
-        let is_killed = stops.iter().any(|stop| stop.switch.field == Field::Killed)
-            || layers.iter().rev().find_map(|it| it.content.at(&at.child("killed")))
-                == Some(&Value::Bool(true));
-        let notices = match switch {
-            Switch { on: true, .. } => self.still_off(view, &edits).into_iter().collect(),
-            Switch { everywhere, .. } if everywhere || is_killed => vec![],
-            Switch { .. } => self.still_on(call).unwrap_or_default(),
-        };
-        Ok(PreparedEdits { edits, notices })
-    }
-
-    /// The commands for the descendants that have enabled the flag themselves. Somebody who repeats a
-    /// kill switch needs them most, and then there is no effect whose description could have them.
-    fn still_on(&self, call: Call<'_>) -> Result<Vec<String>, Rejection> {
-        let (layer, reader) = (self.layer()?, RowReader::of(call.view));
-        let resolver = Resolver::new(&reader);
-        let below = match &self.place {
-            Place::Environment(name) => resolver.with_descendants(name)?,
-            Place::Defaults => resolver.environments()?.into_iter().map(|(name, _)| name).collect(),
-            _ => vec![],
-        };
-
-        // A file can have enabled the flag below a stop.
-        let is_enabled = |name: &Environment| {
-            let target = Target { environment: Some(name.clone()), ..Target::default() };
-            let found =
-                resolver.effective(&self.application, &layer.document, &target).ok().flatten();
-            found.is_none_or(|it| {
-                it.value.at(&self.pointer().child("enabled")) != Some(&Value::Bool(false))
-            })
-        };
-
-        let (flag, mut found) = (format!("{}/{}", self.application, self.name), vec![]);
-        for name in below {
-            let own = Layer { place: Place::Environment(name.clone()), ..layer.clone() };
-            if own != layer
-                && Visibility::of(call.principal).can_read(&own)
-                && let Some(held) = reader.get(&Key::Content(own))?
-                && held.content()?.at(&self.pointer().child("enabled")) == Some(&Value::Bool(true))
-                && is_enabled(&name)
-            {
-                found.push(format!(
-                    "this does not reach {name}, which has its own switch; also run `meridian flag off {} --env {name}`, with the same options",
-                    quote(&flag)
-                ));
-            }
-        }
-        Ok(found)
+        let notice = switch.on.then(|| self.still_off(view, &edits)).flatten();
+        Ok(PreparedEdits { edits, notices: notice.into_iter().collect() })
     }
 
     /// Why nobody gets a flag, if the edits of its switch have no effect whose description could say so.
@@ -439,8 +392,10 @@ impl FlagEdits {
         let mut edits = vec![];
         if !others.is_empty() {
             difference::write(&mut content, &self.pointer(), &others, is_lowest);
+            let [before, after] = self.edits_for_stops(view, &others, &content)?;
             let (layer, base) = (layer.clone(), Some(revision));
-            edits.push(Edit::SetContent { layer, content, source: None, base });
+            edits = [before, vec![Edit::SetContent { layer, content, source: None, base }], after]
+                .concat();
         }
         for (pointer, value) in switches {
             let unset = Edit::UnsetPath { layer: layer.clone(), pointer: pointer.clone() };

@@ -113,6 +113,9 @@ impl Selection<'_> {
         // A description must not fail a write.
         hints.found.splice(0..0, self.escape_hints(view, visibility).unwrap_or_default());
         hints.found.splice(0..0, self.pinned_flag_hints(view, visibility).unwrap_or_default());
+        hints
+            .found
+            .splice(0..0, self.limited_stop_hints(view, visibility, edits).unwrap_or_default());
         for hint in self.stop_hints(view, visibility, edits).unwrap_or_default() {
             if hint.command.is_empty() || hints.found.iter().all(|it| it.command != hint.command) {
                 hints.push(hint);

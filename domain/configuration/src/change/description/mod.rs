@@ -26,6 +26,7 @@
 //! | `touches` | the values that a write touches, for the hints about pending work |
 //! | `freezes` | scheduled changes whose time lies within a freeze window |
 //! | `stops` | the flags that stay stopped |
+//! | `limited_stops` | stops that miss an environment, are not recorded, or need a further role |
 //! | `swaps` | what a tenant loses or gets back in a swap |
 //!
 //! A description is derived when it is read, and is never stored. It is short: the complete differences are beside it.
@@ -38,6 +39,7 @@ mod flags;
 mod freezes;
 mod hints;
 mod labels;
+mod limited_stops;
 mod pinned_flags;
 mod replacements;
 mod rollbacks;
@@ -264,6 +266,7 @@ named! {
         IdleRule = "idle-rule",
         PartialExclusion = "partial-exclusion",
         StaysOn = "stays-on",
+        OwnSwitch = "own-switch",
         LockedOut = "locked-out",
         UnknownReaders = "unknown-readers",
         Scheduled = "scheduled",

@@ -1,5 +1,5 @@
-//! What programs on a label get when a stop is lifted: the rules of their state, which can release
-//! the feature to more users than the present ones.
+//! What services on a label get when a stop is lifted: the flag as it is in their state. Its rules
+//! can release the feature to more users than the present ones, or it can be disabled there.
 
 use std::collections::BTreeMap;
 
@@ -13,6 +13,7 @@ use meridian_flags::summary::Summary;
 
 use super::{Hint, HintKind, Selection, listed, rows};
 use crate::change::flag_excerpt::Excerpt;
+use crate::change::needless_stop::is_enabled;
 use crate::change::past_state::{PastState, labels};
 use crate::key::Key;
 use crate::layer::{Place, Target};
@@ -62,7 +63,7 @@ impl Selection<'_> {
         Ok(found)
     }
 
-    /// The labels on which a flag is enabled after the write, grouped by the served result.
+    /// The labels that have a flag, grouped by the result that they serve after the write.
     fn results<'l>(
         &self,
         view: &dyn View,
@@ -73,12 +74,14 @@ impl Selection<'_> {
         let (mut found, effort) = (BTreeMap::<_, Vec<_>>::new(), Effort::default());
         let Some(application) = &switch.layer.application else { return found };
         let targets = self.targets(view, visibility, application, switch);
+        let present = RowReader::of(view);
+        let present = self.with_switches(&present);
 
         for (revision, names) in labels.iter().rev().take(REVISIONS_MAX) {
-            let Ok(state) = PastState::with_present_secrets(view, *revision) else { continue };
+            let Ok(state) = PastState::pinned(view, *revision) else { continue };
             let reader = state.reader();
-            let draft = self.with_switches(&reader);
-            let resolver = Resolver::new(&draft);
+            let (own, resolver) =
+                (Resolver::new(&present), Resolver::new(&reader).with_present(&present));
 
             let mut served = BTreeMap::<String, Vec<&Environment>>::new();
             for target in &targets {
@@ -91,6 +94,12 @@ impl Selection<'_> {
                     let summary = Summary::of(&switch.flag, &definitions, &effort);
                     let words = if summary.is_uniform { summary.words } else { "its rules".into() };
                     served.entry(words).or_default().extend(&target.environment);
+                } else if definitions.flags.contains_key(&*switch.flag)
+                    && let Ok(Some(now)) =
+                        own.effective(application, &switch.layer.document, target)
+                    && is_enabled(Some(&now.value), switch)
+                {
+                    served.entry("still disabled".into()).or_default().extend(&target.environment);
                 }
             }
             for (words, environments) in served {

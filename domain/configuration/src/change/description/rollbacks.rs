@@ -3,7 +3,7 @@
 //! ```text
 //!   the rollback leaves                                      hint
 //!   other layers of a document, values that it refers to,    still-differs, for each document in which
-//!     parents, profiles                                        the readers of the rollback would notice it
+//!     parents, profiles, later stops of flags                  the readers of the rollback would notice it
 //!   a running rollout                                        rollout-continues
 //!   newer versions of secrets                                secrets-stay
 //! ```
@@ -35,7 +35,8 @@ use crate::name::{Application, ChangeId, Document, Environment, SecretName};
 use crate::reader::{Draft, RowReader, Rows};
 use crate::rejection::ConfigRejection;
 use crate::resolve::Resolver;
-use crate::row::{ApplicationState, EnvironmentState};
+use crate::row::{ApplicationState, EnvironmentState, Row, RowState as _};
+use crate::stop::{Switch, SwitchState};
 use crate::visibility::{Disclosure, Visibility};
 
 /// The maximum number of rollbacks and reverts in a change that are examined.
@@ -116,6 +117,11 @@ fn of_rollback(
                 left.push(key);
             }
         }
+    }
+
+    // A repeated stop is a new row, which can be in another layer than the earlier one.
+    for (switch, state) in &selected.switches {
+        result.set(&Key::Switch(switch.clone()), Some(Row::new(state.encode(), vec![])));
     }
 
     let mut sources = None;
@@ -257,7 +263,7 @@ impl Outcome<'_> {
     }
 
     fn documents(&self) -> Result<Vec<Hint>, Rejection> {
-        if self.left.is_empty() {
+        if self.result.changed().next().is_none() {
             return Ok(vec![]);
         }
         let has_document = self.sources.as_ref().map(|sources| {
@@ -334,7 +340,11 @@ impl Outcome<'_> {
                 continue;
             }
             causes.push(cause);
-            if let Key::Content(layer) = key {
+
+            // No rollback lifts a stop.
+            let is_stop = matches!(key, Key::Switch(_))
+                && self.result.state(key)?.is_some_and(|it: SwitchState| it.is_stop());
+            if let Some(layer) = key.value_layer().filter(|_| !is_stop) {
                 command.get_or_insert_with(|| rollback_of(layer, self.selected.revision));
             }
         }
@@ -374,6 +384,16 @@ impl Outcome<'_> {
             {
                 let how = if is_layer_of(layer, name) { "" } else { " (referred to)" };
                 Some(format!("{key}{how}"))
+            }
+            Key::Switch(switch @ Switch { layer, .. })
+                if sources.has_layer(layer)
+                    && environment_of(layer).is_none_or(|it| lineages.contains(it)) =>
+            {
+                let [old, new]: [Option<SwitchState>; 2] = [past.state(key)?, result.state(key)?];
+                let [old, new] = [old, new].map(|it| it.map(|it| (it.position, it.remnant)));
+                (old != new).then(|| {
+                    format!("the kill switch of {} at {}", switch.full_name(), layer.place)
+                })
             }
             Key::Environment(own) if lineages.contains(own) => {
                 let old: EnvironmentState = past.state(key)?.unwrap_or_default();

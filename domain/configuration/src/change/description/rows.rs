@@ -89,6 +89,7 @@ fn of_switch(switch: &Switch, row: &ChangedRow, detail: &Detail) -> Fact {
 
     let [before, after] = states::<SwitchState>(row).map(|state| state.map(|it| it.position));
     let (action, words) = match (before, after) {
+        _ if keeps_variant(row) => (Action::Changed, "its kill switch stays"),
         _ if crate::stop::is_same_stop(row) => (Action::Changed, "removed, but its stop stays"),
         (_, Some(Position::Off { .. })) => (Action::Disabled, "stopped"),
         (Some(Position::Off { .. }), _) => (Action::Enabled, "stop lifted"),
@@ -98,6 +99,12 @@ fn of_switch(switch: &Switch, row: &ChangedRow, detail: &Detail) -> Fact {
     let about = Fact::about(Subject::Flag, application.as_ref(), &switch.flag);
     let head = format!("flag {}: {words}", about.full_name());
     Fact { action, head, ..about.of_part(switch.field.name()) }
+}
+
+/// Whether a write only changes which variant a stop keeps.
+pub(super) fn keeps_variant(row: &ChangedRow) -> bool {
+    let [_, after] = states::<SwitchState>(row);
+    crate::stop::is_same_stop(row) && after.is_some_and(|it| !it.remnant.is_empty())
 }
 
 /// A row whose state is a few properties.

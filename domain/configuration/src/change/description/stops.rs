@@ -73,7 +73,10 @@ impl Selection<'_> {
             stop.state.is_stop()
                 && visibility.row_disclosure(&key) == Disclosure::Full
                 && !named.iter().any(is_named)
-                && self.rows.iter().all(|(edited, ..)| *edited != key)
+                && self
+                    .rows
+                    .iter()
+                    .all(|(edited, row, _)| *edited != key || rows::keeps_variant(row))
         };
         let stops: Vec<&SwitchRow> = all.iter().filter(stays).collect();
 

@@ -22,7 +22,7 @@ impl Selection<'_> {
         for (key, row, _) in self.rows.iter().take(EXAMINED_MAX) {
             match key {
                 Key::Secret(name) => found.secrets.push(name.clone()),
-                Key::Switch(switch) => {
+                Key::Switch(switch) if !crate::stop::is_same_stop(row) => {
                     let [_, state] = rows::states::<SwitchState>(row);
                     let after = match state.filter(SwitchState::is_stop) {
                         Some(_) => NewValue::Set(Value::Bool(switch.field == Field::Killed)),

@@ -3,7 +3,7 @@
 //! ```text
 //!   application   checkout              all its documents; checkout/limits: only this document; if there is none with
 //!                                       this name, the documents of all applications
-//!   profile       prod                  the environment with this name; ignored if there is none
+//!   profile       prod                  the environment with this name; ignored if there is none today either
 //!   label         release/7, 42         the label or revision; `main` and `master` mean the current state
 //! ```
 //!
@@ -226,12 +226,15 @@ impl Reader<'_> {
         let profiles = names(&wanted.profiles)?;
         let environments = self.environments(&profiles).map_err(RequestError::from)?;
         let is_first_request = profiles == [DEFAULT];
-        let mut all = vec![];
+        let (mut all, mut lacking) = (vec![], vec![]);
         let mut is_placed = false;
         for environment in environments.iter().map(Some).chain([None]) {
             // The read without an environment is only used if no profile is an environment.
             if environment.is_none() && is_placed {
                 break;
+            }
+            if environment.is_none() && !is_first_request {
+                self.refuse_defaults(&lacking).map_err(RequestError::from)?;
             }
             for application in &applications {
                 let seen = self.read(application, environment, is_first_request);
@@ -249,12 +252,26 @@ impl Reader<'_> {
                     }
                     ReadResult::NoApplication => {}
                     // The environment does not exist for any application.
-                    ReadResult::NoEnvironment => break,
+                    ReadResult::NoEnvironment => {
+                        lacking.extend(environment);
+                        break;
+                    }
                 }
             }
         }
         let names = NameTree::new(&profiles, &environments, self.label);
         Ok(collect(&all, &names))
+    }
+
+    /// Fails if a profile that the requested state lacks is an environment today. Its service would
+    /// otherwise start with the defaults alone.
+    fn refuse_defaults(&self, lacking: &[&Environment]) -> Result<(), Rejection> {
+        for name in lacking {
+            if self.is_environment(name)? {
+                return Err(ConfigRejection::NewerEnvironment { name: name.to_string() }.into());
+            }
+        }
+        Ok(())
     }
 
     /// The profiles that are environments. Others are skipped: reading them would require a permission for an

@@ -1,5 +1,9 @@
 //! A stopped flag stays off for every reader until a request names its switch.
 
+mod sequences;
+mod states;
+mod variants;
+
 use meridian_domain::access::reach::Exception;
 use meridian_domain::change::description::HintKind;
 use meridian_domain::change::plan::dry_run;
@@ -45,6 +49,17 @@ fn is_enabled(document: &Value, flag: &str) -> bool {
     flag.step("enabled") != Some(&false.into()) && flag.step("killed") != Some(&true.into())
 }
 
+fn all_readers() -> [(&'static str, Target); 5] {
+    let canary = Target { labels: Labels::parse("tier=canary").unwrap(), ..target("prod", "") };
+    [
+        ("dev", target("dev", "")),
+        ("prod", target("prod", "")),
+        ("child", target("prod-eu", "")),
+        ("region", target("prod", "eu")),
+        ("canary", canary),
+    ]
+}
+
 impl ConfigFixture {
     /// The flags `pay` and `other` are on everywhere, and nothing is protected.
     fn with_enabled_flags() -> Self {
@@ -60,15 +75,7 @@ impl ConfigFixture {
 
     /// The readers for which a flag is enabled.
     fn readers_at(&self, flag: &str, when: &When) -> String {
-        let canary = Target { labels: Labels::parse("tier=canary").unwrap(), ..target("prod", "") };
-        let all = [
-            ("dev", target("dev", "")),
-            ("prod", target("prod", "")),
-            ("child", target("prod-eu", "")),
-            ("region", target("prod", "eu")),
-            ("canary", canary),
-        ];
-        let enabled = all.into_iter().filter(|(_, target)| {
+        let enabled = all_readers().into_iter().filter(|(_, target)| {
             let text = self.get_at("shop/flags", target, when.clone()).unwrap();
             is_enabled(&json::read(text.as_bytes()).unwrap(), flag)
         });
@@ -211,7 +218,7 @@ fn only_a_request_that_names_the_switch_lifts_a_stop() {
 }
 
 #[test]
-fn a_label_has_the_present_stops_and_a_revision_its_own() {
+fn a_label_has_its_own_stops_and_the_present_ones_and_a_revision_only_its_own() {
     let mut fixture = ConfigFixture::with_enabled_flags();
     fixture.edit(vec![Edit::SetLabel { name: label("v1"), revision: 0 }]);
     let before = fixture.tenant.revision;
@@ -224,7 +231,8 @@ fn a_label_has_the_present_stops_and_a_revision_its_own() {
 
     fixture.edit(vec![unset(PROD, SWITCH)]);
     fixture.tenant.compacted = fixture.tenant.revision;
-    assert_eq!(fixture.readers_at("pay", &When::Label(label("v2"))), EVERYBODY);
+    assert_eq!(fixture.readers_at("pay", &When::Label(label("v1"))), EVERYBODY);
+    assert_eq!(fixture.readers_at("pay", &When::Label(label("v2"))), "dev");
     assert_eq!(fixture.readers_at("pay", &When::Revision(before)), EVERYBODY);
     assert_eq!(fixture.readers_at("pay", &When::Revision(stopped)), "dev");
 }
@@ -410,17 +418,64 @@ fn a_stop_adds_no_variant_of_another_type() {
 }
 
 #[test]
-fn a_repeated_stop_needs_approvals_only_if_it_makes_a_difference() {
+fn a_stop_of_a_flag_that_is_off_needs_no_approvals_and_says_what_it_has_not_recorded() {
+    let answer = |fixture: &mut ConfigFixture, edit: Edit| {
+        let (revision, edits) = (fixture.tenant.revision, vec![edit]);
+        let change = fixture.edit(edits.clone());
+        assert_eq!(fixture.tenant.revision, revision);
+        let (description, _) = fixture.read(&query::Written::Nothing(&change, &edits)).unwrap();
+        description.hints.into_iter().map(|hint| hint.text).collect::<String>()
+    };
+
     let mut fixture = ConfigFixture::with_enabled_flags();
     fixture.edit(vec![off(PROD)]);
     fixture.protect(1);
-    let revision = fixture.tenant.revision;
-    fixture.edit(vec![off(PROD)]);
-    assert_eq!(fixture.tenant.revision, revision);
-
-    // Now it would cancel a launch.
+    assert_eq!(answer(&mut fixture, off(PROD)), "");
     fixture.propose_as_ann("launch", vec![on(PROD)]);
+    assert!(answer(&mut fixture, off(PROD)).contains("so a pending change can still turn it on"));
+
+    for (at, field) in [(PROD, r#""enabled":false"#), (PROD, r#""killed":true"#)] {
+        let mut fixture = ConfigFixture::with_enabled_flags();
+        fixture.edit(vec![content(at, &format!(r#"{{"flags":{{"pay":{{{field}}}}}}}"#))]);
+        fixture.edit(vec![Edit::SetLabel { name: label("v1"), revision: 0 }]);
+        fixture.protect(1);
+        fixture.compact();
+        assert!(answer(&mut fixture, off(PROD)).contains("no kill switch was recorded"), "{field}");
+
+        // Others still have the flag.
+        assert_eq!(code(fixture.commit("ann", vec![off(DEFAULTS)])), "APPROVAL_NEEDED");
+    }
+
+    let mut fixture = ConfigFixture::with_enabled_flags();
+    fixture.edit(vec![
+        content(PROD, r#"{"flags":{"pay":{"enabled":false}}}"#),
+        content(REGION, ENABLED),
+    ]);
+    fixture.protect(1);
     assert_eq!(code(fixture.commit("ann", vec![off(PROD)])), "APPROVAL_NEEDED");
+}
+
+#[test]
+fn a_new_flag_begins_without_the_stops_of_an_earlier_one() {
+    let creation = |at: &str| vec![unset(at, "/flags/pay"), path(at, "/flags/pay", FLAG)];
+    let mut fixture = ConfigFixture::with_enabled_flags();
+    for edit in
+        [off(PROD), path(DEFAULTS, "/flags/pay/killed", "true"), unset(DEFAULTS, "/flags/pay")]
+    {
+        fixture.edit(vec![edit]);
+    }
+    fixture.edit(creation(DEFAULTS));
+    assert_eq!(fixture.readers(), EVERYBODY);
+
+    // A flag of the same name in another environment is not the earlier one.
+    let mut fixture = ConfigFixture::with_enabled_flags();
+    for edit in
+        [unset(DEFAULTS, "/flags/pay"), path(PROD, "/flags/pay", FLAG), off(DEFAULTS), off(CHILD)]
+    {
+        fixture.edit(vec![edit]);
+    }
+    fixture.edit(creation("shop/flags@environment/dev"));
+    assert_eq!(fixture.readers(), "");
 }
 
 #[test]

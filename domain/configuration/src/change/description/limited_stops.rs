@@ -1,0 +1,125 @@
+//! Stops that do less than their author may expect.
+
+use meridian_core::level;
+use meridian_core::rejection::Rejection;
+use meridian_core::shell::quote;
+use meridian_core::view::View;
+
+use super::hints::EXAMINED_MAX;
+use super::{Hint, HintKind, Selection, rows};
+use crate::change::needless_stop::is_enabled;
+use crate::change::set::Edit;
+use crate::change::{WaitingChange, switches};
+use crate::key::{Key, RowKind};
+use crate::layer::{Place, Target};
+use crate::reader::{RowReader, Rows as _};
+use crate::resolve::Resolver;
+use crate::row::{ChangedRow, EnvironmentState};
+use crate::stop::{Field, Switch, is_stop};
+use crate::visibility::Visibility;
+
+impl Selection<'_> {
+    /// `view` is that before or after the write.
+    pub(super) fn limited_stop_hints(
+        &self,
+        view: &dyn View,
+        visibility: Visibility<'_>,
+        edits: &[Edit],
+    ) -> Result<Vec<Hint>, Rejection> {
+        let (reader, mut found) = (RowReader::of(view), self.of_separate_approvals());
+        let named = edits.iter().filter_map(switches::named_by);
+        let stops = named.filter(|(switch, value)| *value == Some(&switch.field.value(false)));
+        for (switch, _) in stops.take(EXAMINED_MAX) {
+            found.extend(own_switches(&reader, visibility, &switch)?);
+            if self.rows.is_empty() && !self.has_hidden && reader.level() >= level::FLAG_STOPS {
+                found.extend(not_recorded(&reader, &switch)?);
+            }
+        }
+        Ok(found)
+    }
+
+    /// A child with approvals of its own is outside of the roles of its parent. A stop in the parent
+    /// still reaches it, and so is refused as a whole.
+    fn of_separate_approvals(&self) -> Vec<Hint> {
+        let each = self.rows.iter().filter_map(|(key, row, detail)| {
+            let Key::Environment(name) = key else { return None };
+            let [before, after] = rows::states::<EnvironmentState>(row)
+                .map(|state| state.filter(|it| it.approvals > 0).and_then(|it| it.parent));
+            let parent = after.filter(|parent| before.as_ref() != Some(parent))?;
+
+            let text = format!(
+                "the roles of {parent} do not cover {name}, which has approvals of its own: a kill \
+                 switch in {parent} is refused unless its author also has meridian:flag-stopper or \
+                 meridian:on-call in {name}"
+            );
+            let mut changes = self.impact?.readers.changes.keys();
+            let has_loss = changes.any(|it| it.is_loss && it.environment.as_ref() == Some(name));
+            (has_loss && detail.is_complete()).then(|| Hint {
+                kind: HintKind::Stopped,
+                text,
+                command: String::new(),
+            })
+        });
+        each.collect()
+    }
+}
+
+/// The descendants that keep a flag, because they have enabled it themselves.
+fn own_switches(
+    reader: &RowReader<'_>,
+    visibility: Visibility<'_>,
+    switch: &Switch,
+) -> Result<Vec<Hint>, Rejection> {
+    let (resolver, mut found) = (Resolver::new(reader), vec![]);
+    let Some(application) =
+        switch.layer.application.as_ref().filter(|_| switch.field == Field::Enabled)
+    else {
+        return Ok(found);
+    };
+
+    for layer in switches::enabling_layers(reader, switch)? {
+        let Place::Environment(name) = &layer.place else { continue };
+
+        // A file can have enabled the flag below a stop.
+        let flags = resolver.effective(application, &layer.document, &Target::of(&layer.place));
+        let is_on = flags.ok().flatten().is_none_or(|it| is_enabled(Some(&it.value), switch));
+        if is_on && visibility.can_read(&layer) {
+            let flag = switch.full_name();
+            found.push(Hint {
+                kind: HintKind::OwnSwitch,
+                text: format!("flag {flag} stays on in {name}, which has its own switch"),
+                command: format!("meridian flag off {} --env {name}", quote(&flag)),
+            });
+        }
+    }
+    Ok(found)
+}
+
+/// The hint about a [needless stop](crate::change::needless_stop), unless the existing one does all
+/// that it would have done.
+fn not_recorded(reader: &RowReader<'_>, switch: &Switch) -> Result<Option<Hint>, Rejection> {
+    let key = Key::Switch(switch.clone());
+    let after = reader.get(&key)?.map(|held| held.row.state.clone());
+
+    let mut risk = "a file or a pending change";
+    if is_stop(after.as_ref()) {
+        let repeated = [ChangedRow { key: key.encode(), before: None, after }];
+        let mut is_lifted = false;
+        for (_, held) in reader.scan(&RowKind::Waiting.prefix())? {
+            let WaitingChange { set, .. } = held.state()?;
+            is_lifted |= switches::would_lift(reader, &set.edits, &repeated);
+        }
+        if !is_lifted {
+            return Ok(None);
+        }
+        risk = "a pending change";
+    }
+
+    let text = format!(
+        "flag {} is off already, but no kill switch was recorded, so {risk} can still turn it on; \
+         to record one at {}, repeat this with --propose or --break-glass",
+        switch.full_name(),
+        switch.layer.place
+    );
+    Ok(Some(Hint { kind: HintKind::Stopped, text, command: String::new() }))
+}

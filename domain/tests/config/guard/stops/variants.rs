@@ -1,0 +1,107 @@
+//! A stopped flag keeps the variant that its readers get, unless a request names that variant.
+
+use super::*;
+
+const OFF: &str = "/flags/pay/off";
+
+/// The defaults with these variants of the flag. The first one is served while it is off.
+fn engine(variants: &[(&str, &str)]) -> Edit {
+    let each: Vec<_> =
+        variants.iter().map(|(name, value)| format!(r#""{name}":"{value}""#)).collect();
+    let (off, variants) = (variants[0].0, each.join(","));
+    let flag = format!(r#"{{"variants":{{{variants}}},"default":"new","off":"{off}"}}"#);
+    content(DEFAULTS, &format!(r#"{{"flags":{{"pay":{flag},"other":{FLAG}}}}}"#))
+}
+
+impl ConfigFixture {
+    fn with_stopped_engine(value: &str) -> (Self, ChangeId) {
+        let mut fixture = Self::with_enabled_flags();
+        fixture.edit(vec![engine(&[("old", value), ("new", "v2")])]);
+        let stop = fixture.edit(vec![off(PROD)]);
+        (fixture, stop)
+    }
+
+    fn off_text(&self, environment: &str) -> String {
+        self.off_value(environment).unwrap_or_default().trim_matches('"').into()
+    }
+}
+
+#[test]
+fn no_file_changes_or_hides_the_variant() {
+    let writes = [
+        engine(&[("new", "v2")]),
+        engine(&[("new", "v2"), ("old", "v1")]),
+        engine(&[("old", "v3"), ("new", "v2")]),
+        content(CHILD, r#"{"flags":{"pay":{"off":"new"}}}"#),
+        content(PROD, r#"{"flags":{"pay":null}}"#),
+        content(CHILD, r#"{"flags":{"pay":null}}"#),
+        Edit::RemoveContent { layer: layer(DEFAULTS), base: None },
+    ];
+    for (write, value) in writes.iter().flat_map(|it| [(it, "v1".into()), (it, "x".repeat(2_000))])
+    {
+        let (mut fixture, _) = ConfigFixture::with_stopped_engine(&value);
+        fixture.edit(vec![write.clone()]);
+        assert_eq!(fixture.off_text("prod-eu"), value, "{write:?}");
+
+        // Neither do further stops, when the first one is lifted.
+        for edit in [off(PROD), off(CHILD), unset(PROD, SWITCH)] {
+            fixture.edit(vec![edit]);
+            assert_eq!(fixture.off_text("prod-eu"), value, "{write:?}");
+        }
+    }
+}
+
+#[test]
+fn a_rollback_keeps_the_variant() {
+    let mut fixture = ConfigFixture::with_enabled_flags();
+    fixture.edit(vec![engine(&[("old", "1000"), ("new", "v2")])]);
+    let to = When::Revision(fixture.tenant.revision);
+    fixture.edit(vec![engine(&[("old", "10"), ("new", "v2")])]);
+    fixture.edit(vec![off(PROD)]);
+
+    fixture.edit(vec![Edit::Restore { to, application: None, scope: Scope::Values }]);
+    assert_eq!([fixture.off_text("prod"), fixture.off_text("dev")], ["10", "1000"]);
+}
+
+#[test]
+fn a_request_for_the_variant_changes_it_and_the_next_file_keeps_that() {
+    let (mut fixture, _) = ConfigFixture::with_stopped_engine("v1");
+    fixture.edit(vec![engine(&[("new", "v2"), ("old", "v1")])]);
+    let corrected = fixture.edit(vec![path(DEFAULTS, OFF, r#""new""#)]);
+    assert_eq!(fixture.off_text("prod"), "v2");
+    fixture.edit(vec![revert(corrected)]);
+    assert_eq!(fixture.off_text("prod"), "v1");
+
+    fixture.edit(vec![path(DEFAULTS, OFF, r#""new""#)]);
+    fixture.edit(vec![path(DEFAULTS, "/flags/pay/variants/new", r#""v3""#)]);
+    fixture.edit(vec![engine(&[("old", "v1"), ("new", "v2")])]);
+    assert_eq!(fixture.off_text("prod"), "v3");
+
+    fixture.edit(vec![path(PROD, "/flags/pay", "null")]);
+    assert_eq!(fixture.off_text("prod"), "", "it is removed by name");
+}
+
+#[test]
+fn keeping_the_variant_gives_neither_reverts_nor_a_pending_launch_a_conflict() {
+    let (mut fixture, stop) = ConfigFixture::with_stopped_engine("v1");
+    let file = fixture.edit(vec![engine(&[("new", "v2")])]);
+    fixture.edit(vec![revert(stop)]);
+    assert_eq!(fixture.readers(), EVERYBODY);
+    fixture.edit(vec![revert(file)]);
+    assert_eq!((fixture.readers(), fixture.off_text("prod")), (EVERYBODY.into(), "v1".into()));
+
+    let (mut fixture, _) = ConfigFixture::with_stopped_engine("v1");
+    fixture.propose_as_ann("launch", vec![on(PROD)]);
+    fixture.edit(vec![engine(&[("new", "v2")])]);
+    fixture.apply_as_ann("launch").unwrap();
+    assert_eq!(fixture.readers(), EVERYBODY);
+}
+
+#[test]
+fn keeping_the_variant_needs_no_approvals_of_environments_that_notice_nothing() {
+    let (mut fixture, _) = ConfigFixture::with_stopped_engine("v1");
+    fixture.edit(vec![off(DEFAULTS), Edit::SetLabel { name: label("v1"), revision: 0 }]);
+    fixture.protect(1);
+    fixture.edit(vec![content("shop/flags@environment/dev", r#"{"flags":{"pay":{"off":"new"}}}"#)]);
+    assert_eq!(fixture.off_text("dev"), "v1");
+}
