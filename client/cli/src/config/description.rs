@@ -81,7 +81,7 @@ pub(crate) fn report_planned(description: Option<&EffectDescription>) {
 
 fn report_as(prefix: &str, description: Option<&EffectDescription>) {
     for line in sentences(description, REPORTED_MAX) {
-        eprintln!("meridian: {prefix}{line}");
+        note!("meridian: {prefix}{line}");
     }
     report_hints(description.map_or(&[], |description| &description.hints));
 }
@@ -89,10 +89,10 @@ fn report_as(prefix: &str, description: Option<&EffectDescription>) {
 /// Prints the first hints on standard error.
 pub(crate) fn report_hints(hints: &[EffectHint]) {
     for hint in hints.iter().take(REPORTED_MAX) {
-        eprintln!("meridian: {}", hint_line(hint));
+        note!("meridian: {}", hint_line(hint));
     }
     if let more @ 1.. = hints.len().saturating_sub(REPORTED_MAX) {
-        eprintln!("meridian: note: and {more} more");
+        note!("meridian: note: and {more} more");
     }
 }
 

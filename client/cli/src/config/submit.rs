@@ -121,7 +121,7 @@ async fn submit(
     };
 
     for warning in &warnings {
-        eprintln!("meridian: {warning}");
+        note!("meridian: {warning}");
     }
 
     let more = [

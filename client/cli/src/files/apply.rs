@@ -112,7 +112,7 @@ impl Files {
             )));
         }
         if checkout.is_none() && !reverted.is_empty() {
-            eprintln!(
+            note!(
                 "meridian: this undoes a later apply, because the files have their exported values again; if it is no revert, this copy of the directory is outdated: {}",
                 reverted.join(", ")
             );
@@ -211,7 +211,7 @@ async fn supersede(
                 _ => {}
             }
         }
-        eprintln!("meridian: change {id} is withdrawn, because it has earlier files");
+        note!("meridian: change {id} is withdrawn, because it has earlier files");
     }
     Ok(())
 }
@@ -223,7 +223,7 @@ fn report_no_differences(out: &mut Out, files: &Tree, found: &Outcome) -> Result
         if files.documents.keys().any(|key| key.0 == *application && key.1 == *document) {
             let application = if application.is_empty() { "*" } else { application };
             let text = format!("flag {application}/{flag} stays stopped at {place}");
-            eprintln!("meridian: {}", plain(&format!("{text}; `{command}` lifts the stop")));
+            note!("meridian: {}", plain(&format!("{text}; `{command}` lifts the stop")));
         }
     }
 
@@ -364,16 +364,13 @@ impl Apply {
             }
         }
 
-        eprintln!(
+        note!(
             "meridian: this is too large for one change, so it takes several steps and is not atomic; after an interruption, repeat the command"
         );
         let mut steps = steps_of(&found, files);
         let protected = steps.protect_last(&found.store);
         if !protected.is_empty() {
-            eprintln!(
-                "meridian: only the last step sets the approvals of {}",
-                protected.join(", ")
-            );
+            note!("meridian: only the last step sets the approvals of {}", protected.join(", "));
         }
         match mode {
             ChangeMode::Commit => {
@@ -437,7 +434,7 @@ impl Apply {
                 Ok(committed) => committed,
                 Err(failure) if is_too_large(&failure) && steps.shrink() => continue,
                 Err(failure) => {
-                    eprintln!(
+                    note!(
                         "meridian: stopped after {}, which stay applied; the same command continues",
                         steps.progress()
                     );
@@ -448,9 +445,9 @@ impl Apply {
             (digests, count, revision) = (others, count + size, committed.revision);
             steps.advance_at(revision);
             for warning in &committed.warnings {
-                eprintln!("meridian: {warning}");
+                note!("meridian: {warning}");
             }
-            eprintln!("meridian: applied {}, change {}", steps.progress(), committed.id);
+            note!("meridian: applied {}, change {}", steps.progress(), committed.id);
             ids.push(committed.id);
         }
         self.files.owner().record(client, &digests).await;

@@ -77,10 +77,10 @@ impl Export {
         record(&comparison, &stored, &merged, &written).write(folder)?;
 
         if foreign > 0 {
-            eprintln!("meridian: left out {} of other owners", counted(foreign, "object"));
+            note!("meridian: left out {} of other owners", counted(foreign, "object"));
         }
         for version in later_schema_versions(store) {
-            eprintln!(
+            note!(
                 "meridian: the files name the schema version {version}, but an empty tenant gets only the latest text, as version 1; change the number before you validate them or apply them there"
             );
         }
@@ -88,7 +88,7 @@ impl Export {
             let api::ConfigLayer { application, place, .. } =
                 first.layer.clone().unwrap_or_default();
             let application = if application.is_empty() { "*" } else { &application };
-            eprintln!(
+            note!(
                 "meridian: this member is too old to export kill switches, such as that of {application}/{} at {place}; in another tenant, repeat them with `meridian flag off`",
                 plain(&first.flag)
             );
@@ -110,7 +110,7 @@ impl Export {
                     "nothing was written; correct the file, or discard all edits with --overwrite",
                 ));
             }
-            eprintln!(
+            note!(
                 "meridian: outdated files stay, because the directory cannot be read: {}",
                 failure.message()
             );
