@@ -13,34 +13,46 @@ use std::process::{Command, Stdio};
 use serde_json::json;
 
 use crate::api::{Answer, list, text};
-use crate::member::program;
+use crate::member::Member;
 use crate::script::Call;
 
 pub const APPLY: &str = "meridian apply";
 pub const IMPORT: &str = "meridian import";
 pub const AGENT: &str = "meridian agent";
 
-/// Runs the command of a call against a member, in a new folder.
-pub fn run(url: &str, tenant: &str, token: &str, call: &Call) -> Answer {
-    let folder = tempfile::tempdir().unwrap();
-    let mut command = Command::new(program());
-    command.env_clear().current_dir(&folder).stdin(Stdio::null());
+/// The program of a member, as a client of that member.
+pub fn client(member: &Member, tenant: &str, token: &str, folder: &Path) -> Command {
+    let mut command = Command::new(&member.program);
+    command.env_clear().current_dir(folder).stdin(Stdio::null());
     command.envs([
-        ("MERIDIAN_ENDPOINTS", url),
+        ("MERIDIAN_ENDPOINTS", member.urls.http.as_str()),
         ("MERIDIAN_TENANT", tenant),
         ("MERIDIAN_TOKEN", token),
     ]);
+    command
+}
+
+/// Everything that a command prints. The text of a failure begins with `exit code N:`.
+pub fn output_of(command: &mut Command) -> Result<String, String> {
+    let output = command.output().unwrap();
+    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    match output.status.code() {
+        Some(0) => Ok(printed),
+        code => Err(format!("exit code {}: {printed}", code.unwrap_or(-1))),
+    }
+}
+
+/// Runs the command of a call against a member, in a new folder.
+pub fn run(member: &Member, tenant: &str, token: &str, call: &Call) -> Answer {
+    let folder = tempfile::tempdir().unwrap();
+    let mut command = client(member, tenant, token, folder.path());
     match call.method.as_str() {
         APPLY => apply(&mut command, folder.path(), call),
         IMPORT => import(&mut command, folder.path(), call),
         AGENT => agent(&mut command, folder.path(), call),
         other => panic!("no command {other}"),
     }
-    let output = command.output().unwrap();
-    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    if !output.status.success() {
-        return Err(printed);
-    }
+    let printed = output_of(&mut command)?;
     let file = std::fs::read_to_string(folder.path().join("limits.json")).ok();
     Ok(json!({"output": printed, "file": file}))
 }

@@ -7,7 +7,8 @@
 //! ```
 //!
 //! The [oracle] checks its properties after each step. A sequence that violates one is shrunk to a [script]. The scripts in
-//! `tours/` take the routes that no story needs, under the same oracle.
+//! `tours/` take the routes that no story needs, under the same oracle. A second test compares the behaviour with that of
+//! [releases].
 //!
 //! | variable | effect |
 //! |---|---|
@@ -34,6 +35,7 @@ mod member;
 mod oracle;
 mod outside;
 mod reach;
+mod releases;
 mod routes;
 mod script;
 mod search;
@@ -50,7 +52,7 @@ use std::time::{Duration, Instant};
 use crate::member::Member;
 use crate::reach::Reached;
 use crate::script::Step;
-use crate::search::{Kind, SEEDS_PER_MEETING, in_parallel, search, sequences};
+use crate::search::{Kind, SEEDS_PER_MEETING, in_parallel, parse_seeds, search, sequences};
 use crate::session::Outcome;
 
 /// The number of sequences of an ordinary run.
@@ -71,9 +73,7 @@ fn nothing_reaches_production_unseen() {
         println!("{}", outcome.reached);
         assert_eq!(outcome.violation, None);
     } else if let Ok(seeds) = var("MODEL_SEEDS") {
-        let (first, end) = seeds.split_once("..").expect("MODEL_SEEDS is FIRST..END");
-        let seeds = first.parse().unwrap()..end.parse().unwrap();
-        println!("{}", search(&Member::start(), &sequences(seeds)));
+        println!("{}", search(&Member::start(), &sequences(parse_seeds(&seeds))));
     } else if let Ok(minutes) = var("MODEL_MINUTES") {
         long_run(Duration::from_secs_f64(60.0 * minutes.parse::<f64>().unwrap()));
     } else {

@@ -23,6 +23,7 @@ pub const KEY: &str = "5ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec
 
 /// A running member with authentication, and the systems around it.
 pub struct Member {
+    pub program: String,
     pub urls: Urls,
     authority: Authority,
     pub provider: IdentityProvider,
@@ -38,16 +39,23 @@ pub struct Urls {
 }
 
 impl Member {
+    /// Starts the program under test.
     pub fn start() -> Self {
+        let program = std::env::var("MODEL_PROGRAM");
+        Self::of(program.unwrap_or_else(|_| test_support::program().to_owned()))
+    }
+
+    pub fn of(program: String) -> Self {
         let (directory, receiver) = (tempfile::tempdir().unwrap(), Receiver::start());
         let authority = Authority::new();
         write_settings(directory.path(), &receiver.url, &authority);
 
-        let mut server = prepare(directory.path());
+        let mut server = prepare(&program, directory.path());
         let urls = Urls { http: server.client.clone(), https: ports::url("https") };
         server.client = format!("{},{}", urls.http, urls.https);
         let member = Self {
             server: Mutex::new(server),
+            program,
             urls,
             provider: IdentityProvider::new(),
             tenants: AtomicU64::new(0),
@@ -104,11 +112,6 @@ impl Member {
     }
 }
 
-/// The program under test.
-pub fn program() -> String {
-    std::env::var("MODEL_PROGRAM").unwrap_or_else(|_| test_support::program().to_owned())
-}
-
 fn write_settings(directory: &Path, receiver: &str, authority: &Authority) {
     let write = |name: &str, content: &str| {
         let path = directory.join(name);
@@ -135,7 +138,7 @@ fn write_settings(directory: &Path, receiver: &str, authority: &Authority) {
     write("ca.crt", &authority.pem());
 }
 
-fn prepare(directory: &Path) -> launcher::Member {
+fn prepare(program: &str, directory: &Path) -> launcher::Member {
     let files = [
         ("--cert-file", "tls.crt"),
         ("--key-file", "tls.key"),
@@ -146,7 +149,7 @@ fn prepare(directory: &Path) -> launcher::Member {
     let files = files.map(|(flag, name)| format!("{flag}={}", directory.join(name).display()));
 
     let mut server = launcher::Member::new(directory, "default");
-    server.program[0] = program();
+    server.program[0] = program.into();
     server.set_flags(&["--client-cert-auth=true"]);
     server.flags.extend(files);
     server

@@ -9,6 +9,8 @@
 //!   ann Change.Apply via http {"id":"c2"}            by the method's HTTP route; a path instead of `http` chooses among several
 //!   ann PUT /vault/v1/secret/data/shop in prod {..}  a route without a method; `prod` is the namespace
 //!   ann meridian apply {"file":{"max":1}}            a command
+//!   ann$ meridian flag off shop/basket               a command line, which only the comparison with releases understands
+//!   file conf/a.env A=1\nB=2                         a file for later command lines
 //!   cluster Tenant.Swap {"name":"$tenant",..}        an administrator of the cluster; `cluster|backup-operator` has only this role
 //!   ann Change.Apply once r3 {"id":"c2"}             with a request ID; the same line later repeats it, as after a lost answer
 //!   ann Change.Apply interrupted once r3 {..}        the member is killed during the call, and started again
@@ -30,6 +32,8 @@ const ANSWER_CHARS_MAX: usize = 200;
 #[derive(Clone, Debug, PartialEq)]
 pub enum Step {
     Call(Call),
+    Command { actor: String, arguments: String },
+    File { path: String, content: String },
     Restart,
     Wait,
     WaitFor { text: String, method: String, request: Value },
@@ -92,6 +96,14 @@ fn parse_step(line: &str) -> Step {
         "wait" => return Step::Wait,
         _ => {}
     }
+    if let Some((path, content)) = line.strip_prefix("file ").and_then(|it| it.split_once(' ')) {
+        return Step::File { path: path.into(), content: content.replace("\\n", "\n") };
+    }
+    if let Some((actor, arguments)) = line.split_once("$ meridian ") {
+        let arguments = arguments.split_whitespace().collect::<Vec<_>>().join(" ");
+        return Step::Command { actor: actor.into(), arguments };
+    }
+
     let (head, request) = line.split_at(line.find(" {").or(line.find(" [")).expect(line));
     let request = serde_json::from_str(request).unwrap_or_else(|error| panic!("{line}: {error}"));
     if let Some((text, method)) = head.strip_prefix("wait for ").and_then(|it| it.split_once(": "))
@@ -122,6 +134,10 @@ pub fn print(steps: &[(Step, Answer)]) -> String {
     let mut script = String::new();
     for (step, answer) in steps {
         script += &match step {
+            Step::Command { actor, arguments } => format!("{actor}$ meridian {arguments}\n"),
+            Step::File { path, content } => {
+                format!("file {path} {}\n", content.replace('\n', "\\n"))
+            }
             Step::Restart => "restart\n".to_owned(),
             Step::Wait => "wait\n".to_owned(),
             Step::WaitFor { text, method, request } => {
@@ -154,9 +170,10 @@ fn a_printed_script_has_the_same_steps() {
     let script = "root Access.IssueToken as t1 via http {\"holder\":\"ci\"}\nwait\n\
                   wait for used up: Change.Plan {}\nann PUT /vault/a urgently in prod {}\n\
                   restart\nann Change.Apply interrupted once r1 {}\n\
+                  file a.env A=1\\nB=2\nann$ meridian secret import env a.env\n\
                   idp|kim Change.Plan {\"waiting\":\"c 2\"}\n    # refused: no such change\n";
     let answers =
-        std::iter::repeat_n(Ok(Value::Null), 6).chain([Err("no such\nchange".to_owned())]);
+        std::iter::repeat_n(Ok(Value::Null), 8).chain([Err("no such\nchange".to_owned())]);
     let steps: Vec<_> = parse(script).into_iter().zip(answers).collect();
     assert_eq!(print(&steps), script);
 }

@@ -6,7 +6,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::member::Member;
 use crate::reach::Reached;
-use crate::shrink::shrink;
+use crate::script::Step;
+use crate::session::Outcome;
+use crate::shrink::{self, shrink};
 use crate::stories::meetings;
 use crate::{script, session, stories};
 
@@ -22,6 +24,12 @@ pub enum Kind {
 
 /// A meeting has more changes than the stories of a seed, so only one of this many seeds has one.
 pub const SEEDS_PER_MEETING: u64 = 8;
+
+/// The range in the variable `MODEL_SEEDS`.
+pub fn parse_seeds(text: &str) -> Range<u64> {
+    let (first, end) = text.split_once("..").expect("MODEL_SEEDS is FIRST..END");
+    first.parse().unwrap()..end.parse().unwrap()
+}
 
 /// The sequences of some seeds. The meetings are first, because they take longer.
 pub fn sequences(seeds: Range<u64>) -> Vec<(Kind, u64)> {
@@ -58,8 +66,13 @@ pub fn search(member: &Member, sequences: &[(Kind, u64)]) -> Reached {
     }
     let mut report = String::new();
     for ((kind, seed), mut outcome) in failures.into_values() {
-        if std::env::var("MODEL_SHRINK").as_deref() != Ok("no") {
-            outcome = shrink(member, outcome);
+        if shrink::is_enabled() {
+            let rule = |outcome: &Outcome| outcome.violation.as_ref().map(|found| found.rule);
+            let violated = rule(&outcome);
+            let replay = |steps: &[Step]| {
+                Some(session::replay(member, steps)).filter(|it| rule(it) == violated)
+            };
+            outcome = shrink(outcome, |it| &it.steps, replay);
         }
         let (violation, script) = (outcome.violation.unwrap(), script::print(&outcome.steps));
         report += &format!("\n# {kind:?} {seed}: {violation}\n{script}");

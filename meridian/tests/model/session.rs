@@ -31,11 +31,15 @@ pub struct Outcome {
 
 pub struct Session<'a> {
     pub member: &'a Member,
-    api: &'a Api,
+    pub api: &'a Api,
     pub tenant: Tenant<'a>,
     /// The tenant `$other`, once a step has named it.
     other: Option<Tenant<'a>>,
     pub start_ms: u64,
+    /// A fixed value of `$soon`.
+    pub due_ms: Option<u64>,
+    /// The working directory of command lines.
+    folder: tempfile::TempDir,
     /// By the names of credentials: their secrets, the IDs of tokens, and the cookies of browsers.
     pub secrets: BTreeMap<String, String>,
     pub ids: BTreeMap<String, String>,
@@ -61,66 +65,90 @@ pub fn run(
     play: impl FnOnce(&mut Session<'_>) -> Result<(), Violation>,
 ) -> Outcome {
     let api = Api::connect(&member.urls.http);
-    let tenant = Tenant::create(member, &api, 1);
-    let jwts = SUBJECTS.iter().map(|subject| {
-        let claims = serde_json::from_str(subject.claims).unwrap();
-        (subject.name.to_owned(), member.provider.sign(subject.name, claims))
-    });
-    let mut session = Session {
-        member,
-        api: &api,
-        oracle: Oracle::new(&tenant),
-        tenant,
-        other: None,
-        start_ms: unix_ms(),
-        // The outside service that sends webhooks.
-        secrets: jwts.chain([("service".to_owned(), KEY.to_owned())]).collect(),
-        ids: BTreeMap::new(),
-        cookies: BTreeMap::new(),
-        responses: BTreeMap::new(),
-        received: 0,
-        steps: vec![],
-    };
+    let mut session = Session::open(member, &api);
     let violation = play(&mut session).err();
-    // The leader looks at every tenant. One that refuses its deletion only costs time.
-    for tenant in [Some(&session.tenant), session.other.as_ref()].into_iter().flatten() {
-        let _ = Tenant::default(member, &api).call("Tenant.Delete", &json!({"name": tenant.name}));
-    }
+    session.delete_tenants(None);
     Outcome { steps: session.steps, violation, reached: session.oracle.reached }
 }
 
-impl Session<'_> {
+impl<'a> Session<'a> {
+    pub fn open(member: &'a Member, api: &'a Api) -> Self {
+        let tenant = Tenant::create(member, api, 1);
+        let jwts = SUBJECTS.iter().map(|subject| {
+            let claims = serde_json::from_str(subject.claims).unwrap();
+            (subject.name.to_owned(), member.provider.sign(subject.name, claims))
+        });
+        Self {
+            member,
+            api,
+            oracle: Oracle::new(&tenant),
+            tenant,
+            other: None,
+            start_ms: unix_ms(),
+            due_ms: None,
+            folder: tempfile::tempdir().unwrap(),
+            // The outside service that sends webhooks.
+            secrets: jwts.chain([("service".to_owned(), KEY.to_owned())]).collect(),
+            ids: BTreeMap::new(),
+            cookies: BTreeMap::new(),
+            responses: BTreeMap::new(),
+            received: 0,
+            steps: vec![],
+        }
+    }
+
+    /// The leader looks at every tenant. One that refuses its deletion only costs time.
+    pub fn delete_tenants(&self, further: Option<&String>) {
+        let own = [Some(&self.tenant), self.other.as_ref()].into_iter().flatten();
+        let cluster = Tenant::default(self.member, self.api);
+        for name in own.map(|tenant| &tenant.name).chain(further) {
+            let _ = cluster.call("Tenant.Delete", &json!({"name": name}));
+        }
+    }
+
     pub fn step(&mut self, step: Step) -> Result<Answer, Violation> {
-        let (call, answer) = match &step {
-            Step::Call(call) => {
-                let call = Call { request: self.expand(call, &call.request), ..call.clone() };
-                if self.oracle.can_move_environments(&call) {
-                    let credentials = self.secrets.clone().into_iter().collect();
-                    self.oracle.observe_readers(&self.tenant, credentials);
-                }
-                let answer =
-                    if call.is_interrupted { self.interrupt(&call) } else { self.call(&call) };
-                (Some(call), answer)
-            }
-            Step::Restart => {
-                self.member.restart();
-                self.reconnect();
-                (None, Ok(Value::Null))
-            }
-            Step::Wait => {
-                self.wait();
-                (None, Ok(Value::Null))
-            }
-            Step::WaitFor { text, method, request } => (None, self.wait_for(text, method, request)),
-        };
+        let expanded = self.expand_step(&step);
+        let call = if let Step::Call(call) = &expanded { Some(call) } else { None };
+        if call.is_some_and(|call| self.oracle.can_move_environments(call)) {
+            let credentials = self.secrets.clone().into_iter().collect();
+            self.oracle.observe_readers(&self.tenant, credentials);
+        }
+        let answer = self.execute(&expanded);
+
         let has_restarted = step.kills_member();
         self.steps.push((step, answer.clone()));
-        let event = call.as_ref().map(|call| Event { call, answer: &answer });
+        let event = call.map(|call| Event { call, answer: &answer });
         self.oracle.check(&self.tenant, event, has_restarted)?;
         let requests = self.member.receiver.requests_from(self.received);
         self.received += requests.len();
         self.oracle.check_outside(&self.tenant.name, &requests)?;
         Ok(answer)
+    }
+
+    /// Executes a step without variables, and does not show it to the oracle.
+    pub fn execute(&mut self, step: &Step) -> Answer {
+        match step {
+            Step::Call(call) if call.is_interrupted => return self.interrupt(call),
+            Step::Call(call) => return self.call(call),
+            Step::WaitFor { text, method, request } => return self.wait_for(text, method, request),
+            Step::Command { actor, arguments } => {
+                let token = self.secrets.get(actor).ok_or("there is no such credential")?;
+                let mut command =
+                    commands::client(self.member, &self.tenant.name, token, self.folder.path());
+                commands::output_of(command.args(arguments.split(' ')))?;
+            }
+            Step::File { path, content } => {
+                let path = self.folder.path().join(path);
+                std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+                std::fs::write(path, content).unwrap();
+            }
+            Step::Restart => {
+                self.member.restart();
+                self.reconnect();
+            }
+            Step::Wait => self.wait(),
+        }
+        Ok(Value::Null)
     }
 
     pub fn other_tenant(&mut self) -> String {
@@ -194,7 +222,7 @@ impl Session<'_> {
             ("cookie", cookie.as_str()),
         ];
         if method.starts_with("meridian ") {
-            return commands::run(url, tenant, token, call);
+            return commands::run(self.member, tenant, token, call);
         }
         if method.contains(' ') {
             let line = method.replace("$tenant", tenant);

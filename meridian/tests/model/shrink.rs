@@ -1,25 +1,31 @@
-//! Removes steps from a failed sequence as long as it violates the same rule.
+//! Removes steps from a failed sequence as long as it fails in the same way.
 
 use std::ops::Range;
 
-use crate::member::Member;
+use crate::api::Answer;
 use crate::script::Step;
 use crate::search::in_parallel;
-use crate::session::{Outcome, replay};
 
-/// Tries parts of a decreasing length, down to single steps.
-pub fn shrink(member: &Member, mut best: Outcome) -> Outcome {
-    let rule = best.violation.as_ref().unwrap().rule;
+pub fn is_enabled() -> bool {
+    std::env::var("MODEL_SHRINK").as_deref() != Ok("no")
+}
+
+/// Tries parts of a decreasing length, down to single steps. `replay` returns the failure of
+/// some steps if it is of the same kind.
+pub fn shrink<Failure: Send>(
+    mut best: Failure,
+    steps_of: fn(&Failure) -> &[(Step, Answer)],
+    replay: impl Fn(&[Step]) -> Option<Failure> + Sync,
+) -> Failure {
     let without = |steps: &[Step], parts: &[Range<usize>]| {
         let is_kept = |at: &usize| !parts.iter().any(|part| part.contains(at));
         let kept: Vec<Step> =
             (0..steps.len()).filter(is_kept).map(|at| steps[at].clone()).collect();
-        let outcome = replay(member, &kept);
-        outcome.violation.as_ref().is_some_and(|found| found.rule == rule).then_some(outcome)
+        replay(&kept)
     };
-    let mut length = best.steps.len().div_ceil(8);
+    let mut length = steps_of(&best).len().div_ceil(8);
     loop {
-        let steps: Vec<Step> = best.steps.iter().map(|(step, _)| step.clone()).collect();
+        let steps: Vec<Step> = steps_of(&best).iter().map(|(step, _)| step.clone()).collect();
         let parts: Vec<_> = (0..steps.len()).step_by(length).map(|at| at..at + length).collect();
         let tried = in_parallel(&parts, |part| without(&steps, std::slice::from_ref(part)));
         let found = parts.into_iter().zip(tried).filter_map(|(part, found)| Some((part, found?)));

@@ -34,7 +34,7 @@ pub struct Tenant<'a> {
 }
 
 impl<'a> Tenant<'a> {
-    fn of(member: &Member, api: &'a Api, name: &str) -> Self {
+    pub fn of(member: &Member, api: &'a Api, name: &str) -> Self {
         let [token, auditor] =
             [OBSERVER, AUDITOR].map(|subject| member.provider.sign(subject, json!({})));
         Self { name: name.to_owned(), api, url: member.urls.http.clone(), token, auditor }

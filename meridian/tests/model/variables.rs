@@ -9,13 +9,18 @@
 //! | `$secret`, `$id:t1` | the caller's credential, and the ID of a token |
 //! | `$Run.Start#/run/number` | a field of the last response of a method |
 //! | `$harm` | the events of users of whom all with the variant `on` have an error |
-//! | `$revision` | the revision of the tenant |
+//! | `$revision`, `$revision:c2` | the revision of the tenant, and that of an applied change |
 //! | `$folder` | a folder that the member can write to |
+//!
+//! Command lines can contain `$tenant` and `$soon`.
+
+use std::time::{Duration, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 
+use crate::api::list;
 use crate::oracle::view;
-use crate::script::Call;
+use crate::script::{Call, Step};
 use crate::session::{Session, unix_ms};
 
 const DAY_MS: u64 = 86_400_000;
@@ -23,8 +28,27 @@ const DAY_MS: u64 = 86_400_000;
 const USERS: usize = 260;
 
 impl Session<'_> {
+    pub fn expand_step(&mut self, step: &Step) -> Step {
+        match step {
+            Step::Call(call) => {
+                Step::Call(Call { request: self.expand(call, &call.request), ..call.clone() })
+            }
+            Step::Command { actor, arguments } => {
+                let soon = UNIX_EPOCH + Duration::from_millis(self.soon_ms());
+                let soon = humantime::format_rfc3339_seconds(soon).to_string();
+                let arguments = arguments.replace("$tenant", &self.tenant.name);
+                Step::Command { actor: actor.clone(), arguments: arguments.replace("$soon", &soon) }
+            }
+            other => other.clone(),
+        }
+    }
+
+    fn soon_ms(&self) -> u64 {
+        self.due_ms.unwrap_or_else(|| unix_ms() + 3_000)
+    }
+
     /// Replaces the variables in a part of a request.
-    pub fn expand(&mut self, call: &Call, value: &Value) -> Value {
+    fn expand(&mut self, call: &Call, value: &Value) -> Value {
         match value {
             Value::Array(all) => all.iter().map(|element| self.expand(call, element)).collect(),
             Value::Object(all) => {
@@ -43,7 +67,7 @@ impl Session<'_> {
             return field.cloned().unwrap_or_default();
         }
         match name.split_once(':').unwrap_or((name, "")) {
-            ("soon", _) => (unix_ms() + 3_000).into(),
+            ("soon", _) => self.soon_ms().into(),
             ("later", _) => (unix_ms() + 3_600_000).into(),
             ("day", days) => (self.start_ms + days.parse::<u64>().unwrap() * DAY_MS).into(),
             ("keys", _) => self.member.provider.keys().into(),
@@ -54,7 +78,12 @@ impl Session<'_> {
             ("secret", _) => self.secrets.get(&call.actor).map_or("-", String::as_str).into(),
             ("id", token) => self.ids.get(token).map_or("-", String::as_str).into(),
             ("harm", _) => self.harmful_events(),
-            ("revision", _) => view::revision(&self.tenant).into(),
+            ("revision", "") => view::revision(&self.tenant).into(),
+            ("revision", id) => {
+                let history = self.tenant.must("Change.History", &json!({}));
+                let record = list(&history["changes"]).iter().find(|it| it["id"] == id);
+                record.map_or(1.into(), |it| it["revision"].clone())
+            }
             ("folder", _) => self.member.folder().into(),
             _ => text.replace("$tenant", &self.tenant.name).into(),
         }
