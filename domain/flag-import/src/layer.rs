@@ -74,6 +74,9 @@ pub fn content(kind: &str, imported: &Value, present: Present<'_>) -> Value {
             }
             hide(&mut fields, other);
         }
+        if kind == "flags" && inherits_off_variant(imported, present) {
+            fields.remove("off");
+        }
     }
 
     for name in LOCAL_FIELDS {
@@ -81,6 +84,18 @@ pub fn content(kind: &str, imported: &Value, present: Present<'_>) -> Value {
         fields.extend(own.and_then(|own| Some((name.to_owned(), own.get(name)?.clone()))));
     }
     fields.into()
+}
+
+/// Whether a flag keeps the variant for "off" of a lower layer. Without it, a later kill switch
+/// would give services the default in their code, which can be the feature.
+fn inherits_off_variant(imported: &Value, present: Present<'_>) -> bool {
+    let is_used = imported.get("enabled") == Some(&Value::Bool(false))
+        || imported.get("requires").is_some_and(|it| *it != json!([]));
+    let is_set =
+        [Some(imported), present.own].into_iter().flatten().any(|it| it.get("off").is_some());
+    let inherited = present.effective.and_then(|it| it.get("off")?.as_str());
+    let exists = |name| imported.get("variants").is_some_and(|all| all.get(name).is_some());
+    !is_used && !is_set && inherited.is_none_or(exists)
 }
 
 /// Adds a `null` for each member that only `other` has, at any depth.
@@ -108,13 +123,27 @@ mod tests {
         let written = content("flags", &imported, first);
         let expected = json!({
             "variants": {"a": {"x": 1, "y": null}, "b": null}, "default": "a", "enabled": null,
-            "off": null, "requires": null, "users": {"eve": null}, "rules": [],
+            "requires": null, "users": {"eve": null}, "rules": [],
         });
         assert_eq!(written, expected);
         assert_eq!(canonical(&written), canonical(&imported));
 
         let second = Present { own: Some(&written), effective: Some(&imported), ..first };
         assert_eq!(content("flags", &imported, second), written);
+    }
+
+    #[test]
+    fn a_flag_inherits_the_variant_for_off_unless_that_changes_its_results() {
+        let lower = json!({"variants": {"a": true, "b": false}, "default": "a", "off": "b"});
+        let present = Present { own: None, effective: Some(&lower), is_defaults: false };
+        for (imported, off) in [
+            (json!({"variants": {"a": true, "b": false}}), None),
+            (json!({"variants": {"a": true, "b": false}, "off": "a"}), Some(json!("a"))),
+            (json!({"variants": {"a": true, "b": false}, "enabled": false}), Some(Value::Null)),
+            (json!({"variants": {"a": true}}), Some(Value::Null)),
+        ] {
+            assert_eq!(content("flags", &imported, present).get("off"), off.as_ref(), "{imported}");
+        }
     }
 
     #[test]

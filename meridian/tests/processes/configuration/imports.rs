@@ -54,6 +54,23 @@ fn an_environment_evaluates_like_its_source_and_keeps_live_edits() {
 }
 
 #[test]
+fn a_kill_switch_turns_off_a_flag_that_was_imported_into_an_environment() {
+    let member = with_checkout();
+    let flag =
+        json!({"state": "ENABLED", "variants": {"on": true, "off": false}, "defaultVariant": "on"});
+    let file = member.file("flags.json", &json!({"flags": {"pay": flag}}).to_string());
+    let import = format!("flag import checkout {file} --env prod --overwrite");
+
+    member.run_ok("ann", "flag create checkout/pay --default on");
+    member.run_ok("ann", &import);
+    assert!(member.run_ok("ann", &import).contains("nothing changed"));
+    member.run_ok("ann", "flag off checkout/pay --env prod");
+
+    let result = member.run_ok("ann", "-o json flag evaluate checkout/pay --env prod");
+    assert_eq!(serde_json::from_str::<Value>(&result).unwrap()["value"], false);
+}
+
+#[test]
 fn a_flag_is_left_out_with_the_flag_that_it_requires_although_the_target_has_that() {
     let member = with_checkout();
     let import = |strategy: &str, options: &str| {
@@ -77,7 +94,11 @@ fn a_file_is_merged_with_the_live_edits_of_its_layer() {
     let import = |text| format!("import checkout/limits --file {}", member.file("a.yaml", text));
     let shown = || member.shows("prod").split_whitespace().collect::<String>();
 
+    member.run_ok("bob", "config set checkout/limits /max 9");
+    member.run_ok("bob", "config set checkout/limits /manual 9");
     member.run_ok("ann", &import("max: 1\nwait: 1\nold: 1\n"));
+    assert_eq!(shown(), r#"{"max":1,"wait":1,"old":1}"#, "the first import replaces the layer");
+
     member.run_ok("bob", "config set checkout/limits /wait 5");
     let line = import("max: 2\nwait: 1\n");
     assert!(member.run_ok("ann", &line).contains("/wait stays as it is (last edited by as:bob"));

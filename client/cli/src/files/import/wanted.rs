@@ -93,9 +93,7 @@ impl LayerImport<'_> {
             Ok(found) => found,
             // A role can write a layer without reading it.
             Err(failure) if failure.kind() == Some(&Kind::Denied) => {
-                if !self.overwrite {
-                    return Err(failure.add_hint("--overwrite imports without a comparison"));
-                }
+                note!("meridian: you may not read the layer, so the import replaces all of it");
                 (self.replacement(), 0)
             }
             Err(failure) => return Err(failure),
@@ -151,8 +149,12 @@ impl LayerImport<'_> {
         wanted.originals.extend(file.map(|file| (key.clone(), file)));
 
         // Only this layer is read, so the import needs no permission for the rest of the tenant.
-        let keeps_files = Recorded::fetch(client, "").await?.is_supported;
+        let recorded = Recorded::fetch(client, &owner.name).await?;
+        let keeps_files = recorded.is_supported;
         let mut current = ClusterState { keeps_files, ..ClusterState::default() };
+
+        // The command names the layer, so it replaces what no import has written.
+        let is_first = recorded.of(&ConfigObject::Document(key.clone())).is_none();
         match layer_file::request(client, &layer).await {
             Ok(found) => {
                 // The application and the environment of a stored layer exist.
@@ -173,6 +175,6 @@ impl LayerImport<'_> {
         }
 
         let revision = current.stamps.values().next().map_or(0, |stamp| stamp.revision);
-        Ok((outcome(client, &wanted, current, owner, self.overwrite).await?, revision))
+        Ok((outcome(client, &wanted, current, owner, self.overwrite || is_first).await?, revision))
     }
 }
