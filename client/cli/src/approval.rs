@@ -6,6 +6,7 @@ use meridian_client::Client;
 use meridian_client::config::api;
 use serde_json::json;
 
+use crate::config::pending::waiting_plan;
 use crate::config::{description, effects, hash_of, plan};
 use crate::confirmation::{can_ask, confirm_reading};
 use crate::failure::Failure;
@@ -14,14 +15,6 @@ use crate::out::{Out, plain};
 /// How often, and with which pause, the command looks for a change that its approval applies. The leader does so within a second.
 const LOOKS_MAX: u32 = 25;
 const PAUSE: Duration = Duration::from_millis(200);
-
-pub(crate) async fn waiting_plan(
-    client: &Client,
-    id: &str,
-) -> Result<api::PlanChangeResponse, Failure> {
-    let change = Some(api::Planned::Waiting(id.to_owned()));
-    Ok(client.change_plan(api::PlanChangeRequest { change }).await?)
-}
 
 /// Without a hash, the present effect is approved. The author can have replaced what the caller read
 /// earlier, so a terminal shows the plan and asks, unless `is_confirmed`.

@@ -18,7 +18,8 @@ use super::config::{
 };
 use super::failure::Failure;
 use super::out::{Out, plain};
-use crate::approval::{approve, waiting_plan};
+use crate::approval::approve;
+use crate::config::pending::waiting_plan;
 use crate::{exceptions, person};
 
 #[derive(Debug, Args)]

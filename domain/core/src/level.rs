@@ -292,10 +292,13 @@ features! {
 
     /// A waiting change names the scheduled changes that it follows. Older members cannot read it.
     SHARED_SCHEDULES = 7, "scheduled steps of one value that have different authors";
+
+    /// The remnant of a stop has frozen layers. Older members would serve the variant of the present ones.
+    KEPT_VARIANTS = 8, "kill switches that keep the value of their flag when a file changes it";
 }
 
 /// The highest level that this program supports.
-pub const NEWEST: u32 = 7;
+pub const NEWEST: u32 = 8;
 
 /// The features that a cluster at `level` lacks.
 pub fn waiting_at(level: u32) -> impl Iterator<Item = &'static Feature> {

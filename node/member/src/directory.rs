@@ -55,8 +55,8 @@ use serde::{Deserialize, Serialize};
 
 /// The format of a new identity file, which all versions read.
 const FORMAT: u32 = 1;
-/// The newest format. It has the same fields, and says that the records are at level 7: see [`exclude_earlier_versions`].
-const NEWEST_FORMAT: u32 = 5;
+/// The newest format. It has the same fields, and says that the records are at level 8: see [`exclude_earlier_versions`].
+const NEWEST_FORMAT: u32 = 6;
 /// A valid identity file has a few hundred bytes.
 const IDENTITY_BYTES_MAX: u64 = 64 << 10;
 

@@ -8,7 +8,6 @@ use meridian_domain::config::query::WAITING_PLANS_MAX;
 use serde_json::{Value, json};
 
 use super::{Target, time};
-use crate::approval::waiting_plan;
 use crate::failure::Failure;
 use crate::out::{Out, plain};
 
@@ -51,6 +50,14 @@ pub(crate) fn print(out: &mut Out, all: &[api::PendingWork]) -> Result<(), Failu
         out.aside(plain(&format!("note: {text}; see `{command}`")))?;
     }
     Ok(())
+}
+
+pub(crate) async fn waiting_plan(
+    client: &Client,
+    id: &str,
+) -> Result<api::PlanChangeResponse, Failure> {
+    let change = Some(api::Planned::Waiting(id.to_owned()));
+    Ok(client.change_plan(api::PlanChangeRequest { change }).await?)
 }
 
 /// Whether a row of a plan is a layer of a document. The application `*` shares its readers with all.

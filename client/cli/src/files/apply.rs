@@ -24,7 +24,7 @@ use super::state::ConfigObject;
 use super::steps::{Steps, is_removal, is_too_large, may_fit, preview};
 use super::tree::Tree;
 use super::{markdown, secrets, settled, texts};
-use crate::approval::waiting_plan;
+use crate::config::pending::waiting_plan;
 use crate::config::{ChangeMode, ChangeOptions, SecretFiles, is_incomplete, plan, submit_files};
 use crate::failure::Failure;
 use crate::out::{Out, plain};

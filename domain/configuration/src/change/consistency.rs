@@ -4,7 +4,7 @@ use meridian_core::limits;
 use meridian_core::rejection::Rejection;
 use meridian_secret_value::Versions;
 
-use crate::change::{environment_rows, protection, schema_edit};
+use crate::change::{environment_rows, protection, schema_edit, switches};
 use crate::key::{self, Key, RowKind};
 use crate::layer::{Layer, Place};
 use crate::name::{Application, Environment, SecretName};
@@ -42,7 +42,10 @@ pub(super) fn check(draft: &Draft<'_, '_>) -> Result<(), Rejection> {
                 }
             }
             Key::Binding(layer) | Key::Content(layer) if exists => check_layer(draft, &layer)?,
-            Key::Switch(switch) if exists => check_layer(draft, &switch.layer)?,
+            // A stop outlives its layer, and the removal of that can change its remnant.
+            Key::Switch(switch) if exists && !switches::is_same_stop_in(draft, &switch)? => {
+                check_layer(draft, &switch.layer)?;
+            }
             Key::Secret(name) if exists => check_secret(draft, &name)?,
             Key::Refusals(name) if exists => check_environment(draft, Some(&name))?,
             _ => {}

@@ -7,13 +7,12 @@
 use meridian_core::rejection::Rejection;
 
 use crate::change::layer_order::may_override;
-use crate::change::switches;
-use crate::key::{self, Key};
-use crate::layer::{Layer, Place};
+use crate::change::{kept_variants, switches};
+use crate::layer::{Layer, Place, Target};
 use crate::pointer::Pointer;
-use crate::reader::{Draft, Rows as _};
+use crate::reader::Draft;
 use crate::resolve::Resolver;
-use crate::stop::remnant::Remnant;
+use crate::stop::remnant::{Remnant, Variant};
 use crate::stop::{Field, Switch, SwitchRow};
 use crate::value::Value;
 
@@ -31,23 +30,26 @@ pub(crate) fn values(
         return Ok(found);
     }
 
-    let remnant = Remnant::decode(&stop.state.remnant);
-    let fixed = remnant.as_ref().filter(|it| it.is_fixed);
-    let parts = switches::parts_below(rows, switch);
-    let parts: Vec<&Value> = parts.iter().collect();
-    let (is_defined, kept) = match parts.last() {
-        None => (remnant.is_some(), remnant.as_ref().and_then(|it| it.addition(&[]))),
-        Some(Value::Null) => (fixed.is_some(), fixed.map(Remnant::definition)),
-        Some(_) => (true, remnant.as_ref().and_then(|it| it.addition(&parts))),
-    };
+    let resolver = Resolver::new(rows);
+    let frozen = Remnant::decode(&stop.state.remnant).frozen;
+    let kept = |layer: &Layer| kept_fields(&resolver, switch, layer, frozen.is_some());
+    let own = kept(&switch.layer);
+    let is_defined = own.is_some()
+        || switches::parts_below(rows, switch).last().is_some_and(|it| *it != Value::Null);
     if is_defined {
-        found.extend(disabling(&switch.layer, switch, kept));
+        found.extend(disabling(&switch.layer, switch, own));
     }
 
-    let resolver = Resolver::new(rows);
+    // A file can have removed the part of a layer that is frozen.
+    let mut higher = kept_variants::parts(rows, switch)?;
+    for layer in frozen.iter().flat_map(|layers| layers.keys()) {
+        higher.entry(layer.clone()).or_insert_with(Value::empty);
+    }
+    higher.retain(|layer, _| may_override(&resolver, layer, &switch.layer));
+
     let spared: Vec<&Layer> = stop.spared(all).collect();
     let mut needs_kill = false;
-    for (layer, part) in higher_parts(rows, &resolver, switch)? {
+    for (layer, part) in higher {
         let is_exempt = |it: &&Layer| {
             **it == layer || is_environment(&layer) && may_override(&resolver, &layer, it)
         };
@@ -62,10 +64,10 @@ pub(crate) fn values(
                 Place::Defaults => is_environment(&layer) || spared.is_empty(),
                 _ => is_environment(&switch.layer) && is_environment(&layer),
             };
-        let kept = fixed.filter(|it| part == Value::Null || it.is_overridden(&part));
+        let kept = (is_covered && frozen.is_some()).then(|| kept(&layer)).flatten();
         let defines = !is_defined && part.step("variants").is_some();
         if is_covered && (enables || defines || kept.is_some()) {
-            found.extend(disabling(&layer, switch, kept.map(Remnant::definition)));
+            found.extend(disabling(&layer, switch, kept));
         }
         needs_kill |= enables && !is_covered;
     }
@@ -100,27 +102,28 @@ fn disabling(layer: &Layer, switch: &Switch, kept: Option<Value>) -> Vec<LayerVa
     content.leaves().into_iter().map(|(at, value)| (layer.clone(), at, value.clone())).collect()
 }
 
-/// The parts of the definition in the layers above a switch.
-fn higher_parts(
-    rows: &Draft<'_, '_>,
+/// The fields that a stop adds to its flag for the readers of a layer. With frozen layers, these
+/// always include the variant, because the values for a lower layer could change that.
+fn kept_fields(
     resolver: &Resolver<'_>,
     switch: &Switch,
-) -> Result<Vec<(Layer, Value)>, Rejection> {
-    let applications = match &switch.layer.application {
-        Some(name) => vec![name.clone()],
-        None => resolver.applications()?.into_iter().map(|(name, _)| name).collect(),
-    };
+    layer: &Layer,
+    is_frozen: bool,
+) -> Option<Value> {
+    let application = layer.application.as_ref()?;
+    let flags =
+        resolver.effective(application, &layer.document, &Target::of(&layer.place)).ok()??;
+    let (at, mut stops) =
+        (switch.definition(), flags.layers.iter().rev().filter(|it| it.has_stops));
+    let added =
+        stops.find_map(|it| it.content.at(&at).filter(|fields| fields.step("off").is_some()));
 
-    let (at, mut found) = (switch.definition(), vec![]);
-    for owner in applications.iter().map(Some).chain([None]) {
-        for (key, held) in rows.scan(&key::layers(owner, &switch.layer.document))? {
-            if let Key::Content(layer) = key
-                && may_override(resolver, &layer, &switch.layer)
-                && let Some(part) = held.content()?.at(&at)
-            {
-                found.push((layer, part.clone()));
-            }
-        }
+    let mut fields = match added {
+        Some(fields) => fields.clone(),
+        None => Variant::of(&[flags.template.at(&at)?]).filter(|_| is_frozen)?.definition(),
+    };
+    for field in [Field::Enabled, Field::Killed] {
+        fields.remove_at(&Pointer::root().child(field.name()));
     }
-    Ok(found)
+    Some(fields)
 }

@@ -1,11 +1,12 @@
 //! A stopped flag keeps the variant that its readers get, unless a request names that variant.
 //!
 //! Files, imports and rollbacks replace whole layers, so their authors may not know that a flag is
-//! stopped. If such a write would change or hide the variant, the [remnant](crate::stop::remnant) of
-//! the stop becomes fixed in the same change.
+//! stopped. The first write that edits the variant therefore freezes the layers as they were, in the
+//! [remnant](crate::stop::remnant) of the stop. An edit of exactly its path is then repeated there.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use meridian_core::level;
 use meridian_core::rejection::Rejection;
 
 use crate::change::layer_order::{may_override, share_readers};
@@ -13,163 +14,222 @@ use crate::change::set::Edit;
 use crate::change::switches::{self, parts_below};
 use crate::key::{self, Key};
 use crate::layer::Layer;
+use crate::pointer::Pointer;
 use crate::reader::{Draft, Rows};
 use crate::resolve::Resolver;
 use crate::row::{Row, RowState as _};
 use crate::stop::overlay::part_of;
-use crate::stop::remnant::{FIXED_BYTES_MAX, LOOSE_BYTES_MAX, Remnant};
+use crate::stop::remnant::{FrozenLayers, Remnant, Variant};
 use crate::stop::{Switch, SwitchRow, SwitchState};
 use crate::value::Value;
 
+/// The maximum size of a remnant with frozen layers, in bytes. Beyond it, a stop has only its fallback.
+const FROZEN_BYTES_MAX: usize = 256 << 10;
+
+/// The parts of the definition of a flag, by their layers.
+type Parts = BTreeMap<Layer, Value>;
+
 /// Updates the remnants of the stops whose flags a draft edits.
 pub(super) fn keep(draft: &mut Draft<'_, '_>, edits: &[Edit]) -> Result<(), Rejection> {
+    if draft.level() < level::KEPT_VARIANTS {
+        return Ok(());
+    }
     let mut layers = switches::changed_layers(draft);
     layers.extend(edits.iter().filter_map(Edit::flag_layer).cloned());
 
     let stored = Draft::over(draft.stored());
     for stop in switches::near(draft, &layers)? {
-        // Each application can have its own variant for a flag that all share. A row that the draft
-        // has written, as a new stop or in a revert, has the right remnant.
-        let is_kept = stop.state.is_stop()
-            && stop.switch.layer.application.is_some()
-            && stored.state(&Key::Switch(stop.switch.clone()))?.as_ref() == Some(&stop.state);
-        if !is_kept {
+        // A row that the draft has written, as a new stop or in a revert, has the right remnant.
+        let switch = &stop.switch;
+        let is_kept = stored.state(&Key::Switch(switch.clone()))?.as_ref() == Some(&stop.state);
+        let named: Vec<_> = edits.iter().filter_map(|edit| named_path(edit, switch)).collect();
+        if !stop.state.is_stop()
+            || !is_kept
+            || named.is_empty() && !is_edited(draft, &layers, switch)?
+        {
             continue;
         }
 
-        let present = Remnant::decode(&stop.state.remnant);
-        let wanted = remnant_after(&stored, draft, edits, &layers, &stop.switch, present.clone())?;
-        if wanted != present {
-            replace(draft, &stop, wanted.as_ref());
+        let [before, after] = [parts(&stored, switch)?, parts(draft, switch)?];
+        let mut remnant = Remnant::decode(&stop.state.remnant);
+        let mut frozen = remnant.frozen.clone().unwrap_or_else(|| freeze(&before));
+        let unchanged = frozen.clone();
+        for (layer, path) in named {
+            repeat(&mut frozen, layer, &path, &after);
+        }
+
+        if frozen != unchanged || remnant.frozen.is_none() && frozen != freeze(&after) {
+            // Without a variant there is nothing to keep, so a later write can still define one.
+            remnant.frozen = Some(frozen).filter(|it| !it.is_empty() || remnant.fallback.is_some());
+            if remnant.encode().len() > FROZEN_BYTES_MAX {
+                remnant.frozen = None;
+            }
+            replace(draft, &stop, &remnant);
         }
     }
     Ok(())
 }
 
-/// The remnant that a stop needs after a draft. `layers` are those that the draft edits.
-fn remnant_after(
-    stored: &Draft<'_, '_>,
-    draft: &Draft<'_, '_>,
-    edits: &[Edit],
-    layers: &BTreeSet<Layer>,
-    switch: &Switch,
-    present: Option<Remnant>,
-) -> Result<Option<Remnant>, Rejection> {
-    let resolver = Resolver::new(draft);
-    let is_near = |layer: &Layer| share_readers(&resolver, layer, &switch.layer);
-
-    // The variant of a stop may have been wrong, so a request for it counts. One for a higher layer
-    // must not release the variant for all other readers.
-    let named = edits.iter().filter(|edit| names_variant(draft, edit, switch, present.as_ref()));
-    let named: Vec<&Layer> = named.filter_map(Edit::flag_layer).filter(|it| is_near(it)).collect();
-    if named.iter().any(|layer| !may_override(&resolver, layer, &switch.layer)) {
-        let loose = present.map(Remnant::loosened);
-        return Ok(served(draft, switch, loose.clone(), LOOSE_BYTES_MAX).or(loose));
-    }
-    if !named.is_empty() || present.as_ref().is_some_and(|it| it.is_fixed) {
-        return Ok(present);
-    }
-
-    let (mut is_edited, mut is_hidden) = (false, false);
-    for layer in layers.iter().filter(|layer| is_near(layer)) {
-        let [before, after] = [part_in(stored, layer, switch)?, part_in(draft, layer, switch)?];
-        is_edited |= before != after;
-        is_hidden |= before != after && after == Some(Value::Null);
-    }
-    if !is_edited {
-        return Ok(present);
-    }
-
-    let [before, after] =
-        [stored, draft].map(|rows| served(rows, switch, present.clone(), FIXED_BYTES_MAX));
-    Ok(if is_hidden || before != after { before.map(Remnant::fixed).or(present) } else { present })
-}
-
-/// Whether an edit names the variant that a flag serves while it is off, or removes the flag by name.
-fn names_variant(
-    draft: &Draft<'_, '_>,
-    edit: &Edit,
-    switch: &Switch,
-    kept: Option<&Remnant>,
-) -> bool {
-    let (pointer, value) = match edit {
-        Edit::SetPath { pointer, value, .. } => (pointer, Some(value)),
-        Edit::UnsetPath { pointer, .. } => (pointer, None),
-        _ => return false,
+/// The layer and the path below the definition, if an edit names a variant of a flag or its field
+/// `off`, or removes the flag by name.
+fn named_path<'e>(edit: &'e Edit, switch: &Switch) -> Option<(&'e Layer, Pointer)> {
+    let (pointer, removes) = match edit {
+        Edit::SetPath { pointer, value, .. } => (pointer, *value == Value::Null),
+        Edit::UnsetPath { pointer, .. } => (pointer, true),
+        _ => return None,
     };
     let at = switch.definition();
-    if !at.is_prefix_of(pointer) {
-        return false;
-    }
+    let layer = edit.flag_layer().filter(|_| at.is_prefix_of(pointer))?;
 
-    // While a file has chosen another variant, a new value of the fixed one must not release that.
-    let is_served = |name: &str| {
-        let parts = parts_below(draft, switch);
-        parts.iter().rev().find_map(|part| part.step("off")) == Some(&Value::text(name))
-            && kept.is_none_or(|it| !it.is_fixed || *it.name == *name)
-    };
     let steps: Vec<&str> = pointer.steps().iter().skip(at.steps().len()).map(|it| &**it).collect();
-    match steps.as_slice() {
-        [] => value.is_none_or(|value| *value == Value::Null),
-        ["off"] => true,
-        ["variants", name, ..] => is_served(name),
-        _ => false,
+    let is_named =
+        matches!((steps.as_slice(), removes), ([], true) | (["off"] | ["variants", _, ..], _));
+    is_named
+        .then(|| (layer, steps.into_iter().fold(Pointer::root(), |path, step| path.child(step))))
+}
+
+/// Whether a draft changes the definition of a flag in one of some layers.
+fn is_edited(
+    draft: &Draft<'_, '_>,
+    layers: &BTreeSet<Layer>,
+    switch: &Switch,
+) -> Result<bool, Rejection> {
+    for layer in layers {
+        let key = Key::Content(layer.clone());
+        let [before, after] = [draft.stored().get(&key)?, draft.get(&key)?]
+            .map(|held| held.map(|it| it.content()).transpose());
+        let [before, after] = [before?, after?];
+        let [before, after] = [&before, &after].map(|it| part_of(it.as_deref()?, &switch.flag));
+        if before != after {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// The definition of a flag in all layers that the readers of its switch can get.
+pub(super) fn parts(rows: &Draft<'_, '_>, switch: &Switch) -> Result<Parts, Rejection> {
+    let resolver = Resolver::new(rows);
+    let applications = match &switch.layer.application {
+        Some(name) => vec![name.clone()],
+        None => resolver.applications()?.into_iter().map(|(name, _)| name).collect(),
+    };
+
+    let mut found = Parts::new();
+    for owner in applications.iter().map(Some).chain([None]) {
+        for (key, held) in rows.scan(&key::layers(owner, &switch.layer.document))? {
+            if let Key::Content(layer) = key
+                && share_readers(&resolver, &layer, &switch.layer)
+                && let Some(part) = part_of(&*held.content()?, &switch.flag)
+            {
+                found.insert(layer, part.clone());
+            }
+        }
+    }
+    Ok(found)
+}
+
+/// Reduces parts to what decides the variant while the flag is off.
+fn freeze(parts: &Parts) -> FrozenLayers {
+    let mut paths = BTreeSet::from([Pointer::root().child("off")]);
+    paths.extend(parts.values().filter_map(served_path));
+
+    let reduced = |part: &Value| {
+        let mut kept = if part.as_object().is_some() { Value::empty() } else { part.clone() };
+        for (path, value) in paths.iter().filter_map(|path| Some((path, part.at(path)?))) {
+            kept.set_at(path, value.clone());
+        }
+        Some(kept).filter(|it| *it != Value::empty())
+    };
+    parts.iter().filter_map(|(layer, part)| Some((layer.clone(), reduced(part)?))).collect()
+}
+
+/// The path of the variant that a part names in its field `off`.
+fn served_path(part: &Value) -> Option<Pointer> {
+    let Value::Text(name) = part.step("off")? else { return None };
+    Some(Pointer::root().child("variants").child(name))
+}
+
+/// Gives a path of a frozen layer its value in `present`.
+fn repeat(frozen: &mut FrozenLayers, layer: &Layer, path: &Pointer, present: &Parts) {
+    let known: BTreeSet<Pointer> = frozen.values().filter_map(served_path).collect();
+    let mut copy = |layer: &Layer, path: &Pointer| {
+        let part = frozen.entry(layer.clone()).or_insert_with(Value::empty);
+        match present.get(layer).and_then(|it| it.at(path)) {
+            Some(value) => drop(part.set_at(path, value.clone())),
+            None if path.steps().is_empty() => *part = Value::empty(),
+            None => drop(part.remove_at(path)),
+        }
+    };
+    copy(layer, path);
+
+    // A variant that is served for the first time has its present values.
+    let served = present.get(layer).and_then(served_path).filter(|it| !known.contains(it));
+    if let Some(variant) = served.filter(|_| *path == Pointer::root().child("off")) {
+        for layer in present.keys() {
+            copy(layer, &variant);
+        }
+    }
+    *frozen = freeze(frozen);
+}
+
+/// The remnant for a new stop, which follows one with the remnant `earlier`.
+pub(super) fn for_new_stop(draft: &Draft<'_, '_>, switch: &Switch, earlier: Remnant) -> Remnant {
+    let below = parts_below(draft, switch);
+    let below: Vec<&Value> = below.iter().collect();
+    if earlier.frozen.is_some() || earlier.fallback.as_ref().is_some_and(|it| it.is_needed(&below))
+    {
+        return earlier;
+    }
+
+    // One fallback cannot serve readers with different variants, and a stop must change none.
+    let resolver = Resolver::new(draft);
+    let is_common = |variant: &Variant| {
+        let is_own =
+            |layer: &Layer| layer.application.is_none() || switch.layer.application.is_some();
+        let all = parts(draft, switch).unwrap_or_default();
+        !all.iter().any(|(layer, part)| {
+            is_own(layer)
+                && may_override(&resolver, layer, &switch.layer)
+                && variant.is_overridden(part)
+        })
+    };
+    Remnant {
+        fallback: Variant::of(&below).filter(Variant::fits_fallback).filter(is_common),
+        frozen: None,
     }
 }
 
-fn part_in(rows: &dyn Rows, layer: &Layer, switch: &Switch) -> Result<Option<Value>, Rejection> {
-    let held = rows.get(&Key::Content(layer.clone()))?;
-    let content = held.map(|held| held.content()).transpose()?;
-    Ok(content.and_then(|content| part_of(&content, &switch.flag).cloned()))
-}
-
-/// The variant that all readers of a switch get while it is off, if its stop has the remnant `kept`.
-/// `None` if they get different ones, or if it cannot be kept.
-pub(super) fn served(
+/// The remnant of a stop that holds for all readers of a switch. A further stop for them takes it
+/// over, so that they keep their variant when the first one is lifted.
+pub(super) fn of_covering_stop(
     draft: &Draft<'_, '_>,
     switch: &Switch,
-    kept: Option<Remnant>,
-    bytes_max: usize,
-) -> Option<Remnant> {
-    let parts = parts_below(draft, switch);
-    let parts: Vec<&Value> = parts.iter().collect();
-    if kept.as_ref().is_some_and(|it| it.is_fixed || it.addition(&parts).is_some()) {
-        return kept;
-    }
-
-    // One remnant cannot serve readers with different variants, and a stop must change none.
-    let found = Remnant::of(&parts, bytes_max)?;
-    let (resolver, at) = (Resolver::new(draft), switch.definition());
-    let Layer { application, document, .. } = &switch.layer;
-    let owners = BTreeSet::from([None, application.as_ref()]);
-    let layers = owners.into_iter().filter_map(|it| draft.scan(&key::layers(it, document)).ok());
-    let differs = layers.flatten().any(|(key, held)| {
-        matches!(&key, Key::Content(layer) if may_override(&resolver, layer, &switch.layer))
-            && held
-                .content()
-                .is_ok_and(|it| it.at(&at).is_some_and(|part| found.is_overridden(part)))
-    });
-    (!differs).then_some(found)
-}
-
-/// The remnant of a stop that holds for all readers of a switch. A further stop for them takes
-/// it over, so that they keep their variant when the first one is lifted.
-pub(super) fn of_other_stop(draft: &Draft<'_, '_>, switch: &Switch) -> Option<Remnant> {
+) -> Result<Remnant, Rejection> {
     let (resolver, all) =
-        (Resolver::new(draft), SwitchRow::all(draft, switch.layer.application.as_ref()).ok()?);
+        (Resolver::new(draft), SwitchRow::all(draft, switch.layer.application.as_ref())?);
+    let includes =
+        |low: &Layer| *low == switch.layer || may_override(&resolver, &switch.layer, low);
     let covers = |stop: &&SwitchRow| {
-        let own = &stop.switch.layer;
         stop.switch.flag == switch.flag
-            && (*own == switch.layer || may_override(&resolver, &switch.layer, own))
-            && stop.spared(&all).next().is_none()
+            && stop.switch.layer.application == switch.layer.application
+            && stop.state.is_stop()
+            && includes(&stop.switch.layer)
+            && (stop.switch == *switch || !stop.spared(&all).any(includes))
     };
-    let remnants = all.iter().filter(covers).filter_map(|it| Remnant::decode(&it.state.remnant));
-    remnants.max_by_key(|it| it.is_fixed)
+
+    let nearest = all
+        .iter()
+        .filter(covers)
+        .max_by_key(|stop| (stop.switch == *switch, stop.state.remnant.len()));
+    Ok(nearest.map(|stop| Remnant::decode(&stop.state.remnant)).unwrap_or_default())
 }
 
 /// Gives a stop another remnant. It keeps its author and its time.
-pub(super) fn replace(draft: &mut Draft<'_, '_>, stop: &SwitchRow, remnant: Option<&Remnant>) {
-    let state = SwitchState { remnant: switches::encoded(remnant), ..stop.state.clone() };
-    let stamps = stop.held.kept_stamp().into_iter().collect();
-    draft.set(&Key::Switch(stop.switch.clone()), Some(Row::new(state.encode(), stamps)));
+pub(super) fn replace(draft: &mut Draft<'_, '_>, stop: &SwitchRow, remnant: &Remnant) {
+    let state = SwitchState { remnant: remnant.encode(), ..stop.state.clone() };
+    if state != stop.state {
+        let stamps = stop.held.kept_stamp().into_iter().collect();
+        draft.set(&Key::Switch(stop.switch.clone()), Some(Row::new(state.encode(), stamps)));
+    }
 }

@@ -418,26 +418,16 @@ fn commit(
         return Err(not_yet(set, by.now_ms));
     }
     let key_guards = secret::key_guards(reader.view(), set, waiting.is_some())?;
-    let mut draft = Draft::over(reader);
+
     let now = stamp(by.author, by.now_ms, &set.id);
-    if let Some((_, waiting)) = waiting {
-        waiting::apply(&mut draft, waiting, SamePath::Conflicts, &now)?;
-    } else {
-        draft::apply_edits(&mut draft, &set.edits, &now)?;
-        inherited_lists::check(&draft, &set.edits)?;
-    }
-    let mut impact = impact(&draft, by.may_see)?;
-    check_values(&draft, set, &mut impact, waiting.is_none().then_some(by.may_see))?;
-    if !impact.violations.is_empty() {
-        let all = impact.violations;
-        return Err(ConfigRejection::Violations { all }.into());
-    }
+    let (draft, impact) = valid_draft(reader, set, waiting.map(|(_, it)| it), by.may_see, &now)?;
     let passage = match pass_guard(&draft, &impact, set, by, waiting) {
         Err(_) if waiting.is_none() && needless_stop::is_needless(&draft, &impact) == Ok(true) => {
             return Ok(PlannedCommit { txn: Txn::default(), effects: vec![], exception: vec![] });
         }
         passage => passage?,
     };
+
     let mut items = changed_rows(&draft)?;
     let mut ops =
         [row_ops(reader, &draft)?, layer_states::store(&draft, &mut items, &now)?].concat();
@@ -448,6 +438,7 @@ fn commit(
         more_guards.extend(key_guards);
         ops.extend(secret::value_ops(reader, &draft, set)?);
     }
+
     let mut files = owner_ops(&draft, set, &items, by, &now)?;
     if waiting.is_none() {
         let earlier = superseded(&draft, &impact, by.principal, set, &items)?;
@@ -466,6 +457,7 @@ fn commit(
         let txn = if files.is_empty() { Txn::default() } else { Txn::guarded(vec![], files) };
         return Ok(PlannedCommit { txn, effects: impact.effects, exception: vec![] });
     }
+
     ops.extend(files);
     ops.extend(environments::changed(reader.view()).filter(|_| moves_environments(&items)));
     let has_schedule =
@@ -486,10 +478,35 @@ fn commit(
     if impact.raw.bindings_changed {
         ops.push(Op::put(Space::ACCESS, raw_keys::marker(), set.id.as_str().to_owned().into()));
     }
+
     let mut txn = guarded_txn(reader, ops, &impact.raw.keys)?;
     txn.compares.extend(more_guards);
     segment::mark_used(&draft, by.now_ms, &mut txn)?;
     Ok(PlannedCommit { txn, effects: impact.effects, exception })
+}
+
+/// The rows after a commit, and their impact. Fails if they have violations.
+fn valid_draft<'s, 'v>(
+    reader: &'s RowReader<'v>,
+    set: &ChangeSet,
+    waiting: Option<&WaitingChange>,
+    may_see: MaySee<'_>,
+    now: &WriteStamp,
+) -> Result<(Draft<'s, 'v>, Impact), Rejection> {
+    let mut draft = Draft::over(reader);
+    if let Some(waiting) = waiting {
+        waiting::apply(&mut draft, waiting, SamePath::Conflicts, now)?;
+    } else {
+        draft::apply_edits(&mut draft, &set.edits, now)?;
+        inherited_lists::check(&draft, &set.edits)?;
+    }
+
+    let mut impact = impact(&draft, may_see)?;
+    check_values(&draft, set, &mut impact, waiting.is_none().then_some(may_see))?;
+    if !impact.violations.is_empty() {
+        return Err(ConfigRejection::Violations { all: impact.violations }.into());
+    }
+    Ok((draft, impact))
 }
 
 /// Adds the violations of the written values: credentials and masks. `author_sees` is `None` for a

@@ -27,7 +27,7 @@ use crate::pointer::Pointer;
 use crate::reader::{Draft, RowReader, Rows};
 use crate::resolve::{Resolver, ancestry};
 use crate::row::{ChangedRow, RowState as _, WriteStamp};
-use crate::stop::remnant::{LOOSE_BYTES_MAX, Remnant};
+use crate::stop::remnant::Remnant;
 use crate::stop::{
     Field, Position, Switch, SwitchRow, SwitchState, are_one_stop, is_same_stop, is_stop,
 };
@@ -72,18 +72,17 @@ pub(super) fn apply(
     let own = all.iter().find(|row| row.switch == switch);
 
     if value == Some(&switch.field.value(false)) {
-        let earlier = own.and_then(|row| Remnant::decode(&row.state.remnant));
-        let earlier = earlier.or_else(|| kept_variants::of_other_stop(draft, &switch));
+        let earlier = kept_variants::of_covering_stop(draft, &switch)?;
 
         // The switch of a misspelt flag is rejected as an incomplete definition.
-        let is_known = own.is_some() || earlier.is_some();
+        let is_known = own.is_some() || earlier != Remnant::default();
         if !is_known && !is_defined(draft, &switch)? && !is_on_label(draft, &switch)? {
             return Ok(false);
         }
 
         let (order, position) = (next_order(draft, &all), stop(draft, &switch, &all)?);
-        let remnant = kept_variants::served(draft, &switch, earlier, LOOSE_BYTES_MAX);
-        let state = SwitchState { order, position, remnant: encoded(remnant.as_ref()) };
+        let remnant = kept_variants::for_new_stop(draft, &switch, earlier).encode();
+        let state = SwitchState { order, position, remnant };
         return draft::set(draft, &Key::Switch(switch), Some(state.encode()), now).map(|()| true);
     }
 
@@ -129,8 +128,8 @@ pub(super) fn as_stop(
     order: i64,
 ) -> Result<SwitchState, Rejection> {
     let spared = enabling_layers(reader, switch)?;
-    let remnant = kept_variants::served(&Draft::over(reader), switch, None, LOOSE_BYTES_MAX);
-    let remnant = encoded(remnant.as_ref());
+    let remnant =
+        kept_variants::for_new_stop(&Draft::over(reader), switch, Remnant::default()).encode();
     Ok(SwitchState { order, position: Position::Off { spared, pause: None }, remnant })
 }
 
@@ -141,10 +140,6 @@ pub(super) fn parts_below(draft: &Draft<'_, '_>, switch: &Switch) -> Vec<Value> 
     let at = switch.definition();
     let own = value_at(draft, &switch.layer, &at).unwrap_or_default();
     lower.iter().filter_map(|(_, content)| content.at(&at).cloned()).chain(own).collect()
-}
-
-pub(super) fn encoded(remnant: Option<&Remnant>) -> Box<str> {
-    remnant.map(Remnant::encode).unwrap_or_default()
 }
 
 /// The rows of both switches of a flag, for the application of a layer.
@@ -182,7 +177,7 @@ pub(super) fn end_removed_flags(
                 && has_place(draft, switch)?
                 && parts_below(draft, switch).is_empty()
             {
-                kept_variants::replace(draft, &row, None);
+                kept_variants::replace(draft, &row, &Remnant::default());
             }
         }
     }
@@ -445,6 +440,13 @@ fn is_defined(draft: &Draft<'_, '_>, switch: &Switch) -> Result<bool, Rejection>
     Ok(false)
 }
 
+/// Whether a draft leaves the stop of a switch as it is, apart from its remnant.
+pub(super) fn is_same_stop_in(draft: &Draft<'_, '_>, switch: &Switch) -> Result<bool, Rejection> {
+    let key = Key::Switch(switch.clone());
+    let rows = [draft.stored().get(&key)?, draft.get(&key)?];
+    Ok(are_one_stop(rows.each_ref().map(|held| held.as_ref().map(|held| &held.row.state))))
+}
+
 /// The environments that the changed row of a switch reaches, apart from its effect on the present
 /// documents. Programs in a rollout or on a label can have a flag that is off for all others.
 pub(super) fn reach(
@@ -452,12 +454,10 @@ pub(super) fn reach(
     resolver: &Resolver<'_>,
     switch: &Switch,
 ) -> Result<BTreeSet<Option<Environment>>, Rejection> {
-    // Fixing a remnant only keeps what readers get.
-    let key = Key::Switch(switch.clone());
-    let rows = [draft.stored().get(&key)?, draft.get(&key)?];
-    let after: Option<SwitchState> = draft.state(&key)?;
-    if are_one_stop(rows.each_ref().map(|held| held.as_ref().map(|held| &held.row.state)))
-        && after.and_then(|it| Remnant::decode(&it.remnant)).is_some_and(|it| it.is_fixed)
+    // Pinned readers do not get frozen layers, and the effect has what all others get.
+    let after: Option<SwitchState> = draft.state(&Key::Switch(switch.clone()))?;
+    if is_same_stop_in(draft, switch)?
+        && after.is_some_and(|it| Remnant::decode(&it.remnant).frozen.is_some())
     {
         return Ok(BTreeSet::new());
     }

@@ -208,4 +208,14 @@ mod tests {
         assert_eq!(state.encode(), &b"\x07\0\0\0\x02{}"[..]);
         assert_eq!(SwitchState::decode(&state.encode()), Ok(state));
     }
+
+    /// Never change this text either.
+    #[test]
+    fn frozen_text_of_a_remnant() {
+        let text = r#"{"layers":{"* defaults":{"off":"a","variants":{"a":1}},"shop environment/eu":null},"off":"a","variants":{"a":1}}"#;
+        let remnant = remnant::Remnant::decode(text);
+        assert!(remnant.fallback.is_some());
+        assert_eq!(remnant.frozen.as_ref().unwrap().len(), 2);
+        assert_eq!(&*remnant.encode(), text);
+    }
 }

@@ -13,6 +13,7 @@ use meridian_core::revision::Revision;
 
 use super::remnant::Remnant;
 use super::{Switch, SwitchRow};
+use crate::format::json;
 use crate::layer::{Layer, Place};
 use crate::name::Application;
 use crate::pointer::Pointer;
@@ -25,10 +26,13 @@ use crate::value::Value;
 pub(crate) struct Stops<'r> {
     rows: &'r dyn Rows,
     switches: RefCell<BTreeMap<Application, Rc<[SwitchRow]>>>,
-    /// By the addresses of their rows, which `switches` keeps, and the sizes of their additions.
-    /// Targets with the same stops then share their merged value.
-    layers: RefCell<BTreeMap<Vec<(usize, usize)>, FilledLayer>>,
+    remnants: RefCell<BTreeMap<Address, Rc<Remnant>>>,
+    /// By their rows and additions. Targets with the same stops then share their merged value.
+    layers: RefCell<BTreeMap<Vec<(Address, Option<String>)>, FilledLayer>>,
 }
+
+/// The address of a row, which the `switches` of a resolver keep.
+type Address = usize;
 
 /// A stop that holds for a target.
 struct InForce<'s> {
@@ -74,7 +78,12 @@ pub(crate) struct Overlay {
 
 impl<'r> Stops<'r> {
     pub(crate) fn new(rows: &'r dyn Rows) -> Self {
-        Self { rows, switches: RefCell::default(), layers: RefCell::default() }
+        Self {
+            rows,
+            switches: RefCell::default(),
+            remnants: RefCell::default(),
+            layers: RefCell::default(),
+        }
     }
 
     pub(crate) fn switches(&self, application: &Application) -> Result<Rc<[SwitchRow]>, Rejection> {
@@ -121,22 +130,23 @@ impl<'r> Stops<'r> {
                 continue;
             }
 
-            // Pinned readers get the variant of their label, which no later file has changed.
-            let remnant = match origin {
-                Origin::State => Remnant::decode(&row.state.remnant),
-                Origin::Present => Remnant::decode(&row.state.remnant).map(Remnant::loosened),
-            };
+            // Pinned readers get the variant of their label, which no later write has changed.
+            let remnant = self.remnant(row);
+            let frozen =
+                (origin == Origin::State).then(|| remnant.frozen_variant(|it| reader.height(it)));
             let at = row.switch.definition();
             let parts: Vec<&Value> = layers.iter().filter_map(|it| it.content.at(&at)).collect();
 
             // A switch without the rest of its definition would make all flags invalid.
-            let addition = match (definition(layers, &row.switch.flag), remnant) {
+            let fallback = remnant.fallback.as_ref();
+            let addition = match (definition(layers, &row.switch.flag), frozen.flatten()) {
+                (Some(Value::Object(_)), Some(frozen)) => frozen.correction(&parts),
+                (None | Some(Value::Null), Some(frozen)) => frozen.correction(&[]),
                 // Each application can have its own variant for a flag that all share.
-                (Some(Value::Object(_)), remnant) => remnant
+                (Some(Value::Object(_)), None) => fallback
                     .filter(|_| row.switch.layer.application.is_some())
-                    .and_then(|it| it.addition(&parts)),
-                (None, Some(remnant)) => remnant.addition(&[]),
-                (Some(Value::Null), Some(remnant)) if remnant.is_fixed => remnant.addition(&[]),
+                    .and_then(|it| it.supplement(&parts)),
+                (None, None) if fallback.is_some() => fallback.and_then(|it| it.supplement(&[])),
                 (Some(Value::Text(_)), _) => {
                     overlay.referred.push(row.switch.clone());
                     continue;
@@ -149,10 +159,16 @@ impl<'r> Stops<'r> {
         layers.extend(in_force.into_values().filter_map(|it| self.layer_of(&it)));
     }
 
+    fn remnant(&self, row: &SwitchRow) -> Rc<Remnant> {
+        let mut known = self.remnants.borrow_mut();
+        let entry = known.entry(Arc::as_ptr(&row.held).addr());
+        Rc::clone(entry.or_insert_with(|| Rc::new(Remnant::decode(&row.state.remnant))))
+    }
+
     /// The layer for stops of one place, in which each leaf has the stamp of its stop.
     fn layer_of(&self, in_force: &[InForce<'_>]) -> Option<FilledLayer> {
         let address = |stop: &InForce<'_>| {
-            (Arc::as_ptr(&stop.row.held).addr(), stop.addition.as_ref().map_or(0, Value::nodes))
+            (Arc::as_ptr(&stop.row.held).addr(), stop.addition.as_ref().map(json::write))
         };
         let addresses: Vec<_> = in_force.iter().map(address).collect();
         if let Some(known) = self.layers.borrow().get(&addresses) {

@@ -1,75 +1,112 @@
 //! What a stop keeps of the definition of its flag: the variant that is served while it is off.
 //!
 //! ```text
-//!   remnant    is served                                       written by
-//!   loose      if the layers lack that variant, or if they     `flag off`; a request that names the
-//!                turn `false` into `true`                        variant for "off"
-//!   fixed      whatever the layers say                         a write that would change the variant
-//!                                                                without naming it
+//!   part              is written by                         is served
+//!   the fallback      `flag off`, if all its readers get    if the layers lack that variant, or turn
+//!                       the same small variant                `false` into `true`
+//!   frozen layers     the first write that edits the        in place of the present layers
+//!                       variant (`change::kept_variants`)
 //! ```
 //!
-//! A remnant only becomes fixed with such a write (`change::kept_variants`). So reading never has to
-//! guess whether the layers differ from the stop on purpose, as they can in the data of 0.4.0.
+//! Layers are only frozen by such a write, because a stop must fit into the reserve of a full store.
+//! It also means that the stops of earlier versions evaluate as before.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use crate::format::json;
+use crate::layer::{Layer, Place};
 use crate::merge::{self, Strategies};
+use crate::name::{Application, Document};
 use crate::pointer::Pointer;
 use crate::value::Value;
 
-/// A stop must fit into the reserve of a full store. With a larger variant, it has no loose remnant.
-pub(crate) const LOOSE_BYTES_MAX: usize = 512;
-/// The write that fixes a remnant does not use the reserve.
-pub(crate) const FIXED_BYTES_MAX: usize = 64 << 10;
+/// With a larger variant, a stop has no fallback.
+const FALLBACK_BYTES_MAX: usize = 512;
 const DESCRIPTION: &str = "The definition of this flag was removed while it was stopped.";
-/// A fixed remnant has this field with the value `false`. Members of 0.4.0 add it to the definition
-/// like the other fields, which changes nothing for a flag that is off.
-const MARK: &str = "enabled";
+/// The member of the stored JSON that has the frozen layers, each as `"APPLICATION PLACE": PART`.
+const FROZEN: &str = "layers";
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// Of each layer, the field `off` of a definition and the variants that these fields name; or `null`.
+pub(crate) type FrozenLayers = BTreeMap<Layer, Value>;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Remnant {
-    /// The name of the variant.
-    pub name: Box<str>,
-    value: Value,
-    pub is_fixed: bool,
+    pub fallback: Option<Variant>,
+    pub frozen: Option<FrozenLayers>,
 }
 
 impl Remnant {
-    /// The loose remnant of a flag. `parts` are its definition in the layers, lowest first.
-    pub(crate) fn of(parts: &[&Value], bytes_max: usize) -> Option<Self> {
+    /// Parses the JSON in the row of a stop, which can be empty.
+    pub(crate) fn decode(text: &str) -> Self {
+        let stored = json::read(text.as_bytes()).unwrap_or_default();
+        let layer = |(name, part): &(Arc<str>, Value)| {
+            let (application, place) = name.split_once(' ')?;
+            let layer = Layer {
+                application: Application::new(application).ok(),
+                document: Document::new(meridian_flags::DOCUMENT).ok()?,
+                place: Place::parse(place).ok()?,
+            };
+            Some((layer, part.clone()))
+        };
+        let frozen = stored.step(FROZEN).and_then(Value::as_object);
+        let frozen = frozen.map(|all| all.into_iter().filter_map(layer).collect());
+        Self { fallback: Variant::in_definition(&stored), frozen }
+    }
+
+    pub(crate) fn encode(&self) -> Box<str> {
+        let mut stored = self.fallback.as_ref().map_or_else(Value::empty, Variant::definition);
+        if let Some(frozen) = &self.frozen {
+            let at = Pointer::root().child(FROZEN);
+            stored.set_at(&at, Value::empty());
+            for (layer, part) in frozen {
+                let application = layer.application.as_ref().map_or("*", Application::as_str);
+                stored.set_at(&at.child(&format!("{application} {}", layer.place)), part.clone());
+            }
+        }
+        if stored == Value::empty() { "".into() } else { json::write(&stored).into() }
+    }
+
+    /// The variant that a reader got when the layers were frozen. `height` orders the layers that
+    /// apply to this reader.
+    pub(crate) fn frozen_variant<H: Ord>(
+        &self,
+        height: impl Fn(&Layer) -> Option<H>,
+    ) -> Option<Variant> {
+        let own =
+            self.frozen.as_ref()?.iter().filter_map(|(layer, part)| Some((height(layer)?, part)));
+        let parts: Vec<&Value> = own.collect::<BTreeMap<_, _>>().into_values().collect();
+        if parts.last().is_some_and(|part| part.as_object().is_none()) {
+            return None;
+        }
+        self.fallback.clone().filter(|it| it.is_needed(&parts)).or_else(|| Variant::of(&parts))
+    }
+}
+
+/// The variant that a flag serves while it is off.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Variant {
+    name: Box<str>,
+    value: Value,
+}
+
+impl Variant {
+    /// `parts` are the definition of the flag in the layers, lowest first, as in all methods.
+    pub(crate) fn of(parts: &[&Value]) -> Option<Self> {
         let (merged, _) = merge::merged_value(parts, &Strategies::default())?;
-        let found = Self::in_definition(&merged)?;
 
         // Nothing would keep the target of a reference from being removed.
-        let text = found.encode();
-        (text.len() <= bytes_max && !text.contains("${")).then_some(found)
+        Self::in_definition(&merged).filter(|it| !json::write(&it.definition()).contains("${"))
     }
 
     fn in_definition(definition: &Value) -> Option<Self> {
         let Value::Text(name) = definition.step("off")? else { return None };
         let value = definition.step("variants")?.step(name)?.clone();
-        Some(Self { name: Box::from(&**name), value, is_fixed: false })
+        Some(Self { name: Box::from(&**name), value })
     }
 
-    /// Parses the JSON in the row of a stop; `None` if it is empty.
-    pub(crate) fn decode(text: &str) -> Option<Self> {
-        let stored = json::read(text.as_bytes()).ok()?;
-        Some(Self { is_fixed: stored.step(MARK).is_some(), ..Self::in_definition(&stored)? })
-    }
-
-    pub(crate) fn encode(&self) -> Box<str> {
-        let mut stored = self.definition();
-        if self.is_fixed {
-            stored.set_at(&Pointer::root().child(MARK), false.into());
-        }
-        json::write(&stored).into()
-    }
-
-    pub(crate) fn loosened(self) -> Self {
-        Self { is_fixed: false, ..self }
-    }
-
-    pub(crate) fn fixed(self) -> Self {
-        Self { is_fixed: true, ..self }
+    pub(crate) fn fits_fallback(&self) -> bool {
+        json::write(&self.definition()).len() <= FALLBACK_BYTES_MAX
     }
 
     /// The fields of a definition that serve this variant.
@@ -80,31 +117,67 @@ impl Remnant {
         fields
     }
 
-    /// What this adds to the definition of its flag, if anything. `parts` are that definition in the
-    /// layers, lowest first.
-    pub(crate) fn addition(&self, parts: &[&Value]) -> Option<Value> {
-        if parts.is_empty() {
-            let mut whole = self.definition();
-            whole.set_at(&Pointer::root().child("description"), Value::text(DESCRIPTION));
-            return Some(whole);
-        }
+    /// The definition of a flag that has nothing else.
+    fn whole_definition(&self) -> Value {
+        let mut whole = self.definition();
+        whole.set_at(&Pointer::root().child("description"), Value::text(DESCRIPTION));
+        whole
+    }
 
+    /// Whether the parts need this as their fallback.
+    pub(crate) fn is_needed(&self, parts: &[&Value]) -> bool {
         let highest = |at: &Pointer| parts.iter().rev().find_map(|part| part.at(at));
-        let variants = Pointer::root().child("variants");
         let served = match highest(&Pointer::root().child("off")) {
-            Some(Value::Text(name)) => highest(&variants.child(name)).map(|value| (name, value)),
+            Some(Value::Text(name)) => highest(&Pointer::root().child("variants").child(name)),
             _ => None,
         };
-        let is_needed = served.is_none_or(|(name, value)| {
-            *value == true.into() && self.value == false.into()
-                || self.is_fixed && (**name != *self.name || *value != self.value)
-        });
+        served.is_none_or(|it| *it == true.into() && self.value == false.into())
+            && self.of_other_type(parts).next().is_none()
+    }
 
-        // A variant of another type would make all flags invalid.
-        let others = parts.iter().filter_map(|part| part.at(&variants)?.as_object()).flatten();
-        let mut others = others.map(|(_, value)| value).filter(|value| **value != Value::Null);
-        let is_valid = others.all(|value| value.kind() == self.value.kind());
-        (is_needed && is_valid).then(|| self.definition())
+    /// The names of the variants beside which this one would make all flags invalid.
+    fn of_other_type<'p>(&self, parts: &'p [&Value]) -> impl Iterator<Item = &'p str> {
+        let all = parts.iter().filter_map(|part| part.step("variants")?.as_object()).flatten();
+        let others =
+            all.filter(|(_, value)| *value != Value::Null && value.kind() != self.value.kind());
+        others.map(|(name, _)| &**name)
+    }
+
+    /// What this adds to a definition as its fallback, if anything.
+    pub(crate) fn supplement(&self, parts: &[&Value]) -> Option<Value> {
+        if parts.is_empty() {
+            return Some(self.whole_definition());
+        }
+        self.is_needed(parts).then(|| self.definition())
+    }
+
+    /// What a definition needs to serve exactly this variant, if anything.
+    pub(crate) fn correction(&self, parts: &[&Value]) -> Option<Value> {
+        if parts.is_empty() {
+            return Some(self.whole_definition());
+        }
+        if Self::of(parts).as_ref() == Some(self) {
+            return None;
+        }
+
+        // A flag that is off does not use the fields that name its other variants.
+        let mut fields = self.definition();
+        for name in self.of_other_type(parts).filter(|name| **name != *self.name) {
+            fields.set_at(&Pointer::root().child("variants").child(name), Value::Null);
+            for field in ["default", "rules", "users"] {
+                fields.set_at(&Pointer::root().child(field), Value::Null);
+            }
+        }
+
+        // Objects are merged, so the members that a file has added to this variant must be removed.
+        let at = Pointer::root().child("variants").child(&self.name);
+        for present in parts.iter().filter_map(|part| part.at(&at)) {
+            if let Some(own) = fields.at(&at) {
+                let own = with_removals(own, present);
+                fields.set_at(&at, own);
+            }
+        }
+        Some(fields)
     }
 
     /// Whether the part of a definition in another layer serves something else while the flag is off.
@@ -112,4 +185,14 @@ impl Remnant {
         let fields = self.definition();
         fields.leaves().iter().any(|(at, value)| part.at(at).is_some_and(|own| own != *value))
     }
+}
+
+/// A value with `null` for each member that only a lower one has.
+fn with_removals(value: &Value, lower: &Value) -> Value {
+    let (Value::Object(own), Value::Object(others)) = (value, lower) else { return value.clone() };
+    let mut found = own.clone();
+    for (name, other) in others {
+        found.set(name, own.get(name).map_or(Value::Null, |it| with_removals(it, other)));
+    }
+    Value::Object(found)
 }

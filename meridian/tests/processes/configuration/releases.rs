@@ -219,12 +219,12 @@ fn the_backup_of_0_1_1_is_restored() {
 
 #[test]
 fn the_data_directory_of_the_preview_of_0_2_0_opens() {
-    opens_and_is_upgraded("0.2.0-preview.tar.gz", "from level 4 to 7");
+    opens_and_is_upgraded("0.2.0-preview.tar.gz", "from level 4 to 8");
 }
 
 #[test]
 fn the_data_directory_of_0_2_0_opens_and_its_host_gets_a_record() {
-    let mut member = opens_and_is_upgraded("0.2.0.tar.gz", "from level 5 to 7");
+    let mut member = opens_and_is_upgraded("0.2.0.tar.gz", "from level 5 to 8");
     member.kill();
     member.set_flags(&["--encryption", "--region", "us"]);
     member.spawn();
@@ -234,7 +234,7 @@ fn the_data_directory_of_0_2_0_opens_and_its_host_gets_a_record() {
 
 #[test]
 fn the_data_directory_of_0_3_0_opens_and_its_audit_trail_continues() {
-    continues_its_trail(&opens_and_is_upgraded("0.3.0.tar.gz", "from level 6 to 7"));
+    continues_its_trail(&opens_and_is_upgraded("0.3.0.tar.gz", "from level 6 to 8"));
 }
 
 #[test]

@@ -23,7 +23,7 @@ fn an_upgrade_waits_for_the_operator() {
     std::fs::write(member.dir.path().join("notes.yaml"), "# why\nzz: 1\naa: 2\n").unwrap();
     let needs_level = "env change prod --refuse secret-replacement --propose";
     for (who, line, succeeds, expected) in [
-        ("root", "status", true, "from level 3 to 7 is not finished"),
+        ("root", "status", true, "from level 3 to 8 is not finished"),
         ("root", "upgrade status", true, "people behind tokens"),
         ("root", "upgrade status", true, "meridian:flag-editor"),
         ("root", "upgrade status", true, "comments and the order"),
@@ -96,7 +96,7 @@ fn an_upgrade_finishes_by_itself_and_a_restart_does_not_delay_that() {
     member.set_flags(&["--encryption", "--finish-upgrade-after", "1ms"]);
     member.spawn();
     wait_until("the upgrade is finished", || status(&member)["finished"] == true);
-    wait_until("earlier versions are excluded", || identity_format(&member) == 5);
+    wait_until("earlier versions are excluded", || identity_format(&member) == 6);
     assert!(!member.dir.path().join("m/upgraded").exists());
     member.kill();
     member.spawn();

@@ -55,13 +55,8 @@ impl Selection<'_> {
             return Ok(vec![]);
         }
 
-        // Most changes concern one application, and need not read the stops of all.
-        let edited =
-            layers.iter().map(|(layer, _)| *layer).chain(edits.iter().filter_map(Edit::flag_layer));
-        let owners: BTreeSet<_> = edited.map(|layer| layer.application.as_ref()).collect();
-        let is_wide = owners.len() > 1 || !created.is_empty() || edits.iter().any(Edit::goes_back);
-        let owner = owners.first().copied().flatten().filter(|_| !is_wide);
-
+        let owner = only_owner(layers.iter().map(|(layer, _)| *layer), edits)
+            .filter(|_| created.is_empty());
         let reader = RowReader::of(view);
         let (resolver, all) = (Resolver::new(&reader), SwitchRow::all(&reader, owner)?);
         let named: Vec<Switch> =
@@ -217,6 +212,17 @@ impl Selection<'_> {
             !is_off_in(after.as_ref(), &switch.pointer())
         })
     }
+}
+
+/// The application of all edited flags. Most changes have one, and need not read the stops of all.
+fn only_owner<'e>(
+    layers: impl Iterator<Item = &'e Layer>,
+    edits: &'e [Edit],
+) -> Option<&'e Application> {
+    let edited = layers.chain(edits.iter().filter_map(Edit::flag_layer));
+    let owners: BTreeSet<_> = edited.map(|layer| layer.application.as_ref()).collect();
+    let is_wide = owners.len() > 1 || edits.iter().any(Edit::goes_back);
+    owners.first().copied().flatten().filter(|_| !is_wide)
 }
 
 /// Whether an edit replaces more than a switch, with something in which it may not be off.

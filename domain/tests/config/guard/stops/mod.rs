@@ -404,9 +404,10 @@ fn removing_an_override_by_name_does_not_end_what_a_stop_keeps() {
 }
 
 #[test]
-fn a_stop_adds_no_variant_of_another_type() {
+fn a_fallback_adds_no_variant_of_another_type() {
     for (variants, is_added) in [(r#"{"on":true}"#, true), (r#"{"on":"new"}"#, false)] {
         let mut fixture = ConfigFixture::with_enabled_flags();
+        fixture.tenant.level = level::FLAG_STOPS;
         fixture.edit(vec![off(PROD)]);
         let flags = format!(r#"{{"flags":{{"pay":{{"variants":{variants},"default":"on"}}}}}}"#);
         fixture.edit(vec![content(DEFAULTS, &flags)]);

@@ -32,6 +32,10 @@ fn no_file_changes_or_hides_the_variant() {
         engine(&[("new", "v2")]),
         engine(&[("new", "v2"), ("old", "v1")]),
         engine(&[("old", "v3"), ("new", "v2")]),
+        content(
+            DEFAULTS,
+            r#"{"flags":{"pay":{"variants":{"a":1,"b":2},"default":"b","off":"a"}}}"#,
+        ),
         content(CHILD, r#"{"flags":{"pay":{"off":"new"}}}"#),
         content(PROD, r#"{"flags":{"pay":null}}"#),
         content(CHILD, r#"{"flags":{"pay":null}}"#),
@@ -49,6 +53,64 @@ fn no_file_changes_or_hides_the_variant() {
             assert_eq!(fixture.off_text("prod-eu"), value, "{write:?}");
         }
     }
+}
+
+#[test]
+fn each_environment_keeps_its_own_variant_also_in_an_export() {
+    for defaults in [DEFAULTS, "*/flags@defaults"] {
+        let mut fixture = ConfigFixture::with_enabled_flags();
+        let definition =
+            |flag: &str| content(defaults, &format!(r#"{{"flags":{{"pay":{flag}}}}}"#));
+        fixture.edit(vec![
+            content(DEFAULTS, "{}"),
+            definition(
+                r#"{"variants":{"old":{"max":1},"new":{"max":2}},"default":"new","off":"old"}"#,
+            ),
+            content(PROD, r#"{"flags":{"pay":{"variants":{"old":{"max":3}}}}}"#),
+            content(CHILD, r#"{"flags":{"pay":{"off":"new"}}}"#),
+        ]);
+        fixture.edit(vec![path(defaults, "/flags/pay/killed", "true")]);
+        let values = |it: &ConfigFixture| ["dev", "prod", "prod-eu"].map(|name| it.off_text(name));
+        assert_eq!(values(&fixture), [1, 3, 2].map(|max| format!(r#"{{"max":{max}}}"#)));
+
+        let earlier = values(&fixture);
+        let file = vec![
+            definition(
+                r#"{"variants":{"old":{"max":8,"min":1},"new":{"max":9}},"default":"new","off":"old"}"#,
+            ),
+            content(PROD, "{}"),
+            content(CHILD, "{}"),
+        ];
+        fixture.edit(file.clone());
+        assert_eq!(values(&fixture), earlier, "{defaults}");
+
+        if defaults == DEFAULTS {
+            let stops = query::Stops { application: Application::new("shop").ok() };
+            let each = fixture.read(&stops).unwrap().into_iter().flat_map(|stop| stop.values);
+            let added = each.map(|(layer, pointer, value)| Edit::SetPath { layer, pointer, value });
+            let mut copy = ConfigFixture::with_enabled_flags();
+            copy.edit(file.into_iter().chain(added).collect());
+            assert_eq!(values(&copy), earlier);
+        }
+
+        // A request for one environment leaves the others alone.
+        fixture.edit(vec![path(CHILD, OFF, r#""old""#)]);
+        assert_eq!(values(&fixture), [&earlier[0], &earlier[1], &earlier[1]].map(String::clone));
+    }
+}
+
+#[test]
+fn before_the_upgrade_is_finished_a_stop_has_only_its_fallback() {
+    let (mut fixture, _) = ConfigFixture::with_stopped_engine("v1");
+    fixture.tenant.level = level::KEPT_VARIANTS - 1;
+    fixture.edit(vec![engine(&[("new", "v2")])]);
+    assert_eq!(fixture.off_text("prod"), "v2");
+
+    // The upgrade changes no value, and the stop then keeps the one that readers get.
+    fixture.tenant.level = level::KEPT_VARIANTS;
+    assert_eq!(fixture.off_text("prod"), "v2");
+    fixture.edit(vec![engine(&[("new", "v3")])]);
+    assert_eq!(fixture.off_text("prod"), "v2");
 }
 
 #[test]
