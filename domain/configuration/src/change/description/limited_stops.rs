@@ -30,7 +30,7 @@ impl Selection<'_> {
         let named = edits.iter().filter_map(switches::named_by);
         let stops = named.filter(|(switch, value)| *value == Some(&switch.field.value(false)));
         for (switch, _) in stops.take(EXAMINED_MAX) {
-            found.extend(own_switches(&reader, visibility, &switch)?);
+            found.extend(own_switches(&reader, visibility, &switch, edits)?);
             if self.rows.is_empty() && !self.has_hidden && reader.level() >= level::FLAG_STOPS {
                 found.extend(not_recorded(&reader, &switch)?);
             }
@@ -69,6 +69,7 @@ fn own_switches(
     reader: &RowReader<'_>,
     visibility: Visibility<'_>,
     switch: &Switch,
+    edits: &[Edit],
 ) -> Result<Vec<Hint>, Rejection> {
     let (resolver, mut found) = (Resolver::new(reader), vec![]);
     let Some(application) =
@@ -79,6 +80,13 @@ fn own_switches(
 
     for layer in switches::enabling_layers(reader, switch)? {
         let Place::Environment(name) = &layer.place else { continue };
+
+        // A plan has the view before the write, which can also take this switch away.
+        let own = Switch { layer: layer.clone(), ..switch.clone() };
+        let last = edits.iter().filter_map(switches::named_by).rfind(|(named, _)| *named == own);
+        if last.is_some_and(|(_, value)| value != Some(&own.field.value(true))) {
+            continue;
+        }
 
         // A file can have enabled the flag below a stop.
         let flags = resolver.effective(application, &layer.document, &Target::of(&layer.place));
