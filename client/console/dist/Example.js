@@ -1,4 +1,4 @@
-import{y as l,j as p,l as c,H as d,i as u,g as _,L as h,u as g,k as f}from"./svelte.js";import{R as y,Q as v,am as x}from"./parts.js";import{R as b}from"./Review.js";import{r as k,e as w}from"./files.js";import"./feed.js";import"./index.js";import"./PlanView.js";const R=`# A profile is a layer that applications share: the values of \`gold\` apply to both applications that use it.
+import{y as l,j as p,l as c,H as d,i as u,g as _,L as h,u as g,k as f}from"./svelte.js";import{R as y,Q as v,am as x}from"./parts.js";import{R as b}from"./Review.js";import{r as k,e as w}from"./existing.js";import"./feed.js";import"./index.js";import"./PlanView.js";const R=`# A profile is a layer that applications share: the values of \`gold\` apply to both applications that use it.
 checkout: {profiles: [gold], description: accepts orders}
 payments: {profiles: [gold], description: processes payments}
 storefront: {description: shows the products}

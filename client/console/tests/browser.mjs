@@ -1,8 +1,9 @@
 // Headless Chromium. Each page is checked: no errors, no violations of the policy, no requests to other hosts.
 
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { dirname, join } from 'node:path';
 
 import { chromium } from 'playwright-core';
 
@@ -180,4 +181,24 @@ export async function tabTo(page, name) {
     await page.keyboard.press('Tab');
   }
   assert.fail(`the tab key does not reach ${name}`);
+}
+
+/** The names and contents in a ZIP archive without compression, found by its central directory. */
+function* unpack(archive) {
+  const end = archive.length - 22;
+  for (let entry = archive.readUInt32LE(end + 16); entry < end; entry += 46 + archive.readUInt16LE(entry + 28)) {
+    const nameBytes = archive.readUInt16LE(entry + 28);
+    const start = archive.readUInt32LE(entry + 42) + 30 + nameBytes;
+    yield [archive.toString('utf8', entry + 46, entry + 46 + nameBytes), archive.subarray(start, start + archive.readUInt32LE(entry + 20))];
+  }
+}
+
+/** Downloads the export from the list of documents, and unpacks it. */
+export async function saveExport(page, directory) {
+  await page.getByRole('link', { name: 'Export…' }).click();
+  const [file] = await Promise.all([page.waitForEvent('download'), page.getByRole('dialog').getByRole('button', { name: 'Download' }).click()]);
+  for (const [name, content] of unpack(readFileSync(await file.path()))) {
+    mkdirSync(dirname(join(directory, name)), { recursive: true });
+    writeFileSync(join(directory, name), content);
+  }
 }

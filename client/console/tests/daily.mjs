@@ -1,23 +1,13 @@
 // Tasks of every day besides values and flags: freeze windows, labels, schemas, rotations and files.
 
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { test } from 'node:test';
 
-import { go, lastChange } from './browser.mjs';
+import { go, lastChange, saveExport } from './browser.mjs';
 import { context, UNAPPROVED } from './context.mjs';
-
-/** The names and contents in a ZIP archive without compression, found by its central directory. */
-function* unpack(archive) {
-  const end = archive.length - 22;
-  for (let entry = archive.readUInt32LE(end + 16); entry < end; entry += 46 + archive.readUInt16LE(entry + 28)) {
-    const nameBytes = archive.readUInt16LE(entry + 28);
-    const start = archive.readUInt32LE(entry + 42) + 30 + nameBytes;
-    yield [archive.toString('utf8', entry + 46, entry + 46 + nameBytes), archive.subarray(start, start + archive.readUInt32LE(entry + 20))];
-  }
-}
 
 export function daily(visit) {
   /** Applies the change in the open dialog. */
@@ -174,14 +164,9 @@ export function daily(visit) {
   test('the export has the files of `meridian export`, and the import is offered beside existing documents', async () => {
     const page = await visit.open('documents');
     await page.getByRole('link', { name: 'Import…' }).waitFor();
-    await page.getByRole('link', { name: 'Export…' }).click();
-    const [file] = await Promise.all([page.waitForEvent('download'), page.getByRole('dialog').getByRole('button', { name: 'Download' }).click()]);
     const directory = mkdtempSync(join(tmpdir(), 'meridian-export-'));
     try {
-      for (const [name, content] of unpack(readFileSync(await file.path()))) {
-        mkdirSync(dirname(join(directory, name)), { recursive: true });
-        writeFileSync(join(directory, name), content);
-      }
+      await saveExport(page, directory);
       assert.match(await context.member.cli(['plan', '-f', directory]), /no differences/);
       // The first edit of an exported file needs no `--overwrite`.
       writeFileSync(join(directory, 'documents/checkout/limits/environment/staging.yaml'), 'max_items: 11\n');

@@ -19,6 +19,7 @@ import { connections, versions } from './connection.mjs';
 import { context, topic, visitor } from './context.mjs';
 import { daily } from './daily.mjs';
 import { decisions } from './decisions.mjs';
+import { exportedFiles } from './exports.mjs';
 import { first } from './first.mjs';
 import { flags } from './flags.mjs';
 import { forms } from './forms.mjs';
@@ -71,6 +72,7 @@ describe('console', { concurrency: true }, () => {
   topic('own members', () => {
     describe('users', { concurrency: true }, users);
     topic('first steps', first);
+    topic('exports', exportedFiles);
     topic('identity provider', provider);
     topic('new versions', versions);
     topic('cluster', cluster);

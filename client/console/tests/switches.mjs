@@ -110,6 +110,67 @@ export function switches() {
     await visit.close(page);
   });
 
+  /** Runs a command after the user has pressed the button, and before the member gets the write. */
+  const race = (page, line) => page.route('**/v1/changes', (route) => cli(line).then(() => route.continue()), { times: 1 });
+
+  test('a kill switch names a child with its own switch once, before and after the write', async () => {
+    for (const line of ['env create lab', 'env create lab-eu --parent lab']) await cli(line);
+    for (const name of ['missed', 'reached', 'late']) await define(name, { ...BOOLEAN, default: 'on' });
+    for (const name of ['missed', 'reached']) await cli(`flag on shop/${name} --env lab-eu`);
+    const page = await visit.open('flags?app=shop&env=lab&flag=missed&do=off');
+    const dialog = page.getByRole('dialog');
+    const warnings = dialog.getByText(/stays (on|enabled) in lab-eu/);
+    await warnings.waitFor();
+    await press(page, 'Disable now');
+    await dialog.getByText('The change is in force, but not everywhere.').waitFor();
+    await warnings.waitFor();
+    assert.deepEqual(await served('missed', 'lab-eu'), [true, true]);
+
+    await go(page, 'flags?app=shop&env=lab&flag=reached&do=off');
+    await press(page, 'Change it in lab-eu, too');
+    await dialog.getByText('on → off in lab, lab-eu').waitFor();
+    assert.equal(await warnings.count(), 0);
+    await press(page, 'Disable now');
+    await lastChange(page).getByText('The change is in force.').waitFor();
+    assert.deepEqual(await served('reached', 'lab-eu'), [false, false]);
+
+    await go(page, 'flags?app=shop&env=lab&flag=late&do=off');
+    await race(page, 'flag on shop/late --env lab-eu');
+    await press(page, 'Disable now');
+    await page.getByText('The change is in force, but not everywhere.').waitFor();
+    await page.getByText(/stays (on|enabled) in lab-eu/).waitFor();
+    await visit.close(page);
+  });
+
+  test('the result says if no kill switch was recorded for a flag that is off already', async () => {
+    await cli('env create later');
+    await define('idle', { ...BOOLEAN, enabled: false });
+    const page = await visit.open('flags?app=shop&env=later&flag=idle&do=off');
+    await race(page, 'env change later --approvals 1');
+    await press(page, 'Disable now');
+    await lastChange(page).getByText('Nothing has changed.').waitFor();
+    await lastChange(page).getByText('no kill switch was recorded').waitFor();
+    assert.equal(await lastChange(page).getByRole('link').count(), 0);
+    await visit.close(page);
+  });
+
+  test('going back to a label disables a launched flag again, and says that a later kill switch stays', async () => {
+    await define('launched', { ...BOOLEAN, default: 'on' });
+    await off('launched', '--env', 'staging');
+    for (const line of ['label set before', 'flag on shop/launched --env staging']) await cli(line);
+    const page = await visit.open('changes?view=labels&do=back&of=before');
+    await page.getByRole('dialog').getByText('on → off in staging').waitFor();
+    await press(page, 'Apply');
+    await lastChange(page).getByText('The change is in force.').waitFor();
+    assert.deepEqual(await served('launched'), [false, false]);
+
+    await off('launched', '--env', 'prod');
+    await go(page, 'changes?view=labels&do=back&of=before');
+    await page.getByRole('dialog').getByText('the kill switch of shop/launched at environment/prod').waitFor();
+    await press(page, 'Cancel');
+    await visit.close(page);
+  });
+
   test('the search turns on a flag that is enabled, but off for everybody', async () => {
     await define('dark', BOOLEAN);
     const page = await visit.open('flags?app=shop&env=staging');

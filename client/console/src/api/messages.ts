@@ -1878,7 +1878,7 @@ export interface components {
         EffectHint: {
             /** @description A command that does what the author probably wants; it may be empty. */
             command: string;
-            /** @description The kind: similar-name, other-type, removed-parent, anchor, secrets-stay, still-off, idle-rule, partial-exclusion, stays-on, stopped, still-differs, rollout-continues, pinned-programs, dotted-name, unknown-application, hidden-rules, spoiled-experiment, empty-content, text-over-values, fixed-text, unchecked-keywords, terraform-state, inherited-secrets, untrusted-subject, scheduled, pending-work, locked-out or unknown-readers; note for those that a plan also has in `unreached` and `warnings`. Swaps of tenants also have swap-agreement, not-compared, switched-on, fewer-approvals, other-validation, secret-returns, swap-refused and unfinished. */
+            /** @description The kind: similar-name, other-type, removed-parent, anchor, secrets-stay, still-off, idle-rule, partial-exclusion, stays-on, stopped, still-differs, rollout-continues, pinned-programs, dotted-name, unknown-application, hidden-rules, spoiled-experiment, empty-content, text-over-values, fixed-text, unchecked-keywords, terraform-state, inherited-secrets, untrusted-subject, own-switch, scheduled, pending-work, locked-out or unknown-readers; note for those that a plan also has in `unreached` and `warnings`. Swaps of tenants also have swap-agreement, not-compared, switched-on, fewer-approvals, other-validation, secret-returns, swap-refused and unfinished. */
             kind: string;
             /** @description The sentence. */
             text: string;
@@ -2454,6 +2454,19 @@ export interface components {
             may_change: boolean;
             /** @description Whether the caller may disable them there, at once or after approval. */
             may_disable: boolean;
+        };
+        /** @description A flag that stays off until a request names its switch. No file of a layer contains this. */
+        FlagStop: {
+            /** @description The change that has made the stop. */
+            change: string;
+            /** @description The command that lifts the stop. */
+            command: string;
+            /** @description The name of the flag. */
+            flag: string;
+            /** @description The layer of the switch. */
+            layer?: components["schemas"]["ConfigLayer"];
+            /** @description The values with which layers have the same effect in a tenant without the stop. Each `value` is JSON text, also in the HTTP API. */
+            values: components["schemas"]["SetPath"][];
         };
         /** @description Enables or disables a flag. Enabling removes the switch of the layer if the flag is then on. */
         FlagSwitch: {
@@ -3907,6 +3920,22 @@ export interface components {
              */
             needed: number;
         };
+        /** @description The content of an object. */
+        ObjectContent: {
+            /**
+             * Format: byte
+             * @description The file of a layer, or a schema.
+             */
+            body: string;
+            /** @description The extension of the file of a layer. */
+            extension: string;
+            /** @description Whether somebody has written this file; otherwise it is generated from the values. */
+            is_source: boolean;
+            /** @description The layers of an application that the caller may list. */
+            layers: components["schemas"]["WrittenLayer"][];
+            /** @description The stopped flags of an application, in the layers that the caller may read. */
+            stops: components["schemas"]["FlagStop"][];
+        };
         /** @description An on-call schedule that would change. */
         OnCallChange: {
             /** @description The application. */
@@ -4535,6 +4564,11 @@ export interface components {
             frozen: boolean;
             /** @description The name. */
             name: string;
+        };
+        /** @description A page of objects. */
+        ReadObjectsResponse: {
+            /** @description The first of the requested objects, at least one. A page ends at its size limit, or before an object that cannot be read. A request that begins with that object returns the error. */
+            objects: components["schemas"]["ObjectContent"][];
         };
         /** @description Parts of a set. */
         ReadSegmentKeysResponse: {
@@ -7102,6 +7136,20 @@ export interface components {
             kind: string;
             /** @description What to do. */
             next_step: string;
+        };
+        /** @description A layer and its last write. */
+        WrittenLayer: {
+            /** @description The ID of its change. */
+            change: string;
+            /** @description The layer. */
+            layer?: components["schemas"]["ConfigLayer"];
+            /**
+             * Format: int64
+             * @description The revision of the write.
+             */
+            revision: number;
+            /** @description Its author. */
+            who: string;
         };
     };
     responses: never;

@@ -6,8 +6,8 @@
   export interface Result {
     text: string;
     description: Description | undefined;
-    /** The address of the change. */
-    address: string;
+    /** The address of the change; `undefined` if nothing was written. */
+    address: string | undefined;
     /** For example, new values that look like credentials. */
     warnings: readonly string[];
     /** The documents of an applied change that instances use; `undefined` for a proposal. */
@@ -26,20 +26,26 @@
 <script lang="ts">
   import State from '../parts/State.svelte';
   import AskFor from './AskFor.svelte';
+  import { hintsOf } from './effects';
+  import Hints from './Hints.svelte';
   import Sentences from './Sentences.svelte';
   import Spread from './Spread.svelte';
   import Unreached from './Unreached.svelte';
 
   const { result, onfollow }: { result: Result; onfollow?: (value: UnreachedValue) => void } = $props();
+
+  /** The plan has shown them all. Those remain that say why a flag is still on, or why nothing was written. */
+  const hints = $derived(hintsOf(result.description, result.unreached).filter(({ kind }) => kind === 'own-switch' || !result.address));
 </script>
 
 <div class="done">
   <div class="lines">
     <!-- The button with the focus has disappeared. -->
     <div class="lines" role="status" tabindex="-1" {@attach (status) => status.focus()}>
-      <p><State tone={result.unreached?.length ? 'warning' : 'good'}><strong>{result.text}</strong></State> <a href={result.address}>Show it</a></p>
+      <p><State tone={result.unreached?.length || hints.length > 0 ? 'warning' : 'good'}><strong>{result.text}</strong></State> {#if result.address}<a href={result.address}>Show it</a>{/if}</p>
       <Sentences of={result.description} limit={2} />
       <Unreached of={result.unreached ?? []} {onfollow} />
+      <Hints of={hints} />
       {#each result.warnings as warning (warning)}<p class="data"><State tone="warning">{warning}</State></p>{/each}
     </div>
     {#if result.asked}<AskFor {...result.asked} />{/if}

@@ -1,16 +1,14 @@
 <!-- The plan of a change: its sentences, violations and missing approvals, and the changed paths as details. -->
 <script lang="ts">
-  import { getContext } from 'svelte';
-
   import { type Difference, type Item, nameOf, type Plan, type Unreached as UnreachedValue } from '../api/configuration';
   import { clock } from '../parts/clock.svelte';
-  import Copy from '../parts/Copy.svelte';
   import Differences from '../parts/Differences.svelte';
   import FileLines from '../parts/FileLines.svelte';
   import { count, plural, sentence } from '../parts/format';
   import State from '../parts/State.svelte';
   import { router } from '../router.svelte';
-  import { FILE, fileLinesOf, groupEffects, isFullyDescribed, missingText, needsOf, REMEDIES } from './effects';
+  import { FILE, fileLinesOf, groupEffects, hintsOf, isFullyDescribed, missingText, needsOf } from './effects';
+  import Hints from './Hints.svelte';
   import Needs from './Needs.svelte';
   import Reached from './Reached.svelte';
   import Sentences from './Sentences.svelte';
@@ -37,9 +35,7 @@
   let shown = $state((() => (isWhole ? Infinity : STEP))());
 
   const SENTENCES_SHOWN = 6;
-  /** Notes repeat `unreached` and `warnings`. */
-  const hints = $derived((plan.description?.hints ?? []).filter(({ kind }) => kind !== 'note'));
-  const remedies = getContext<Record<string, string> | undefined>(REMEDIES);
+  const hints = $derived(hintsOf(plan.description, plan.unreached));
   const warnings = $derived(new Set(plan.warnings.filter((warning) => !hints.some(({ text }) => text === warning))));
   /** Nobody may approve a value without seeing it, so the details are open if the sentences lack one. */
   const needsDetails = $derived(!isFullyDescribed(plan));
@@ -124,18 +120,15 @@
 {/snippet}
 
 {#if isNothing}
-  <p class="muted">This changes nothing.</p>
+  <div class="plan">
+    <p class="muted">This changes nothing.</p>
+    <Hints of={hints} />
+  </div>
 {:else}
   <div class="plan" class:brief={isBrief}>
     <Sentences of={plan.description} limit={isWhole ? Infinity : SENTENCES_SHOWN} isLarge hasExamples />
     <Unreached of={plan.unreached ?? []} {onfollow} />
-    {#each hints as { kind, text, command }, place (place)}
-      <div class="data">
-        <p><State tone="warning">{sentence(text)}</State></p>
-        {#if remedies?.[kind]}<p class="remedy">{remedies[kind]}</p>
-        {:else if command}<p class="remedy"><code>{command}</code><Copy text={command} what="remedy" /></p>{/if}
-      </div>
-    {/each}
+    <Hints of={hints} />
     {#each warnings as warning (warning)}<p class="data"><State tone="warning">{sentence(warning)}</State></p>{/each}
 
     {#if plan.violations.length > 0}
@@ -209,17 +202,6 @@
   .plan {
     display: grid;
     gap: 12px;
-  }
-
-  .remedy {
-    display: flex;
-    align-items: center;
-    justify-content: space-between;
-    gap: 8px;
-    margin: 4px 0 0 15px;
-    padding: 4px 4px 4px 8px;
-    border-radius: 6px;
-    background: var(--hover);
   }
 
   .brief {

@@ -154,20 +154,26 @@
       ...(isAutomatic && { not_before_unix_ms: WHEN_APPROVED }),
     };
     try {
-      const { id, warnings, description } = await post<Api['CommitChangeResponse' | 'ProposeChangeResponse']>(path, change, { isRepeatable: way !== 'propose', headers });
-      const result: Result =
-        way === 'propose'
-          ? { text: proposedText(), description, address: router.to('changes', { waiting: id }), warnings, asked: askedFor(id) }
-          : {
-              text: unreached?.length ? 'The change is in force, but not everywhere.' : 'The change is in force.',
-              description,
-              unreached,
-              address: router.to('changes', { applied: id }),
-              warnings,
-              used,
-              undo: router.to('changes', { applied: id, do: 'undo' }),
-              promote: hasNextStage ? router.to('changes', { applied: id, do: 'promote' }) : undefined,
-            };
+      const answer = await post<Api['CommitChangeResponse' | 'ProposeChangeResponse']>(path, change, { isRepeatable: way !== 'propose', headers });
+      const { id, warnings, description } = answer;
+      let result: Result;
+      if (way === 'propose') {
+        result = { text: proposedText(), description, address: router.to('changes', { waiting: id }), warnings, asked: askedFor(id) };
+      } else if ('unchanged' in answer && answer.unchanged) {
+        result = { text: 'Nothing has changed.', description, address: undefined, warnings };
+      } else {
+        const isPartial = !!unreached?.length || !!description?.hints.some(({ kind }) => kind === 'own-switch');
+        result = {
+          text: isPartial ? 'The change is in force, but not everywhere.' : 'The change is in force.',
+          description,
+          unreached,
+          address: router.to('changes', { applied: id }),
+          warnings,
+          used,
+          undo: router.to('changes', { applied: id, do: 'undo' }),
+          promote: hasNextStage ? router.to('changes', { applied: id, do: 'promote' }) : undefined,
+        };
+      }
       form.close();
       done = result;
       ondone?.(result);

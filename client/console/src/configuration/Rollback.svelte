@@ -34,7 +34,7 @@
   <label class="field">
     <span>Application or document</span>
     <input class="input" bind:value={typed} placeholder="all" spellcheck="false" />
-    <span>Secrets, approvals, schemas and freeze windows stay as they are.</span>
+    <span>Flags that had a kill switch then are disabled again. Later kill switches, secrets, approvals, schemas and freeze windows stay as they are.</span>
   </label>
   {#if chosen.current}
     <label class="row">

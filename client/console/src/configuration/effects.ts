@@ -1,6 +1,6 @@
 // The plan of a change: the effects, grouped by environments with the same differences, and the conditions.
 
-import type { Difference, Effect, Item, Plan, ReachedEnvironment, Statement } from '../api/configuration';
+import type { Description, Difference, Effect, Item, Plan, ReachedEnvironment, Statement, Unreached } from '../api/configuration';
 import { nameOf } from '../api/configuration';
 import { plural, time } from '../parts/format';
 
@@ -105,3 +105,9 @@ export function instancesOf(plan: Plan): number {
 
 /** The context in which a form says, by the kind of a hint, what to do there instead of running its command. */
 export const REMEDIES = Symbol('remedies');
+
+/** The hints to show. Notes repeat `unreached` and `warnings`, and `unreached` has a button for a child with its own switch. */
+export function hintsOf(description: Description | undefined, unreached: readonly Unreached[] = []): Description['hints'] {
+  const hasSwitch = unreached.some(({ path }) => /^\/flags\/[^/]+\/enabled$/.test(path));
+  return (description?.hints ?? []).filter(({ kind }) => kind !== 'note' && !(hasSwitch && kind === 'own-switch'));
+}

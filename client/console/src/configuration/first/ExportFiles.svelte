@@ -34,7 +34,7 @@
 </script>
 
 <FormDialog title="Export the configuration" action="Download" submit={save} commands={[command('export', 'conf')]} {onclose}>
-  <p>A ZIP file with all environments, applications, schemas, documents and flags. Secrets are not part of it.</p>
+  <p>A ZIP file with all environments, applications, schemas, documents, flags and kill switches. Secrets are not part of it.</p>
   <p class="muted">Unpack it to use it with <em>Import files</em> or <code>meridian apply -f</code>.</p>
   {#if progress}<p>{progress}</p>{/if}
 </FormDialog>

@@ -10,8 +10,9 @@
   import { creating, isNew } from '../application';
   import ApplicationField from '../ApplicationField.svelte';
   import Review from '../Review.svelte';
-  import { readExisting } from './existing';
+  import { readExistingFor } from './existing';
   import { editsOfDirectory, editsOfDocuments, type Existing, FileProblem, isDirectory, isIgnored, type SourceFile } from './files';
+  import { editsOfKillSwitches, type KillSwitch } from './killSwitches';
 
   const { onclose }: { onclose: () => void } = $props();
 
@@ -23,7 +24,10 @@
   let files = $state.raw<SourceFile[]>([]);
   let problem = $state('');
   /** Read again for other files only: after the change, the edits would be based on their own result. */
-  const existing = new Resource(() => (files.length > 0 ? (signal) => readExisting(signal) : undefined));
+  const existing = new Resource(() => {
+    const directory = isDirectory(files) ? files : [];
+    return files.length > 0 ? (signal) => readExistingFor(directory, signal) : undefined;
+  });
 
   async function select(event: Event): Promise<void> {
     const selected = [...((event.currentTarget as HTMLInputElement).files ?? [])];
@@ -38,10 +42,10 @@
 
   const isWhole = $derived(isDirectory(files));
 
-  function convert(found: Existing): { edits: Edit[]; problem: string } {
+  function convert(found: Existing & { killSwitches: KillSwitch[] }): { edits: Edit[]; problem: string } {
     const { application, place } = fields;
     try {
-      if (isWhole) return { edits: editsOfDirectory(files, found), problem: '' };
+      if (isWhole) return { edits: [...editsOfDirectory(files, found), ...editsOfKillSwitches(files, found.killSwitches)], problem: '' };
       if (files.length === 0 || !application) return { edits: [], problem: '' };
       const first = isNew(application, found.applications) ? [creating(application)] : [];
       return { edits: [...first, ...editsOfDocuments(files, application, place, found)], problem: '' };

@@ -5,11 +5,9 @@ import { dump } from 'js-yaml';
 import { ALL, type Layer, nameOf, readHistory } from '../../api/configuration';
 import { path, send } from '../../api/request';
 import { readBindings, readSchemas, readSchemaText } from '../../screens/documents/schemas';
-import { readExisting } from './existing';
+import { readEach, readExisting, readKillSwitches } from './existing';
 import { ALL_FOLDER, type SourceFile } from './files';
-
-/** Leaves some of the browser's six connections to the rest of the page. */
-const REQUESTS = 4;
+import { fileOfKillSwitches } from './killSwitches';
 
 /** A file whose text needs a request. */
 export type PlannedFile = () => Promise<SourceFile>;
@@ -25,6 +23,7 @@ export async function listFiles(signal: AbortSignal): Promise<PlannedFile[]> {
   // Read first: the files then contain at least this change.
   const [last] = await readHistory({ limit: 1 }, signal);
   const [existing, schemas, bindings] = await Promise.all([readExisting(signal), readSchemas(signal), readBindings(signal)]);
+  const killSwitches = fileOfKillSwitches(await readKillSwitches(existing, signal));
   const bound = bindings.flatMap(({ layer, schema }) =>
     layer ? [{ document: nameOf(layer), ...(layer.place !== 'defaults' && { layer: layer.place }), schema }] : [],
   );
@@ -43,6 +42,7 @@ export async function listFiles(signal: AbortSignal): Promise<PlannedFile[]> {
     ...Object.entries(lists)
       .filter(([, content]) => Object.keys(content).length > 0)
       .map(([name, content]) => async () => ({ path: `${name}.yaml`, text: dump(content) })),
+    ...(killSwitches ? [async () => killSwitches] : []),
     ...schemas.map(({ name }) => async () => ({ path: `schemas/${name}.json`, text: `${await readSchemaText(name, signal)}\n` })),
     ...existing.documents.flatMap(({ layers }) => layers.map(({ layer }) => fileOf(layer))),
   ];
@@ -50,11 +50,11 @@ export async function listFiles(signal: AbortSignal): Promise<PlannedFile[]> {
 
 /** Reads files. `progress` gets the number of those that are read. */
 export async function readFiles(planned: readonly PlannedFile[], progress: (done: number) => void): Promise<SourceFile[]> {
-  const files: SourceFile[] = [];
-  const rest = planned.values();
-  const work = async () => {
-    for (const read of rest) progress(files.push(await read()));
-  };
-  await Promise.all(Array.from({ length: REQUESTS }, work));
+  let done = 0;
+  const files = await readEach(planned, async (read) => {
+    const file = await read();
+    progress((done += 1));
+    return file;
+  });
   return files.sort((a, b) => (a.path < b.path ? -1 : 1));
 }

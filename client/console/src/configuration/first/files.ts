@@ -3,6 +3,7 @@
 //   environments.yaml, applications.yaml     NAME: {..}
 //   schemas/NAME.yaml, bindings.yaml         {document: APPLICATION/DOCUMENT, layer: PLACE, schema: SCHEMA}
 //   documents/APPLICATION/DOCUMENT/          defaults.yaml, environment/prod.toml, ..; `_all` stands for all applications
+//   kill-switches.yaml                       see `killSwitches.ts`
 
 import { load, YAMLException } from 'js-yaml';
 
@@ -30,6 +31,8 @@ export class FileProblem extends Error {
 
 /** The folder with the documents of all applications. */
 export const ALL_FOLDER = '_all';
+/** The name of the list of kill switches, without its extension. */
+export const KILL_SWITCHES = 'kill-switches';
 type Format = 'json' | 'yaml' | 'toml' | 'properties' | 'env' | 'text';
 const FORMATS: Record<string, Format> = {
   json: 'json',
@@ -48,7 +51,7 @@ export function isDirectory(files: readonly SourceFile[]): boolean {
 }
 
 /** The name of a file without its extension, and its format. */
-function nameOf(path: string): { name: string; format: Format } {
+export function nameOf(path: string): { name: string; format: Format } {
   const [, name, extension = ''] = /^(.*?)\.([^./]+)$/.exec(path) ?? [];
   // An exported text keeps the extension that it had.
   const format = FORMATS[extension.toLowerCase()] ?? (path.startsWith('documents/') ? 'text' : undefined);
@@ -67,6 +70,19 @@ function read({ path, text }: SourceFile): unknown {
     const line = error instanceof YAMLException && error.mark ? `line ${error.mark.line + 1}: ` : '';
     throw new FileProblem(path, `${line}${error instanceof YAMLException ? error.reason : String(error)}`);
   }
+}
+
+export function readList(file: SourceFile): unknown[] {
+  const list = read(file) ?? [];
+  if (!Array.isArray(list)) throw new FileProblem(file.path, 'the file has the form of a list');
+  return list;
+}
+
+/** The layer of a file in a directory, if it is a document. */
+export function layerOf({ path }: SourceFile): Layer | undefined {
+  const [folder, application, document, ...place] = nameOf(path).name.split('/');
+  if (folder !== 'documents' || !application || !document || place.length === 0) return undefined;
+  return { application: application === ALL_FOLDER ? '' : application, document, place: place.join('/') };
 }
 
 function entriesOf<T>(file: SourceFile): [string, T][] {
@@ -115,7 +131,7 @@ interface BindingEntry {
   schema?: string;
 }
 
-/** The edits that store everything in a directory. */
+/** The edits that store everything in a directory, except its kill switches. */
 export function editsOfDirectory(files: readonly SourceFile[], existing: Existing): Edit[] {
   const environments: Edit[] = [];
   const applications: Edit[] = [];
@@ -127,6 +143,7 @@ export function editsOfDirectory(files: readonly SourceFile[], existing: Existin
   for (const file of files) {
     const { name } = nameOf(file.path);
     const parts = name.split('/');
+    const layer = layerOf(file);
     if (name === 'environments') {
       for (const [name, state] of entriesOf<NonNullable<Environment['state']>>(file)) {
         environments.push({ set_environment: { name, state, base: baseIn(existing.environments, name) } });
@@ -136,19 +153,16 @@ export function editsOfDirectory(files: readonly SourceFile[], existing: Existin
         applications.push({ set_application: { name, state, base: baseIn(existing.applications, name) } });
       }
     } else if (name === 'bindings') {
-      const list = read(file) ?? [];
-      if (!Array.isArray(list)) throw new FileProblem(file.path, 'the file has the form of a list');
-      for (const { document: bound, layer: place = 'defaults', schema } of list as BindingEntry[]) {
+      for (const { document: bound, layer: place = 'defaults', schema } of readList(file) as BindingEntry[]) {
         const [application = '', document] = (bound ?? '').split('/');
         if (!document || !schema) throw new FileProblem(file.path, 'an entry has the form {document: APPLICATION/DOCUMENT, schema: SCHEMA}');
         bindings.push({ bind_schema: { layer: { application: application === '*' ? '' : application, document, place }, schema } });
       }
     } else if (parts[0] === 'schemas' && parts[1] && parts.length === 2) {
       schemas.push({ put_schema: { name: parts[1], yaml: file.text } });
-    } else if (parts[0] === 'documents' && parts[1] && parts[2] && parts.length > 3) {
-      const layer = { application: parts[1] === ALL_FOLDER ? '' : parts[1], document: parts[2], place: parts.slice(3).join('/') };
+    } else if (layer) {
       documents.push(setting(layer, file, revisionOf(existing, layer)));
-    } else {
+    } else if (name !== KILL_SWITCHES) {
       throw new FileProblem(file.path, 'this file does not belong in a directory of configuration; see `meridian apply --help`');
     }
   }

@@ -70,8 +70,7 @@
       <p><State tone="warning">It stays disabled by the switch for all environments.</State> <a href={address('on-everywhere')}>Enable it again…</a></p>
     {/if}
     {#if prepared.problem && !isDone}<ProblemNote problem={prepared.problem} />{/if}
-    <!-- The notices of a kill switch have commands for what this dialog offers itself. -->
-    {#each isDone || !enables ? [] : prepared.notices as notice (notice)}<p class="data"><State tone="warning">{sentence(notice)}</State></p>{/each}
+    {#each isDone ? [] : prepared.notices as notice (notice)}<p class="data"><State tone="warning">{sentence(notice)}</State></p>{/each}
     <Review
       edits={prepared.edits}
       isOutdated={prepared.isOutdated}

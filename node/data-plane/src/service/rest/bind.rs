@@ -67,6 +67,9 @@ pub fn bind(
         let text = given.map_or("", |(_, text)| text.as_str());
         if (*name, text) != ("application", ALL) {
             set_parameter(&mut message, of, name, steps, text)?;
+        } else if route.verb == "GET" {
+            // In a `oneof`, the empty name differs from an absent one.
+            set(&mut message, steps, "".into());
         }
     }
     bind_query(route, of, query, &mut message)?;

@@ -163,6 +163,8 @@ pub const ROUTES: &[Route] = &[
         .query(&[CHANGE]),
     Route::get("/v1/applications/{application}/documents", ("ConfigService", "Documents"))
         .path(&[("application", "application")]),
+    Route::get("/v1/applications/{application}/objects", ("ChangeService", "ReadObjects"))
+        .path(&[("application", "objects.0.application")]),
     Route::get("/v1/documents", ("ConfigService", "FindDocuments")).query(&[&[
         ("text", "text"),
         ("document", "document"),
