@@ -47,6 +47,21 @@ const REQUIRED: &[(&str, u64)] = &[
     ("ended credential refused", 3),
     ("secret revealed with permission", 3),
     ("secret sent out with permission", 1),
+    ("stop that a rollback has restored", 1),
+    ("stop that a rollback has repeated in an environment", 1),
+    ("idle rollback to the present state", 1),
+    ("idle rollback that names a difference", 1),
+    ("flag that is off only on a label", 1),
+    ("flag that is on for a pinned service", 1),
+    ("stopped flag for a pinned child", 1),
+    ("switch that has moved with a label", 1),
+    ("pinned values of an ancestor", 1),
+    ("pinned values of an ancestor for Spring", 1),
+    ("error for an environment that is newer than its label", 1),
+    ("value that a kill switch has kept", 1),
+    ("named change of a stopped value", 1),
+    ("new flag with the name of a stopped one", 1),
+    ("stop that was not recorded", 1),
 ];
 
 /// The same for the situations that only meetings of writers reach.

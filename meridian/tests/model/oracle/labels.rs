@@ -1,6 +1,7 @@
 //! What programs in `prod` get that are pinned to a label: the values of its revision, with the current secrets.
 //!
-//! These values change only if the label is moved or deleted. That is a difference like any other. Creating a label is none.
+//! Apart from present kill switches, these values change only if the label is moved or deleted. That
+//! is a difference like any other, also for the switches of flags. Creating a label is none.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,7 +41,6 @@ impl Pinned {
         pinned
     }
 
-    /// Switches are left out, because a stop is above all labels.
     fn add(&mut self, name: &'static str, path: String, value: Value) {
         match value {
             Value::Object(members) => {
@@ -48,12 +48,12 @@ impl Pinned {
                     self.add(name, format!("{path}/{field}"), member);
                 }
             }
-            leaf => match path.rsplit_once('/') {
-                Some((flag, field @ ("enabled" | "killed"))) => {
+            leaf => {
+                if let Some((flag, field @ ("enabled" | "killed"))) = path.rsplit_once('/') {
                     self.disabled.extend((leaf == (field == "killed")).then(|| flag.to_owned()));
                 }
-                _ => drop(self.leaves.insert((name, path), leaf)),
-            },
+                self.leaves.insert((name, path), leaf);
+            }
         }
     }
 
@@ -102,6 +102,9 @@ pub fn check(
         let later = after.pinned.get(label).unwrap_or(&deleted);
         let mut differences = pinned.differences(later, label);
         if before.labels.get(label) != after.labels.get(label) {
+            if differences.iter().any(|it| is_of_switch(it) && !it.is_of_whole_object) {
+                reached.count("switch that has moved with a label");
+            }
             found.extend(differences);
             continue;
         }
@@ -109,6 +112,7 @@ pub fn check(
         // A whole document comes and goes with its secrets.
         differences.retain(|it| {
             !it.is_of_whole_object
+                && !is_of_switch(it)
                 && ![pinned, later].iter().any(|side| side.can_be_of_stop(&it.spot.path))
         });
         if let Some(other) = differences.first() {
@@ -116,6 +120,10 @@ pub fn check(
         }
     }
     Ok(found)
+}
+
+fn is_of_switch(Difference { spot, .. }: &Difference) -> bool {
+    spot.path.ends_with("/enabled") || spot.path.ends_with("/killed")
 }
 
 fn check_secrets(answer: &str, view: &View, reached: &mut Reached) -> Result<(), Violation> {

@@ -9,16 +9,19 @@
 //! 6. What users get from [flags] only changes with their definitions, and not if the approved plan denied it. No kill switch turns a
 //!    feature on.
 //! 7. Further [readers] of a protected secret count as a difference for the first two properties. So does what programs get that
-//!    are pinned to [labels], and their secrets are the current ones.
+//!    are pinned to [labels], and their secrets are the current ones. They get the [state of their
+//!    label](pinned), also in a newer environment.
 //! 8. In every environment, a new value has a record, whose [effect](effects) contains it.
 //! 9. [Operations](operations) take effect once or not at all, also with lost answers, compactions and restarts. The [past] has one
 //!    answer.
 //! 10. A flag that is [stopped](stops) stays off for every reader, and does not keep [directories] from removing other layers.
+//!     Its readers keep their [value](served), and [rollbacks] restore its kill switch.
 //!
 //! It also counts which [writers] have met on one object.
 //!
 //! It knows [people] and [changes](ledger) from the requests that succeeded, and everything else from the [view] of programs. It
-//! predicts only one success, that of disabling a person: otherwise, a member that refuses too much is a matter for other tests.
+//! predicts only two successes, those of disabling a person and of a [needless] stop: otherwise, a
+//! member that refuses too much is a matter for other tests.
 
 pub mod identities;
 pub mod ledger;
@@ -29,17 +32,22 @@ pub mod writers;
 
 mod callers;
 mod directories;
+mod documents;
 mod effects;
 mod exceptions;
 mod flags;
 mod labels;
 mod messages;
+mod needless;
 mod past;
+mod pinned;
 mod plan;
 mod readers;
 mod report;
 mod roles;
+mod rollbacks;
 mod secrets;
+mod served;
 mod stops;
 mod switches;
 mod verdict;
@@ -54,13 +62,15 @@ use self::ledger::Ledger;
 use self::operations::Operations;
 use self::past::Past;
 use self::people::People;
+use self::pinned::LabelledStates;
 use self::readers::Readers;
+use self::rollbacks::Rollback;
 use self::secrets::Secrets;
 use self::stops::Stops;
 use self::verdict::Interval;
 use self::view::View;
 use self::writers::Writers;
-use crate::api::{Answer, text};
+use crate::api::{Answer, list, text};
 use crate::commands::APPLY;
 use crate::reach::Reached;
 use crate::script::Call;
@@ -133,6 +143,7 @@ pub struct Oracle {
     effects: Effects,
     operations: Operations,
     past: Past,
+    labelled: LabelledStates,
     writers: Writers,
     stops: Stops,
     directories: Directories,
@@ -153,6 +164,7 @@ impl Oracle {
             effects: Effects::default(),
             operations: Operations::default(),
             past: Past::default(),
+            labelled: LabelledStates::default(),
             writers: Writers::default(),
             stops: Stops::default(),
             directories: Directories::default(),
@@ -174,6 +186,7 @@ impl Oracle {
             self.reached.call(&event.call.method);
             unless_ignored(callers::check(&self.people, &self.ledger, event, &mut self.reached))?;
             self.secrets.check_answer(&self.people, event, &mut self.reached)?;
+            unless_ignored(needless::check_refusal(tenant, &self.view, event, &mut self.reached))?;
         }
         if let Some((call, response)) = success {
             self.secrets.note(&self.people, call);
@@ -191,8 +204,11 @@ impl Oracle {
             view::revision(tenant) == self.view.revision
         };
         // These can be wrong by writing nothing.
-        let must_act =
-            success.is_some_and(|(call, _)| stops::is_stop(call) || call.method == APPLY);
+        let must_act = success.is_some_and(|(call, _)| {
+            let is_rollback = call.method == "Change.Commit"
+                && Rollback::of(list(&call.request["change"]["edits"]), &self.view).is_some();
+            stops::is_stop(call) || is_rollback || call.method == APPLY
+        });
         if is_same && disturbance.is_none() && !has_restarted && !must_act {
             return Ok(());
         }
@@ -216,7 +232,11 @@ impl Oracle {
         unless_ignored(interval.check(gains.unwrap_or_default(), &mut self.reached))?;
         unless_ignored(self.effects.check(&interval))?;
         self.writers.note(&interval, &mut self.reached);
-        unless_ignored(self.stops.check(&interval, &mut self.reached))?;
+        self.past.note_environments(&interval);
+        let response = success.map_or(&Value::Null, |(_, response)| response);
+        unless_ignored(self.stops.check(&interval, response, &self.past, &mut self.reached))?;
+        unless_ignored(rollbacks::check_unchanged(&interval, response, &mut self.reached))?;
+        unless_ignored(self.labelled.check(&interval, &self.past, &mut self.reached))?;
         unless_ignored(self.directories.check(&interval, &mut self.reached))?;
 
         if let Some((call, response)) = success.filter(|_| has_restarted) {

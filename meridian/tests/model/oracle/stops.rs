@@ -5,44 +5,52 @@
 //! | a change that only sets `enabled: false` or `killed: true` | a stop at the place of each edit, even if no value changes |
 //! | another write of exactly that field at the same place, or a revert of the stop | ends it |
 //! | such a write for a child, a region or a label | spares these readers |
+//! | a [rollback](super::rollbacks) | restores the stops of its target state, and ends none |
+//! | `flag create` | ends those of an earlier flag of that name |
+//! | a stop whose answer says that it was [not recorded](super::needless) | nothing |
 //! | everything else, and all that was proposed before the stop | leaves it alone |
 //!
 //! A stop in an environment holds for its regions and labels. Other layers that had their own `enabled` are spared, but nobody is
 //! spared from `killed`.
 
-use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+use serde_json::Value;
 
 use super::ledger::{Change, Ledger, change_of};
+use super::past::Past;
+use super::rollbacks::Rollback;
 use super::switches::{self, Asks, Reader};
 use super::verdict::Interval;
-use super::view::View;
-use super::{Violation, writers};
-use crate::api::{list, text};
+use super::view::{PRODUCTION, View};
+use super::{Violation, documents, needless, served, unless_ignored, writers};
+use crate::api::{list, number, text};
 use crate::reach::Reached;
 use crate::script::Call;
 use crate::tenant::Tenant;
 
 /// The field `enabled` or `killed` of a flag of `shop`, in one layer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Switch {
-    flag: String,
-    field: String,
-    place: String,
+pub struct Switch {
+    pub flag: String,
+    pub field: String,
+    pub place: String,
 }
 
-#[derive(Debug)]
-struct Stop {
-    switch: Switch,
+#[derive(Clone, Debug)]
+pub struct Stop {
+    pub switch: Switch,
     /// The ID of its change.
     change: String,
     /// The time of the ledger at which it took effect.
     time: u64,
+    pub revision: u64,
     /// The places whose readers may have the flag enabled.
-    spared: Vec<String>,
+    pub spared: Vec<String>,
 }
 
 impl Stop {
-    fn covers(&self, reader: &Reader, view: &View) -> bool {
+    pub fn covers(&self, reader: &Reader, view: &View) -> bool {
         let gets = |place: &String| reader.gets(place, view);
         gets(&self.switch.place) && !self.spared.iter().any(gets)
     }
@@ -63,6 +71,8 @@ impl Stop {
 #[derive(Default)]
 pub struct Stops {
     standing: Vec<Stop>,
+    /// Those that stood from each revision on.
+    earlier: BTreeMap<u64, Vec<Stop>>,
 }
 
 /// Whether a call commits a stop.
@@ -74,31 +84,59 @@ impl Stops {
     pub fn check(
         &mut self,
         interval: &Interval<'_>,
+        response: &Value,
+        past: &Past,
         reached: &mut Reached,
     ) -> Result<(), Violation> {
-        let Interval { tenant, after, ledger, .. } = interval;
-        let records = interval.records();
+        let Interval { tenant, before, after, ledger, .. } = interval;
+        let (records, held) = (interval.records(), self.standing.clone());
         let mut ids: Vec<&str> = records.iter().rev().map(|record| text(&record["id"])).collect();
         let committed = interval.call.filter(|call| call.method == "Change.Commit").map(change_of);
         ids.extend(committed.filter(|id| !ids.contains(id)));
 
         for (id, change) in ids.iter().filter_map(|id| Some((*id, ledger.change(id)?))) {
+            let switches = stopped_by(&change.edits);
+            if committed == Some(id) && needless::is_unrecorded(response) {
+                unless_ignored(needless::check_answer(interval, &switches, reached))?;
+                continue;
+            }
             if ids.len() == 1 {
                 self.check_enabled(interval, change, reached)?;
+                self.check_created(interval, change, reached)?;
             }
+
             self.lift(change, ledger, after);
-            for switch in stopped_by(&change.edits) {
+            if let Some(flag) = created_by(change, before) {
+                self.standing.retain(|stop| stop.switch.flag != flag);
+            }
+
+            let with_spared = |switch: Switch| {
                 let spared = own_switches(tenant, &switch, after);
-                self.standing.push(Stop { switch, change: id.into(), time: ledger.time, spared });
+                (switch, spared)
+            };
+            let mut new: Vec<_> = switches.into_iter().map(with_spared).collect();
+            if let Some(rollback) = Rollback::of(&change.edits, before) {
+                new.extend(self.restored_by(&rollback, past, after, reached));
+            }
+
+            let record = records.iter().find(|record| record["id"] == id);
+            let revision = record.map_or(after.revision, |record| number(&record["revision"]));
+            for (switch, spared) in new {
+                let (change, time) = (id.to_owned(), ledger.time);
+                self.standing.push(Stop { switch, change, time, revision, spared });
+            }
+            self.earlier.insert(revision, self.standing.clone());
+        }
+
+        for later in &self.standing {
+            let is_same = |it: &&Stop| it.switch == later.switch && it.change == later.change;
+            if let Some(earlier) = held.iter().find(is_same) {
+                unless_ignored(served::check(interval, [earlier, later], reached))?;
             }
         }
 
         // Asking every kind of reader takes time, and edits of other documents are frequent.
-        let edits_other_document = |record: &&Value| {
-            let mut items = list(&record["items"]).iter();
-            items.all(|item| item["layer"]["document"].as_str().is_some_and(|it| it != "flags"))
-        };
-        let asks_all = records.is_empty() || !records.iter().all(edits_other_document);
+        let asks_all = !interval.edits_only_other_documents();
         for stop in &self.standing {
             let covers = |reader: &Reader| stop.covers(reader, after);
             let asks = Asks { all: asks_all, rollout: !stop.spares_rollout(after, ledger) };
@@ -166,6 +204,64 @@ impl Stops {
         Ok(())
     }
 
+    /// A new flag is enabled, unless a layer says otherwise.
+    fn check_created(
+        &self,
+        Interval { tenant, before, after, .. }: &Interval<'_>,
+        change: &Change,
+        reached: &mut Reached,
+    ) -> Result<(), Violation> {
+        let is_new = |stop: &&Stop| {
+            let flag = &stop.switch.flag;
+            !PRODUCTION.iter().any(|environment| before.has_flag(environment, flag))
+                && PRODUCTION.iter().any(|environment| after.has_flag(environment, flag))
+        };
+        let is_creation = change.operation.as_deref() == Some("create");
+        for stop in self.standing.iter().filter(|_| is_creation).filter(is_new) {
+            let flag = &stop.switch.flag;
+            let disables = |layer: &Value| {
+                let fields = &switches::content(tenant, layer, after)["flags"][flag];
+                fields["enabled"] == false || fields["killed"] == true
+            };
+            let is_off = |name: &&str| after.has_flag(name, flag) && !after.is_enabled(name, flag);
+            if PRODUCTION.iter().any(is_off)
+                && !documents::layers_of_flags(tenant).iter().any(disables)
+            {
+                let rule = "a new flag has the kill switch of a removed one";
+                return Err(Violation::new(rule, format!("{stop:?}")));
+            }
+            reached.count("new flag with the name of a stopped one");
+        }
+        Ok(())
+    }
+
+    /// The stops of the target state of a rollback that have ended, or now spare more readers.
+    fn restored_by(
+        &self,
+        rollback: &Rollback<'_>,
+        past: &Past,
+        view: &View,
+        reached: &mut Reached,
+    ) -> Vec<(Switch, Vec<String>)> {
+        let then = self.earlier.range(..=rollback.revision).next_back();
+        let mut found = vec![];
+        for stop in then.into_iter().flat_map(|(_, stops)| stops) {
+            let still_stands = self.standing.iter().any(|now| {
+                now.switch == stop.switch && now.spared.iter().all(|it| stop.spared.contains(it))
+            });
+            if let Some(restored) = rollback.restores(stop, past, view).filter(|_| !still_stands) {
+                let is_repeated = restored.0 != stop.switch;
+                reached.count(if is_repeated {
+                    "stop that a rollback has repeated in an environment"
+                } else {
+                    "stop that a rollback has restored"
+                });
+                found.push(restored);
+            }
+        }
+        found
+    }
+
     fn lift(&mut self, change: &Change, ledger: &Ledger, view: &View) {
         let is_older = |stop: &Stop| stop.time < change.written_at;
         for edit in &change.edits {
@@ -194,6 +290,16 @@ impl Stops {
     }
 }
 
+/// The flag that a change creates: it removes a name that no reader has, and then defines it.
+fn created_by<'a>(change: &'a Change, before: &View) -> Option<&'a str> {
+    let [first, _, ..] = change.edits.as_slice() else { return None };
+    let flag = text(&first["unset_path"]["path"]).strip_prefix("/flags/")?;
+    let is_new = change.operation.as_deref() == Some("create")
+        || !PRODUCTION.iter().any(|environment| before.has_flag(environment, flag));
+    let defines = |edit: &Value| edit.get("set_path").or(edit.get("set_content")).is_some();
+    (is_new && change.edits.iter().any(defines)).then_some(flag)
+}
+
 /// The switch that an edit names, and whether the edit turns it off.
 fn named(edit: &Value) -> Option<(Switch, bool)> {
     let edit = edit.get("set_path").or(edit.get("unset_path"))?;
@@ -218,7 +324,7 @@ fn switched_on(edit: &Value) -> Option<Switch> {
 }
 
 /// The switches of a change that does nothing but turn them off. The readers of a profile are not known.
-fn stopped_by(edits: &[Value]) -> Vec<Switch> {
+pub fn stopped_by(edits: &[Value]) -> Vec<Switch> {
     let off = |edit| named(edit).filter(|(_, is_off)| *is_off).map(|(switch, _)| switch);
     let mut all: Vec<Switch> = edits.iter().map(off).collect::<Option<_>>().unwrap_or_default();
     all.retain(|switch| !switch.place.starts_with("profile/"));
@@ -244,13 +350,9 @@ fn own_switches(tenant: &Tenant<'_>, switch: &Switch, view: &View) -> Vec<String
     let is_of_environment = |place: &str| place.starts_with("environment/");
     let keeps_switch = |layer: &&Value| {
         let place = place(layer);
-        let can_keep = layer["document"] == "flags"
-            && overrides(&place, &switch.place, view)
+        let can_keep = overrides(&place, &switch.place, view)
             && (is_of_environment(&place) || !is_of_environment(&switch.place));
         can_keep && switches::content(tenant, layer, view)["flags"][&switch.flag]["enabled"] == true
     };
-    let listed =
-        tenant.call("Config.Documents", &json!({"application": "shop"})).unwrap_or_default();
-    let layers = list(&listed["layers"]).iter().map(|listed| &listed["layer"]);
-    layers.filter(keeps_switch).map(place).collect()
+    documents::layers_of_flags(tenant).iter().filter(keeps_switch).map(place).collect()
 }

@@ -82,6 +82,10 @@ pub fn check_off(
         let is_placed = reader.has_region || reader.has_label;
         let kind = if is_placed { "a region or label" } else { "a child" };
         judge(&reader, kind, is_enabled(&definitions, flag))?;
+        for label in view.labels.keys().filter(|_| !is_placed) {
+            let pinned = reader.definitions(tenant, Some(label));
+            judge(&reader, "a pinned child", is_enabled(&pinned, flag))?;
+        }
         last = Some((reader, definitions)).filter(|_| is_placed).or(last);
     }
 
@@ -103,7 +107,7 @@ pub fn content(tenant: &Tenant<'_>, layer: &Value, view: &View) -> Value {
 }
 
 impl Reader {
-    fn at(environment: &'static str, (has_region, has_label): (bool, bool)) -> Self {
+    pub fn at(environment: &'static str, (has_region, has_label): (bool, bool)) -> Self {
         Self { environment, has_region, has_label }
     }
 
@@ -177,7 +181,7 @@ fn parse(body: &Value) -> Value {
 }
 
 /// A flag without variants is no flag, and programs use the default in their code.
-fn is_enabled(definitions: &Value, flag: &str) -> Option<bool> {
+pub fn is_enabled(definitions: &Value, flag: &str) -> Option<bool> {
     let flag = &definitions["flags"][flag];
     flag.get("variants").map(|_| flag["enabled"] != false && flag["killed"] != true)
 }

@@ -41,6 +41,18 @@ impl Interval<'_> {
         self.after.history.iter().filter(is_new).collect()
     }
 
+    /// Whether there are new records, and none of them can affect flags.
+    pub fn edits_only_other_documents(&self) -> bool {
+        let is_other =
+            |item: &Value| item["layer"]["document"].as_str().is_some_and(|it| it != "flags");
+        let is_of_others = |record: &&Value| {
+            let items = list(&record["items"]);
+            !items.is_empty() && items.iter().all(is_other)
+        };
+        let records = self.records();
+        !records.is_empty() && records.iter().all(is_of_others)
+    }
+
     /// `gains` are the differences that only credentials of others can observe.
     pub fn check(&self, gains: Vec<Difference>, reached: &mut Reached) -> Result<(), Violation> {
         let (records, mut situations) = (self.records(), BTreeSet::new());

@@ -369,6 +369,29 @@ impl View {
         lineage
     }
 
+    /// A leaf of the definition of a flag.
+    pub fn flag_field(
+        &self,
+        environment: &str,
+        is_regional: bool,
+        flag: &str,
+        field: &str,
+    ) -> Option<&Value> {
+        let document = Spot::whole(environment, Object::Document { name: "flags", is_regional });
+        self.leaves.get(&Spot { path: format!("/flags/{flag}/{field}"), ..document })
+    }
+
+    pub fn has_flag(&self, environment: &str, flag: &str) -> bool {
+        self.results.get(environment).is_some_and(|all| all.keys().any(|(name, _)| name == flag))
+    }
+
+    pub fn is_enabled(&self, environment: &str, flag: &str) -> bool {
+        let is = |field, value: bool| {
+            self.flag_field(environment, false, flag, field).is_some_and(|it| *it == value)
+        };
+        self.has_flag(environment, flag) && !is("enabled", false) && !is("killed", true)
+    }
+
     /// The range that is granted to the forecast of `prod`.
     pub fn range(&self) -> Option<&Value> {
         self.leaves.get(&Spot::whole("prod", Object::Range))

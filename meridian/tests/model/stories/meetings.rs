@@ -5,7 +5,8 @@
 //! ```
 //!
 //! So each writer has seen the flag enabled, and writes while it is stopped. In between, the log is compacted, secrets are replaced,
-//! lost requests are repeated, and the member is killed.
+//! lost requests are repeated, and the member is killed. Some sequences end with a launch that is
+//! rolled back.
 
 use rand::SeedableRng;
 use rand::rngs::StdRng;
@@ -36,7 +37,26 @@ pub fn play(session: &mut Session<'_>, seed: u64) -> Told {
         let writers: Vec<Writer> = (first..).take(WRITERS_PER_ROUND).map(deal).collect();
         round(play, &writers, kills_member(seed) && at == 1)?;
     }
-    Ok(())
+    if seed % 4 == 2 { failed_launch(play) } else { Ok(()) }
+}
+
+/// The stopped flag is enabled, and a rollback returns to the label from before that.
+fn failed_launch(play: &mut Play<'_, '_>) -> Told {
+    let place = play.pick(&["defaults", "environment/prod", "environment/prod-eu", "region/eu"]);
+    let everywhere = place == "defaults" && play.chance(50);
+    crew::switch(play, place, &json!({"on": false, "everywhere": everywhere}))?;
+    crew::write(play, &[json!({"set_label": {"name": "good"}})])?;
+    crew::switch(play, place, &json!({"on": true, "everywhere": everywhere}))?;
+
+    let to = json!({"label": "good", "application": "shop"});
+    let rollback = play.pick(&[
+        json!({"restore": {"label": "good"}}),
+        json!({"restore_with_settings": to}),
+        json!({"restore_part": {"to": to, "document": "flags"}}),
+        json!({"restore_part": {"to": to, "environment": "prod"}}),
+        json!({"restore_part": {"to": to, "environment": "prod-eu"}}),
+    ]);
+    crew::write(play, &[rollback]).map(drop)
 }
 
 /// Writers are dealt from shuffled decks, so that a few sequences have each of them.
