@@ -4,7 +4,7 @@
 //! document need nothing of their own for them.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -39,6 +39,8 @@ struct InForce<'s> {
     row: &'s SwitchRow,
     /// What its remnant adds to the definition.
     addition: Option<Value>,
+    /// Whether its frozen layers have a variant for the target.
+    is_frozen: bool,
 }
 
 /// The rows from which stops come.
@@ -134,12 +136,13 @@ impl<'r> Stops<'r> {
             let remnant = self.remnant(row);
             let frozen =
                 (origin == Origin::State).then(|| remnant.frozen_variant(|it| reader.height(it)));
-            let at = row.switch.definition();
+            let frozen = frozen.flatten();
+            let (at, is_frozen) = (row.switch.definition(), frozen.is_some());
             let parts: Vec<&Value> = layers.iter().filter_map(|it| it.content.at(&at)).collect();
 
             // A switch without the rest of its definition would make all flags invalid.
             let fallback = remnant.fallback.as_ref();
-            let addition = match (definition(layers, &row.switch.flag), frozen.flatten()) {
+            let addition = match (definition(layers, &row.switch.flag), frozen) {
                 (Some(Value::Object(_)), Some(frozen)) => frozen.correction(&parts),
                 (None | Some(Value::Null), Some(frozen)) => frozen.correction(&[]),
                 // Each application can have its own variant for a flag that all share.
@@ -153,9 +156,10 @@ impl<'r> Stops<'r> {
                 }
                 _ => continue,
             };
-            in_force.entry(own).or_default().push(InForce { row, addition });
+            in_force.entry(own).or_default().push(InForce { row, addition, is_frozen });
         }
 
+        keep_oldest_variants(in_force.values_mut().flatten().collect());
         layers.extend(in_force.into_values().filter_map(|it| self.layer_of(&it)));
     }
 
@@ -177,7 +181,7 @@ impl<'r> Stops<'r> {
 
         // The switches come last, because both fields of a flag can have a stop with a remnant.
         let (mut content, mut authors) = (Value::empty(), BTreeMap::new());
-        for (index, InForce { row, addition }) in (0..).zip(in_force) {
+        for (index, InForce { row, addition, .. }) in (0..).zip(in_force) {
             let Some(addition) = addition else { continue };
             content.set_at(&row.switch.definition(), addition.clone());
             authors.insert(row.switch.definition(), index);
@@ -201,6 +205,21 @@ impl<'r> Stops<'r> {
         };
         self.layers.borrow_mut().insert(addresses, filled.clone());
         Some(filled)
+    }
+}
+
+/// Lets the oldest stop with frozen layers decide the variant of each flag. A later one can have frozen
+/// a variant that this reader never got.
+fn keep_oldest_variants(mut stops: Vec<&mut InForce<'_>>) {
+    stops.sort_by_key(|stop| (!stop.is_frozen, stop.row.state.order));
+    let mut decided = BTreeSet::new();
+    for stop in stops {
+        let flag = &*stop.row.switch.flag;
+        if decided.contains(flag) {
+            stop.addition = None;
+        } else if stop.is_frozen {
+            decided.insert(flag);
+        }
     }
 }
 

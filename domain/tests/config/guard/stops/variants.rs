@@ -114,6 +114,19 @@ fn before_the_upgrade_is_finished_a_stop_has_only_its_fallback() {
 }
 
 #[test]
+fn of_two_stops_the_older_one_decides_the_variant() {
+    for [first, second] in [[REGION, PROD], [PROD, DEFAULTS], [CHILD, REGION]] {
+        let mut fixture = ConfigFixture::with_enabled_flags();
+        let old = engine(&[("old", "v1"), ("new", "v2")]);
+        for edit in [old.clone(), off(first), engine(&[("new", "v2")]), off(second), old] {
+            fixture.edit(vec![edit]);
+        }
+        let flags = fixture.get_at("shop/flags", &target("prod-eu", "eu"), When::Now).unwrap();
+        assert!(flags.contains(r#""off":"old""#), "{first}: {flags}");
+    }
+}
+
+#[test]
 fn a_rollback_keeps_the_variant() {
     let mut fixture = ConfigFixture::with_enabled_flags();
     fixture.edit(vec![engine(&[("old", "1000"), ("new", "v2")])]);
