@@ -168,8 +168,9 @@ pub struct ListedStop {
     pub switch: Switch,
     /// The change that has made it.
     pub change: ChangeId,
-    /// The values with which layers would have its effect.
-    pub values: Vec<LayerValue>,
+    /// The values with which layers would have its effect; `None` if there are no such values, or if
+    /// the caller may not read them.
+    pub values: Option<Vec<LayerValue>>,
 }
 
 /// Lists the documents of all applications, ordered by application and name.

@@ -345,23 +345,39 @@ impl<'r> Resolver<'r> {
             return Ok(overlay);
         }
 
-        let present = self.present.as_deref().map(|present| (present, Origin::Present));
-        for (resolver, origin) in [(self, Origin::State)].into_iter().chain(present) {
-            let switches = resolver.stops.switches(application)?;
-            if switches.is_empty() {
-                continue;
-            }
+        let switches = self.stops.switches(application)?;
+        if !switches.is_empty() {
+            let reader = Reader {
+                application,
+                places: &self.applicable_places(application, document, target)?,
+            };
+            self.stops.add(&switches, Origin::State, reader, layers, &mut overlay);
+        }
 
+        let Some(present) = &self.present else { return Ok(overlay) };
+        let switches = present.stops.switches(application)?;
+        if !switches.is_empty() {
             // A present stop follows the present parents, like its answer and its approvals. An
             // environment that was deleted has only those of the label.
-            let exists = resolver.lineage_if_exists(target.environment.as_ref())?.is_some();
-            let places = if exists { resolver } else { self }.applicable_places(
+            let exists = present.lineage_if_exists(target.environment.as_ref())?.is_some();
+            let places = if exists { present } else { self }.applicable_places(
                 application,
                 document,
                 target,
             )?;
-            let reader = Reader { application, places: &places };
-            self.stops.add(&switches, origin, reader, layers, &mut overlay);
+            let flags = match present.merged_document(application, document, target) {
+                Err(why) if matches!(why.feature(), Some(ConfigRejection::NotFound { .. })) => None,
+                found => found?,
+            };
+
+            let origin = Origin::Present(flags.as_ref().map(|it| &*it.mixed.value));
+            self.stops.add(
+                &switches,
+                origin,
+                Reader { application, places: &places },
+                layers,
+                &mut overlay,
+            );
         }
         Ok(overlay)
     }

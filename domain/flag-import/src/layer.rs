@@ -93,9 +93,15 @@ fn inherits_off_variant(imported: &Value, present: Present<'_>) -> bool {
         || imported.get("requires").is_some_and(|it| *it != json!([]));
     let is_set =
         [Some(imported), present.own].into_iter().flatten().any(|it| it.get("off").is_some());
+
+    // The same name can have another meaning in the imported flag.
     let inherited = present.effective.and_then(|it| it.get("off")?.as_str());
-    let exists = |name| imported.get("variants").is_some_and(|all| all.get(name).is_some());
-    !is_used && !is_set && inherited.is_none_or(exists)
+    let is_equal = |name| {
+        let [new, old] =
+            [Some(imported), present.effective].map(|it| it?.get("variants")?.get(name));
+        new.is_some() && new == old
+    };
+    !is_used && !is_set && inherited.is_none_or(is_equal)
 }
 
 /// Adds a `null` for each member that only `other` has, at any depth.
@@ -141,6 +147,7 @@ mod tests {
             (json!({"variants": {"a": true, "b": false}, "off": "a"}), Some(json!("a"))),
             (json!({"variants": {"a": true, "b": false}, "enabled": false}), Some(Value::Null)),
             (json!({"variants": {"a": true}}), Some(Value::Null)),
+            (json!({"variants": {"a": false, "b": true}}), Some(Value::Null)),
         ] {
             assert_eq!(content("flags", &imported, present).get("off"), off.as_ref(), "{imported}");
         }

@@ -320,3 +320,20 @@ async fn a_pinned_spring_service_in_a_newer_environment_never_gets_the_defaults_
     expect(&secured, &[(&secured.root, "label set 57", "no a label cannot be a number")]).await;
     secured.member.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_diff_with_a_label_shows_later_kill_switches() {
+    let secured = start().await;
+    run_all(
+        &secured,
+        &["flag create shop/pay --default on", "label set r1", "flag off shop/pay --env prod"],
+    )
+    .await;
+    for sides in ["--to r1", "--at r1 --against staging"] {
+        let (_, output) =
+            run(&secured, &secured.root, &format!("config diff shop/flags --env prod {sides}"))
+                .await;
+        assert_eq!(output.contains("/flags/pay/enabled"), sides == "--to r1", "{output}");
+    }
+    secured.member.stop().await;
+}

@@ -116,7 +116,7 @@ impl Reader<'_> {
 }
 
 fn write_stop(stop: &query::ListedStop) -> FlagStop {
-    let values = stop.values.iter().map(|(layer, path, value)| SetPath {
+    let values = stop.values.iter().flatten().map(|(layer, path, value)| SetPath {
         layer: Some(change::write_layer(layer)),
         path: path.to_string(),
         value: json::write(value),
@@ -125,7 +125,8 @@ fn write_stop(stop: &query::ListedStop) -> FlagStop {
         layer: Some(change::write_layer(&stop.switch.layer)),
         flag: stop.switch.flag.to_string(),
         command: stop.switch.lifting_command(),
-        change: stop.change.to_string(),
+        // Clients then say that the export lacks the stop, as they do for members of 0.4.0.
+        change: stop.values.as_ref().map(|_| stop.change.to_string()).unwrap_or_default(),
         values: values.collect(),
     }
 }

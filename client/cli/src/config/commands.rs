@@ -379,8 +379,9 @@ pub(super) async fn list(client: &Client, out: &mut Out, application: &str) -> R
 pub(super) async fn compare(
     client: &Client,
     out: &mut Out,
-    [before, after]: [api::GetConfigRequest; 2],
+    requests: [api::GetConfigRequest; 2],
 ) -> Result<(), Failure> {
+    let [before, after] = at_labelled_revisions(client, requests).await;
     let before = client.config_get(before).await;
     let after = client.config_get(after).await;
     match (before, after) {
@@ -422,6 +423,23 @@ fn show_differences(
         json!({"differences": all})
     };
     out.show(&json, |out| show::differences(out, &all))
+}
+
+/// Replaces labels by their revisions. Readers of a label also get later kill switches, so a diff
+/// would hide these. A label that the caller may not list stays.
+async fn at_labelled_revisions(
+    client: &Client,
+    mut requests: [api::GetConfigRequest; 2],
+) -> [api::GetConfigRequest; 2] {
+    for when in requests.iter_mut().filter_map(|request| request.when.as_mut()?.when.as_mut()) {
+        if let api::When::Label(name) = when
+            && let Ok(listed) = client.config_labels(api::ListLabelsRequest {}).await
+            && let Some(label) = listed.labels.iter().find(|label| label.name == *name)
+        {
+            *when = api::When::Revision(label.revision);
+        }
+    }
+    requests
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ use meridian_domain::config::key::Key;
 use meridian_domain::hex::hex;
 use meridian_domain::limits::{CHANGE_EDITS_MAX, REASON_BYTES_MAX};
 use meridian_domain::text::counted;
+use meridian_runtime::clock::unix_ms;
 use serde_json::json;
 
 use super::applied::{Owner, digests_of_step, report_pending, split_digests};
@@ -25,7 +26,9 @@ use super::steps::{Steps, is_removal, is_too_large, may_fit, preview};
 use super::tree::Tree;
 use super::{markdown, secrets, settled, texts};
 use crate::config::pending::waiting_plan;
-use crate::config::{ChangeMode, ChangeOptions, SecretFiles, is_incomplete, plan, submit_files};
+use crate::config::{
+    ChangeMode, ChangeOptions, SecretFiles, is_incomplete, plan, submit_files, time,
+};
 use crate::failure::Failure;
 use crate::out::{Out, plain};
 
@@ -156,6 +159,18 @@ fn steps_of(found: &Outcome, files: &Tree) -> Steps {
     let mut steps = Steps::new(found.difference.edits.clone(), files, &found.store);
     steps.keep_whole(&found.objects);
     steps
+}
+
+/// Whether a pending change has the schedule that a command asks for, if it asks for any.
+fn has_schedule(change: &api::WaitingChange, wanted_ms: u64) -> bool {
+    /// How much the delays of two runs with the same relative time, such as `1h`, can differ.
+    const TOLERANCE_MS: u64 = 5_000;
+
+    let held_ms = change.not_before_unix_ms;
+    let delays = [held_ms.checked_sub(change.unix_ms), wanted_ms.checked_sub(unix_ms())];
+    wanted_ms == 0
+        || wanted_ms == held_ms
+        || matches!(delays, [Some(held), Some(wanted)] if held.abs_diff(wanted) <= TOLERANCE_MS)
 }
 
 /// The addresses of reviews, as many as fit. A change that needs no approvals records them only here.
@@ -398,7 +413,10 @@ impl Apply {
             (_, Some(name)) => name.to_owned(),
             (ChangeMode::Propose, None) => match self.proposal_name(client, &edits).await {
                 (name, None) => name,
-                (id, Some(hash)) => {
+                (id, Some(api::WaitingChange { hash, not_before_unix_ms, .. })) => {
+                    if not_before_unix_ms > ChangeSet::WHEN_APPROVED {
+                        note!("meridian: it stays scheduled for {}", time(not_before_unix_ms));
+                    }
                     let text = format!("change {id} is waiting already, hash {hash}");
                     out.done(&json!({"id": id, "hash": hash, "edits": count}), text)?;
                     return Ok(id);
@@ -514,13 +532,13 @@ impl Apply {
         set
     }
 
-    /// The name for proposing these edits, with the hash of the change if it waits already. A repeated job finds its earlier proposal, and
-    /// leaves its approvals alone.
+    /// The name for proposing these edits, with the change if it waits already. A repeated job finds its earlier proposal, and
+    /// leaves its approvals alone. One that names another time replaces that proposal.
     async fn proposal_name(
         &self,
         client: &Client,
         edits: &[api::Edit],
-    ) -> (String, Option<String>) {
+    ) -> (String, Option<api::WaitingChange>) {
         // A name must not depend on the value of a secret.
         if edits.iter().any(|edit| matches!(edit, api::Edit::SetSecret(_))) {
             return (self.files.owner().generated_name(), None);
@@ -531,7 +549,8 @@ impl Apply {
         if let Some(earlier) =
             waiting.unwrap_or_default().into_iter().find(|change| change.id == name)
         {
-            return (name, Some(earlier.hash));
+            let wanted_ms = self.options.change_set(&name, vec![]).not_before_unix_ms;
+            return (name, Some(earlier).filter(|it| has_schedule(it, wanted_ms)));
         }
         // The same edits can have been applied and undone.
         let request = api::ChangeHistoryRequest { id: name.clone(), ..Default::default() };

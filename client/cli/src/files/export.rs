@@ -84,13 +84,13 @@ impl Export {
                 "meridian: the files name the schema version {version}, but an empty tenant gets only the latest text, as version 1; change the number before you validate them or apply them there"
             );
         }
-        if let Some(first) = store.stops.iter().find(|stop| stop.change.is_empty()) {
+        for stop in store.stops.iter().filter(|stop| stop.change.is_empty()) {
             let api::ConfigLayer { application, place, .. } =
-                first.layer.clone().unwrap_or_default();
+                stop.layer.clone().unwrap_or_default();
             let application = if application.is_empty() { "*" } else { &application };
             note!(
-                "meridian: this member is too old to export kill switches, such as that of {application}/{} at {place}; in another tenant, repeat them with `meridian flag off`",
-                plain(&first.flag)
+                "meridian: no file contains the kill switch of {application}/{} at {place}; in another tenant, repeat it with `meridian flag off`",
+                plain(&stop.flag)
             );
         }
         self.report(out, &merged, &written, &outdated)?;

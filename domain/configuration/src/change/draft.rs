@@ -17,7 +17,7 @@ use crate::change::reapply::SamePath;
 use crate::change::set::{ChangeSet, Edit};
 use crate::change::{
     consistency, earlier_switches, flat_names, history, inherited_lists, kept_variants,
-    kill_switch, revert, rollback, schema_edit, secret, switches, waiting,
+    kill_switch, renamed_stops, revert, rollback, schema_edit, secret, switches, waiting,
 };
 use crate::format::Format;
 use crate::format::variables::{self, Case};
@@ -84,6 +84,7 @@ pub(super) fn complete(
     draft.at_ms = now.at_ms;
     earlier_switches::keep(draft, edits, now)?;
     switches::end_removed_flags(draft, edits)?;
+    renamed_stops::follow(draft, edits, now)?;
     kept_variants::keep(draft, edits)?;
     switches::end_exceptions(draft, edits, now)?;
     flat_names::remove_unused_marks(draft, now)?;

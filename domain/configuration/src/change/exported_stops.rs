@@ -19,39 +19,73 @@ use crate::value::Value;
 /// A value at a path of a layer.
 pub type LayerValue = (Layer, Pointer, Value);
 
-/// `all` are the rows of the application of the stop.
+/// `None` if no values have the effect of the stop: its flag is defined by a reference, or only for
+/// some readers of its region or labels. `all` are the rows of its application.
 pub(crate) fn values(
     rows: &Draft<'_, '_>,
+    resolver: &Resolver<'_>,
     stop: &SwitchRow,
     all: &[SwitchRow],
-) -> Result<Vec<LayerValue>, Rejection> {
-    let (switch, mut found) = (&stop.switch, vec![]);
-    if !switches::has_place(rows, switch)? {
-        return Ok(found);
+) -> Result<Option<Vec<LayerValue>>, Rejection> {
+    if !switches::has_place(rows, &stop.switch)? {
+        return Ok(Some(vec![]));
+    }
+    let parts = kept_variants::parts(rows, &stop.switch)?;
+    let mut found = values_for(rows, resolver, stop, &stop.switch, all)?;
+
+    // Below a stop for all applications, each can have its own definition or variant.
+    let is_frozen = Remnant::decode(&stop.state.remnant).frozen.is_some();
+    if stop.switch.layer.application.is_none() && (is_frozen || found.is_empty()) {
+        for (name, _) in resolver.applications()? {
+            let layer = Layer { application: Some(name), ..stop.switch.layer.clone() };
+            if !stop.spared(all).any(|it| *it == layer) {
+                found.extend(values_for(
+                    rows,
+                    resolver,
+                    stop,
+                    &Switch { layer, ..stop.switch.clone() },
+                    all,
+                )?);
+            }
+        }
     }
 
-    let resolver = Resolver::new(rows);
-    let frozen = Remnant::decode(&stop.state.remnant).frozen;
-    let kept = |layer: &Layer| kept_fields(&resolver, switch, layer, frozen.is_some());
-    let own = kept(&switch.layer);
-    let is_defined = own.is_some()
-        || switches::parts_below(rows, switch).last().is_some_and(|it| *it != Value::Null);
-    if is_defined {
-        found.extend(disabling(&switch.layer, switch, own));
-    }
+    let is_referred = parts.values().any(|part| matches!(part, Value::Text(_)));
+    let is_missed = found.is_empty() && parts.values().any(|part| part.step("variants").is_some());
+    Ok((!is_referred && !is_missed).then_some(found))
+}
+
+/// The values of a stop for the readers of `switch`.
+fn values_for(
+    rows: &Draft<'_, '_>,
+    resolver: &Resolver<'_>,
+    stop: &SwitchRow,
+    switch: &Switch,
+    all: &[SwitchRow],
+) -> Result<Vec<LayerValue>, Rejection> {
+    let Remnant { fallback, frozen } = Remnant::decode(&stop.state.remnant);
+    let below = switches::parts_below(rows, switch);
+    let below: Vec<&Value> = below.iter().collect();
+
+    // Resolving the document takes long, and most stops add nothing to it.
+    let adds = frozen.is_some() || fallback.is_some_and(|it| it.is_needed(&below));
+    let kept = |layer: &Layer| kept_fields(resolver, switch, layer, frozen.is_some());
+    let own = adds.then(|| kept(&switch.layer)).flatten();
+    let is_defined = own.is_some() || below.last().is_some_and(|it| it.as_object().is_some());
+    let mut found = if is_defined { disabling(&switch.layer, switch, own) } else { vec![] };
 
     // A file can have removed the part of a layer that is frozen.
     let mut higher = kept_variants::parts(rows, switch)?;
     for layer in frozen.iter().flat_map(|layers| layers.keys()) {
         higher.entry(layer.clone()).or_insert_with(Value::empty);
     }
-    higher.retain(|layer, _| may_override(&resolver, layer, &switch.layer));
+    higher.retain(|layer, _| may_override(resolver, layer, &switch.layer));
 
     let spared: Vec<&Layer> = stop.spared(all).collect();
     let mut needs_kill = false;
     for (layer, part) in higher {
         let is_exempt = |it: &&Layer| {
-            **it == layer || is_environment(&layer) && may_override(&resolver, &layer, it)
+            **it == layer || is_environment(&layer) && may_override(resolver, &layer, it)
         };
         if spared.iter().any(is_exempt) {
             continue;
@@ -78,7 +112,7 @@ pub(crate) fn values(
 
         // Values cannot exempt a layer from only one of several stops. The flag then stays off.
         let is_free = |layer: &&Layer| {
-            let lower = switches::lower_stops(&resolver, layer, all);
+            let lower = switches::lower_stops(resolver, layer, all);
             let mut lower = lower.into_iter().filter(|it| it.switch.flag == switch.flag);
             lower.all(|it| it.switch.field == Field::Enabled && it.spares(layer, all))
         };

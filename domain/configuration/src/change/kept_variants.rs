@@ -39,14 +39,20 @@ pub(super) fn keep(draft: &mut Draft<'_, '_>, edits: &[Edit]) -> Result<(), Reje
 
     let stored = Draft::over(draft.stored());
     for stop in switches::near(draft, &layers)? {
-        // A row that the draft has written, as a new stop or in a revert, has the right remnant.
         let switch = &stop.switch;
-        let is_kept = stored.state(&Key::Switch(switch.clone()))?.as_ref() == Some(&stop.state);
+        let earlier: Option<SwitchState> = stored.state(&Key::Switch(switch.clone()))?;
+        let Some(earlier) =
+            earlier.filter(|it| stop.state.is_stop() && it.order == stop.state.order)
+        else {
+            continue;
+        };
+        if earlier != stop.state {
+            keep_in_revert(draft, &stop, &Remnant::decode(&earlier.remnant))?;
+            continue;
+        }
+
         let named: Vec<_> = edits.iter().filter_map(|edit| named_path(edit, switch)).collect();
-        if !stop.state.is_stop()
-            || !is_kept
-            || named.is_empty() && !is_edited(draft, &layers, switch)?
-        {
+        if named.is_empty() && !is_edited(draft, &layers, switch)? {
             continue;
         }
 
@@ -59,13 +65,32 @@ pub(super) fn keep(draft: &mut Draft<'_, '_>, edits: &[Edit]) -> Result<(), Reje
         }
 
         if frozen != unchanged || remnant.frozen.is_none() && frozen != freeze(&after) {
-            // Without a variant there is nothing to keep, so a later write can still define one.
-            remnant.frozen = Some(frozen).filter(|it| !it.is_empty() || remnant.fallback.is_some());
+            // A stop can be older than its flag, whose first definition then decides.
+            let is_defined = !before.is_empty() || remnant != Remnant::default();
+            remnant.frozen = is_defined.then_some(frozen);
             if remnant.encode().len() > FROZEN_BYTES_MAX {
                 remnant.frozen = None;
             }
             replace(draft, &stop, &remnant);
         }
+    }
+    Ok(())
+}
+
+/// A revert gives a stop its earlier remnant, which undoes a request for the variant. If that remnant
+/// has no frozen layers, they stay unless the layers then serve the same: a later file can need them.
+fn keep_in_revert(
+    draft: &mut Draft<'_, '_>,
+    stop: &SwitchRow,
+    stored: &Remnant,
+) -> Result<(), Rejection> {
+    if !draft.is_revert || Remnant::decode(&stop.state.remnant).frozen.is_some() {
+        return Ok(());
+    }
+    let sides = [parts(&Draft::over(draft.stored()), &stop.switch)?, parts(draft, &stop.switch)?];
+    if stored.frozen.as_ref().is_some_and(|frozen| sides.iter().all(|it| freeze(it) != *frozen)) {
+        let row = draft.stored().get(&Key::Switch(stop.switch.clone()))?;
+        draft.set(&Key::Switch(stop.switch.clone()), row.map(|held| held.row.clone()));
     }
     Ok(())
 }
@@ -148,6 +173,26 @@ fn freeze(parts: &Parts) -> FrozenLayers {
 fn served_path(part: &Value) -> Option<Pointer> {
     let Value::Text(name) = part.step("off")? else { return None };
     Some(Pointer::root().child("variants").child(name))
+}
+
+/// The layers of an earlier state for a stop that a rollback repeats, if they serve something else
+/// than those after the rollback. `covers` says which layers it restores.
+pub(super) fn of_earlier_state(
+    past: &Draft<'_, '_>,
+    switch: &Switch,
+    covers: &dyn Fn(&Layer) -> bool,
+) -> Result<Option<FrozenLayers>, Rejection> {
+    if past.level() < level::KEPT_VARIANTS {
+        return Ok(None);
+    }
+    let before = parts(past, switch)?;
+    let mut after = parts(&Draft::over(past.stored()), switch)?;
+    after.retain(|layer, _| !covers(layer));
+    after.extend(before.clone().into_iter().filter(|(layer, _)| covers(layer)));
+
+    let remnant = Remnant { fallback: None, frozen: Some(freeze(&before)) };
+    let fits = !before.is_empty() && remnant.encode().len() <= FROZEN_BYTES_MAX;
+    Ok(remnant.frozen.filter(|frozen| fits && *frozen != freeze(&after)))
 }
 
 /// Gives a path of a frozen layer its value in `present`.

@@ -18,6 +18,7 @@
 //! | [`switches`], `layer_order` | the edits that stop a flag, or lift a stop; the layers that can override a stop |
 //! | `kept_variants`, `needless_stop` | the variant that a stopped flag keeps; stops of flags that are off already |
 //! | `rollback_stops`, [`exported_stops`] | the stops that a rollback repeats; their values for an export |
+//! | `renamed_stops` | the stops of a flag whose renaming is undone |
 //! | `flag_excerpt` | the flags that an edit of flags affects, with what they refer to |
 //! | `flat_names` | values and names below them in different layers |
 //! | `affected_documents` | the documents that the edits affect |
@@ -139,6 +140,7 @@ mod reapply;
 pub mod reauthorization;
 pub mod recent_activity;
 mod record;
+mod renamed_stops;
 pub mod replaced_references;
 pub mod restatement;
 pub mod restored_rows;

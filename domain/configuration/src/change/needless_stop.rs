@@ -19,6 +19,9 @@ use crate::resolve::Resolver;
 use crate::stop::{Switch, SwitchRow, SwitchState};
 use crate::value::Value;
 
+/// The maximum number of labelled revisions that are examined.
+const LABELS_MAX: usize = 1_000;
+
 /// Whether a draft only stops flags, and none of their readers has them enabled.
 pub(super) fn is_needless(draft: &Draft<'_, '_>, impact: &Impact) -> Result<bool, Rejection> {
     if !draft.is_stop || !impact.only_stops || impact.is_partial {
@@ -69,15 +72,20 @@ fn reaches_rollout(
     Ok(false)
 }
 
-/// Whether a stop turns its flag off for readers of one of the newest labels.
+/// Whether a stop turns its flag off for readers of a label, or may do so.
 fn reaches_label(
     draft: &Draft<'_, '_>,
     impact: &Impact,
     switch: &Switch,
 ) -> Result<bool, Rejection> {
     let reader = draft.stored();
-    let revisions = past_state::labels(reader.view())?.into_keys().rev();
-    for revision in revisions.take(switches::LABELS_MAX) {
+    let labels = past_state::labels(reader.view())?;
+    if labels.len() > LABELS_MAX {
+        return Ok(true);
+    }
+
+    for revision in labels.into_keys() {
+        // The readers of a state that cannot be read get an error.
         let Ok(state) = PastState::pinned(reader.view(), revision) else { continue };
         let rows = state.reader();
         if turns_off(&rows, Resolver::new(&rows).with_present(draft), impact, switch)? {

@@ -48,7 +48,7 @@ use crate::change::{
     ChangeOperation, draft, history, kill_switch, outbound_permissions, parent_secrets,
     rollback_permissions, waiting,
 };
-use crate::key::Key;
+use crate::key::{Key, RowKind};
 use crate::layer::{Layer, Place};
 use crate::name::{Application, ChangeId, Environment, Profile};
 use crate::paths::{
@@ -57,8 +57,9 @@ use crate::paths::{
 use crate::reader::{Draft, RowReader, Rows as _};
 use crate::reference;
 use crate::resolve::Resolver;
-use crate::row::{ApplicationState, EnvironmentState, WriteStamp};
+use crate::row::{ApplicationState, ChangedRow, EnvironmentState, WriteStamp};
 use crate::secret::usage::referenced_secrets;
+use crate::stop::is_same_stop;
 use crate::value::Value;
 
 /// Whether a caller may read any configuration at all.
@@ -285,7 +286,11 @@ pub(crate) fn applied_change(
         required.push(any_key(verb));
         return;
     };
-    let items = applied.record.items.iter();
+    // An edit of any layer can change the remnant of a stop, without a permission for its layer.
+    let is_remnant =
+        |item: &ChangedRow| RowKind::of(&item.key) == Some(RowKind::Switch) && is_same_stop(item);
+    let is_only_item = applied.record.items.iter().all(is_remnant);
+    let items = applied.record.items.iter().filter(|item| is_only_item || !is_remnant(item));
     let keys = items.filter_map(|item| Key::decode(&item.key));
     required.extend(keys.filter_map(|key| {
         // The record has the versions of a secret, but no values.

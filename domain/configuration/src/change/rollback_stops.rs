@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   a stop of the earlier state              the rollback
-//!   is lifted                                repeats it, with the layers that it spared then
+//!   is lifted                                repeats it, with its value and the layers that it spared
 //!   holds, but spares further layers now     lets it cover these again
 //! ```
 //!
@@ -16,12 +16,13 @@ use meridian_core::rejection::Rejection;
 use crate::change::layer_order::may_override;
 use crate::change::revert::OldStates;
 use crate::change::rollback::Rollback;
-use crate::change::switches;
+use crate::change::{kept_variants, switches};
 use crate::key::Key;
 use crate::layer::{Layer, Place};
 use crate::reader::{Draft, RowReader};
 use crate::resolve::Resolver;
 use crate::row::Row;
+use crate::stop::remnant::Remnant;
 use crate::stop::{Field, Position, Switch, SwitchRow, SwitchState};
 
 /// The rows of switches that a rollback writes. `covers` says which layers it restores.
@@ -38,7 +39,9 @@ pub(super) fn plan(
 
     let mut past = Draft::over(reader);
     for (key, state) in earlier {
-        if matches!(key, Key::Switch(_) | Key::Environment(_)) {
+        let has_flags =
+            key.value_layer().is_some_and(|it| it.document.as_str() == meridian_flags::DOCUMENT);
+        if has_flags || matches!(key, Key::Environment(_)) {
             past.set(key, state.clone().map(|state| Row::new(state, vec![])));
         }
     }
@@ -62,7 +65,12 @@ pub(super) fn plan(
                 && (row.switch == switch || row.switch == stop.switch && !is_exempt())
         };
         let Some(holding) = present.iter().find(holds) else {
-            add_stop(&mut planned, switch, SwitchState { order, ..stop.state.clone() }, spared);
+            let mut remnant = Remnant::decode(&stop.state.remnant);
+            if remnant.frozen.is_none() {
+                remnant.frozen = kept_variants::of_earlier_state(&past, &switch, covers)?;
+            }
+            let state = SwitchState { order, remnant: remnant.encode(), ..stop.state.clone() };
+            add_stop(&mut planned, switch, state, spared);
             continue;
         };
 

@@ -33,8 +33,8 @@ use crate::stop::{
 };
 use crate::value::Value;
 
-/// The maximum number of labelled revisions in which a flag is searched.
-pub(super) const LABELS_MAX: usize = 50;
+/// The maximum number of labelled revisions in which an unknown flag is searched.
+const LABELS_MAX: usize = 50;
 
 /// The switch that an edit names, with its value; `None` as the value if it is unset.
 pub(crate) fn named_by(edit: &Edit) -> Option<(Switch, Option<&Value>)> {
@@ -196,7 +196,10 @@ fn is_of_earlier_flag(
         return Ok(false);
     }
 
-    // Other environments can still have the earlier flag, and need its stop.
+    // Other environments can still have the earlier flag, if only as a remnant, and need its stop.
+    if !row.state.remnant.is_empty() && may_override(&Resolver::new(stored), layer, &switch.layer) {
+        return Ok(false);
+    }
     let was_hidden = switch.layer == *layer && value_at(stored, layer, &at)? == Some(Value::Null);
     Ok(was_hidden || !is_defined(stored, switch)?)
 }

@@ -4,14 +4,15 @@
 //! document need nothing of their own for them.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::rc::Rc;
 use std::sync::Arc;
 
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 
-use super::remnant::Remnant;
+use super::remnant::{Remnant, Served, choosing, off_name, value_of};
 use super::{Switch, SwitchRow};
 use crate::format::json;
 use crate::layer::{Layer, Place};
@@ -44,12 +45,13 @@ struct InForce<'s> {
 }
 
 /// The rows from which stops come.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Origin {
+#[derive(Clone, Copy)]
+pub(crate) enum Origin<'d> {
     /// Those of the layers.
     State,
-    /// The present ones, while the layers are those of a label.
-    Present,
+    /// The present ones, while the layers are those of a label. It has the present document of the
+    /// reader, if there is one.
+    Present(Option<&'d Value>),
 }
 
 /// The reader of a document.
@@ -101,7 +103,7 @@ impl<'r> Stops<'r> {
     pub(crate) fn add(
         &self,
         switches: &[SwitchRow],
-        origin: Origin,
+        origin: Origin<'_>,
         reader: Reader<'_>,
         layers: &mut Vec<FilledLayer>,
         overlay: &mut Overlay,
@@ -123,7 +125,7 @@ impl<'r> Stops<'r> {
                 }
                 // The layers of a label can be older than the value of a spared layer, and its state
                 // can have the same stop.
-                Origin::Present => {
+                Origin::Present(_) => {
                     row.spared(switches).any(is_above)
                         || with_switch.any(|it| it.has_stops && it.layer == row.switch.layer)
                 }
@@ -132,25 +134,34 @@ impl<'r> Stops<'r> {
                 continue;
             }
 
-            // Pinned readers get the variant of their label, which no later write has changed.
             let remnant = self.remnant(row);
             let frozen =
-                (origin == Origin::State).then(|| remnant.frozen_variant(|it| reader.height(it)));
-            let frozen = frozen.flatten();
-            let (at, is_frozen) = (row.switch.definition(), frozen.is_some());
+                matches!(origin, Origin::State).then(|| remnant.frozen_for(|it| reader.height(it)));
+            let (at, frozen) = (row.switch.definition(), frozen.flatten());
             let parts: Vec<&Value> = layers.iter().filter_map(|it| it.content.at(&at)).collect();
+            let present = match origin {
+                Origin::Present(flags) => flags.and_then(|flags| flags.at(&at)),
+                Origin::State => None,
+            };
 
             // A switch without the rest of its definition would make all flags invalid.
-            let fallback = remnant.fallback.as_ref();
-            let addition = match (definition(layers, &row.switch.flag), frozen) {
-                (Some(Value::Object(_)), Some(frozen)) => frozen.correction(&parts),
-                (None | Some(Value::Null), Some(frozen)) => frozen.correction(&[]),
+            let (fallback, is_frozen) = (remnant.fallback.as_ref(), frozen.is_some());
+            let addition = match (definition(layers, &row.switch.flag), frozen, fallback) {
+                (Some(Value::Object(_)), Some(Served::Variant(kept)), _) => kept.correction(&parts),
+                (Some(Value::Object(_)), Some(Served::CodeDefault), _) => {
+                    off_name(&parts).map(|_| choosing(None))
+                }
+                (None | Some(Value::Null), Some(Served::Variant(kept)), _) => kept.correction(&[]),
                 // Each application can have its own variant for a flag that all share.
-                (Some(Value::Object(_)), None) => fallback
-                    .filter(|_| row.switch.layer.application.is_some())
-                    .and_then(|it| it.supplement(&parts)),
-                (None, None) if fallback.is_some() => fallback.and_then(|it| it.supplement(&[])),
-                (Some(Value::Text(_)), _) => {
+                (Some(Value::Object(_)), None, _) => {
+                    let fallback = fallback.filter(|_| row.switch.layer.application.is_some());
+                    present_choice(present, &parts).or_else(|| fallback?.supplement(&parts))
+                }
+                (None, None, Some(fallback)) => fallback.supplement(&[]),
+                (Some(Value::Null), None, Some(fallback)) if present.is_some() => {
+                    fallback.supplement(&[])
+                }
+                (Some(Value::Text(_)), ..) => {
                     overlay.referred.push(row.switch.clone());
                     continue;
                 }
@@ -159,7 +170,7 @@ impl<'r> Stops<'r> {
             in_force.entry(own).or_default().push(InForce { row, addition, is_frozen });
         }
 
-        keep_oldest_variants(in_force.values_mut().flatten().collect());
+        keep_highest_variants(in_force.values_mut().flatten().collect());
         layers.extend(in_force.into_values().filter_map(|it| self.layer_of(&it)));
     }
 
@@ -208,17 +219,24 @@ impl<'r> Stops<'r> {
     }
 }
 
-/// Lets the oldest stop with frozen layers decide the variant of each flag. A later one can have frozen
-/// a variant that this reader never got.
-fn keep_oldest_variants(mut stops: Vec<&mut InForce<'_>>) {
-    stops.sort_by_key(|stop| (!stop.is_frozen, stop.row.state.order));
-    let mut decided = BTreeSet::new();
-    for stop in stops {
-        let flag = &*stop.row.switch.flag;
-        if decided.contains(flag) {
-            stop.addition = None;
-        } else if stop.is_frozen {
-            decided.insert(flag);
+/// Gives pinned readers the variant that all others get from a later stop, if their label has one of
+/// that name. Its value stays that of the label, and `false` never becomes `true`.
+fn present_choice(present: Option<&Value>, parts: &[&Value]) -> Option<Value> {
+    let (name, own) = (off_name(&[present?])?, off_name(parts));
+    let [value, own_value] = [Some(name), own].map(|name| value_of(parts, name?));
+    let releases = value == Some(&true.into()) && own_value != value;
+    (value.is_some() && own != Some(name) && !releases).then(|| choosing(Some(name)))
+}
+
+/// Lets the highest stop of each flag decide its variant. It has taken over the frozen layers of a
+/// lower one, unless its readers were exempt from that, and so never got its variant.
+fn keep_highest_variants(lowest_first: Vec<&mut InForce<'_>>) {
+    let mut is_frozen_above = BTreeMap::new();
+    for stop in lowest_first.into_iter().rev() {
+        match is_frozen_above.entry(&*stop.row.switch.flag) {
+            Entry::Vacant(highest) => drop(highest.insert(stop.is_frozen)),
+            Entry::Occupied(above) if *above.get() || stop.is_frozen => stop.addition = None,
+            Entry::Occupied(_) => {}
         }
     }
 }

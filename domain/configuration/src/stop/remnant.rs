@@ -67,20 +67,55 @@ impl Remnant {
         if stored == Value::empty() { "".into() } else { json::write(&stored).into() }
     }
 
-    /// The variant that a reader got when the layers were frozen. `height` orders the layers that
-    /// apply to this reader.
-    pub(crate) fn frozen_variant<H: Ord>(
+    /// What a reader got when the layers were frozen. `height` orders the layers that apply to this reader.
+    pub(crate) fn frozen_for<H: Ord>(
         &self,
         height: impl Fn(&Layer) -> Option<H>,
-    ) -> Option<Variant> {
+    ) -> Option<Served> {
         let own =
             self.frozen.as_ref()?.iter().filter_map(|(layer, part)| Some((height(layer)?, part)));
         let parts: Vec<&Value> = own.collect::<BTreeMap<_, _>>().into_values().collect();
         if parts.last().is_some_and(|part| part.as_object().is_none()) {
             return None;
         }
-        self.fallback.clone().filter(|it| it.is_needed(&parts)).or_else(|| Variant::of(&parts))
+
+        let fallback = self.fallback.clone().filter(|it| it.is_needed(&parts));
+        match fallback.or_else(|| Variant::of(&parts)) {
+            Some(variant) => Some(Served::Variant(variant)),
+            None => off_name(&parts).is_none().then_some(Served::CodeDefault),
+        }
     }
+}
+
+/// What a reader gets from a flag that is off.
+pub(crate) enum Served {
+    Variant(Variant),
+    /// The flag has no variant for "off", so the reader uses the default in its code.
+    CodeDefault,
+}
+
+/// The name of the variant for "off" in the parts of a definition, lowest first.
+pub(crate) fn off_name<'p>(parts: &[&'p Value]) -> Option<&'p str> {
+    match parts.iter().rev().find_map(|part| part.step("off"))? {
+        Value::Text(name) => Some(name),
+        _ => None,
+    }
+}
+
+/// The fields that choose a variant for "off" by its name, or none.
+pub(crate) fn choosing(name: Option<&str>) -> Value {
+    let mut fields = Value::empty();
+    fields.set_at(&Pointer::root().child("off"), name.map_or(Value::Null, Value::text));
+    fields
+}
+
+/// The value of a variant in the highest part that has it.
+pub(crate) fn value_of<'p>(parts: &[&'p Value], name: &str) -> Option<&'p Value> {
+    parts
+        .iter()
+        .rev()
+        .find_map(|part| part.step("variants")?.step(name))
+        .filter(|it| **it != Value::Null)
 }
 
 /// The variant that a flag serves while it is off.
@@ -111,8 +146,7 @@ impl Variant {
 
     /// The fields of a definition that serve this variant.
     pub(crate) fn definition(&self) -> Value {
-        let mut fields = Value::empty();
-        fields.set_at(&Pointer::root().child("off"), Value::text(&self.name));
+        let mut fields = choosing(Some(&self.name));
         fields.set_at(&Pointer::root().child("variants").child(&self.name), self.value.clone());
         fields
     }
@@ -126,11 +160,7 @@ impl Variant {
 
     /// Whether the parts need this as their fallback.
     pub(crate) fn is_needed(&self, parts: &[&Value]) -> bool {
-        let highest = |at: &Pointer| parts.iter().rev().find_map(|part| part.at(at));
-        let served = match highest(&Pointer::root().child("off")) {
-            Some(Value::Text(name)) => highest(&Pointer::root().child("variants").child(name)),
-            _ => None,
-        };
+        let served = off_name(parts).and_then(|name| value_of(parts, name));
         served.is_none_or(|it| *it == true.into() && self.value == false.into())
             && self.of_other_type(parts).next().is_none()
     }

@@ -23,14 +23,18 @@ impl FlagEdits {
     ) -> Result<[Vec<Edit>; 2], Rejection> {
         let (layer, at) = (self.layer()?, self.pointer());
         let mut rows = SwitchRow::all(&RowReader::of(view), Some(&self.application))?;
-        rows.retain(|row| row.switch.definition() == at && row.switch.layer.application.is_some());
+        rows.retain(|row| row.switch.definition() == at);
         if rows.is_empty() {
             return Ok([vec![], vec![]]);
         }
 
         // Removing the name first makes this a new flag, without the stops of an earlier one.
         if matches!(self.operation, Operation::Create(_)) {
-            return Ok([vec![Edit::UnsetPath { layer, pointer: at }], vec![]]);
+            let is_own = rows.iter().any(|row| row.switch.layer.application.is_some());
+            return Ok([
+                Vec::from_iter(is_own.then_some(Edit::UnsetPath { layer, pointer: at })),
+                vec![],
+            ]);
         }
 
         let fields = [at.child("off"), at.child("variants")];

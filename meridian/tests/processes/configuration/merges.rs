@@ -144,6 +144,24 @@ fn a_repeated_proposal_is_one_change_and_is_applied_when_approved() {
 }
 
 #[test]
+fn a_repeated_proposal_with_another_time_replaces_the_schedule() {
+    let (member, folder) = exported(&["env change prod --approvals 1"]);
+    member.conf(DEFAULTS, "max: 2\nwait: 1\n");
+    for (options, is_kept, listed) in [
+        ("--propose", false, ""),
+        ("--not-before 2077-01-01T12:00:00Z", false, "2077-01-01"),
+        ("--not-before 2077-01-01T12:00:00Z", true, "2077-01-01"),
+        ("--not-before 2077-02-02T12:00:00Z", false, "2077-02-02"),
+        ("--propose", true, "2077-02-02"),
+    ] {
+        let answer = member.run_ok("ci", &format!("apply -f {folder} {options}"));
+        assert_eq!(answer.contains("is waiting already"), is_kept, "{options}: {answer}");
+        assert!(member.run_ok("ann", "change list").contains(listed), "{options}");
+        assert_eq!(member.run_ok("ann", "-o simple change list").lines().count(), 1);
+    }
+}
+
+#[test]
 fn an_approval_reports_its_own_revision_and_that_of_the_applied_change() {
     let (member, _) = exported(&["env change prod --approvals 1"]);
     let approve = |id: &str, options: &str| {

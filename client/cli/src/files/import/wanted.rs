@@ -93,7 +93,9 @@ impl LayerImport<'_> {
             Ok(found) => found,
             // A role can write a layer without reading it.
             Err(failure) if failure.kind() == Some(&Kind::Denied) => {
-                note!("meridian: you may not read the layer, so the import replaces all of it");
+                note!(
+                    "meridian: you may not read the layer or list its imports, so the import replaces all of it"
+                );
                 (self.replacement(), 0)
             }
             Err(failure) => return Err(failure),

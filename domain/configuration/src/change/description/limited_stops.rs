@@ -109,7 +109,7 @@ fn not_recorded(reader: &RowReader<'_>, switch: &Switch) -> Result<Option<Hint>,
     let key = Key::Switch(switch.clone());
     let after = reader.get(&key)?.map(|held| held.row.state.clone());
 
-    let mut risk = "a file or a pending change";
+    let (mut state, mut risk) = ("is off already", "a file or a pending change");
     if is_stop(after.as_ref()) {
         let repeated = [ChangedRow { key: key.encode(), before: None, after }];
         let mut is_lifted = false;
@@ -120,11 +120,11 @@ fn not_recorded(reader: &RowReader<'_>, switch: &Switch) -> Result<Option<Hint>,
         if !is_lifted {
             return Ok(None);
         }
-        risk = "a pending change";
+        (state, risk) = ("has an earlier kill switch", "a pending change");
     }
 
     let text = format!(
-        "flag {} is off already, but no kill switch was recorded, so {risk} can still turn it on; \
+        "flag {} {state}, but no kill switch was recorded now, so {risk} can still turn it on; \
          to record one at {}, repeat this with --propose or --break-glass",
         switch.full_name(),
         switch.layer.place

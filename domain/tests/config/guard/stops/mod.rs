@@ -477,6 +477,15 @@ fn a_new_flag_begins_without_the_stops_of_an_earlier_one() {
     }
     fixture.edit(creation("shop/flags@environment/dev"));
     assert_eq!(fixture.readers(), "");
+
+    // Nor may it take the remnant away from the others.
+    let mut fixture = ConfigFixture::with_enabled_flags();
+    for edits in
+        [vec![off(DEFAULTS)], vec![content(DEFAULTS, "{}")], creation("shop/flags@environment/dev")]
+    {
+        fixture.edit(edits);
+    }
+    assert_eq!(fixture.off_value("prod").as_deref(), Some("false"));
 }
 
 #[test]

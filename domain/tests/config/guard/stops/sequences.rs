@@ -94,7 +94,7 @@ proptest! {
         for at in LAYERS {
             let stored = source.read(&query::Content { layer: layer(at), when: When::Now });
             let mut value = stored.map_or_else(|_| Value::empty(), |it| (*it.value).clone());
-            for (own, path, leaf) in stops.iter().flat_map(|stop| &stop.values) {
+            for (own, path, leaf) in stops.iter().flat_map(|stop| stop.values.as_ref().unwrap()) {
                 if *own == layer(at) {
                     value.set_at(path, leaf.clone());
                 }

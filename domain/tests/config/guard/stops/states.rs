@@ -126,6 +126,45 @@ fn a_pending_rollback_stops_the_flag_also_if_somebody_was_faster() {
 }
 
 #[test]
+fn undoing_a_renaming_stops_the_old_name_and_no_other_flag() {
+    let name = |flag: &str| (Some(Application::new("shop").unwrap()), Box::from(flag));
+    let stop = path(PROD, "/flags/till/enabled", "false");
+    for is_revert in [false, true] {
+        let mut fixture = ConfigFixture::with_enabled_flags();
+        fixture.set_label("good");
+        let renaming = Copying {
+            from: name("pay"),
+            to: name("till"),
+            places: None,
+            replaces: false,
+            renames: true,
+        };
+        let renamed = fixture.edit(fixture.transferred(Transfer::Flag(renaming)).unwrap());
+        fixture.edit(vec![unset(DEFAULTS, "/flags/other")]);
+        fixture.edit(vec![stop.clone()]);
+
+        fixture.edit(vec![if is_revert { revert(renamed) } else { complete_rollback() }]);
+        assert_eq!(fixture.readers(), "dev");
+        if !is_revert {
+            assert_eq!(fixture.readers_at("other", &When::Now), EVERYBODY);
+        }
+    }
+
+    // Two changes that remove one flag and create another are no renaming.
+    let mut fixture = ConfigFixture::with_enabled_flags();
+    fixture.set_label("good");
+    for edit in [
+        unset(DEFAULTS, "/flags/pay"),
+        path(DEFAULTS, "/flags/till", FLAG),
+        stop,
+        complete_rollback(),
+    ] {
+        fixture.edit(vec![edit]);
+    }
+    assert_eq!(fixture.readers(), EVERYBODY);
+}
+
+#[test]
 fn moving_a_label_past_the_end_of_a_stop_needs_approvals() {
     let mut fixture = ConfigFixture::with_enabled_flags();
     fixture.edit(vec![off(PROD)]);

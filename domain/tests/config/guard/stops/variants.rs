@@ -84,14 +84,13 @@ fn each_environment_keeps_its_own_variant_also_in_an_export() {
         fixture.edit(file.clone());
         assert_eq!(values(&fixture), earlier, "{defaults}");
 
-        if defaults == DEFAULTS {
-            let stops = query::Stops { application: Application::new("shop").ok() };
-            let each = fixture.read(&stops).unwrap().into_iter().flat_map(|stop| stop.values);
-            let added = each.map(|(layer, pointer, value)| Edit::SetPath { layer, pointer, value });
-            let mut copy = ConfigFixture::with_enabled_flags();
-            copy.edit(file.into_iter().chain(added).collect());
-            assert_eq!(values(&copy), earlier);
-        }
+        let application = layer(defaults).application;
+        let each = fixture.read(&query::Stops { application }).unwrap().into_iter();
+        let each = each.flat_map(|stop| stop.values.unwrap());
+        let added = each.map(|(layer, pointer, value)| Edit::SetPath { layer, pointer, value });
+        let mut copy = ConfigFixture::with_enabled_flags();
+        copy.edit([content(DEFAULTS, "{}")].into_iter().chain(file).chain(added).collect());
+        assert_eq!(values(&copy), earlier, "{defaults}");
 
         // A request for one environment leaves the others alone.
         fixture.edit(vec![path(CHILD, OFF, r#""old""#)]);
@@ -114,16 +113,120 @@ fn before_the_upgrade_is_finished_a_stop_has_only_its_fallback() {
 }
 
 #[test]
-fn of_two_stops_the_older_one_decides_the_variant() {
+fn a_second_stop_changes_no_variant() {
     for [first, second] in [[REGION, PROD], [PROD, DEFAULTS], [CHILD, REGION]] {
         let mut fixture = ConfigFixture::with_enabled_flags();
         let old = engine(&[("old", "v1"), ("new", "v2")]);
-        for edit in [old.clone(), off(first), engine(&[("new", "v2")]), off(second), old] {
+        for edit in
+            [old.clone(), off(first), engine(&[("new", "v2")]), off(second), old, off(first)]
+        {
             fixture.edit(vec![edit]);
         }
         let flags = fixture.get_at("shop/flags", &target("prod-eu", "eu"), When::Now).unwrap();
         assert!(flags.contains(r#""off":"old""#), "{first}: {flags}");
     }
+}
+
+#[test]
+fn a_flag_without_a_variant_for_off_gets_one_only_by_a_request() {
+    let mut fixture = ConfigFixture::with_enabled_flags();
+    let to = When::Revision(fixture.tenant.revision);
+    fixture.edit(vec![path(
+        DEFAULTS,
+        "/flags/pay",
+        r#"{"variants":{"old":"v1","new":"v2"},"default":"new"}"#,
+    )]);
+    fixture.edit(vec![off(PROD)]);
+
+    for write in
+        [engine(&[("new", "v2")]), Edit::Restore { to, application: None, scope: Scope::Values }]
+    {
+        fixture.edit(vec![write]);
+        assert_eq!((fixture.off_value("prod"), fixture.readers()), (None, "dev".into()));
+    }
+    fixture.edit(vec![path(PROD, OFF, r#""off""#)]);
+    assert_eq!(fixture.off_text("prod"), "false");
+}
+
+#[test]
+fn pinned_readers_get_the_variant_of_a_later_stop_if_their_label_has_it() {
+    for (later, expected) in [("old", "old"), ("newest", "new")] {
+        let mut fixture = ConfigFixture::with_enabled_flags();
+        fixture.edit(vec![engine(&[("new", "v2"), ("old", "v1")])]);
+        fixture.edit(vec![Edit::SetLabel { name: label("v1"), revision: 0 }]);
+        fixture.edit(vec![engine(&[(later, "v0"), ("new", "v2")])]);
+
+        for edit in [off(PROD), engine(&[("new", "v2")])] {
+            fixture.edit(vec![edit]);
+            fixture.compact();
+            let flags = fixture
+                .get_at("shop/flags", &target("prod", ""), When::Label(label("v1")))
+                .unwrap();
+            let end = format!(r#""off":"{expected}","variants":{{"new":"v2","old":"v1"}}"#);
+            assert!(flags.contains(&end), "{flags}");
+        }
+    }
+}
+
+#[test]
+fn a_limited_rollback_repeats_a_stop_with_its_earlier_variant() {
+    let (mut fixture, stop) = ConfigFixture::with_stopped_engine("v1");
+    let to = When::Revision(fixture.tenant.revision);
+    fixture.edit(vec![revert(stop)]);
+    fixture.edit(vec![path(DEFAULTS, OFF, r#""new""#)]);
+
+    let environment = Environment::new("prod").ok();
+    fixture.edit(vec![Edit::RestorePart {
+        to,
+        application: None,
+        document: None,
+        environment,
+        scope: Scope::Values,
+    }]);
+    assert_eq!([fixture.off_text("prod"), fixture.off_text("dev")], ["v1", "v2"]);
+}
+
+#[test]
+fn the_kill_switch_of_an_exempt_child_keeps_the_variant_that_the_child_has() {
+    let (mut fixture, _) = ConfigFixture::with_stopped_engine("v1");
+    fixture.edit(vec![on(CHILD)]);
+    fixture.edit(vec![engine(&[("old", "v3"), ("new", "v2")])]);
+    fixture.protect(1);
+
+    fixture.break_glass("st", vec![off(CHILD)]).unwrap();
+    assert_eq!(fixture.last_change().exception.unwrap().exception, Exception::KillSwitch);
+    assert_eq!([fixture.off_text("prod"), fixture.off_text("prod-eu")], ["v1", "v3"]);
+}
+
+#[test]
+fn the_revert_of_one_file_does_not_release_the_variant_of_another() {
+    let (mut fixture, _) = ConfigFixture::with_stopped_engine("v1");
+    let first = fixture.edit(vec![engine(&[("old", "v3"), ("new", "v2")])]);
+    fixture.edit(vec![content(PROD, r#"{"flags":{"pay":{"off":"new"}}}"#)]);
+    fixture.edit(vec![revert(first)]);
+    assert_eq!(fixture.off_text("prod"), "v1");
+
+    // The revert of a request for the variant does change it.
+    let (mut fixture, _) = ConfigFixture::with_stopped_engine("v1");
+    let corrected = fixture.edit(vec![path(DEFAULTS, OFF, r#""new""#)]);
+    fixture.edit(vec![revert(corrected)]);
+    assert_eq!(fixture.off_text("prod"), "v1");
+}
+
+#[test]
+fn an_export_has_a_stop_for_all_applications_and_names_those_that_it_lacks() {
+    let values = |fixture: &ConfigFixture, application: &str| {
+        let stops = query::Stops { application: Application::new(application).ok() };
+        let values = fixture.read(&stops).unwrap().remove(0).values?;
+        Some(values.iter().map(|(layer, ..)| layer.clone()).collect::<Vec<_>>())
+    };
+    let mut fixture = ConfigFixture::with_enabled_flags();
+    fixture.edit(vec![off("*/flags@environment/prod")]);
+    assert_eq!(values(&fixture, ""), Some(vec![layer(PROD)]));
+
+    fixture.edit(vec![path(PROD, "/flags/own", FLAG)]);
+    fixture.edit(vec![path(REGION, "/flags/own/enabled", "false")]);
+    assert_eq!(values(&fixture, "shop"), None);
 }
 
 #[test]
