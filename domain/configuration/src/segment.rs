@@ -130,7 +130,7 @@ pub fn violations(draft: &Draft<'_, '_>) -> Result<Vec<Violation>, Rejection> {
             Some(Some(count)) if count == keys.count => continue,
             Some(Some(count)) => format!("there are {count} keys with this checksum"),
             Some(None) => return Err(ConfigRejection::Unreadable { what: "stored keys" }.into()),
-            None => "these keys are not stored, or not any more; store them with `meridian flag segment import`"
+            None => "these keys are not stored, or not any more; store them with `meridian flag segment import`, and give your file the value of `keys` that the layer then has, because each import gets its own checksum"
                 .to_owned(),
         };
         found.push(Violation {

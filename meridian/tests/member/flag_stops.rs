@@ -284,6 +284,10 @@ async fn answers_name_the_children_that_a_kill_switch_misses() {
         "{answer}"
     );
 
+    run_all(&secured, &["flag create shop/chat --default on"]).await;
+    let pin = "flag on shop/chat --env prod-eu";
+    expect(&secured, &[(&secured.root, pin, "ok `flag off` in prod no longer reaches it")]).await;
+
     stopper(&secured).await;
     let separate = "env change prod-eu --approvals 2 --dry-run";
     expect(&secured, &[(&secured.root, separate, "ok a kill switch in prod is refused unless")])

@@ -131,7 +131,11 @@ pub(super) fn superseded(
         return Ok(vec![]);
     }
     let mut earlier = waiting(draft.stored(), principal, &set.owner)?;
-    earlier.retain(|change| change.set.id != set.id);
+    // A job that repeats the edits of a scheduled change without a time has no newer files.
+    let is_repeated = |it: &ChangeSet| {
+        it.scheduled_ms().is_some() && set.scheduled_ms().is_none() && it.edits == set.edits
+    };
+    earlier.retain(|change| change.set.id != set.id && !is_repeated(&change.set));
     if earlier.is_empty() {
         return Ok(vec![]);
     }

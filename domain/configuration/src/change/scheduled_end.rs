@@ -13,6 +13,7 @@ use meridian_core::rejection::Rejection;
 
 use crate::change::draft::set_path;
 use crate::change::impact::{Effect, Impact, impact_within};
+use crate::change::named_list::Layered;
 use crate::change::set::ChangeSet;
 use crate::change::touched::Touched;
 use crate::change::{WaitingChange, waiting};
@@ -71,7 +72,8 @@ pub(super) fn anticipate(
 
     let mut started = Draft::over(reader);
     for (layer, path, wanted) in waiting::scheduled_paths(set) {
-        if stored(reader, layer, path)?.as_ref() == wanted {
+        let own = stored(reader, layer, path)?;
+        if own.as_ref() == wanted || own.is_none() && inherits(reader, layer, path, wanted) {
             // Only the difference matters, and not whether the value is valid.
             let other = Value::text(&format!("the value until {}", set.id));
             // A path may have no place for a text before the start, such as one below a number.
@@ -86,6 +88,12 @@ pub(super) fn anticipate(
         found.anticipated = of_start.effects.into_iter().map(Effect::reversed).collect();
     }
     Ok(())
+}
+
+/// Whether a layer inherits a value. Approvals of flags have [their own rule](super::guard::approvals).
+fn inherits(reader: &RowReader<'_>, layer: &Layer, at: &Pointer, value: Option<&Value>) -> bool {
+    layer.document.as_str() != meridian_flags::DOCUMENT
+        && Layered::now(&Draft::over(reader), layer, None).is_ok_and(|it| it.inherited(at) == value)
 }
 
 /// Whether a change removes values that do not exist yet, and that waiting changes will set.

@@ -5,6 +5,7 @@ mod direct_writes;
 mod exceptions;
 mod exchange;
 mod flag_results;
+mod inherited_sales;
 mod labels;
 mod models;
 mod rollout_starts;

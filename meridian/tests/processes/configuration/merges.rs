@@ -159,6 +159,14 @@ fn a_repeated_proposal_with_another_time_replaces_the_schedule() {
         assert!(member.run_ok("ann", "change list").contains(listed), "{options}");
         assert_eq!(member.run_ok("ann", "-o simple change list").lines().count(), 1);
     }
+
+    // The job does not know the name of this schedule, and still leaves it alone.
+    member.run_ok(
+        "ci",
+        &format!("apply -f {folder} --not-before 2077-03-03T12:00:00Z --propose=sale"),
+    );
+    member.run_ok("ci", &format!("apply -f {folder} --propose"));
+    assert!(member.run_ok("ann", "change list").contains("2077-03-03"));
 }
 
 #[test]

@@ -12,10 +12,12 @@ use crate::change::set::Edit;
 use crate::change::{WaitingChange, switches};
 use crate::key::{Key, RowKind};
 use crate::layer::{Place, Target};
+use crate::name::Application;
 use crate::reader::{RowReader, Rows as _};
 use crate::resolve::Resolver;
 use crate::row::{ChangedRow, EnvironmentState};
 use crate::stop::{Field, Switch, is_stop};
+use crate::value::Value;
 use crate::visibility::Visibility;
 
 impl Selection<'_> {
@@ -35,7 +37,45 @@ impl Selection<'_> {
                 found.extend(not_recorded(&reader, &switch)?);
             }
         }
+        found.extend(self.of_new_switches(&reader, edits)?);
         Ok(found)
+    }
+
+    /// `flag on` gives a child its own switch, also if it has inherited the flag. Its author may only
+    /// have wanted to make sure that the flag is on.
+    fn of_new_switches(
+        &self,
+        reader: &RowReader<'_>,
+        edits: &[Edit],
+    ) -> Result<Option<Hint>, Rejection> {
+        let ([edit], [(Key::Content(_), ..)]) = (edits, self.rows.as_slice()) else {
+            return Ok(None);
+        };
+        let Some((switch, Some(Value::Bool(true)))) = switches::named_by(edit) else {
+            return Ok(None);
+        };
+        let Place::Environment(name) = &switch.layer.place else { return Ok(None) };
+        let state: Option<EnvironmentState> = reader.state(&Key::Environment(name.clone()))?;
+        let was_enabled =
+            self.documents.iter().all(|(it, _)| is_enabled(it.before.as_deref(), &switch));
+        let Some(parent) = state
+            .and_then(|it| it.parent)
+            .filter(|_| was_enabled && switch.field == Field::Enabled)
+        else {
+            return Ok(None);
+        };
+
+        let text = format!(
+            "flag {} was enabled already; {name} now has its own switch, so `flag off` in {parent} \
+             no longer reaches it, even if that is already scheduled",
+            switch.full_name()
+        );
+        let application = switch.layer.application.as_ref().map_or("*", Application::as_str);
+        let (document, path) =
+            (format!("{application}/{}", switch.layer.document), switch.pointer().to_string());
+        let command =
+            format!("meridian config unset {} {} --env {name}", quote(&document), quote(&path));
+        Ok(Some(Hint { kind: HintKind::Stopped, text, command }))
     }
 
     /// A child with approvals of its own is outside of the roles of its parent. A stop in the parent

@@ -213,6 +213,14 @@ impl Tally {
                 approved_results(&after, impact, &waiting.set, environment),
             );
             let parents = lineage(draft, environment)?;
+
+            // The end of a sale whose start has not happened does less than its approvers have seen.
+            let is_idle = waiting::scheduled_paths(&waiting.set).count() == waiting.set.edits.len()
+                && impact.secrets.is_empty()
+                && !impact.is_partial
+                && impact.effects.is_empty()
+                && impact.anticipated.is_empty();
+
             for Approval { approver, .. } in &valid {
                 // Approvals of earlier versions have no digest. An environment that was created since then has that of its parent.
                 let records = waiting.seen.iter().filter(|seen| seen.approver == *approver);
@@ -231,7 +239,7 @@ impl Tally {
                     || !reauthorization::has_rights(view, held, approver, &permits, now_ms)?
                 {
                     "may not approve everything that changes there"
-                } else if !is_same && !is_harmless {
+                } else if !(is_same || is_harmless || is_idle && seen.is_some()) {
                     "has seen another effect there, and has to approve again"
                 } else {
                     *tally.counts.entry(environment.clone()).or_default() += 1;
