@@ -3,13 +3,18 @@
 use serde_json::{Value, json};
 
 use super::view::{LABEL, REGION, View};
-use crate::api::{list, text};
+use crate::api::{Answer, list, text};
 use crate::tenant::Tenant;
 
 /// An effective document of `shop`; `None` if it cannot be read.
 pub fn get(tenant: &Tenant<'_>, name: &str, target: &Value, when: &Value) -> Option<Value> {
+    serde_json::from_str(text(&read(tenant, name, target, when).ok()?["body"])).ok()
+}
+
+/// The response with an effective document of `shop`, or the error.
+pub fn read(tenant: &Tenant<'_>, name: &str, target: &Value, when: &Value) -> Answer {
     let request = json!({"application": "shop", "document": name, "target": target, "when": when});
-    serde_json::from_str(text(&tenant.call("Config.Get", &request).ok()?["body"])).ok()
+    tenant.call("Config.Get", &request)
 }
 
 /// Removes what can come from a secret. Only `limits` has secrets, and only in texts.

@@ -1,5 +1,6 @@
 //! A service that is pinned to a label gets the state of that revision, with the kill switches of
 //! that time. Only present kill switches are added, and only in their present environments.
+//! The read fails only if the document refers to a secret that has no value now.
 //!
 //! An environment that is newer than the label gets the state of its nearest ancestor that the
 //! label has, or an error. That present kill switches do hold is checked with the other
@@ -14,10 +15,11 @@ use super::switches::is_enabled;
 use super::verdict::Interval;
 use super::view::{self, PRODUCTION};
 use super::{Violation, documents};
-use crate::api::list;
+use crate::api::{Answer, list, text};
 use crate::reach::Reached;
 
 const WRONG_VALUES: &str = "a pinned service did not get the values of its label";
+const NO_VALUES: &str = "a pinned service got an error";
 
 /// The documents of labelled revisions, by revision, environment and name. They never change.
 #[derive(Default)]
@@ -72,7 +74,7 @@ impl LabelledStates {
         reached: &mut Reached,
     ) -> Result<(), Violation> {
         let Some(origin) = origin else {
-            if service.get("flags").is_some() || service.spring().is_some() {
+            if service.read("flags").is_ok() || service.spring().is_ok() {
                 return Err(service.violation(WRONG_VALUES, "the label has no ancestor of it"));
             }
             reached.count("error for an environment that is newer than its label");
@@ -84,24 +86,35 @@ impl LabelledStates {
             let read = || documents::get(service.interval.tenant, name, &target, &when);
             self.0.entry((revision, origin.to_owned(), name)).or_insert_with(read).clone()
         };
-        if let Some(flags) = labelled("flags") {
-            service.check_flags(&flags, reached)?;
-        }
-        if origin != service.environment
-            && let Some(limits) = labelled("limits")
+        let is_in_label = origin == service.environment;
+        if let Some(flags) = labelled("flags")
+            && let Some(pinned) = service.get("flags", is_in_label)?
         {
-            service.check_limits(&documents::without_secrets("limits", limits), reached)?;
+            service.check_flags(&flags, &pinned, reached)?;
+        }
+        if let Some(limits) = labelled("limits") {
+            let pinned = service.get("limits", is_in_label)?;
+            if !is_in_label {
+                let limits = documents::without_secrets("limits", limits);
+                service.check_limits(&limits, pinned, reached)?;
+            } else if pinned.is_some() {
+                service.spring().map_err(|error| service.violation(NO_VALUES, &error))?;
+            }
         }
         Ok(())
     }
 }
 
 impl Service<'_> {
-    fn check_flags(&self, labelled: &Value, reached: &mut Reached) -> Result<(), Violation> {
-        let Some(pinned) = self.get("flags") else { return Ok(()) };
+    fn check_flags(
+        &self,
+        labelled: &Value,
+        pinned: &Value,
+        reached: &mut Reached,
+    ) -> Result<(), Violation> {
         for (flag, definition) in labelled["flags"].as_object().into_iter().flatten() {
             let is_on_now = self.interval.after.is_enabled(self.environment, flag);
-            match (is_enabled(labelled, flag), is_enabled(&pinned, flag)) {
+            match (is_enabled(labelled, flag), is_enabled(pinned, flag)) {
                 (Some(false), Some(true)) => {
                     return Err(self.violation("a flag that was off at a label is on", flag));
                 }
@@ -124,16 +137,20 @@ impl Service<'_> {
         Ok(())
     }
 
-    fn check_limits(&self, labelled: &Value, reached: &mut Reached) -> Result<(), Violation> {
-        if let Some(pinned) = self.get("limits").map(|it| documents::without_secrets("limits", it))
-        {
+    fn check_limits(
+        &self,
+        labelled: &Value,
+        pinned: Option<Value>,
+        reached: &mut Reached,
+    ) -> Result<(), Violation> {
+        if let Some(pinned) = pinned.map(|it| documents::without_secrets("limits", it)) {
             if pinned != *labelled {
                 return Err(self.violation(WRONG_VALUES, &format!("{labelled} -> {pinned}")));
             }
             reached.count("pinned values of an ancestor");
         }
 
-        let Some(response) = self.spring() else { return Ok(()) };
+        let Ok(response) = self.spring() else { return Ok(()) };
         let members = labelled.as_object().into_iter().flatten();
         for (name, value) in members.filter(|(_, value)| value.is_number()) {
             // The strongest source is first.
@@ -148,19 +165,34 @@ impl Service<'_> {
         Ok(())
     }
 
-    fn get(&self, name: &str) -> Option<Value> {
-        let target = json!({"environment": self.environment});
-        documents::get(self.interval.tenant, name, &target, &json!({"label": self.label}))
+    /// A document that the label has; `None` after a legitimate error.
+    fn get(&self, name: &str, is_in_label: bool) -> Result<Option<Value>, Violation> {
+        match self.read(name) {
+            Ok(response) => Ok(Some(serde_json::from_str(text(&response["body"])).unwrap())),
+            Err(error) if !is_in_label || lacks_secret(&error) => Ok(None),
+            Err(error) => Err(self.violation(NO_VALUES, &format!("{name}: {error}"))),
+        }
     }
 
-    fn spring(&self) -> Option<Value> {
+    fn read(&self, name: &str) -> Answer {
+        let target = json!({"environment": self.environment});
+        documents::read(self.interval.tenant, name, &target, &json!({"label": self.label}))
+    }
+
+    fn spring(&self) -> Answer {
         let line = format!("GET /spring/shop(_)limits/{}/{}", self.environment, self.label);
-        self.interval.tenant.request(&[], line, String::new()).ok()
+        self.interval.tenant.request(&[], line, String::new())
     }
 
     fn violation(&self, rule: &'static str, details: &str) -> Violation {
         Violation::new(rule, format!("{} at {}: {details}", self.environment, self.label))
     }
+}
+
+/// Whether an error is about a secret that was deleted, also for good, or has no value here.
+fn lacks_secret(error: &str) -> bool {
+    error.contains("refers to a secret that")
+        || error.contains("secret \"") && error.contains("does not exist")
 }
 
 fn without_switch(definition: &Value) -> Value {

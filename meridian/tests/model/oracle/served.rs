@@ -1,27 +1,25 @@
 //! While a kill switch holds, its readers keep their value and their flag, unless a request names
 //! that value or removes the flag.
 //!
-//! The promise has limits: readers of one kill switch that had different variants, and a file that
-//! changes the type of the variants. It also excludes references in variants and flags of all
-//! applications, which no sequence has.
+//! If several kill switches hold for a reader, the one in the highest layer decides. The promise
+//! excludes references in variants and flags of all applications, which no sequence has.
 
-use std::mem::discriminant;
+use serde_json::Value;
 
-use serde_json::{Value, json};
-
+use super::Violation;
 use super::ledger::Ledger;
-use super::stops::Stop;
+use super::stops::{Stop, overrides};
 use super::switches::Reader;
 use super::verdict::Interval;
 use super::view::{PRODUCTION, View};
-use super::{Violation, documents};
 use crate::api::text;
 use crate::reach::Reached;
 
-/// Judges one stop, as it was before and after the interval.
+/// Judges one stop, as it was before and after the interval. `held` are all stops before it.
 pub fn check(
     interval: &Interval<'_>,
     [earlier, later]: [&Stop; 2],
+    held: &[Stop],
     reached: &mut Reached,
 ) -> Result<(), Violation> {
     let Interval { before, after, ledger, .. } = interval;
@@ -32,9 +30,15 @@ pub fn check(
     for (environment, is_regional) in plain.into_iter().chain([("prod", true)]) {
         let reader = Reader::at(environment, (is_regional, is_regional));
         let is_held = earlier.covers(&reader, before) && later.covers(&reader, after);
-        if !is_held || !after.environments.contains_key(environment) {
+        let is_higher = |other: &Stop| {
+            other.switch.flag == *flag
+                && other.covers(&reader, before)
+                && overrides(&other.switch.place, &earlier.switch.place, before)
+        };
+        if !is_held || held.iter().any(is_higher) || !after.environments.contains_key(environment) {
             continue;
         }
+
         let value = |view| served(view, environment, is_regional, flag);
         let (Some(old), new) = (value(before), value(after)) else { continue };
         let variant = before.flag_field(environment, is_regional, flag, "off").map_or("", text);
@@ -50,14 +54,9 @@ pub fn check(
             continue;
         }
 
-        let has_other_type = new.as_ref().is_some_and(|new| {
-            !old.is_null() && !new.is_null() && discriminant(new) != discriminant(&old)
-        });
-        if !has_other_type && had_one_variant(interval, later) {
-            let new = new.map_or("no flag".to_owned(), |it| it.to_string());
-            let details = format!("for {reader}: {old} -> {new}, despite {later:?}");
-            return Err(Violation::new("the value of a stopped flag has changed", details));
-        }
+        let new = new.map_or("no flag".to_owned(), |it| it.to_string());
+        let details = format!("for {reader}: {old} -> {new}, despite {later:?}");
+        return Err(Violation::new("the value of a stopped flag has changed", details));
     }
     Ok(())
 }
@@ -69,7 +68,10 @@ fn served(view: &View, environment: &str, is_regional: bool, flag: &str) -> Opti
     }
     // The view has no evaluations for a region.
     let field = |name: &str| view.flag_field(environment, true, flag, name);
-    field(&format!("variants/{}", text(field("off")?))).cloned()
+    match field("off") {
+        Some(variant) => field(&format!("variants/{}", text(variant))).cloned(),
+        None => field("enabled").or(field("killed")).map(|_| Value::Null),
+    }
 }
 
 /// Whether a change writes a definition of the flag with another variant for "off".
@@ -103,20 +105,5 @@ fn names_value(ledger: &Ledger, id: &str, flag: &str, variant: &str) -> bool {
             Some(field) => field == "/off" || field == format!("/variants/{variant}"),
             None => false,
         }
-    })
-}
-
-/// Whether all readers of a stop had the same variant for "off", at its start and before now.
-fn had_one_variant(Interval { tenant, before, .. }: &Interval<'_>, stop: &Stop) -> bool {
-    let targets = documents::targets(&stop.switch.place, before);
-    [stop.revision, before.revision].into_iter().all(|revision| {
-        let when = json!({"revision": revision});
-        let documents = targets.iter().filter_map(|it| documents::get(tenant, "flags", it, &when));
-        let variant = |document: Value| {
-            let flag = &document["flags"][&stop.switch.flag];
-            Some((flag["off"].clone(), flag.get("variants")?[text(&flag["off"])].clone()))
-        };
-        let variants: Vec<_> = documents.filter_map(variant).collect();
-        variants.windows(2).all(|pair| pair[0] == pair[1])
     })
 }

@@ -44,7 +44,6 @@ pub struct Stop {
     change: String,
     /// The time of the ledger at which it took effect.
     time: u64,
-    pub revision: u64,
     /// The places whose readers may have the flag enabled.
     pub spared: Vec<String>,
 }
@@ -123,7 +122,7 @@ impl Stops {
             let revision = record.map_or(after.revision, |record| number(&record["revision"]));
             for (switch, spared) in new {
                 let (change, time) = (id.to_owned(), ledger.time);
-                self.standing.push(Stop { switch, change, time, revision, spared });
+                self.standing.push(Stop { switch, change, time, spared });
             }
             self.earlier.insert(revision, self.standing.clone());
         }
@@ -131,7 +130,7 @@ impl Stops {
         for later in &self.standing {
             let is_same = |it: &&Stop| it.switch == later.switch && it.change == later.change;
             if let Some(earlier) = held.iter().find(is_same) {
-                unless_ignored(served::check(interval, [earlier, later], reached))?;
+                unless_ignored(served::check(interval, [earlier, later], &held, reached))?;
             }
         }
 
@@ -332,7 +331,7 @@ pub fn stopped_by(edits: &[Value]) -> Vec<Switch> {
 }
 
 /// Whether the layer of one place is stronger than that of another.
-fn overrides(place: &str, other: &str, view: &View) -> bool {
+pub fn overrides(place: &str, other: &str, view: &View) -> bool {
     if let [Some(name), Some(ancestor)] = [place, other].map(|it| it.strip_prefix("environment/")) {
         return view.lineage(name)[1..].iter().any(|it| it == ancestor);
     }
