@@ -13,7 +13,7 @@ use crate::change::layer_order::{may_override, share_readers};
 use crate::change::set::Edit;
 use crate::change::switches::{self, parts_below};
 use crate::key::{self, Key};
-use crate::layer::Layer;
+use crate::layer::{Layer, Place};
 use crate::pointer::Pointer;
 use crate::reader::{Draft, Rows};
 use crate::resolve::Resolver;
@@ -58,7 +58,8 @@ pub(super) fn keep(draft: &mut Draft<'_, '_>, edits: &[Edit]) -> Result<(), Reje
 
         let [before, after] = [parts(&stored, switch)?, parts(draft, switch)?];
         let mut remnant = Remnant::decode(&stop.state.remnant);
-        let mut frozen = remnant.frozen.clone().unwrap_or_else(|| freeze(&before));
+        let held = remnant.frozen.clone().or(frozen_below(&stored, switch)?);
+        let mut frozen = held.unwrap_or_else(|| freeze(&before));
         let unchanged = frozen.clone();
         for (layer, path) in named {
             repeat(&mut frozen, layer, &path, &after);
@@ -175,6 +176,12 @@ fn served_path(part: &Value) -> Option<Pointer> {
     Some(Pointer::root().child("variants").child(name))
 }
 
+/// Whether a stop holds for all readers of a switch, and so decides their variant.
+pub(super) fn is_covered(draft: &Draft<'_, '_>, switch: &Switch) -> Result<bool, Rejection> {
+    let [covering, _] = stops_below(draft, switch)?;
+    Ok(!covering.is_empty())
+}
+
 /// The layers of an earlier state for a stop that a rollback repeats, if they serve something else
 /// than those after the rollback. `covers` says which layers it restores.
 pub(super) fn of_earlier_state(
@@ -245,29 +252,69 @@ pub(super) fn for_new_stop(draft: &Draft<'_, '_>, switch: &Switch, earlier: Remn
     }
 }
 
-/// The remnant of a stop that holds for all readers of a switch. A further stop for them takes it
-/// over, so that they keep their variant when the first one is lifted.
-pub(super) fn of_covering_stop(
-    draft: &Draft<'_, '_>,
-    switch: &Switch,
-) -> Result<Remnant, Rejection> {
+/// What the readers of a switch keep through stops so far. A further stop for them takes it over, so
+/// that they keep their variant when the first one is lifted.
+pub(super) fn inherited(draft: &Draft<'_, '_>, switch: &Switch) -> Result<Remnant, Rejection> {
+    let [covering, sparing] = stops_below(draft, switch)?;
+    let is_frozen = |remnant: &Remnant| remnant.frozen.is_some();
+    let mut found =
+        covering.iter().rfind(|it| is_frozen(it)).or(covering.last()).cloned().unwrap_or_default();
+
+    // Exempt readers get the present layers, but the lower stop will cover them, too.
+    if !is_frozen(&found) && sparing.iter().any(is_frozen) {
+        found = for_new_stop(draft, switch, found);
+        let frozen = Remnant { frozen: Some(freeze(&parts(draft, switch)?)), ..found.clone() };
+        if frozen.encode().len() <= FROZEN_BYTES_MAX {
+            found = frozen;
+        }
+    }
+    Ok(found)
+}
+
+/// The frozen layers of the highest stop that holds for all readers of a switch.
+fn frozen_below(draft: &Draft<'_, '_>, switch: &Switch) -> Result<Option<FrozenLayers>, Rejection> {
+    let [covering, _] = stops_below(draft, switch)?;
+    Ok(covering.into_iter().rev().find_map(|remnant| remnant.frozen))
+}
+
+/// The remnants of the stops in the layer of a switch and below it, lowest first: of those that hold
+/// for its readers, and of those that spare them.
+fn stops_below(draft: &Draft<'_, '_>, switch: &Switch) -> Result<[Vec<Remnant>; 2], Rejection> {
     let (resolver, all) =
         (Resolver::new(draft), SwitchRow::all(draft, switch.layer.application.as_ref())?);
+
     let includes =
         |low: &Layer| *low == switch.layer || may_override(&resolver, &switch.layer, low);
-    let covers = |stop: &&SwitchRow| {
-        stop.switch.flag == switch.flag
-            && stop.switch.layer.application == switch.layer.application
-            && stop.state.is_stop()
-            && includes(&stop.switch.layer)
-            && (stop.switch == *switch || !stop.spared(&all).any(includes))
-    };
 
-    let nearest = all
-        .iter()
-        .filter(covers)
-        .max_by_key(|stop| (stop.switch == *switch, stop.state.remnant.len()));
-    Ok(nearest.map(|stop| Remnant::decode(&stop.state.remnant)).unwrap_or_default())
+    // An exempt environment has only some of the readers of a region or of labels.
+    let is_environment = |layer: &Layer| matches!(layer.place, Place::Environment(_));
+    let exempts =
+        |low: &Layer| includes(low) && (is_environment(&switch.layer) || !is_environment(low));
+
+    let is_below = |row: &&SwitchRow| {
+        row.switch.flag == switch.flag && row.state.is_stop() && includes(&row.switch.layer)
+    };
+    let mut stops: Vec<&SwitchRow> = all.iter().filter(is_below).collect();
+    stops.sort_by_cached_key(|stop| {
+        let Layer { application, place, .. } = &stop.switch.layer;
+        let depth = match place {
+            Place::Environment(name) => resolver.lineage(Some(name)).map_or(0, |it| it.len()),
+            Place::Defaults => 0,
+            _ => usize::MAX,
+        };
+        (depth, application.is_some(), stop.switch == *switch)
+    });
+
+    let remnant = |stop: &&SwitchRow| {
+        let mut remnant = Remnant::decode(&stop.state.remnant);
+        // An application can have its own variant for a flag that all share.
+        remnant.fallback.take_if(|_| stop.switch.layer.application != switch.layer.application);
+        remnant
+    };
+    let (sparing, covering): (Vec<&SwitchRow>, Vec<_>) = stops
+        .into_iter()
+        .partition(|stop| stop.switch != *switch && stop.spared(&all).any(exempts));
+    Ok([covering, sparing].map(|stops| stops.iter().map(remnant).collect()))
 }
 
 /// Gives a stop another remnant. It keeps its author and its time.

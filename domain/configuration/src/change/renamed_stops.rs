@@ -98,23 +98,39 @@ fn former_name(
 
     for stamp in stamps.into_iter().take(WRITES_MAX) {
         let Ok(entry) = history::find_unloaded(reader, &stamp.change) else { continue };
-        let Some(item) = entry.record.item(&key.encode()) else { continue };
+        // A directory often replaces one flag by another with the same definition.
+        let item = entry.record.item(&key.encode()).filter(|_| entry.record.owner.is_empty());
+        let Some(item) = item else { continue };
         let item = layer_states::load_item(reader.view(), item)?;
         let [before, after] =
             [&item.before, &item.after].map(|state| Value::decode(state.as_ref()?).ok());
 
         let [removed, added] = exchanged([before.as_ref(), after.as_ref()]).map(Vec::from_iter);
-        let field = |side: &Option<Value>, flag: &str, name: &str| {
-            side.as_ref()?.step("flags")?.step(flag)?.step(name).cloned()
+        let flag = |side: &Option<Value>, name: &str| {
+            Some(without_seeds(side.as_ref()?.step("flags")?.step(name)?))
         };
         if let ([old], [new]) = (removed.as_slice(), added.as_slice())
             && **new == *switch.flag
-            && ["variants", "default", "off"]
-                .iter()
-                .all(|it| field(&before, old, it) == field(&after, new, it))
+            && flag(&before, old) == flag(&after, new)
         {
             return Ok(Some((*old).into()));
         }
     }
     Ok(None)
+}
+
+/// A renaming adds seeds to a definition, so that its users keep their variants.
+fn without_seeds(value: &Value) -> Value {
+    match value {
+        Value::List(all) => Value::List(all.iter().map(without_seeds).collect()),
+        Value::Object(members) => {
+            let mut found = members.clone();
+            for (name, member) in members {
+                found.set(name, without_seeds(member));
+            }
+            found.remove("seed");
+            Value::Object(found)
+        }
+        other => other.clone(),
+    }
 }

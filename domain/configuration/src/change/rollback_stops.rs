@@ -66,7 +66,10 @@ pub(super) fn plan(
         };
         let Some(holding) = present.iter().find(holds) else {
             let mut remnant = Remnant::decode(&stop.state.remnant);
-            if remnant.frozen.is_none() {
+            if kept_variants::is_covered(&Draft::over(reader), &switch)? {
+                // These readers keep the value that a present stop gives them.
+                remnant.frozen = None;
+            } else if remnant.frozen.is_none() {
                 remnant.frozen = kept_variants::of_earlier_state(&past, &switch, covers)?;
             }
             let state = SwitchState { order, remnant: remnant.encode(), ..stop.state.clone() };

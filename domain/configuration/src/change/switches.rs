@@ -72,7 +72,7 @@ pub(super) fn apply(
     let own = all.iter().find(|row| row.switch == switch);
 
     if value == Some(&switch.field.value(false)) {
-        let earlier = kept_variants::of_covering_stop(draft, &switch)?;
+        let earlier = kept_variants::inherited(draft, &switch)?;
 
         // The switch of a misspelt flag is rejected as an incomplete definition.
         let is_known = own.is_some() || earlier != Remnant::default();

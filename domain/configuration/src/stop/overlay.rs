@@ -4,8 +4,7 @@
 //! document need nothing of their own for them.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -228,15 +227,17 @@ fn present_choice(present: Option<&Value>, parts: &[&Value]) -> Option<Value> {
     (value.is_some() && own != Some(name) && !releases).then(|| choosing(Some(name)))
 }
 
-/// Lets the highest stop of each flag decide its variant. It has taken over the frozen layers of a
-/// lower one, unless its readers were exempt from that, and so never got its variant.
-fn keep_highest_variants(lowest_first: Vec<&mut InForce<'_>>) {
-    let mut is_frozen_above = BTreeMap::new();
+/// Lets the highest stop with frozen layers decide the variant of each flag. It has taken them over
+/// from a lower one, unless its readers were exempt from that, and so never got its variant.
+fn keep_highest_variants(mut lowest_first: Vec<&mut InForce<'_>>) {
+    lowest_first.sort_by_key(|stop| stop.is_frozen);
+    let mut decided = BTreeSet::new();
     for stop in lowest_first.into_iter().rev() {
-        match is_frozen_above.entry(&*stop.row.switch.flag) {
-            Entry::Vacant(highest) => drop(highest.insert(stop.is_frozen)),
-            Entry::Occupied(above) if *above.get() || stop.is_frozen => stop.addition = None,
-            Entry::Occupied(_) => {}
+        let flag = &*stop.row.switch.flag;
+        if decided.contains(flag) {
+            stop.addition = None;
+        } else if stop.is_frozen {
+            decided.insert(flag);
         }
     }
 }

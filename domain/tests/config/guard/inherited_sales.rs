@@ -13,14 +13,17 @@ fn the_end_keeps_its_approval_if_other_values_refer_to_it_with_or_without_its_st
     {
         let mut fixture = ConfigFixture::with_sample_data();
         fixture.tenant.level = level::NEWEST;
-        let defaults = format!(r#"{{"off":0,"shown":"{reference}"}}"#);
+        let defaults =
+            format!(r#"{{"off":0,"shown":"{reference}","host":"a","url":"${{ref:#/host}}"}}"#);
         fixture.commit("ann", vec![content("shop/sale@defaults", &defaults)]).unwrap();
         fixture.protect(1);
         let usual = fixture.get("shop/sale", "prod").unwrap();
 
         for (name, hours, value) in [("end", 2, "0"), ("start", 1, "30")] {
             let not_before_ms = fixture.tenant.now_ms + hours * HOUR_MS;
-            let edits = vec![path(PROD, "/off", value)];
+            // The end also states a value that the start leaves alone.
+            let mut edits = vec![path(PROD, "/off", value)];
+            edits.extend((name == "end").then(|| path(PROD, "/host", r#""a""#)));
             let set = ChangeSet { not_before_ms, ..ChangeSet::new(change_id(name), edits) };
             fixture.operation("ann", ChangeOperation::Propose(set)).unwrap();
             fixture.approve_plan("bob", name);

@@ -204,23 +204,25 @@ impl Tally {
         }
         let (mut tally, mut counted) = (Self::default(), BTreeSet::new());
         let after = Resolver::new(draft);
+
+        // Approvers have also seen the end of a sale for the values whose start has not happened.
+        let mut ahead = Impact { anticipated: impact.anticipated.clone(), ..Impact::default() };
+        if ahead.anticipated.is_empty() {
+            let (set, before) = (&waiting.set, WriteStamp { at_ms: 0, ..waiting.stamp() });
+            let reader = RowReader::of(view);
+            scheduled_end::anticipate(&mut ahead, &reader, set, &before, AFFECTED_VALUES_MAX).ok();
+        }
+
         for (environment, _) in &restrictions.approvals {
             let scope = Scope::of(draft, impact, environment)?;
             // Approvals from before level 6 know only the values.
             let of_values = digest(impact, &waiting.set, environment, &|_| true);
-            let present = with_results(
-                of_values,
-                approved_results(&after, impact, &waiting.set, environment),
-            );
+            let results = approved_results(&after, impact, &waiting.set, environment);
+            let of_sale =
+                digest_with(impact, &ahead.anticipated, &waiting.set, environment, &|_| true);
+            let [present, of_sale] =
+                [of_values, of_sale].map(|it| with_results(it, results.clone()));
             let parents = lineage(draft, environment)?;
-
-            // The end of a sale whose start has not happened does less than its approvers have seen.
-            let is_idle = waiting::scheduled_paths(&waiting.set).count() == waiting.set.edits.len()
-                && impact.secrets.is_empty()
-                && !impact.is_partial
-                && impact.effects.is_empty()
-                && impact.anticipated.is_empty();
-
             for Approval { approver, .. } in &valid {
                 // Approvals of earlier versions have no digest. An environment that was created since then has that of its parent.
                 let records = waiting.seen.iter().filter(|seen| seen.approver == *approver);
@@ -233,13 +235,14 @@ impl Tally {
                 // the flag is enabled, although the plan for that has shown the smaller share.
                 let is_harmless = digests.next() == Some(Some(Some(of_values)))
                     && flag_digest::changes_no_result(impact, environment);
-                let is_same = [present, of_values].iter().any(|it| seen == Some(Some(*it)));
+                let is_same =
+                    [present, of_values, of_sale].iter().any(|it| seen == Some(Some(*it)));
                 let permits = |rights: &_| scope.is_allowed(rights, Verb::Approve);
                 let why = if seen == Some(None)
                     || !reauthorization::has_rights(view, held, approver, &permits, now_ms)?
                 {
                     "may not approve everything that changes there"
-                } else if !(is_same || is_harmless || is_idle && seen.is_some()) {
+                } else if !is_same && !is_harmless {
                     "has seen another effect there, and has to approve again"
                 } else {
                     *tally.counts.entry(environment.clone()).or_default() += 1;
@@ -320,9 +323,20 @@ fn digest(
     environment: &Environment,
     is_shown: &dyn Fn(&Effect) -> bool,
 ) -> Digest {
+    digest_with(impact, &impact.anticipated, set, environment, is_shown)
+}
+
+/// As [`digest`], with other anticipated effects than those of the impact.
+fn digest_with(
+    impact: &Impact,
+    anticipated: &[Effect],
+    set: &ChangeSet,
+    environment: &Environment,
+    is_shown: &dyn Fn(&Effect) -> bool,
+) -> Digest {
     let is_here = |place: &Option<Environment>| place.as_ref() == Some(environment);
     let mut found: BTreeMap<_, Vec<&Target>> = BTreeMap::new();
-    let effects = impact.effects.iter().chain(&impact.anticipated);
+    let effects = impact.effects.iter().chain(anticipated);
     for effect in effects.filter(|it| is_here(&it.target.environment) && is_shown(it)) {
         for Difference { pointer, after, .. } in effect.differences() {
             if effect.label.is_some() || !is_scheduled_value(set, effect, &pointer, after.as_ref())

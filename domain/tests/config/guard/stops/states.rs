@@ -131,6 +131,11 @@ fn undoing_a_renaming_stops_the_old_name_and_no_other_flag() {
     let stop = path(PROD, "/flags/till/enabled", "false");
     for is_revert in [false, true] {
         let mut fixture = ConfigFixture::with_enabled_flags();
+        fixture.edit(vec![path(
+            DEFAULTS,
+            "/flags/pay/rules",
+            r#"[{"name":"a","percent":5,"serve":"on"}]"#,
+        )]);
         fixture.set_label("good");
         let renaming = Copying {
             from: name("pay"),
@@ -162,6 +167,19 @@ fn undoing_a_renaming_stops_the_old_name_and_no_other_flag() {
         fixture.edit(vec![edit]);
     }
     assert_eq!(fixture.readers(), EVERYBODY);
+
+    // Nor is a file that replaces a flag by another one.
+    for (owner, fields) in [("files", ""), ("", r#""description":"Another feature","#)] {
+        let mut fixture = ConfigFixture::with_enabled_flags();
+        let flag = FLAG.replacen('{', &format!("{{{fields}"), 1);
+        let file = content(DEFAULTS, &format!(r#"{{"flags":{{"till":{flag},"other":{FLAG}}}}}"#));
+        let set =
+            ChangeSet { owner: owner.into(), ..ChangeSet::new(change_id("merged"), vec![file]) };
+        fixture.operation("ann", ChangeOperation::Commit(set)).unwrap();
+        fixture.edit(vec![path(PROD, "/flags/till/enabled", "false")]);
+        fixture.edit(vec![revert(change_id("merged"))]);
+        assert_eq!(fixture.readers(), EVERYBODY, "{owner}");
+    }
 }
 
 #[test]

@@ -230,6 +230,39 @@ fn an_export_has_a_stop_for_all_applications_and_names_those_that_it_lacks() {
 }
 
 #[test]
+fn a_further_stop_keeps_the_variant_of_a_lower_one() {
+    let (old, new) = (engine(&[("old", "v1"), ("new", "v2")]), engine(&[("new", "v2")]));
+    let killed = |at| path(at, "/flags/pay/killed", "true");
+    let good = When::Label(label("good"));
+    let sequences = [
+        // A rollback repeats a stop that had another variant.
+        vec![
+            new.clone(),
+            off(PROD),
+            Edit::SetLabel { name: label("good"), revision: 0 },
+            unset(PROD, SWITCH),
+            old.clone(),
+            killed(DEFAULTS),
+            Edit::Restore { to: good, application: None, scope: Scope::Values },
+            engine(&[("new", "v3")]),
+        ],
+        vec![old.clone(), off(PROD), on(CHILD), new.clone(), off(REGION)],
+        vec![old, killed("*/flags@defaults"), new, off(PROD), engine(&[("new", "v3")])],
+    ];
+    for (number, sequence) in sequences.into_iter().enumerate() {
+        let mut fixture = ConfigFixture::with_enabled_flags();
+        for edit in sequence {
+            fixture.edit(vec![edit]);
+        }
+        let flags = fixture.get_at("shop/flags", &target("prod", "eu"), When::Now).unwrap();
+        assert!(
+            flags.contains(r#""off":"old""#) && flags.contains(r#""old":"v1""#),
+            "{number}: {flags}"
+        );
+    }
+}
+
+#[test]
 fn a_rollback_keeps_the_variant() {
     let mut fixture = ConfigFixture::with_enabled_flags();
     fixture.edit(vec![engine(&[("old", "1000"), ("new", "v2")])]);
