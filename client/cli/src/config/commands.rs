@@ -379,11 +379,10 @@ pub(super) async fn list(client: &Client, out: &mut Out, application: &str) -> R
 pub(super) async fn compare(
     client: &Client,
     out: &mut Out,
-    requests: [api::GetConfigRequest; 2],
+    [before, after]: [api::GetConfigRequest; 2],
 ) -> Result<(), Failure> {
-    let [before, after] = at_labelled_revisions(client, requests).await;
-    let before = client.config_get(before).await;
-    let after = client.config_get(after).await;
+    let before = get_state(client, before).await;
+    let after = get_state(client, after).await;
     match (before, after) {
         (Ok(before), Ok(after)) => show_differences(out, Some(&before.body), Some(&after.body)),
         (Ok(before), Err(error)) if is_document_missing(&error) => {
@@ -425,21 +424,25 @@ fn show_differences(
     out.show(&json, |out| show::differences(out, &all))
 }
 
-/// Replaces labels by their revisions. Readers of a label also get later kill switches, so a diff
-/// would hide these. A label that the caller may not list stays.
-async fn at_labelled_revisions(
+/// Reads a document for a diff. Readers of a label also get later kill switches, which the diff must
+/// show, so flags are read at the labelled revision if the caller may list it.
+async fn get_state(
     client: &Client,
-    mut requests: [api::GetConfigRequest; 2],
-) -> [api::GetConfigRequest; 2] {
-    for when in requests.iter_mut().filter_map(|request| request.when.as_mut()?.when.as_mut()) {
-        if let api::When::Label(name) = when
-            && let Ok(listed) = client.config_labels(api::ListLabelsRequest {}).await
-            && let Some(label) = listed.labels.iter().find(|label| label.name == *name)
-        {
-            *when = api::When::Revision(label.revision);
+    request: api::GetConfigRequest,
+) -> Result<api::GetConfigResponse, meridian_client::Error> {
+    if let Some(api::When::Label(name)) = request.when.as_ref().and_then(|it| it.when.as_ref())
+        && request.document == meridian_domain::flags::DOCUMENT
+        && let Ok(listed) = client.config_labels(api::ListLabelsRequest {}).await
+        && let Some(label) = listed.labels.iter().find(|label| label.name == *name)
+    {
+        let when = Some(api::ConfigWhen { when: Some(api::When::Revision(label.revision)) });
+        match client.config_get(api::GetConfigRequest { when, ..request.clone() }).await {
+            // Only the label has values for a newer environment.
+            Err(error) if error.missing() == Some("environment") => {}
+            answer => return answer,
         }
     }
-    requests
+    client.config_get(request).await
 }
 
 #[cfg(test)]

@@ -169,6 +169,7 @@ fn has_schedule(change: &api::WaitingChange, wanted_ms: u64) -> bool {
     let held_ms = change.not_before_unix_ms;
     let delays = [held_ms.checked_sub(change.unix_ms), wanted_ms.checked_sub(unix_ms())];
     wanted_ms == 0
+        || wanted_ms == ChangeSet::WHEN_APPROVED && held_ms != 0
         || wanted_ms == held_ms
         || matches!(delays, [Some(held), Some(wanted)] if held.abs_diff(wanted) <= TOLERANCE_MS)
 }
