@@ -68,7 +68,8 @@ pub(super) fn keep(draft: &mut Draft<'_, '_>, edits: &[Edit]) -> Result<(), Reje
         if frozen != unchanged || remnant.frozen.is_none() && frozen != freeze(&after) {
             // A stop can be older than its flag, whose first definition then decides.
             let is_defined = !before.is_empty() || remnant != Remnant::default();
-            remnant.frozen = is_defined.then_some(frozen);
+            let is_removed = after.is_empty() && frozen.is_empty();
+            remnant.frozen = (is_defined && !is_removed).then_some(frozen);
             if remnant.encode().len() > FROZEN_BYTES_MAX {
                 remnant.frozen = None;
             }
