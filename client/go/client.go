@@ -29,7 +29,7 @@ import (
 )
 
 // Version is the version of this package.
-const Version = "0.4.0"
+const Version = "0.5.0"
 
 // closeTimeout limits how long Close waits for callbacks, and for the last report.
 const closeTimeout = 2 * time.Second

@@ -5,7 +5,7 @@ go 1.25.0
 replace git.example.com/meridian.git/client/go => ../
 
 require (
-	git.example.com/meridian.git/client/go v0.4.0
+	git.example.com/meridian.git/client/go v0.5.0
 	github.com/launchdarkly/go-sdk-common/v3 v3.6.0
 	github.com/launchdarkly/go-server-sdk/v7 v7.15.4
 )

@@ -3,7 +3,7 @@ module git.example.com/meridian.git/client/go/openfeature
 go 1.25.0
 
 require (
-	git.example.com/meridian.git/client/go v0.4.0
+	git.example.com/meridian.git/client/go v0.5.0
 	github.com/open-feature/go-sdk v1.17.0
 	github.com/open-feature/go-sdk-contrib/providers/ofrep v0.1.7
 )

@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.meridian</groupId>
   <artifactId>meridian-config-conformance</artifactId>
-  <version>0.4.0</version>
+  <version>0.5.0</version>
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
@@ -14,19 +14,19 @@
     <dependency>
       <groupId>io.meridian</groupId>
       <artifactId>meridian-config-openfeature</artifactId>
-      <version>0.4.0</version>
+      <version>0.5.0</version>
     </dependency>
     <!-- Not needed. It shows that builds which name this artifact still work. -->
     <dependency>
       <groupId>io.meridian</groupId>
       <artifactId>meridian-config-evaluator</artifactId>
-      <version>0.4.0</version>
+      <version>0.5.0</version>
     </dependency>
     <!-- For the checks with Spring Boot, which use the libraries of this build. -->
     <dependency>
       <groupId>io.meridian</groupId>
       <artifactId>meridian-config-spring-boot-starter</artifactId>
-      <version>0.4.0</version>
+      <version>0.5.0</version>
     </dependency>
     <dependency>
       <groupId>com.fasterxml.jackson.core</groupId>

@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.meridian</groupId>
   <artifactId>meridian-config</artifactId>
-  <version>0.4.0</version>
+  <version>0.5.0</version>
   <name>Meridian client</name>
   <description>Live configuration, secrets and feature flags from Meridian</description>
   <licenses>

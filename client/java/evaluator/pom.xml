@@ -4,7 +4,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.meridian</groupId>
   <artifactId>meridian-config-evaluator</artifactId>
-  <version>0.4.0</version>
+  <version>0.5.0</version>
   <name>Meridian evaluator for flags</name>
   <licenses>
     <license>
@@ -21,7 +21,7 @@
     <dependency>
       <groupId>io.meridian</groupId>
       <artifactId>meridian-config</artifactId>
-      <version>0.4.0</version>
+      <version>0.5.0</version>
     </dependency>
   </dependencies>
   <build>

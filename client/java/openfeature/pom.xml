@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.meridian</groupId>
   <artifactId>meridian-config-openfeature</artifactId>
-  <version>0.4.0</version>
+  <version>0.5.0</version>
   <name>Meridian provider for OpenFeature</name>
   <licenses>
     <license>
@@ -20,7 +20,7 @@
     <dependency>
       <groupId>io.meridian</groupId>
       <artifactId>meridian-config</artifactId>
-      <version>0.4.0</version>
+      <version>0.5.0</version>
     </dependency>
     <dependency>
       <groupId>dev.openfeature</groupId>

@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.meridian</groupId>
   <artifactId>meridian-config-spring-boot-starter</artifactId>
-  <version>0.4.0</version>
+  <version>0.5.0</version>
   <name>Meridian starter for Spring Boot</name>
   <licenses>
     <license>
@@ -20,13 +20,13 @@
     <dependency>
       <groupId>io.meridian</groupId>
       <artifactId>meridian-config</artifactId>
-      <version>0.4.0</version>
+      <version>0.5.0</version>
     </dependency>
     <!-- The application chooses the versions of these, and whether it has flags, validation and health checks. -->
     <dependency>
       <groupId>io.meridian</groupId>
       <artifactId>meridian-config-openfeature</artifactId>
-      <version>0.4.0</version>
+      <version>0.5.0</version>
       <scope>provided</scope>
     </dependency>
     <dependency>

@@ -188,7 +188,7 @@ spec:
           value: 'true'
         - name: MERIDIAN_TRUSTED_CA_FILE
           value: /etc/meridian/tls/ca.crt
-        image: meridian:0.4.0
+        image: meridian:0.5.0
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:

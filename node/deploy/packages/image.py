@@ -1,7 +1,7 @@
 """The container image, as an archive with the layout of the Open Container Initiative.
 
-    skopeo copy oci-archive:meridian-0.4.0-linux-amd64.oci.tar docker://registry.example.com/meridian:0.4.0
-    podman load --input meridian-0.4.0-linux-amd64.oci.tar
+    skopeo copy oci-archive:meridian-0.5.0-linux-amd64.oci.tar docker://registry.example.com/meridian:0.5.0
+    podman load --input meridian-0.5.0-linux-amd64.oci.tar
 
 It has the program, the libraries that it needs and the certificate authorities, both from this host, and no shell.
 """

@@ -28,7 +28,7 @@ import java.util.concurrent.atomic.AtomicLong;
  */
 public final class MeridianClient implements AutoCloseable {
   /** The version of this library. */
-  public static final String VERSION = "0.4.0";
+  public static final String VERSION = "0.5.0";
 
   private static final long CLOSE_MILLIS = 2_000;
 
