@@ -8,6 +8,7 @@ import subprocess
 import sys
 import threading
 import time
+from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -198,6 +199,18 @@ class Adapter:
     def connections(self) -> list[int]:
         """The ports to which the adapter has open connections."""
         return [port for _, port in self._established()]
+
+    def answer_counting(self, number: int, seconds: float) -> tuple[dict[str, Any], int]:
+        """Waits for an answer. Also returns the highest number of connections to one port that was seen meanwhile."""
+        most, deadline = 0, time.monotonic() + seconds * PATIENCE
+        while not self._has_ended and time.monotonic() < deadline:
+            # Sampled once more after the answer, because a short burst can fall between two samples.
+            is_last = self.has_answered(number)
+            most = max([most, *Counter(self.connections()).values()])
+            if is_last:
+                break
+            time.sleep(0.1)
+        return self.answer(number, 0.0), most
 
     def sockets(self) -> set[str]:
         """Identifies the open connections."""

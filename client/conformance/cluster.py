@@ -1,6 +1,7 @@
 """Real members for the scenarios, with the faults that can happen to them."""
 
 import json
+import ssl
 import sys
 import time
 import uuid
@@ -127,6 +128,16 @@ class Cluster:
     @property
     def endpoints(self) -> str:
         return ",".join(member.url for member in self.members)
+
+    def use_tls(self, folder: Path) -> None:
+        """Creates a CA, ``ca.pem``, and a certificate for the client ports. It applies from the next start on."""
+        for arguments in (["authority"], ["member", "127.0.0.1", "member.test"]):
+            self.store.run("certificate", *arguments, "--directory", str(folder))
+
+        for member in self.members:
+            member.flags += [f"--cert-file={folder / '127.0.0.1.pem'}", f"--key-file={folder / '127.0.0.1-key.pem'}"]
+            member.tls = ssl.create_default_context(cafile=folder / "ca.pem")
+            member.environment["MERIDIAN_CACERT"] = str(folder / "ca.pem")
 
     def start(self) -> None:
         """Starts all members and waits until they serve requests."""

@@ -92,10 +92,13 @@ class Clusters:
         flags: tuple[str, ...] = (),
         program: Path | None = None,
         has_relays: bool | None = None,
+        certificates: Path | None = None,
     ) -> Cluster:
-        """New members for one scenario."""
+        """New members for one scenario. With a folder for their certificates, they use TLS."""
         cluster = Cluster(program or self.program, self.scratch / name, size, self.ports, flags, has_relays)
         self._all.append(cluster)
+        if certificates:
+            cluster.use_tls(certificates)
         cluster.start()
         cluster.store.prepare()
         return cluster
@@ -166,9 +169,11 @@ class Run:
         flags: tuple[str, ...] = (),
         program: Path | None = None,
         has_relays: bool | None = None,
+        certificates: Path | None = None,
     ) -> Cluster:
         """New members, for scenarios that stop them."""
-        cluster = self.clusters.create(f"{self.application}-{len(self._own)}", size, flags, program, has_relays)
+        name = f"{self.application}-{len(self._own)}"
+        cluster = self.clusters.create(name, size, flags, program, has_relays, certificates)
         self._own.append(cluster)
         self.finally_call(cluster.close)
         self._prepared(cluster.store, value)

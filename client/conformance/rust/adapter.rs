@@ -7,6 +7,9 @@
 
 mod flags;
 mod keys;
+mod load;
+mod locks;
+mod ranges;
 mod values;
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -60,6 +63,9 @@ fn configuration(client: &Client, command: &Value) -> Configuration {
 }
 
 fn client() -> Result<Client, Error> {
+    if std::env::var_os("CONFORMANCE_LOAD").is_some() {
+        return Client::from_env();
+    }
     // Further connections are opened from time to time, and each has tasks, which `count` would count.
     Client::from_env_with(Options { connections: 1, ..Options::default() })
 }
@@ -120,6 +126,9 @@ impl Adapter {
             ("clock", _) => {
                 let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
                 json!({"unix_ms": since.as_millis() as u64})
+            }
+            ("load", Some(client)) => {
+                load::run(client, self.values.clone(), &mut self.providers, command).await
             }
             ("cycle", _) => cycle(command).await?,
             (_, Some(client)) => self.store.answer(&client, command).await?,

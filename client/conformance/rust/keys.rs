@@ -1,25 +1,30 @@
-//! Keys: reads, writes, live maps, leases and registrations.
+//! Keys: reads, writes, live maps, watches, leases and registrations.
 
 use std::collections::HashMap;
 use std::time::Duration;
 
 use meridian_client::{
-    Client, Error, Event, KeyBatch, KeyValue, Keys, Lease, LiveKeys, Registration,
-    RegistrationState,
+    Client, Error, Event, KeyValue, Keys, Lease, LiveKeys, Registration, RegistrationState,
 };
 use serde_json::{Map, Value, json};
 use tokio::task::JoinHandle;
 
-use crate::{print, text};
+use crate::locks::{self, Holder};
+use crate::{print, ranges, text};
 
 /// What a command has opened. Tasks write its events.
 enum Opened {
     Map(LiveKeys, JoinHandle<()>),
     Lease(Lease, JoinHandle<()>),
+    /// A lease without renewal, which stays when it is closed.
+    Expiring(Lease),
     Registration(Registration),
+    Holder(Holder),
+    /// A watch or an observer of an election.
+    Task(JoinHandle<()>),
 }
 
-/// The open maps, leases and registrations by their id.
+/// Everything that is open, by its id.
 #[derive(Default)]
 pub struct Store(HashMap<String, Opened>);
 
@@ -27,21 +32,27 @@ fn shown(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-fn entry(kv: &KeyValue) -> Value {
+pub fn entry(kv: &KeyValue) -> Value {
     let (key, value) = (shown(&kv.key), shown(&kv.value));
     json!({"key": key, "value": value, "revision": kv.mod_revision, "version": kv.version})
 }
 
-fn batch_line(id: &str, batch: &KeyBatch) -> Value {
-    let events = batch.events.iter().map(|event| {
-        let (kind, value) = match event {
-            Event::Put { kv, .. } => ("put", Some(shown(&kv.value))),
-            Event::Delete { .. } => ("delete", None),
+fn batch_line(id: &str, events: &[Event], revision: i64, reset: bool) -> Value {
+    let events = events.iter().map(|event| {
+        let (kind, value, previous) = match event {
+            Event::Put { kv, prev_kv } => ("put", Some(shown(&kv.value)), prev_kv),
+            Event::Delete { prev_kv, .. } => ("delete", None, prev_kv),
         };
-        json!({"type": kind, "key": shown(event.key()), "value": value, "revision": event.revision()})
+        json!({
+            "type": kind,
+            "key": shown(event.key()),
+            "value": value,
+            "previous": previous.as_ref().map(|kv| shown(&kv.value)),
+            "revision": event.revision(),
+        })
     });
-    let (events, reset) = (events.collect::<Vec<_>>(), batch.reset.is_some());
-    json!({"event": "keys", "id": id, "revision": batch.revision, "reset": reset, "events": events})
+    let events: Vec<Value> = events.collect();
+    json!({"event": "keys", "id": id, "revision": revision, "reset": reset, "events": events})
 }
 
 fn ttl(command: &Value) -> Duration {
@@ -60,7 +71,8 @@ impl Store {
             }
             "kv_put" => {
                 let lease = match self.0.get(text(command, "lease")) {
-                    Some(Opened::Lease(lease, _)) => lease.id(),
+                    Some(Opened::Lease(lease, _) | Opened::Expiring(lease)) => lease.id(),
+                    _ if command["ttl"].is_number() => client.grant(ttl(command)).await?.id(),
                     _ => 0,
                 };
                 let written = client.put(key, value).lease(lease).await?;
@@ -76,6 +88,8 @@ impl Store {
                 json!({"deleted": count})
             }
             "kv_list" => list(client, key, command["page"].as_i64().unwrap_or(1_000)).await?,
+            "kv_range" => ranges::range(client, command).await?,
+            "kv_count" => ranges::count(client, command).await?,
             "kv_swap" => {
                 let expected = command["expected"].as_i64().unwrap_or_default();
                 let swap = client.compare_and_swap(key, expected, value).await?;
@@ -90,15 +104,64 @@ impl Store {
                 self.watch(text(command, "id").into(), opening.await?)
             }
             "keys" => self.content(text(command, "id")),
+            "lease" if command["renew"] == false => {
+                self.add(command, Opened::Expiring(client.grant(ttl(command)).await?))
+            }
             "lease" => self.keep(text(command, "id").into(), client.grant(ttl(command)).await?),
             "register" => {
                 let registration = client.register(key, value, ttl(command)).await?;
-                self.0.insert(text(command, "id").into(), Opened::Registration(registration));
-                json!({})
+                self.add(command, Opened::Registration(registration))
             }
             "registration" => self.registration(text(command, "id")),
-            _ => json!({"unsupported": true}),
+            "watch_after" => self.add(command, Opened::Task(watch_after(client, command).await?)),
+            _ => self.answer_about_locks(client, command).await?,
         })
+    }
+
+    async fn answer_about_locks(
+        &mut self,
+        client: &Client,
+        command: &Value,
+    ) -> Result<Value, Error> {
+        let unsupported = json!({"unsupported": true});
+        Ok(match text(command, "command") {
+            "lock" | "campaign" if command["timeout"].is_null() => {
+                let holder = Holder::acquire(client, command).await?;
+                let token = holder.token;
+                self.add(command, Opened::Holder(holder));
+                json!({"token": token})
+            }
+            "proclaim" => match self.holder(command) {
+                Some(holder) => holder.proclaim(text(command, "value")).await?,
+                None => unsupported,
+            },
+            "leader" => {
+                let leader = client.election(text(command, "key")).leader().await?;
+                json!({"entry": leader.as_ref().map(entry)})
+            }
+            "observe" => self.add(command, Opened::Task(locks::observe(client, command))),
+            "kv_transaction" => {
+                // The adapter has only the condition `held`.
+                let when = command["when"].as_array().into_iter().flatten();
+                match when.map(|given| Some(self.holder(given)?.held.clone())).collect() {
+                    Some(conditions) => ranges::transaction(client, conditions, command).await?,
+                    None => unsupported,
+                }
+            }
+            _ => unsupported,
+        })
+    }
+
+    fn add(&mut self, command: &Value, opened: Opened) -> Value {
+        self.0.insert(text(command, "id").into(), opened);
+        json!({})
+    }
+
+    fn holder(&self, command: &Value) -> Option<&Holder> {
+        match self.0.get(text(command, "id"))? {
+            Opened::Holder(holder) => Some(holder),
+            _ => None,
+        }
     }
 
     fn watch(&mut self, id: String, map: LiveKeys) -> Value {
@@ -107,7 +170,7 @@ impl Store {
         let task = tokio::spawn(async move {
             loop {
                 let batch = batches.next().await;
-                print(&batch_line(&name, &batch));
+                print(&batch_line(&name, &batch.events, batch.revision, batch.reset.is_some()));
             }
         });
         self.0.insert(id, Opened::Map(map, task));
@@ -160,7 +223,11 @@ impl Store {
 
 async fn end(opened: Opened) {
     match opened {
-        Opened::Map(_, task) => {
+        Opened::Expiring(_) => {}
+        Opened::Holder(holder) => {
+            let _ = holder.release().await;
+        }
+        Opened::Map(_, task) | Opened::Task(task) => {
             task.abort();
             let _ = task.await;
         }
@@ -172,6 +239,20 @@ async fn end(opened: Opened) {
             let _ = registration.close().await;
         }
     }
+}
+
+/// Starts a task that writes the batches of a watch.
+async fn watch_after(client: &Client, command: &Value) -> Result<JoinHandle<()>, Error> {
+    let first = command["revision"].as_i64().unwrap_or_default() + 1;
+    let opening = client.watch(ranges::selected(command)).start_revision(first);
+    let mut watch = if command["previous"] == true { opening.prev_kv() } else { opening }.await?;
+
+    let id = text(command, "id").to_owned();
+    Ok(tokio::spawn(async move {
+        while let Some(Ok(changes)) = watch.next().await {
+            print(&batch_line(&id, &changes.events, changes.revision, false));
+        }
+    }))
 }
 
 async fn list(client: &Client, prefix: &str, size: i64) -> Result<Value, Error> {
