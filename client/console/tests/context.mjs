@@ -43,6 +43,13 @@ class Context {
     return member;
   }
 
+  /** Starts a member with an empty application `shop`, and the environments `staging` and `prod`, which needs an approval. */
+  async startEmptyShop() {
+    const member = await Member.start(this.program, DIST);
+    for (const line of ['app create shop', 'env create staging', 'env create prod --approvals 1']) await member.cli(line.split(' '));
+    return member;
+  }
+
   async stop() {
     await Promise.all([this.browser?.stop(), this.member?.remove()]);
   }

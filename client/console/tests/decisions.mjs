@@ -4,16 +4,14 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
 import { go } from './browser.mjs';
-import { context, DIST, visitor } from './context.mjs';
-import { Member } from './member.mjs';
+import { context, visitor } from './context.mjs';
 
 export function decisions() {
   let member;
   const visit = visitor(() => member);
   const cli = (line) => member.cli(line.split(' '));
   before(async () => {
-    member = await Member.start(context.program, DIST);
-    for (const line of ['app create shop', 'env create staging', 'env create prod --approvals 1']) await cli(line);
+    member = await context.startEmptyShop();
   });
   after(() => member?.remove());
 

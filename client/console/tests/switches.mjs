@@ -4,8 +4,7 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
 import { go, lastChange, ruleForm } from './browser.mjs';
-import { context, DIST, UNAPPROVED, visitor } from './context.mjs';
-import { Member } from './member.mjs';
+import { context, UNAPPROVED, visitor } from './context.mjs';
 
 const BOOLEAN = { variants: { on: true, off: false }, default: 'off', off: 'off' };
 const QA = { name: 'qa', if: { attribute: 'team', equals: 'qa' }, serve: 'on' };
@@ -15,8 +14,7 @@ export function switches() {
   const visit = visitor(() => member);
   const cli = (line) => member.cli(line.split(' '));
   before(async () => {
-    member = await Member.start(context.program, DIST);
-    for (const line of ['app create shop', 'env create staging', 'env create prod --approvals 1']) await cli(line);
+    member = await context.startEmptyShop();
   });
   after(() => member?.remove());
 

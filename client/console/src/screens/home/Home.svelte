@@ -168,7 +168,7 @@
 
     {#if applications.data?.length === 0 && may.is('write', 'propose')}
       <section class="first">
-        <h2>{may.is('all') ? 'The store is empty' : 'There are no applications that you may see'}</h2>
+        <h2>{may.is('all') ? 'There are no applications yet' : 'There are no applications that you may see'}</h2>
         <p class="muted">Everything here works in the browser, and shows its effect before it is written.</p>
         <FirstSteps />
       </section>
