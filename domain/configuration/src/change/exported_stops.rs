@@ -63,7 +63,7 @@ fn values_for(
     switch: &Switch,
     all: &[SwitchRow],
 ) -> Result<Vec<LayerValue>, Rejection> {
-    let Remnant { fallback, frozen } = Remnant::decode(&stop.state.remnant);
+    let Remnant { fallback, frozen, .. } = Remnant::decode(&stop.state.remnant);
     let below = switches::parts_below(rows, switch);
     let below: Vec<&Value> = below.iter().collect();
 

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
 
-use crate::change::layer_order::{may_override, share_readers};
+use crate::change::layer_order::{has_all_readers, may_override, share_readers};
 use crate::change::set::Edit;
 use crate::change::switches::{self, parts_below};
 use crate::key::{self, Key};
@@ -58,8 +58,10 @@ pub(super) fn keep(draft: &mut Draft<'_, '_>, edits: &[Edit]) -> Result<(), Reje
 
         let [before, after] = [parts(&stored, switch)?, parts(draft, switch)?];
         let mut remnant = Remnant::decode(&stop.state.remnant);
-        let held = remnant.frozen.clone().or(frozen_below(&stored, switch)?);
-        let mut frozen = held.unwrap_or_else(|| freeze(&before));
+        let held = covering_stops(&stored, switch)?.into_iter().rev().filter(is_frozen);
+        let held = Some(remnant.clone()).filter(is_frozen).or(held.min_by_key(|it| it.since));
+        let since = held.as_ref().map_or(stop.state.order, |it| it.since);
+        let mut frozen = held.and_then(|it| it.frozen).unwrap_or_else(|| freeze(&before));
         let unchanged = frozen.clone();
         for (layer, path) in named {
             repeat(&mut frozen, layer, &path, &after);
@@ -70,6 +72,7 @@ pub(super) fn keep(draft: &mut Draft<'_, '_>, edits: &[Edit]) -> Result<(), Reje
             let is_defined = !before.is_empty() || remnant != Remnant::default();
             let is_removed = after.is_empty() && frozen.is_empty();
             remnant.frozen = (is_defined && !is_removed).then_some(frozen);
+            remnant.since = since;
             if remnant.encode().len() > FROZEN_BYTES_MAX {
                 remnant.frozen = None;
             }
@@ -179,8 +182,7 @@ fn served_path(part: &Value) -> Option<Pointer> {
 
 /// Whether a stop holds for all readers of a switch, and so decides their variant.
 pub(super) fn is_covered(draft: &Draft<'_, '_>, switch: &Switch) -> Result<bool, Rejection> {
-    let [covering, _] = stops_below(draft, switch)?;
-    Ok(!covering.is_empty())
+    Ok(!covering_stops(draft, switch)?.is_empty())
 }
 
 /// The layers of an earlier state for a stop that a rollback repeats, if they serve something else
@@ -198,7 +200,7 @@ pub(super) fn of_earlier_state(
     after.retain(|layer, _| !covers(layer));
     after.extend(before.clone().into_iter().filter(|(layer, _)| covers(layer)));
 
-    let remnant = Remnant { fallback: None, frozen: Some(freeze(&before)) };
+    let remnant = Remnant { frozen: Some(freeze(&before)), ..Remnant::default() };
     let fits = !before.is_empty() && remnant.encode().len() <= FROZEN_BYTES_MAX;
     Ok(remnant.frozen.filter(|frozen| fits && *frozen != freeze(&after)))
 }
@@ -249,53 +251,51 @@ pub(super) fn for_new_stop(draft: &Draft<'_, '_>, switch: &Switch, earlier: Remn
     };
     Remnant {
         fallback: Variant::of(&below).filter(Variant::fits_fallback).filter(is_common),
-        frozen: None,
+        ..Remnant::default()
     }
 }
 
-/// What the readers of a switch keep through stops so far. A further stop for them takes it over, so
+/// What all readers of a switch keep through stops so far. A further stop for them takes it over, so
 /// that they keep their variant when the first one is lifted.
 pub(super) fn inherited(draft: &Draft<'_, '_>, switch: &Switch) -> Result<Remnant, Rejection> {
-    let [covering, sparing] = stops_below(draft, switch)?;
-    let is_frozen = |remnant: &Remnant| remnant.frozen.is_some();
-    let mut found =
-        covering.iter().rfind(|it| is_frozen(it)).or(covering.last()).cloned().unwrap_or_default();
+    let covering = covering_stops(draft, switch)?;
+    let oldest = covering.iter().rev().filter(|it| is_frozen(it)).min_by_key(|it| it.since);
+    let mut found = oldest.or(covering.last()).cloned().unwrap_or_default();
 
-    // Exempt readers get the present layers, but the lower stop will cover them, too.
-    if !is_frozen(&found) && sparing.iter().any(is_frozen) {
-        found = for_new_stop(draft, switch, found);
-        let frozen = Remnant { frozen: Some(freeze(&parts(draft, switch)?)), ..found.clone() };
-        if frozen.encode().len() <= FROZEN_BYTES_MAX {
-            found = frozen;
-        }
+    // The new stop ends the exemption of its layer from lower stops. Its readers never got their
+    // variants, so its own layers must count as at least as old as theirs.
+    let all = SwitchRow::like(draft, switch)?;
+    let lower = switches::lower_stops(&Resolver::new(draft), &switch.layer, &all);
+    let sparing = lower.into_iter().filter(|stop| stop.spares(&switch.layer, &all));
+    let sparing = sparing.map(|stop| Remnant::decode(&stop.state.remnant)).filter(is_frozen);
+    let Some(since) = sparing.map(|it| it.since).min() else { return Ok(found) };
+    if is_frozen(&found) {
+        return Ok(Remnant { since: since.min(found.since), ..found });
     }
-    Ok(found)
+
+    found = for_new_stop(draft, switch, found);
+    let frozen = Remnant { frozen: Some(freeze(&parts(draft, switch)?)), since, ..found.clone() };
+    Ok(if frozen.encode().len() <= FROZEN_BYTES_MAX { frozen } else { found })
 }
 
-/// The frozen layers of the highest stop that holds for all readers of a switch.
-fn frozen_below(draft: &Draft<'_, '_>, switch: &Switch) -> Result<Option<FrozenLayers>, Rejection> {
-    let [covering, _] = stops_below(draft, switch)?;
-    Ok(covering.into_iter().rev().find_map(|remnant| remnant.frozen))
+fn is_frozen(remnant: &Remnant) -> bool {
+    remnant.frozen.is_some()
 }
 
-/// The remnants of the stops in the layer of a switch and below it, lowest first: of those that hold
-/// for its readers, and of those that spare them.
-fn stops_below(draft: &Draft<'_, '_>, switch: &Switch) -> Result<[Vec<Remnant>; 2], Rejection> {
-    let (resolver, all) =
-        (Resolver::new(draft), SwitchRow::all(draft, switch.layer.application.as_ref())?);
-
-    let includes =
-        |low: &Layer| *low == switch.layer || may_override(&resolver, &switch.layer, low);
-
-    // An exempt environment has only some of the readers of a region or of labels.
-    let is_environment = |layer: &Layer| matches!(layer.place, Place::Environment(_));
-    let exempts =
-        |low: &Layer| includes(low) && (is_environment(&switch.layer) || !is_environment(low));
-
-    let is_below = |row: &&SwitchRow| {
-        row.switch.flag == switch.flag && row.state.is_stop() && includes(&row.switch.layer)
+/// The remnants of the stops that hold for all readers of a switch, lowest first. A stop that holds
+/// for only some of them, as that of an environment does for a region, says nothing about the others.
+fn covering_stops(draft: &Draft<'_, '_>, switch: &Switch) -> Result<Vec<Remnant>, Rejection> {
+    let (resolver, layer) = (Resolver::new(draft), &switch.layer);
+    let all = SwitchRow::all(draft, layer.application.as_ref())?;
+    let covers = |stop: &&SwitchRow| {
+        let is_exempt = |spared: &Layer| share_readers(&resolver, spared, layer);
+        stop.switch.flag == switch.flag
+            && stop.state.is_stop()
+            && has_all_readers(&resolver, &stop.switch.layer, layer)
+            && (stop.switch == *switch || !stop.spared(&all).any(is_exempt))
     };
-    let mut stops: Vec<&SwitchRow> = all.iter().filter(is_below).collect();
+
+    let mut stops: Vec<&SwitchRow> = all.iter().filter(covers).collect();
     stops.sort_by_cached_key(|stop| {
         let Layer { application, place, .. } = &stop.switch.layer;
         let depth = match place {
@@ -306,16 +306,13 @@ fn stops_below(draft: &Draft<'_, '_>, switch: &Switch) -> Result<[Vec<Remnant>; 
         (depth, application.is_some(), stop.switch == *switch)
     });
 
-    let remnant = |stop: &&SwitchRow| {
+    let remnant = |stop: &SwitchRow| {
         let mut remnant = Remnant::decode(&stop.state.remnant);
         // An application can have its own variant for a flag that all share.
-        remnant.fallback.take_if(|_| stop.switch.layer.application != switch.layer.application);
+        remnant.fallback.take_if(|_| stop.switch.layer.application != layer.application);
         remnant
     };
-    let (sparing, covering): (Vec<&SwitchRow>, Vec<_>) = stops
-        .into_iter()
-        .partition(|stop| stop.switch != *switch && stop.spared(&all).any(exempts));
-    Ok([covering, sparing].map(|stops| stops.iter().map(remnant).collect()))
+    Ok(stops.into_iter().map(remnant).collect())
 }
 
 /// Gives a stop another remnant. It keeps its author and its time.

@@ -21,6 +21,18 @@ pub(super) fn share_readers(resolver: &Resolver<'_>, one: &Layer, other: &Layer)
         }
 }
 
+/// Whether every reader of the layer `part` also gets `whole`.
+pub(super) fn has_all_readers(resolver: &Resolver<'_>, whole: &Layer, part: &Layer) -> bool {
+    (whole.application.is_none() || whole.application == part.application)
+        && match (&whole.place, &part.place) {
+            (Place::Defaults, _) => true,
+            (Place::Environment(parent), Place::Environment(child)) => {
+                inherits(resolver, child, parent)
+            }
+            (whole, part) => whole == part,
+        }
+}
+
 /// Whether a program can get both layers, with `high` above `low`.
 pub(super) fn may_override(resolver: &Resolver<'_>, high: &Layer, low: &Layer) -> bool {
     let is_above = match (&high.place, &low.place) {

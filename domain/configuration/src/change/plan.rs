@@ -621,7 +621,7 @@ pub(crate) fn read_waiting_row(
     Ok((held, waiting))
 }
 
-/// How a change comes to be proposed.
+/// The origin of a proposal.
 #[derive(Clone, Copy)]
 enum Proposal<'p> {
     /// By a request of this caller. It supersedes earlier changes of its directory.

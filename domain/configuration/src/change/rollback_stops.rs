@@ -72,6 +72,9 @@ pub(super) fn plan(
             } else if remnant.frozen.is_none() {
                 remnant.frozen = kept_variants::of_earlier_state(&past, &switch, covers)?;
             }
+
+            // A present stop that holds for some of these readers is older, and keeps their value.
+            remnant.since = order;
             let state = SwitchState { order, remnant: remnant.encode(), ..stop.state.clone() };
             add_stop(&mut planned, switch, state, spared);
             continue;

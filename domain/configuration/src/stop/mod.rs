@@ -212,10 +212,10 @@ mod tests {
     /// Never change this text either.
     #[test]
     fn frozen_text_of_a_remnant() {
-        let text = r#"{"layers":{"* defaults":{"off":"a","variants":{"a":1}},"shop environment/eu":null},"off":"a","variants":{"a":1}}"#;
+        let text = r#"{"layers":{"* defaults":{"off":"a","variants":{"a":1}},"shop environment/eu":null},"off":"a","since":7,"variants":{"a":1}}"#;
         let remnant = remnant::Remnant::decode(text);
         assert!(remnant.fallback.is_some());
-        assert_eq!(remnant.frozen.as_ref().unwrap().len(), 2);
+        assert_eq!((remnant.frozen.as_ref().unwrap().len(), remnant.since), (2, 7));
         assert_eq!(&*remnant.encode(), text);
     }
 }

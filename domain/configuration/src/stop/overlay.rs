@@ -4,6 +4,7 @@
 //! document need nothing of their own for them.
 
 use std::cell::RefCell;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
@@ -39,8 +40,8 @@ struct InForce<'s> {
     row: &'s SwitchRow,
     /// What its remnant adds to the definition.
     addition: Option<Value>,
-    /// Whether its frozen layers have a variant for the target.
-    is_frozen: bool,
+    /// The age of its frozen layers, if they have a variant for the target.
+    frozen_since: Option<Revision>,
 }
 
 /// The rows from which stops come.
@@ -144,7 +145,8 @@ impl<'r> Stops<'r> {
             };
 
             // A switch without the rest of its definition would make all flags invalid.
-            let (fallback, is_frozen) = (remnant.fallback.as_ref(), frozen.is_some());
+            let fallback = remnant.fallback.as_ref();
+            let frozen_since = frozen.is_some().then_some(remnant.since);
             let addition = match (definition(layers, &row.switch.flag), frozen, fallback) {
                 (Some(Value::Object(_)), Some(Served::Variant(kept)), _) => kept.correction(&parts),
                 (Some(Value::Object(_)), Some(Served::CodeDefault), _) => {
@@ -166,10 +168,10 @@ impl<'r> Stops<'r> {
                 }
                 _ => continue,
             };
-            in_force.entry(own).or_default().push(InForce { row, addition, is_frozen });
+            in_force.entry(own).or_default().push(InForce { row, addition, frozen_since });
         }
 
-        keep_highest_variants(in_force.values_mut().flatten().collect());
+        keep_oldest_variants(in_force.values_mut().flatten().collect());
         layers.extend(in_force.into_values().filter_map(|it| self.layer_of(&it)));
     }
 
@@ -227,16 +229,16 @@ fn present_choice(present: Option<&Value>, parts: &[&Value]) -> Option<Value> {
     (value.is_some() && own != Some(name) && !releases).then(|| choosing(Some(name)))
 }
 
-/// Lets the highest stop with frozen layers decide the variant of each flag. It has taken them over
-/// from a lower one, unless its readers were exempt from that, and so never got its variant.
-fn keep_highest_variants(mut lowest_first: Vec<&mut InForce<'_>>) {
-    lowest_first.sort_by_key(|stop| stop.is_frozen);
+/// Lets the stop with the oldest frozen layers decide the variant of each flag, so that a further
+/// stop changes nothing for its readers. Among those of the same age, the highest one decides.
+fn keep_oldest_variants(mut lowest_first: Vec<&mut InForce<'_>>) {
+    lowest_first.sort_by_key(|stop| stop.frozen_since.map(Reverse));
     let mut decided = BTreeSet::new();
     for stop in lowest_first.into_iter().rev() {
         let flag = &*stop.row.switch.flag;
         if decided.contains(flag) {
             stop.addition = None;
-        } else if stop.is_frozen {
+        } else if stop.frozen_since.is_some() {
             decided.insert(flag);
         }
     }

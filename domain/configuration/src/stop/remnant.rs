@@ -14,6 +14,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use meridian_core::revision::Revision;
+
 use crate::format::json;
 use crate::layer::{Layer, Place};
 use crate::merge::{self, Strategies};
@@ -26,6 +28,7 @@ const FALLBACK_BYTES_MAX: usize = 512;
 const DESCRIPTION: &str = "The definition of this flag was removed while it was stopped.";
 /// The member of the stored JSON that has the frozen layers, each as `"APPLICATION PLACE": PART`.
 const FROZEN: &str = "layers";
+const SINCE: &str = "since";
 
 /// Of each layer, the field `off` of a definition and the variants that these fields name; or `null`.
 pub(crate) type FrozenLayers = BTreeMap<Layer, Value>;
@@ -34,6 +37,9 @@ pub(crate) type FrozenLayers = BTreeMap<Layer, Value>;
 pub(crate) struct Remnant {
     pub fallback: Option<Variant>,
     pub frozen: Option<FrozenLayers>,
+    /// The order of the stop for which the layers were first frozen. If several stops hold for a
+    /// reader, the oldest layers have the variant that it has been getting.
+    pub since: Revision,
 }
 
 impl Remnant {
@@ -51,7 +57,11 @@ impl Remnant {
         };
         let frozen = stored.step(FROZEN).and_then(Value::as_object);
         let frozen = frozen.map(|all| all.into_iter().filter_map(layer).collect());
-        Self { fallback: Variant::in_definition(&stored), frozen }
+        let since = match stored.step(SINCE) {
+            Some(Value::Number(order)) => order.literal().parse().unwrap_or_default(),
+            _ => 0,
+        };
+        Self { fallback: Variant::in_definition(&stored), frozen, since }
     }
 
     pub(crate) fn encode(&self) -> Box<str> {
@@ -59,6 +69,7 @@ impl Remnant {
         if let Some(frozen) = &self.frozen {
             let at = Pointer::root().child(FROZEN);
             stored.set_at(&at, Value::empty());
+            stored.set_at(&Pointer::root().child(SINCE), self.since.into());
             for (layer, part) in frozen {
                 let application = layer.application.as_ref().map_or("*", Application::as_str);
                 stored.set_at(&at.child(&format!("{application} {}", layer.place)), part.clone());

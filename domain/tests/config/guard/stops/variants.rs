@@ -214,7 +214,7 @@ fn the_revert_of_one_file_does_not_release_the_variant_of_another() {
 }
 
 #[test]
-fn an_export_has_a_stop_for_all_applications_and_names_those_that_it_lacks() {
+fn an_export_has_values_for_a_stop_of_all_applications_and_none_that_would_be_invalid() {
     let values = |fixture: &ConfigFixture, application: &str| {
         let stops = query::Stops { application: Application::new(application).ok() };
         let values = fixture.read(&stops).unwrap().remove(0).values?;
@@ -259,6 +259,41 @@ fn a_further_stop_keeps_the_variant_of_a_lower_one() {
             flags.contains(r#""off":"old""#) && flags.contains(r#""old":"v1""#),
             "{number}: {flags}"
         );
+    }
+}
+
+#[test]
+fn a_further_stop_gives_no_reader_the_variant_of_other_readers() {
+    let off_name = |fixture: &ConfigFixture, environment, region| {
+        let flags = fixture.get_at("shop/flags", &target(environment, region), When::Now).unwrap();
+        if flags.contains(r#""off":"old""#) { "old" } else { "new" }
+    };
+    let readers = [("prod", ""), ("prod", "eu"), ("prod-eu", "eu"), ("dev", ""), ("dev", "eu")];
+
+    let killed = |at| path(at, "/flags/pay/killed", "true");
+    for (first, second) in [
+        (vec![off(PROD)], off(REGION)),
+        (vec![off(PROD)], killed("*/flags@defaults")),
+        (vec![off(REGION)], off(PROD)),
+        (vec![off(DEFAULTS), on(PROD)], off(REGION)),
+        (vec![off(PROD), on(CHILD)], killed(PROD)),
+        (vec![off(PROD), on(REGION)], off(REGION)),
+    ] {
+        let mut fixture = ConfigFixture::with_enabled_flags();
+        let case = format!("{first:?} {second:?}");
+        let files = [engine(&[("old", "v1"), ("new", "v2")]), engine(&[("new", "v2")])];
+        for edit in [&files[..1], &first, &files[1..]].concat() {
+            fixture.edit(vec![edit]);
+        }
+
+        let variants =
+            |it: &ConfigFixture| readers.map(|(name, region)| off_name(it, name, region));
+        let expected = variants(&fixture);
+        assert!(expected.contains(&"old") && expected.contains(&"new"), "{case}");
+        for edit in [second, engine(&[("new", "v3")])].into_iter().chain(first.first().cloned()) {
+            fixture.edit(vec![edit]);
+            assert_eq!(variants(&fixture), expected, "{case}");
+        }
     }
 }
 
