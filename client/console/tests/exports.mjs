@@ -1,7 +1,7 @@
 // Exports keep their kill switches, between the console and the command line in both directions.
 
 import assert from 'node:assert/strict';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
@@ -43,6 +43,8 @@ export function exportedFiles() {
       'flag off shop/theme --env prod',
       'flag off shop/removed --env staging',
       'config set */flags /flags/shared/enabled false --env staging',
+      'flag create shop/own --default on --env prod',
+      'flag off shop/own --region west',
     ]) {
       await source(line);
     }
@@ -103,10 +105,10 @@ export function exportedFiles() {
     await member.cli(['--tenant', 'applied', 'apply', '-f', directory]);
     assert.deepEqual(await served('applied'), expected);
 
-    // The copy has ordinary values instead.
+    // The copy has ordinary values instead, except where none would be valid.
     await go(page, 'documents?tenant=applied');
     await saveExport(page, join(root, 'copy'));
-    assert.ok(!existsSync(join(root, 'copy/kill-switches.yaml')));
+    assert.deepEqual([...entriesIn(join(root, 'copy'))].map(({ flag }) => flag), ['own']);
     await go(page, 'tenants?tenant=default');
     await visit.close(page);
   });

@@ -244,6 +244,50 @@ async fn an_export_has_the_same_flags_off_in_a_copy_and_changes_nothing_in_its_o
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_copy_gets_its_own_kill_switch_where_no_value_has_the_same_effect() {
+    let (secured, copy) = (start().await, SecuredMember::start().await);
+    let folder = tempfile::tempdir().unwrap();
+    let apply = &*format!("apply -f {}", folder.path().display());
+    let source = [
+        "flag create shop/own --default on --env prod",
+        "flag off shop/own --region eu",
+        r#"config set shop/parts /flag {"variants":{"on":true,"off":false},"default":"on","off":"off"}"#,
+        "config set shop/flags /flags/linked ${ref:parts#/flag}",
+        "flag off shop/linked --env prod",
+        &format!("export {}", folder.path().display()),
+    ];
+    run_all(&secured, &source).await;
+
+    run_all(&copy, &[apply]).await;
+    for member in [&secured, &copy] {
+        for (flag, expected) in [("own", true), ("own?region=eu", false), ("linked", false)] {
+            assert_eq!(ofrep(member, flag).await, expected, "{flag}");
+        }
+        expect(member, &[(&member.root, apply, "ok no differences")]).await;
+    }
+    secured.member.stop().await;
+    copy.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_diff_with_a_label_has_later_kill_switches_also_in_a_newer_environment() {
+    let secured = start().await;
+    let steps = [
+        "flag create shop/pay --default on",
+        "label set v1",
+        "flag off shop/pay --env prod",
+        "env create prod-us --parent prod",
+    ];
+    run_all(&secured, &steps).await;
+
+    let diff = |environment| format!("config diff shop/flags --env {environment} --to v1");
+    expect(&secured, &[(&secured.root, &diff("prod"), "ok /flags/pay/enabled")]).await;
+    run_all(&secured, &["flag create shop/chat"]).await;
+    expect(&secured, &[(&secured.root, &diff("prod-us"), "ok /flags/chat")]).await;
+    secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn only_a_command_for_the_flag_changes_its_variant_while_it_is_stopped() {
     let secured = start().await;
     let folder = tempfile::tempdir().unwrap();

@@ -116,17 +116,20 @@ impl Reader<'_> {
 }
 
 fn write_stop(stop: &query::ListedStop) -> FlagStop {
-    let values = stop.values.iter().flatten().map(|(layer, path, value)| SetPath {
-        layer: Some(change::write_layer(layer)),
-        path: path.to_string(),
-        value: json::write(value),
-    });
+    let switch = &stop.switch;
+    let repetition = [(switch.layer.clone(), switch.pointer(), switch.field.value(false))];
+    let values =
+        stop.values.as_deref().unwrap_or(&repetition).iter().map(|(layer, path, value)| SetPath {
+            layer: Some(change::write_layer(layer)),
+            path: path.to_string(),
+            value: json::write(value),
+        });
     FlagStop {
         layer: Some(change::write_layer(&stop.switch.layer)),
         flag: stop.switch.flag.to_string(),
         command: stop.switch.lifting_command(),
-        // Clients then say that the export lacks the stop, as they do for members of 0.4.0.
-        change: stop.values.as_ref().map(|_| stop.change.to_string()).unwrap_or_default(),
+        change: stop.change.to_string(),
+        needs_kill_switch: stop.values.is_none(),
         values: values.collect(),
     }
 }

@@ -101,9 +101,7 @@ impl Files {
         let mut found = comparison.outcome(client, self.prune, self.overwrite).await?;
         let secrets = self.secrets.edits()?;
         secrets::add(client, &self.owner, secrets, self.overwrite, &mut found).await;
-        if self.overwrite {
-            found.difference.edits.extend(files.repeated_stops());
-        }
+        found.difference.edits.extend(files.repeated_stops(self.overwrite));
         let has_edits = !found.difference.edits.is_empty();
         if let Some(commit) = missing.filter(|_| has_edits) {
             return Err(Failure::general(format!(

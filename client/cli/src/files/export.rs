@@ -84,6 +84,7 @@ impl Export {
                 "meridian: the files name the schema version {version}, but an empty tenant gets only the latest text, as version 1; change the number before you validate them or apply them there"
             );
         }
+        // Members of 0.4.0 list their kill switches without what a copy needs.
         for stop in store.stops.iter().filter(|stop| stop.change.is_empty()) {
             let api::ConfigLayer { application, place, .. } =
                 stop.layer.clone().unwrap_or_default();

@@ -9,6 +9,7 @@
 //!
 //! In the files themselves, these values would keep a flag off in its own tenant after `flag on`.
 //! Another tenant gets them as ordinary values, so a later export also turns the flag on again there.
+//! If no values have the effect of a kill switch, that tenant gets a kill switch of its own.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -46,6 +47,9 @@ struct Entry {
     /// The change that has made the kill switch. Only its own tenant has it in the history.
     change: String,
     values: Vec<EntryValue>,
+    /// Whether the only value is the edit that makes the kill switch, instead of a value for a file.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    needs_kill_switch: bool,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -91,12 +95,13 @@ pub(super) fn read(path: &Path) -> Result<Vec<api::FlagStop>, Failure> {
             )
         })?;
 
-        let Entry { flag, change, .. } = entry;
+        let Entry { flag, change, needs_kill_switch, .. } = entry;
         found.push(api::FlagStop {
             layer: Some(layer),
             flag,
             change,
             values,
+            needs_kill_switch,
             command: String::new(),
         });
     }
@@ -115,7 +120,8 @@ pub(super) fn write<'s>(
         });
         let (application, layer) = names_of(stop.layer.as_ref());
         let (flag, change) = (stop.flag.clone(), stop.change.clone());
-        Entry { application, flag, layer, change, values: values.collect() }
+        let needs_kill_switch = stop.needs_kill_switch;
+        Entry { application, flag, layer, change, values: values.collect(), needs_kill_switch }
     });
     let entries: Vec<Entry> = entries.collect();
 
@@ -149,15 +155,15 @@ impl Tree {
         Ok(tree)
     }
 
-    /// The edits that repeat the kill switches of the tree. As mere values, the next `apply` would
-    /// remove them again.
-    pub(super) fn repeated_stops(&self) -> impl Iterator<Item = api::Edit> {
+    /// The edits that make kill switches: those that another tenant needs, and with `overwrite` those
+    /// that this one has lifted. As mere values, the next `apply` would remove the latter again.
+    pub(super) fn repeated_stops(&self, overwrite: bool) -> impl Iterator<Item = api::Edit> {
         let is_switch = |value: &&api::SetPath| {
             let path = Pointer::parse(&value.path).unwrap_or_default();
             matches!(path.steps(), [_, _, field] if ["enabled", "killed"].contains(&&**field))
         };
-        let stops = self.stops.iter().filter(|stop| self.has_flags_of(stop));
-        stops.filter_map(move |stop| {
+        let lifted = self.stops.iter().filter(move |stop| overwrite && self.has_flags_of(stop));
+        lifted.chain(&self.foreign_stops).filter_map(move |stop| {
             stop.values.iter().find(is_switch).cloned().map(api::Edit::SetPath)
         })
     }
@@ -181,15 +187,24 @@ impl Tree {
         for stop in stops {
             // Somebody can have removed the flag from the files since the export.
             let (own, ..) = layer_key(&stop.layer.clone().unwrap_or_default());
-            let at = Pointer::root().child("flags").child(&stop.flag);
+            let section = Pointer::root().child("flags");
+            let at = section.child(&stop.flag);
             let variants = at.child("variants").to_string();
             let is_defined = stop.values.iter().any(|it| it.path.starts_with(&variants))
                 || layers.iter().any(|((application, ..), content)| {
+                    let is_referred = matches!(content.at(&section), Some(Value::Text(_)));
                     (own.is_empty() || application.is_empty() || *application == own)
-                        && content.at(&at).is_some()
+                        && (content.at(&at).is_some() || is_referred)
                 });
+            if !is_defined {
+                continue;
+            }
+            if stop.needs_kill_switch {
+                self.foreign_stops.push(stop.clone());
+                continue;
+            }
 
-            for value in stop.values.iter().filter(|_| is_defined) {
+            for value in &stop.values {
                 let Some((layer, (path, value))) = value.layer.as_ref().zip(parsed(value)) else {
                     continue;
                 };
@@ -251,9 +266,11 @@ impl Missing {
         }
 
         // A later kill switch can have taken the place of a known one.
-        let (mut lifted, foreign): (Vec<_>, _) =
+        let is_free = |stop: &api::FlagStop| !present.iter().any(|own| has_place_of(stop, own));
+        let (mut lifted, mut foreign): (Vec<_>, Vec<_>) =
             stops.into_iter().partition(|stop| known.contains(&stop.change));
-        lifted.retain(|stop| !present.iter().any(|own| has_place_of(stop, own)));
+        lifted.retain(is_free);
+        foreign.retain(|stop| !stop.needs_kill_switch || is_free(stop));
         Ok(Self { lifted, foreign })
     }
 }

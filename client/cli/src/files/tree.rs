@@ -60,6 +60,8 @@ pub(crate) struct Tree {
     pub(crate) originals: BTreeMap<LayerKey, Source>,
     /// The kill switches of a cluster, or of the tenant from which a directory was exported.
     pub(crate) stops: Vec<api::FlagStop>,
+    /// The kill switches of another tenant that values in the files cannot replace.
+    pub(super) foreign_stops: Vec<api::FlagStop>,
     /// The documents from formats with flat names.
     pub(super) flat_names: BTreeSet<LayerKey>,
     /// The files with documents, for errors of the cluster.

@@ -2465,6 +2465,8 @@ export interface components {
             flag: string;
             /** @description The layer of the switch. */
             layer?: components["schemas"]["ConfigLayer"];
+            /** @description No values in layers have that effect. `values` is then the edit that repeats the kill switch itself. */
+            needs_kill_switch: boolean;
             /** @description The values with which layers have the same effect in a tenant without the stop. Each `value` is JSON text, also in the HTTP API. */
             values: components["schemas"]["SetPath"][];
         };

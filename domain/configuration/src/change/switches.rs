@@ -20,13 +20,14 @@ use crate::change::plan::read_waiting;
 use crate::change::set::{ChangeSet, Edit};
 use crate::change::{draft, inherited_lists, kept_variants};
 use crate::key::{self, Key, RowKind};
-use crate::layer::{Layer, Place};
+use crate::layer::{Layer, Place, Target};
 use crate::name::{Application, Environment};
 use crate::paths::environment_of;
 use crate::pointer::Pointer;
 use crate::reader::{Draft, RowReader, Rows};
 use crate::resolve::{Resolver, ancestry};
 use crate::row::{ChangedRow, RowState as _, WriteStamp};
+use crate::stop::overlay::part_of;
 use crate::stop::remnant::Remnant;
 use crate::stop::{
     Field, Position, Switch, SwitchRow, SwitchState, are_one_stop, is_same_stop, is_stop,
@@ -76,7 +77,11 @@ pub(super) fn apply(
 
         // The switch of a misspelt flag is rejected as an incomplete definition.
         let is_known = own.is_some() || earlier != Remnant::default();
-        if !is_known && !is_defined(draft, &switch)? && !is_on_label(draft, &switch)? {
+        if !is_known
+            && !is_defined(draft, &switch)?
+            && !is_referred(draft, &switch)
+            && !is_on_label(draft, &switch)?
+        {
             return Ok(false);
         }
 
@@ -395,6 +400,20 @@ pub fn is_on_label(draft: &Draft<'_, '_>, switch: &Switch) -> Result<bool, Rejec
             .and_then(|state| is_defined(&Draft::over(&state.reader()), switch))
             .unwrap_or(false)
     }))
+}
+
+/// Whether a reference gives the readers of the layer of a switch its flag.
+fn is_referred(draft: &Draft<'_, '_>, switch: &Switch) -> bool {
+    let Layer { application: Some(application), document, place } = &switch.layer else {
+        return false;
+    };
+    let flags = Resolver::new(draft).effective(application, document, &Target::of(place));
+    flags.ok().flatten().is_some_and(|flags| {
+        let is_text =
+            |content: &Value| matches!(part_of(content, &switch.flag), Some(Value::Text(_)));
+        flags.value.at(&switch.definition()).is_some()
+            && flags.layers.iter().any(|it| is_text(&it.content))
+    })
 }
 
 /// Whether readers of the layer of a switch can have its flag, now or through a rollout.

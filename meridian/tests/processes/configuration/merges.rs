@@ -153,6 +153,7 @@ fn a_repeated_proposal_with_another_time_replaces_the_schedule() {
         ("--not-before 2077-01-01T12:00:00Z", true, "2077-01-01"),
         ("--not-before 2077-02-02T12:00:00Z", false, "2077-02-02"),
         ("--propose", true, "2077-02-02"),
+        ("--apply-when-approved", true, "2077-02-02"),
     ] {
         let answer = member.run_ok("ci", &format!("apply -f {folder} {options}"));
         assert_eq!(answer.contains("is waiting already"), is_kept, "{options}: {answer}");

@@ -32,15 +32,18 @@ export interface KillSwitch extends Place {
   /** The change that has made it. */
   change: string;
   values: EntryValue[];
+  /** No values for files have its effect, so the only value is the edit that makes a kill switch. */
+  needs_kill_switch?: boolean;
 }
 
 const placeOf = (layer: Layer | undefined): Place => ({ application: layer?.application || ALL, layer: layer?.place ?? '' });
 const layerAt = ({ application, layer }: Place): Layer => ({ application: application === ALL ? '' : application, document: FLAGS, place: layer });
 const keyOf = ({ application, layer }: Place) => `${application} ${layer}`;
 
-export function entryOf({ layer, flag, change, values }: Api['FlagStop']): KillSwitch {
+export function entryOf({ layer, flag, change, values, needs_kill_switch }: Api['FlagStop']): KillSwitch {
   const { application, layer: place } = placeOf(layer);
-  return { application, flag, layer: place, change, values: values.map((one) => ({ ...placeOf(one.layer), path: one.path, json: String(one.value) })) };
+  const listed = values.map((one) => ({ ...placeOf(one.layer), path: one.path, json: String(one.value) }));
+  return { application, flag, layer: place, change, values: listed, ...(needs_kill_switch && { needs_kill_switch }) };
 }
 
 /** The file, unless no kill switch has an effect. */
@@ -76,7 +79,8 @@ function covers(own: KillSwitch, listed: KillSwitch): boolean {
  * The edits that turn the listed flags off. They follow those that store the files. `present` are the kill switches of the tenant.
  *
  * Each edit sets the whole definition of a flag in a layer. An edit of only `enabled` would make a new kill switch, which also covers
- * the children that the exported one has spared. It is the last resort, for a file that only the server can parse.
+ * the children that the exported one has spared. It is the last resort, for an entry that needs it
+ * and for a file that only the server can parse.
  */
 export function editsOfKillSwitches(files: readonly SourceFile[], present: readonly KillSwitch[]): Edit[] {
   const missing = killSwitchesOf(files).filter((listed) => !present.some((own) => covers(own, listed)));
@@ -93,14 +97,14 @@ export function editsOfKillSwitches(files: readonly SourceFile[], present: reado
     values.some(({ path }) => membersOf(path)[2] === 'variants') ||
     layers
       .filter((one) => one.application === application || [one.application, application].includes(ALL))
-      .some(({ text, content }) => (content ? valueAt(content, [FLAGS, flag]) !== undefined : text.includes(flag)));
+      .some(({ text, content }) => (content ? valueAt(content, [FLAGS, flag]) !== undefined || typeof valueAt(content, [FLAGS]) === 'string' : text.includes(flag)));
 
   const edits = new Map<string, Edit>();
   const set = (at: Place, path: string, json: string) => edits.set(`${keyOf(at)} ${path}`, { set_path: { layer: layerAt(at), path, value: new RawJson(json) } });
-  for (const { flag, values } of missing.filter(isDefined)) {
+  for (const { flag, values, needs_kill_switch } of missing.filter(isDefined)) {
     for (const value of values) {
       const before = contents.has(keyOf(value)) ? contents.get(keyOf(value)) : {};
-      if (isObject(before)) {
+      if (isObject(before) && !needs_kill_switch) {
         const after = withValue(before, membersOf(value.path), read(value.json));
         contents.set(keyOf(value), after);
         set(value, value.path.split('/', 3).join('/'), write(valueAt(after, [FLAGS, flag])));
