@@ -25,12 +25,19 @@ pub struct Corrections {
 struct Correction {
     releases: Vec<String>,
     reason: String,
+    #[serde(rename = "case")]
+    cases: Vec<Case>,
+    #[serde(skip)]
+    uses: AtomicUsize,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Case {
     #[serde(default)]
     after: Vec<String>,
     step: String,
     difference: String,
-    #[serde(skip)]
-    uses: AtomicUsize,
 }
 
 impl Corrections {
@@ -41,7 +48,8 @@ impl Corrections {
 
         let mut all: Self = super::read_table("corrections.toml");
         all.entries.retain(|entry| entry.releases.iter().any(|it| it == version));
-        for Correction { after, step, difference, .. } in &mut all.entries {
+        for Case { after, step, difference } in all.entries.iter_mut().flat_map(|it| &mut it.cases)
+        {
             for pattern in after.iter_mut().chain([step, difference]) {
                 for (name, meaning) in &all.terms {
                     *pattern = pattern.replace(&format!("<{name}>"), meaning);
@@ -59,7 +67,8 @@ impl Corrections {
             steps.iter().filter(|it| it.1.is_ok()).map(|it| line(&it.0)).collect();
         let cause = proposal_of(&steps.last().unwrap().0, &succeeded).unwrap_or(&last);
 
-        let entry = self.entries.iter().find(|it| it.covers(&succeeded, cause, difference));
+        let covers = |case: &Case| case.covers(&succeeded, cause, difference);
+        let entry = self.entries.iter().find(|it| it.cases.iter().any(covers));
         entry.map(|it| it.uses.fetch_add(1, Ordering::Relaxed)).is_some()
     }
 }
@@ -78,7 +87,7 @@ fn proposal_of<'l>(step: &Step, lines: &'l [String]) -> Option<&'l String> {
     lines.iter().find(|line| matches(&pattern, line))
 }
 
-impl Correction {
+impl Case {
     fn covers(&self, succeeded: &[String], last: &str, difference: &str) -> bool {
         let flag = difference.split_once(", flag ").and_then(|(_, rest)| rest.split_once(':'));
         let fits = |pattern: &str, line: &str| {
@@ -130,13 +139,10 @@ fn matches(pattern: &str, text: &str) -> bool {
 
 #[test]
 fn a_correction_needs_its_steps_in_order_and_for_the_same_flag() {
-    let entry = Correction {
-        releases: vec![],
-        reason: String::new(),
+    let entry = Case {
         after: vec!["flag off <flag>".into(), "label *".into()],
         step: "(apply|(im|re)port) *".into(),
         difference: "*: true -> false".into(),
-        uses: AtomicUsize::new(0),
     };
     let covers = |earlier: [&str; 2], last, difference| {
         entry.covers(&earlier.map(String::from), last, difference)
