@@ -198,7 +198,8 @@ class Adapter:
 
     def connections(self) -> list[int]:
         """The ports to which the adapter has open connections."""
-        return [port for _, port in self._established()]
+        # The kernel can repeat lines of its table while other processes open sockets.
+        return list(dict(self._established()).values())
 
     def answer_counting(self, number: int, seconds: float) -> tuple[dict[str, Any], int]:
         """Waits for an answer. Also returns the highest number of connections to one port that was seen meanwhile."""
