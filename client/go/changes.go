@@ -42,7 +42,7 @@ func (kv KV) watchAfter(ctx context.Context, name string, watched keyRange, revi
 		defer context.AfterFunc(kv.client.ctx, func() { cancel(errClosed) })()
 
 		c := &changes{reached: revision, yield: yield}
-		c.keyStream = keyStream{kv: kv, name: name, watched: watched, consumer: c, progress: savedProgressInterval}
+		c.keyStream = keyStream{kv: kv, name: name, watched: watched, consumer: c, progress: savedProgressInterval, asksForPrevious: kv.hasPrevious}
 		if err := c.run(ctx); err != errLeft {
 			yield(KeyBatch{}, err)
 		}

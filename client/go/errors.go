@@ -27,6 +27,11 @@ const (
 	CodeCallbackFailed = "CALLBACK_FAILED"
 	// CodeClosed means that the client was closed.
 	CodeClosed = "CLOSED"
+	// CodeClientOverloaded means that a call was never sent, because too many other calls of this
+	// client were in flight. A write with this error was not applied.
+	CodeClientOverloaded = "CLIENT_OVERLOADED"
+	// CodeMessageTooLarge means that a request or its answer exceeds a limit.
+	CodeMessageTooLarge = "MESSAGE_TOO_LARGE"
 )
 
 // Codes of [ErrRevisionUnavailable].
@@ -42,6 +47,9 @@ const (
 var (
 	// ErrRevisionUnavailable means that the members do not have a revision. Test for it with [errors.Is]; [Error.Code] says why.
 	ErrRevisionUnavailable = errors.New("the revision is not available")
+	// ErrInvalidToken means that a member has rejected the token. Test for it with [errors.Is]: the
+	// code is INVALID_TOKEN, or INVALID_AUTH_TOKEN if the member has ended a watch for this reason.
+	ErrInvalidToken = errors.New("the token was rejected")
 	// ErrLocked is the error of [KV.TryLock] for a lock that is taken.
 	ErrLocked error = &Error{Code: "LOCKED", Message: "another program holds the lock"}
 )
@@ -93,15 +101,21 @@ func (e *Error) Error() string {
 // Unwrap returns the error that caused this one.
 func (e *Error) Unwrap() error { return e.cause }
 
-// Is lets [errors.Is] find [ErrRevisionUnavailable].
+// Is lets [errors.Is] find [ErrRevisionUnavailable] and [ErrInvalidToken].
 func (e *Error) Is(target error) bool {
-	return target == ErrRevisionUnavailable && (e.Code == CodeCompacted || e.Code == CodeFutureRevision || e.Code == CodeRestored)
+	switch e.Code {
+	case CodeCompacted, CodeFutureRevision, CodeRestored:
+		return target == ErrRevisionUnavailable
+	case "INVALID_TOKEN", "INVALID_AUTH_TOKEN":
+		return target == ErrInvalidToken
+	}
+	return false
 }
 
 // isLasting reports whether another member would answer the same.
 func (e *Error) isLasting() bool {
 	// etcd's gateway has status 429 for all of these.
-	isFull := slices.Contains([]string{"MESSAGE_TOO_LARGE", "QUOTA_EXCEEDED", "NO_SPACE_ALARM", "DISK_FULL"}, e.Code)
+	isFull := slices.Contains([]string{CodeMessageTooLarge, "QUOTA_EXCEEDED", "NO_SPACE_ALARM", "DISK_FULL"}, e.Code)
 	if isFull || e.flagCode != "" && e.Status == http.StatusInternalServerError {
 		return true
 	}

@@ -25,6 +25,8 @@ type keyStream struct {
 	progress time.Duration
 	// pulse gets the signs of life; it may be nil.
 	pulse *pulse
+	// asksForPrevious is false for live maps, which know the previous values.
+	asksForPrevious bool
 
 	// origin is nil until a member has answered.
 	origin        *origin
@@ -56,8 +58,9 @@ type watchLine struct {
 		Compacted int64      `json:"compact_revision,string"`
 		Reason    string     `json:"cancel_reason"`
 		Events    []struct {
-			Type  string    `json:"type"`
-			Entry wireEntry `json:"kv"`
+			Type     string     `json:"type"`
+			Entry    wireEntry  `json:"kv"`
+			Previous *wireEntry `json:"prev_kv"`
 		} `json:"events"`
 	} `json:"result"`
 	Error *struct {
@@ -71,7 +74,8 @@ func (s *keyStream) request() request {
 		keyRange
 		Start    int64 `json:"start_revision,string"`
 		Progress bool  `json:"progress_notify"`
-	}{s.watched, s.consumer.revision() + 1, true}
+		Previous bool  `json:"prev_kv,omitempty"`
+	}{s.watched, s.consumer.revision() + 1, true, s.asksForPrevious}
 	call := jsonRequest(http.MethodPost, "/v3/watch", map[string]any{"create_request": create})
 	interval := heartbeat
 	if s.hasHeartbeats {
@@ -147,7 +151,12 @@ func (s *keyStream) handle(ctx context.Context, line *watchLine) error {
 	for _, event := range result.Events {
 		// While a watch catches up, the header is ahead of its events.
 		if revision = event.Entry.Revision; revision > known {
-			events = append(events, KeyEvent{Entry: event.Entry.entry(), Deleted: event.Type == "DELETE"})
+			change := KeyEvent{Entry: event.Entry.entry(), Deleted: event.Type == "DELETE"}
+			if event.Previous != nil {
+				previous := event.Previous.entry()
+				change.Previous = &previous
+			}
+			events = append(events, change)
 		}
 	}
 	if revision <= known {
@@ -165,7 +174,7 @@ func (s *keyStream) begin(ctx context.Context, header wireHeader, known int64) e
 
 	if header.Revision < known {
 		// This member can be behind, but a linearizable read cannot.
-		current, err := s.kv.read(ctx, rangeRequest{keyRange: keyRange{Key: s.watched.Key}})
+		current, err := s.kv.read(ctx, rangeRequest{keyRange: keyRange{Key: s.watched.Key}, class: controlTraffic})
 		if err != nil {
 			return err
 		}

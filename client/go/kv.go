@@ -11,17 +11,30 @@ import (
 	"strconv"
 )
 
-// pageSizeDefault is the number of keys that a list reads at once.
-const pageSizeDefault = 500
+const (
+	// pageSizeDefault is the number of keys that a list reads at once.
+	pageSizeDefault = 500
+	// pageBytes is the size of keys and values at which members end a page.
+	pageBytes = 4 << 20
+)
 
 // KV reads and writes keys: those that etcd's clients and `meridian kv` use.
 //
 // A write is repeated at another member after a failure, and applied at most once. If the members no longer have the answer to its first
 // attempt, a deletion, a swap or a transaction fails with the code ALREADY_APPLIED.
-type KV struct{ client *Client }
+type KV struct {
+	client      *Client
+	hasPrevious bool
+}
 
 // KV returns the keys of the client's tenant.
-func (c *Client) KV() KV { return KV{c} }
+func (c *Client) KV() KV { return KV{client: c} }
+
+// WithPrevious returns a copy whose watches and live maps set [KeyEvent.Previous].
+func (kv KV) WithPrevious() KV {
+	kv.hasPrevious = true
+	return kv
+}
 
 // Entry is a key with its value. Do not write to the value of a live map.
 type Entry struct {
@@ -77,15 +90,23 @@ func prefixRange(prefix string) keyRange {
 
 type rangeRequest struct {
 	keyRange
-	Limit       int   `json:"limit,omitempty"`
-	Revision    int64 `json:"revision,omitempty,string"`
+	Limit       int    `json:"limit,omitempty"`
+	Revision    int64  `json:"revision,omitempty,string"`
+	SortTarget  Order  `json:"sort_target,omitempty"`
+	SortOrder   string `json:"sort_order,omitempty"`
+	KeysOnly    bool   `json:"keys_only,omitempty"`
+	CountOnly   bool   `json:"count_only,omitempty"`
 	allowsStale bool
+	// isPage lets the member return fewer keys than the limit.
+	isPage bool
+	class  traffic
 }
 
 type rangeResponse struct {
 	Header  wireHeader  `json:"header"`
 	Entries []wireEntry `json:"kvs"`
 	More    bool        `json:"more"`
+	Count   int64       `json:"count,string"`
 	// source is the header Meridian-Source.
 	source string
 }
@@ -125,20 +146,28 @@ func (kv KV) send(ctx context.Context, call request, response any) error {
 
 func (kv KV) read(ctx context.Context, wanted rangeRequest) (found rangeResponse, err error) {
 	call := jsonRequest(http.MethodPost, "/v3/kv/range", wanted)
-	call.allowsStale = wanted.allowsStale
+	call.allowsStale, call.class = wanted.allowsStale, wanted.class
+	if wanted.isPage {
+		call.headers.Set("Meridian-Page-Bytes", strconv.Itoa(pageBytes))
+	}
 	err = kv.send(ctx, call, &found)
 	return found, err
 }
 
 func (kv KV) write(ctx context.Context, path string, body, response any) error {
-	call := jsonRequest(http.MethodPost, path, body)
+	return kv.sendWrite(ctx, jsonRequest(http.MethodPost, path, body), response)
+}
+
+func (kv KV) sendWrite(ctx context.Context, call request, response any) error {
 	call.headers.Set("Meridian-Request-Id", rand.Text())
 	err := kv.send(ctx, call, response)
 	if err == nil {
 		return nil
 	}
 	problem := *asError(err)
-	if !problem.isLasting() && !problem.isOwn() && problem.Status != http.StatusTooManyRequests {
+	isRefused := problem.isLasting() || problem.Status == http.StatusTooManyRequests
+	isUnsent := problem.isOwn() || problem.Code == CodeClientOverloaded
+	if !isRefused && !isUnsent || problem.cause == errAnswerTooLarge {
 		problem.Message += "; it is unknown whether the write was applied"
 	}
 	return &problem
@@ -255,8 +284,13 @@ func (kv KV) scan(ctx context.Context, wanted rangeRequest, visit func(Entry) bo
 	if wanted.Limit <= 0 {
 		wanted.Limit = pageSizeDefault
 	}
-	for {
+	for wanted.isPage = true; ; {
 		page, err := kv.read(ctx, wanted)
+		if err != nil && asError(err).Code == CodeMessageTooLarge && wanted.Limit > 1 {
+			// Older members do not limit a page by its size.
+			wanted.Limit = max(wanted.Limit/8, 1)
+			continue
+		}
 		if err != nil {
 			return first, err
 		}

@@ -13,7 +13,8 @@ const revokeTimeout = 1500 * time.Millisecond
 
 const codeLeaseNotFound = "LEASE_NOT_FOUND"
 
-// Lease renews itself until it or the client is closed. Its keys are deleted then, or after its time if the program ends in another way.
+// Lease deletes its keys when it ends. One of [KV.Lease] renews itself until it or the client is
+// closed, and outlasts a crash by its time to live. One of [KV.Grant] is never renewed.
 type Lease struct {
 	kv     KV
 	id     int64
@@ -32,21 +33,15 @@ type wireLease struct {
 
 // Lease creates a lease that lasts for ttl, in whole seconds, after its last renewal.
 func (kv KV) Lease(ctx context.Context, ttl time.Duration) (*Lease, error) {
-	if ttl < time.Second {
-		return nil, invalidArgument("a lease lasts at least one second, not %v", ttl)
-	}
-	// With its own ID, a lease is known although the answer was lost.
-	granted := wireLease{ID: 1 + rand.Int64N(1<<62), TTL: int64((ttl + time.Second - 1) / time.Second)}
 	began := time.Now()
-	if err := kv.write(ctx, "/v3/lease/grant", granted, &granted); err != nil && asError(err).Code != "ALREADY_APPLIED" {
+	lease, err := kv.grant(ctx, ttl)
+	if err != nil {
 		return nil, err
 	}
 	renewing, cancel := context.WithCancel(kv.client.ctx)
-	lease := &Lease{kv: kv, id: granted.ID, ttl: time.Duration(granted.TTL) * time.Second, cancel: cancel}
-	lease.lost, lease.done = make(chan struct{}), make(chan struct{})
+	lease.cancel = cancel
 	if time.Since(began) > lease.ttl/3 {
 		// The search for a member has used too much of the time.
-		var err error
 		if began, _, err = lease.renew(ctx, 0); err != nil {
 			cancel()
 			return nil, err
@@ -57,6 +52,19 @@ func (kv KV) Lease(ctx context.Context, ttl time.Duration) (*Lease, error) {
 		return nil, errClosed
 	}
 	return lease, nil
+}
+
+// grant creates a lease at the members.
+func (kv KV) grant(ctx context.Context, ttl time.Duration) (*Lease, error) {
+	if ttl < time.Second {
+		return nil, invalidArgument("a lease lasts at least one second, not %v", ttl)
+	}
+	// With its own ID, a lease is known although the answer was lost.
+	granted := wireLease{ID: 1 + rand.Int64N(1<<62), TTL: int64((ttl + time.Second - 1) / time.Second)}
+	if err := kv.write(ctx, "/v3/lease/grant", granted, &granted); err != nil && asError(err).Code != "ALREADY_APPLIED" {
+		return nil, err
+	}
+	return &Lease{kv: kv, id: granted.ID, ttl: time.Duration(granted.TTL) * time.Second, lost: make(chan struct{}), done: make(chan struct{})}, nil
 }
 
 // ID returns the number of the lease, as in [Entry.Lease].
@@ -101,7 +109,9 @@ func (l *Lease) run(ctx context.Context, renewed time.Time) {
 func (l *Lease) revoke() {
 	ending, cancel := context.WithTimeout(context.Background(), revokeTimeout)
 	defer cancel()
-	if err := l.kv.write(ending, "/v3/lease/revoke", wireLease{ID: l.id}, &struct{}{}); err != nil && asError(err).Code != codeLeaseNotFound {
+	call := jsonRequest(http.MethodPost, "/v3/lease/revoke", wireLease{ID: l.id})
+	call.class = controlTraffic
+	if err := l.kv.sendWrite(ending, call, &struct{}{}); err != nil && asError(err).Code != codeLeaseNotFound {
 		l.kv.client.log().Warn("meridian: a lease is not revoked, and expires by itself", "lease", l.id, "error", err)
 	}
 }
@@ -121,7 +131,7 @@ func (l *Lease) renewUntil(ctx context.Context, expiry time.Time) (time.Time, bo
 
 func (l *Lease) renew(ctx context.Context, attemptMin time.Duration) (sent time.Time, isAlive bool, err error) {
 	call := jsonRequest(http.MethodPost, "/v3/lease/keepalive", wireLease{ID: l.id})
-	call.isUrgent, call.attemptMin = true, attemptMin
+	call.class, call.isUrgent, call.attemptMin = controlTraffic, true, attemptMin
 	found, err := l.kv.client.members.do(ctx, call)
 	if err != nil {
 		return sent, false, err

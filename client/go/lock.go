@@ -40,22 +40,22 @@ type Lock struct {
 // Lock waits for a lock, in the order of arrival. If the context ends first, it leaves the queue and returns the cause; later, the context
 // has no effect. The lock outlasts a crash of the program by ttl. It is not reentrant.
 func (kv KV) Lock(ctx context.Context, name string, ttl time.Duration) (*Lock, error) {
-	return kv.lock(ctx, name, ttl, true)
+	return kv.lock(ctx, name, nil, ttl, true)
 }
 
 // TryLock takes a lock if nobody holds it or waits for it, and otherwise returns [ErrLocked].
 func (kv KV) TryLock(ctx context.Context, name string, ttl time.Duration) (*Lock, error) {
-	return kv.lock(ctx, name, ttl, false)
+	return kv.lock(ctx, name, nil, ttl, false)
 }
 
-func (kv KV) lock(ctx context.Context, name string, ttl time.Duration, waits bool) (*Lock, error) {
+func (kv KV) lock(ctx context.Context, name string, value []byte, ttl time.Duration, waits bool) (*Lock, error) {
 	if name == "" {
 		return nil, invalidArgument("the name of a lock cannot be empty")
 	}
 
 	l := &Lock{placed: make(chan struct{}), first: make(chan struct{}), lost: make(chan struct{})}
 	l.closing, l.cancel = context.WithCancel(kv.client.ctx)
-	err := l.join(ctx, kv, name, ttl)
+	err := l.join(ctx, kv, name, value, ttl)
 	if err == nil {
 		err = l.await(ctx, waits)
 	}
@@ -98,12 +98,12 @@ func (l *Lock) leave() {
 	}
 }
 
-func (l *Lock) join(ctx context.Context, kv KV, name string, ttl time.Duration) (err error) {
+func (l *Lock) join(ctx context.Context, kv KV, name string, value []byte, ttl time.Duration) (err error) {
 	if l.lease, err = kv.Lease(ctx, ttl); err != nil {
 		return err
 	}
 	l.key = fmt.Sprintf("%s/%x", name, l.lease.id)
-	if l.token, err = l.lease.Put(ctx, l.key, nil); err != nil {
+	if l.token, err = l.lease.Put(ctx, l.key, value); err != nil {
 		return err
 	}
 	if l.queue, err = kv.WatchPrefix(ctx, name+"/", KeysCache("")); err != nil {

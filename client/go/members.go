@@ -47,6 +47,9 @@ type request struct {
 	allowsStale bool
 	// attemptMin is for slow answers: each member gets half of the remaining time, and at least this.
 	attemptMin time.Duration
+	class      traffic
+	// queued is the time that it has waited for admission, which says nothing about a member.
+	queued time.Duration
 }
 
 func jsonRequest(method, path string, body any) request {
@@ -71,14 +74,16 @@ type members struct {
 	epoch       epochCheck
 	tenancy     tenancy
 	ranking     *ranking
-	// probing ends when the client is closed.
-	probing    context.Context
-	stopProbes context.CancelFunc
+	admission   admission
+	retries     *retryBudget
+	// running ends when the client is closed.
+	running context.Context
+	stop    context.CancelFunc
 
 	mu sync.Mutex
-	// transports has one for each member, so that the connections to one can be closed.
-	transports []*http.Transport
-	// generation is that of the credentials of the transports.
+	// links has one for each member, so that the connections to one can be closed.
+	links []*link
+	// generation is that of the credentials of the links.
 	generation uint64
 	// silentSince is the start of the first request after the last answer; zero if the last request was answered.
 	silentSince time.Time
@@ -87,8 +92,11 @@ type members struct {
 	// quiet has the streams without frequent heartbeats, which learn from requests that their member is gone.
 	quiet    map[*stream]bool
 	isClosed bool
-	// connections are the open ones.
-	connections sync.WaitGroup
+	attempts sync.WaitGroup
+
+	// tracking guards the open connections. They can be closed while mu is held.
+	tracking    sync.Mutex
+	connections map[*trackedConnection]bool
 }
 
 type pause struct {
@@ -102,17 +110,20 @@ func newMembers(options *Options) *members {
 		credentials: credentials{options: options},
 		pauses:      make([]pause, len(options.Endpoints)),
 		quiet:       map[*stream]bool{},
+		connections: map[*trackedConnection]bool{},
+		admission:   admission{limit: pooledCallsMax},
+		retries:     newRetryBudget(),
 	}
 	m.ranking = newRanking(len(options.Endpoints), m.probe)
-	m.probing, m.stopProbes = context.WithCancel(context.Background())
+	m.running, m.stop = context.WithCancel(context.Background())
 	return m
 }
 
 // probe asks a member for its region and state.
 func (m *members) probe(at int) {
-	ctx, cancel := context.WithTimeout(m.probing, memberProbeTimeout)
+	ctx, cancel := context.WithTimeout(m.running, memberProbeTimeout)
 	defer cancel()
-	transports, credentials, unusable := m.connection()
+	links, credentials, unusable := m.connection()
 	call, err := m.prepare(ctx, at, request{method: http.MethodGet, path: "/version", headers: http.Header{"Meridian-Probe": {"true"}}}, credentials.token)
 	if unusable != nil || err != nil {
 		// Requests report these errors.
@@ -121,7 +132,7 @@ func (m *members) probe(at int) {
 	}
 
 	var headers http.Header
-	if response, err := transports[at].RoundTrip(call); err == nil {
+	if response, err := links[at].roundTrip(call, streamTraffic); err == nil {
 		_, _ = io.CopyN(io.Discard, response.Body, 64<<10)
 		response.Body.Close()
 		headers = response.Header
@@ -129,9 +140,9 @@ func (m *members) probe(at int) {
 	m.ranking.record(at, headers)
 
 	// The connection to the best member saves the next request its handshakes.
-	m.ranking.settle(m.probing, memberProbeTimeout)
-	if m.probing.Err() != nil || m.ranking.ordered()[0] != at {
-		transports[at].CloseIdleConnections()
+	m.ranking.settle(m.running, memberProbeTimeout)
+	if m.ranking.ordered()[0] != at {
+		links[at].closeIdle()
 	}
 }
 
@@ -203,6 +214,7 @@ func (m *members) silence() time.Duration {
 // opened is a successful response of one member. The caller closes its body.
 type opened struct {
 	*http.Response
+	link *link
 	// at is the position of the member.
 	at int
 	// isMarked says that the response has a header of Meridian.
@@ -216,7 +228,7 @@ type opened struct {
 // open sends a request to the preferred member once. Unsuccessful answers are errors. After an error that another member may not have,
 // the next request goes to that one.
 func (m *members) open(ctx context.Context, r request) (*opened, error) {
-	transports, credentials, err := m.connection()
+	links, credentials, err := m.connection()
 	if err != nil {
 		return nil, err
 	}
@@ -228,14 +240,18 @@ func (m *members) open(ctx context.Context, r request) (*opened, error) {
 	if err != nil {
 		return nil, &Error{Code: CodeInvalidSettings, Message: err.Error(), cause: err}
 	}
-	response, err := transports[at].RoundTrip(call)
+	response, err := links[at].roundTrip(call, r.class)
 	if err != nil {
+		if isCutShort(ctx, r, links[at]) {
+			return nil, cutShort(r, err)
+		}
 		if !isCancelled(ctx) {
 			m.leave(at)
 		}
 		return nil, &Error{Code: CodeUnavailable, Message: fmt.Sprintf("%s does not answer: %v", m.options.Endpoints[at], err), cause: err}
 	}
-	found := &opened{Response: response, at: at, isMarked: isMarked(response.Header), leave: func() { m.leave(at) }, credentials: credentials.generation}
+	m.admission.adapt(response.ProtoMajor == 2)
+	found := &opened{Response: response, link: links[at], at: at, isMarked: isMarked(response.Header), leave: func() { m.leave(at) }, credentials: credentials.generation}
 	if err := m.check(found); err != nil {
 		response.Body.Close()
 		if problem := asError(err); problem.isLasting() {
@@ -341,93 +357,24 @@ func isCancelled(ctx context.Context) bool {
 // errSilent is the cause of a context that ended because a member did not answer in time.
 var errSilent = errors.New("no answer in time")
 
-// attemptLimit leaves time to ask another member, also if the caller has little of it.
-func (m *members) attemptLimit(ctx context.Context) time.Duration {
-	deadline, isLimited := ctx.Deadline()
-	left := time.Until(deadline)
-	if !isLimited || len(m.options.Endpoints) < 2 || left < shortestAttempt {
-		return attemptTimeout
-	}
-	return min(attemptTimeout, left/2)
+// isCutShort reports whether a call has expired at a working member, after it has spent a part of
+// its time in the client's queue.
+func isCutShort(ctx context.Context, r request, member *link) bool {
+	return r.queued > 0 && errors.Is(ctx.Err(), context.DeadlineExceeded) && member.hasAnsweredWithin(min(r.queued, attemptTimeout))
 }
 
-// attempt sends a request to one member and reads the answer.
-func (m *members) attempt(ctx context.Context, r request) (*answer, error) {
-	m.ranking.settle(ctx, m.attemptLimit(ctx))
-	sent, limit := time.Now(), m.attemptLimit(ctx)
-	if deadline, isLimited := ctx.Deadline(); isLimited && r.attemptMin > 0 {
-		limit = max(limit, deadline.Sub(sent)/2, r.attemptMin)
-	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	// Only until the answer begins: a large document on a slow network needs longer.
-	silence := time.AfterFunc(limit, func() { cancel(errSilent) })
-	response, err := m.open(ctx, r)
-	silence.Stop()
-	if err != nil {
-		return nil, err
-	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(response.Body, bodyBytesMax+1))
-	if err != nil {
-		if !isCancelled(ctx) {
-			response.leave()
-		}
-		return nil, asError(err)
-	}
-	if len(body) > bodyBytesMax {
-		return nil, &Error{Code: CodeUnavailable, Message: fmt.Sprintf("the answer has more than %d bytes", bodyBytesMax)}
-	}
-	if !response.isMarked {
-		if r.expects == "" || !json.Valid(body) || !bytes.Contains(body, []byte(r.expects)) {
-			response.leave()
-			return nil, m.foreign(response)
-		}
-		m.answered()
-	}
-	return &answer{status: response.StatusCode, headers: response.Header, body: body, sent: sent}, nil
-}
-
-// do sends a request until a member answers it. All requests of this client can be repeated: writes have an id.
-func (m *members) do(ctx context.Context, r request) (*answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	hasNewToken := false
-	for failures := 0; ; failures++ {
-		found, err := m.attempt(ctx, r)
-		if err == nil {
-			return found, nil
-		}
-		problem := asError(err)
-		switch {
-		case problem.isOwn():
-			return nil, err
-		case problem.Status == http.StatusUnauthorized && !hasNewToken:
-			hasNewToken = true
-			m.credentials.expire()
-			continue
-		case problem.isLasting():
-			return nil, err
-		case problem.retryAfter > 0:
-			pause := problem.requestedPause()
-			if deadline, _ := ctx.Deadline(); r.isImpatient || time.Until(deadline) <= pause || !sleep(ctx, pause) {
-				return nil, err
-			}
-			continue
-		}
-		// Every other member is asked once before the first pause.
-		if failures+1 < len(m.options.Endpoints) && ctx.Err() == nil {
-			continue
-		}
-		if !sleep(ctx, pauseAfter(failures+1-len(m.options.Endpoints))) {
-			return nil, m.unavailable(problem)
-		}
+func cutShort(r request, cause error) *Error {
+	return &Error{
+		Code:    CodeUnavailable,
+		Message: fmt.Sprintf("the time of the call ended after it had waited %v for the client's limit of calls in flight", r.queued.Round(time.Millisecond)),
+		Hint:    "start fewer calls at once, or allow more time",
+		cause:   cause,
 	}
 }
 
 // unavailable names all addresses, because a wrong one is the most frequent reason.
 func (m *members) unavailable(last *Error) error {
-	if last.Status != 0 {
+	if last.Status != 0 || last.Code == CodeUnavailable && last.Hint != "" {
 		return last
 	}
 	return &Error{

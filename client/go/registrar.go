@@ -199,7 +199,7 @@ func (r *registrar) send(ctx context.Context, steps []step) error {
 		return &Error{Code: CodeUnavailable, Message: "the answer of the member is incomplete"}
 	case err == nil:
 		for at, response := range done.Responses {
-			r.finish(steps[at], response.Step.Succeeded, response.Step.result().lastEntry())
+			r.finish(steps[at], response.Step.Succeeded, response.Step.result(txnRequest{}).lastEntry())
 		}
 		return nil
 	case !asError(err).isLasting():

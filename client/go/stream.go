@@ -53,6 +53,7 @@ func (m *members) openStream(ctx context.Context, r request, failures int) (*str
 	r.headers.Set(heartbeatHeader, strconv.FormatInt(heartbeat.Milliseconds(), 10))
 	// A member that has lost the others cannot know whether something has changed.
 	r.headers.Set("Grpc-Metadata-Hasleader", "true")
+	r.class = streamTraffic
 	rounds := time.Duration(1 + failures/len(m.options.Endpoints))
 	waiting := time.AfterFunc(min(headersWait*rounds, headersWaitMax), func() { cancel(errSilent) })
 	response, err := m.open(ctx, r)

@@ -1,6 +1,7 @@
 package meridian
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 )
@@ -21,6 +22,8 @@ type TransactionResult struct {
 	Entries []*Entry
 	// Deleted is the number of deleted keys.
 	Deleted int64
+	// Ranges has one element for each [OpRange] and [OpCount] that has run.
+	Ranges []RangeResult
 }
 
 // Operator says how a [Condition] compares.
@@ -71,9 +74,11 @@ type Operation struct {
 }
 
 type wireOperation struct {
-	Put    *putRequest `json:"request_put,omitempty"`
-	Delete *keyRange   `json:"request_delete_range,omitempty"`
-	Get    *keyRange   `json:"request_range,omitempty"`
+	Put    *putRequest   `json:"request_put,omitempty"`
+	Delete *keyRange     `json:"request_delete_range,omitempty"`
+	Get    *rangeRequest `json:"request_range,omitempty"`
+	// isRange distinguishes [OpRange] and [OpCount] from [OpGet].
+	isRange bool
 }
 
 // OpPut writes a key. For a key that ends with a lease, use [Lease.OpPut].
@@ -102,7 +107,7 @@ func OpDeletePrefix(prefix string) Operation {
 
 // OpGet reads a key, as the earlier operations have left it.
 func OpGet(key string) Operation {
-	return Operation{wire: wireOperation{Get: &keyRange{Key: []byte(key)}}}
+	return Operation{wire: wireOperation{Get: &rangeRequest{keyRange: keyRange{Key: []byte(key)}}}}
 }
 
 type txnRequest struct {
@@ -140,7 +145,7 @@ func (kv KV) Transact(ctx context.Context, transaction Transaction) (Transaction
 
 	var done txnResponse
 	err = kv.write(ctx, "/v3/kv/txn", sent, &done)
-	return done.result(), err
+	return done.result(sent), err
 }
 
 func wireOperations(operations []Operation) (wire []wireOperation, err error) {
@@ -153,10 +158,18 @@ func wireOperations(operations []Operation) (wire []wireOperation, err error) {
 	return wire, nil
 }
 
-func (r txnResponse) result() TransactionResult {
-	result := TransactionResult{Succeeded: r.Succeeded, Revision: r.Header.Revision}
-	for _, response := range r.Responses {
-		if response.Range != nil {
+func (r txnResponse) result(sent txnRequest) TransactionResult {
+	result, operations := TransactionResult{Succeeded: r.Succeeded, Revision: r.Header.Revision}, sent.Failure
+	if r.Succeeded {
+		operations = sent.Success
+	}
+
+	for at, response := range r.Responses {
+		switch {
+		case response.Range == nil:
+		case at < len(operations) && operations[at].isRange:
+			result.Ranges = append(result.Ranges, response.Range.result(cmp.Or(operations[at].Get.Revision, result.Revision)))
+		default:
 			result.Entries = append(result.Entries, response.Range.first())
 		}
 		result.Deleted += response.Delete.Deleted

@@ -3,16 +3,14 @@ package meridian
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
-	"net/http"
-	"net/url"
+	"slices"
 	"strings"
-	"sync"
-	"time"
 )
 
-// connection returns the transports for the current credentials. A member has one at a time, so connections are reused.
-func (m *members) connection() ([]*http.Transport, snapshot, error) {
+// connection returns the links for the current credentials. A member has one at a time, so connections are reused.
+func (m *members) connection() ([]*link, snapshot, error) {
 	current, err := m.credentials.current()
 	if err != nil {
 		return nil, current, err
@@ -22,58 +20,56 @@ func (m *members) connection() ([]*http.Transport, snapshot, error) {
 	if m.isClosed {
 		return nil, current, errClosed
 	}
-	if m.transports == nil || m.generation != current.generation {
-		m.closeIdle()
-		m.transports = make([]*http.Transport, len(m.options.Endpoints))
-		for at := range m.transports {
-			m.transports[at] = &http.Transport{
-				Proxy:               proxyOf,
-				DialContext:         m.dial,
-				TLSClientConfig:     current.tls,
-				TLSHandshakeTimeout: connectTimeout,
-				MaxIdleConnsPerHost: 8,
-				IdleConnTimeout:     30 * time.Second,
-				DisableCompression:  true,
-			}
+	// A concurrent request may already have seen newer credentials.
+	if m.generation < current.generation {
+		for _, old := range m.links {
+			old.closeIdle()
+		}
+		m.links = make([]*link, len(m.options.Endpoints))
+		for at, endpoint := range m.options.Endpoints {
+			m.links[at] = newLink(endpoint, current.tls, m.dial)
 		}
 		m.generation = current.generation
 	}
-	return m.transports, current, nil
+	return m.links, current, nil
 }
 
-// closeIdle needs the lock.
-func (m *members) closeIdle() {
-	for _, transport := range m.transports {
-		transport.CloseIdleConnections()
+// beginAttempt lets close wait for an attempt. It returns false if the client is closed.
+func (m *members) beginAttempt() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.isClosed {
+		m.attempts.Add(1)
 	}
+	return !m.isClosed
 }
 
-// proxyOf returns the proxy for an address with TLS, which cannot read what it passes on. Addresses of this host never have one.
-func proxyOf(call *http.Request) (*url.URL, error) {
-	if call.URL.Scheme != "https" {
-		return nil, nil
-	}
-	return http.ProxyFromEnvironment(call)
-}
-
-// close returns when all connections are closed.
+// close lets the attempts in flight finish, and then closes all connections.
 func (m *members) close() {
 	m.mu.Lock()
 	m.isClosed = true
-	m.stopProbes()
-	m.closeIdle()
 	m.mu.Unlock()
-	m.connections.Wait()
+	m.attempts.Wait()
+	m.stop()
+
+	m.tracking.Lock()
+	open := slices.Collect(maps.Keys(m.connections))
+	m.tracking.Unlock()
+	for _, connection := range open {
+		connection.Close()
+	}
 }
 
-// trackedConnection lets close wait for its end.
+// trackedConnection is listed in [members.connections] while it is open.
 type trackedConnection struct {
 	net.Conn
-	ended func()
+	members *members
 }
 
-func (c trackedConnection) Close() error {
-	defer c.ended()
+func (c *trackedConnection) Close() error {
+	c.members.tracking.Lock()
+	delete(c.members.connections, c)
+	c.members.tracking.Unlock()
 	return c.Conn.Close()
 }
 
@@ -86,21 +82,23 @@ func (m *members) dial(ctx context.Context, network, address string) (net.Conn, 
 			network, address = "unix", path
 		}
 	}
-	dialer := net.Dialer{Timeout: connectTimeout}
 
-	// A probe can begin while the client is being closed.
-	m.mu.Lock()
-	if m.isClosed {
-		m.mu.Unlock()
-		return nil, errClosed
-	}
-	m.connections.Add(1)
-	m.mu.Unlock()
-
-	connection, err := dialer.DialContext(ctx, network, address)
+	// net/http continues to dial after its request has ended.
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	defer context.AfterFunc(m.running, cancel)()
+	connection, err := new(net.Dialer).DialContext(ctx, network, address)
 	if err != nil {
-		m.connections.Done()
 		return nil, err
 	}
-	return trackedConnection{connection, sync.OnceFunc(m.connections.Done)}, nil
+
+	m.tracking.Lock()
+	defer m.tracking.Unlock()
+	if m.running.Err() != nil {
+		connection.Close()
+		return nil, errClosed
+	}
+	tracked := &trackedConnection{connection, m}
+	m.connections[tracked] = true
+	return tracked, nil
 }

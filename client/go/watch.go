@@ -62,6 +62,7 @@ type watch struct {
 func (kv KV) watch(ctx context.Context, name string, watched keyRange, options []WatchOption) (*LiveKeys, error) {
 	following, cancel := context.WithCancel(kv.client.ctx)
 	keys := &LiveKeys{client: kv.client, name: name, cancel: cancel, queues: map[*batchQueue]bool{}, status: Status{State: Stale, Since: time.Now()}}
+	keys.hasPrevious = kv.hasPrevious
 	w := &watch{keys: keys, keysMax: keysMaxDefault, folder: kv.client.defaults.Cache, first: make(chan error, 1)}
 	w.keyStream = keyStream{kv: kv, name: name, watched: watched, consumer: w, progress: progressInterval, pulse: &keys.pulse}
 	for _, option := range options {

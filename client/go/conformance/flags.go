@@ -17,6 +17,8 @@ func (c *command) domain() string { return c.Application + "/" + c.Environment +
 var exposers = map[string]*meridianflags.Provider{}
 
 func (a *adapter) provider(c *command) (*openfeature.Client, error) {
+	a.providing.Lock()
+	defer a.providing.Unlock()
 	if known := a.providers[c.domain()]; known != nil {
 		return known, nil
 	}

@@ -45,28 +45,35 @@ import (
 )
 
 func main() {
+	client, _ := meridian.NewClient(meridian.Options{})
 	var all sync.WaitGroup
 	for _, name := range []string{"a", "b", "c"} {
 		all.Go(func() {
 			work := func(<-chan struct{}) { fmt.Print("("); time.Sleep(200 * time.Millisecond); fmt.Print(")") }
-			if err := lead(context.Background(), clientv3.Config{Endpoints: os.Args[1:]}, name, work); err != nil {
+			if err := lead(context.Background(), client.KV(), name, work); err != nil {
 				log.Fatal(err)
 			}
 		})
 	}
 	all.Wait()
 
-	if err := exclude(context.Background()); err != nil {
+	if err := exclude(context.Background(), client); err != nil {
 		log.Fatal(err)
 	}
 }
 
-// exclude checks that etcd's mutex and the lock of the SDK exclude each other.
-func exclude(ctx context.Context) error {
+// exclude checks that etcd's mutex and the lock of the SDK exclude each other, and that the SDK sees etcd's leader.
+func exclude(ctx context.Context, client *meridian.Client) error {
 	etcd, _ := clientv3.New(clientv3.Config{Endpoints: os.Args[1:]})
 	session, _ := concurrency.NewSession(etcd)
 	mutex := concurrency.NewMutex(session, "invoices")
-	client, _ := meridian.NewClient(meridian.Options{})
+
+	if err := concurrency.NewElection(session, "leaders/mail").Campaign(ctx, "etcd"); err != nil {
+		return err
+	}
+	if leader, err := client.KV().Election("leaders/mail").Leader(ctx); leader == nil || string(leader.Value) != "etcd" {
+		return fmt.Errorf("the SDK does not see the leader of etcd's election: %v", err)
+	}
 
 	lock, err := client.KV().Lock(ctx, "invoices", time.Minute)
 	if err != nil || mutex.TryLock(ctx) != concurrency.ErrLocked {

@@ -25,6 +25,10 @@ func (a *adapter) keys(ctx context.Context, c *command) (fields, error) {
 		entry, err := kv.Get(ctx, c.Key)
 		return fields{"entry": showEntry(entry)}, err
 	case "kv_put":
+		if c.TTL > 0 {
+			revision, err := kv.PutWithTTL(ctx, c.Key, value, seconds(c.TTL))
+			return fields{"revision": revision}, err
+		}
 		put := kv.Put
 		if c.Lease != "" {
 			put = a.leases[c.Lease].Put
@@ -50,6 +54,16 @@ func (a *adapter) keys(ctx context.Context, c *command) (fields, error) {
 			entries = append(entries, showEntry(&entry))
 		}
 		return fields{"entries": entries}, nil
+	case "kv_range":
+		found, err := kv.Range(ctx, c.keyRange())
+		answer := showRange(found)
+		answer["revision"] = found.Revision
+		return answer, err
+	case "kv_count":
+		count, err := kv.Count(ctx, c.keyRange())
+		return fields{"count": count}, err
+	case "campaign", "proclaim", "leader", "observe":
+		return a.elect(ctx, c)
 	case "kv_swap":
 		swapped, _, err := kv.CompareAndSwap(ctx, c.Key, c.Expected, value)
 		return fields{"swapped": swapped}, err
@@ -97,22 +111,25 @@ func (a *adapter) watch(ctx context.Context, c *command) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	keys.OnChange(func(batch meridian.KeyBatch) { writeBatch(c.ID, batch) })
+	keys.OnChange(func(batch meridian.KeyBatch) { writeBatch(c, batch) })
 	a.maps[c.ID] = keys
 	a.keep(c.ID, openValue{close: keys.Close})
 	return fields{"revision": keys.Status().Revision}, nil
 }
 
-func writeBatch(id string, batch meridian.KeyBatch) {
+func writeBatch(c *command, batch meridian.KeyBatch) {
 	events := []fields{}
 	for _, event := range batch.Events {
 		shown := fields{"type": "put", "key": event.Key, "value": string(event.Value), "revision": event.Revision}
 		if event.Deleted {
 			shown["type"], shown["value"] = "delete", nil
 		}
+		if c.Previous {
+			shown["previous"] = valueOrNil(event.Previous)
+		}
 		events = append(events, shown)
 	}
-	write(fields{"event": "keys", "id": id, "revision": batch.Revision, "reset": batch.Reset != "", "events": events})
+	write(fields{"event": "keys", "id": c.ID, "revision": batch.Revision, "reset": batch.Reset != "", "events": events})
 }
 
 func showKeys(keys *meridian.LiveKeys) fields {
@@ -126,7 +143,11 @@ func showKeys(keys *meridian.LiveKeys) fields {
 }
 
 func (a *adapter) lease(ctx context.Context, c *command) error {
-	lease, err := a.client.KV().Lease(ctx, seconds(c.TTL))
+	grant := a.client.KV().Lease
+	if c.Renew != nil && !*c.Renew {
+		grant = a.client.KV().Grant
+	}
+	lease, err := grant(ctx, seconds(c.TTL))
 	if err != nil {
 		return err
 	}

@@ -59,6 +59,18 @@ type command struct {
 	Flag        string            `json:"flag"`
 	Amount      float64           `json:"amount"`
 	How         string            `json:"how"`
+	End         string            `json:"end"`
+	Limit       int               `json:"limit"`
+	Order       string            `json:"order"`
+	Descending  bool              `json:"descending"`
+	KeysOnly    bool              `json:"keys_only"`
+	Previous    bool              `json:"previous"`
+	Renew       *bool             `json:"renew"`
+	Calls       []command         `json:"calls"`
+	Total       int               `json:"total"`
+	AtOnce      int               `json:"at_once"`
+	Seconds     float64           `json:"seconds"`
+	Rate        float64           `json:"rate"`
 }
 
 func (c *command) target() meridian.Target {
@@ -138,6 +150,9 @@ type adapter struct {
 	leases        map[string]*meridian.Lease
 	locks         map[string]*meridian.Lock
 	registrations map[string]*meridian.Registration
+	leaderships   map[string]*meridian.Leadership
+	// providing guards the providers during a load.
+	providing sync.Mutex
 	// providers has the client of OpenFeature for each application, environment and cache.
 	providers map[string]*openfeature.Client
 }
@@ -153,6 +168,7 @@ func main() {
 	a := &adapter{client: client, values: map[string]openValue{}, behaviour: map[string]*command{"": {}}}
 	a.maps, a.leases, a.providers = map[string]*meridian.LiveKeys{}, map[string]*meridian.Lease{}, map[string]*openfeature.Client{}
 	a.registrations, a.locks = map[string]*meridian.Registration{}, map[string]*meridian.Lock{}
+	a.leaderships = map[string]*meridian.Leadership{}
 	lines := bufio.NewScanner(os.Stdin)
 	lines.Buffer(nil, 16<<20)
 	for lines.Scan() {
@@ -191,6 +207,8 @@ func (a *adapter) run(c *command) (fields, error) {
 	switch c.Command {
 	case "open":
 		return a.open(c)
+	case "load":
+		return a.load(c), nil
 	case "track":
 		return a.track(c)
 	case "flush":
@@ -290,7 +308,9 @@ func open[T any](a *adapter, c *command, options ...meridian.LiveOption[T]) (fie
 
 // follow writes the changes of a live value, and keeps it under the id of the command.
 func follow[T any](a *adapter, c *command, live *meridian.Live[T], show func(*T) any) fields {
+	a.providing.Lock()
 	flags := a.providers[c.domain()]
+	a.providing.Unlock()
 	live.OnChange(func(now *T) {
 		event := fields{"event": "changed", "id": c.ID, "value": show(now), "revision": live.Revision()}
 		if c.Beside != "" {

@@ -40,8 +40,16 @@ func (a *adapter) history(ctx context.Context, c *command) (fields, error) {
 func (a *adapter) transact(ctx context.Context, c *command) (fields, error) {
 	transaction := meridian.Transaction{When: each(c.When, a.condition), Then: each(c.Then, a.operation), Otherwise: each(c.Otherwise, a.operation)}
 	result, err := a.client.KV().Transact(ctx, transaction)
-	entries := each(result.Entries, showEntry)
-	return fields{"succeeded": result.Succeeded, "revision": result.Revision, "entries": entries, "deleted": result.Deleted}, err
+	if err != nil {
+		return nil, err
+	}
+
+	operations := c.Otherwise
+	if result.Succeeded {
+		operations = c.Then
+	}
+	entries, ranges := each(result.Entries, showEntry), showRanges(operations, result.Ranges)
+	return fields{"succeeded": result.Succeeded, "revision": result.Revision, "entries": entries, "deleted": result.Deleted, "ranges": ranges}, nil
 }
 
 func each[From, To any](items []From, convert func(From) To) []To {
@@ -70,6 +78,12 @@ func (a *adapter) operation(c command) meridian.Operation {
 	switch {
 	case c.Type == "get":
 		return meridian.OpGet(c.Key)
+	case c.Type == "range":
+		return meridian.OpRange(c.keyRange())
+	case c.Type == "count":
+		return meridian.OpCount(c.keyRange())
+	case c.End != "":
+		return meridian.OpDeleteRange(c.Key, c.End)
 	case c.Prefix:
 		return meridian.OpDeletePrefix(c.Key)
 	case c.Type == "delete":
@@ -81,9 +95,13 @@ func (a *adapter) operation(c command) meridian.Operation {
 }
 
 func (a *adapter) watchAfter(ctx context.Context, c *command) {
-	watch := a.client.KV().WatchAfter
+	kv := a.client.KV()
+	if c.Previous {
+		kv = kv.WithPrevious()
+	}
+	watch := kv.WatchAfter
 	if c.Prefix {
-		watch = a.client.KV().WatchPrefixAfter
+		watch = kv.WatchPrefixAfter
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	a.keep(c.ID, openValue{close: cancel})
@@ -91,7 +109,7 @@ func (a *adapter) watchAfter(ctx context.Context, c *command) {
 	go func() {
 		for batch, err := range watch(ctx, c.Key, c.Revision) {
 			if err == nil {
-				writeBatch(c.ID, batch)
+				writeBatch(c, batch)
 				time.Sleep(seconds(c.Sleep))
 			} else if !errors.Is(err, context.Canceled) {
 				write(fields{"event": "ended", "id": c.ID, "code": problem(err)["code"], "typed": errors.Is(err, meridian.ErrRevisionUnavailable)})
@@ -116,12 +134,16 @@ func (a *adapter) lock(ctx context.Context, c *command) (fields, error) {
 	} else if err != nil {
 		return nil, err
 	}
+	return a.hold(c.ID, lock), nil
+}
 
+// hold keeps a lock under an id, and reports its loss.
+func (a *adapter) hold(id string, lock *meridian.Lock) fields {
 	go func() {
 		<-lock.Lost()
-		write(fields{"event": "lock_lost", "id": c.ID})
+		write(fields{"event": "lock_lost", "id": id})
 	}()
-	a.locks[c.ID] = lock
-	a.keep(c.ID, openValue{close: lock.Close})
-	return fields{"token": lock.Token()}, nil
+	a.locks[id] = lock
+	a.keep(id, openValue{close: lock.Close})
+	return fields{"token": lock.Token()}
 }

@@ -1,5 +1,5 @@
-// Package meridiantest has a member for unit tests: a small HTTP server on this host with documents, secrets, flags and errors. It
-// answers like a member, but has no environments, history, permissions or keys. Tests of code that only uses a value need
+// Package meridiantest has a member for unit tests: a small HTTP server on this host with documents, secrets, flags, keys and
+// errors. It answers like a member, but has no environments, document history or permissions. Tests of code that only uses a value need
 // [meridian.LocalLive].
 package meridiantest
 
@@ -29,6 +29,7 @@ type Server struct {
 	status    int
 	code      string
 	instances map[string]json.RawMessage
+	keys      keyStore
 	// changed is closed after each change.
 	changed chan struct{}
 }
@@ -47,6 +48,7 @@ func NewServer(t testing.TB) *Server {
 		flags:     map[string]any{},
 		instances: map[string]json.RawMessage{},
 		changed:   make(chan struct{}),
+		keys:      keyStore{revision: 1, leases: map[int64]int64{}},
 	}
 	routes := http.NewServeMux()
 	routes.HandleFunc("GET /v1/config/{application}/{document}", s.get)
@@ -59,6 +61,7 @@ func NewServer(t testing.TB) *Server {
 	})
 	routes.HandleFunc("POST /v1/applications/{application}/flag-usage", func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, struct{}{}) })
 	routes.HandleFunc("PUT /v1/applications/{application}/instances/{instance}", s.report)
+	s.routeKeys(routes)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Meridian-Cluster", "0")
 		if status, code := s.failure(); status != 0 {
@@ -91,6 +94,11 @@ func (s *Server) change(edit func()) {
 	defer s.mu.Unlock()
 	s.revision++
 	edit()
+	s.wake()
+}
+
+// wake lets the streams look for changes. It needs the lock.
+func (s *Server) wake() {
 	close(s.changed)
 	s.changed = make(chan struct{})
 }
