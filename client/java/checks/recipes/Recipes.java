@@ -2,14 +2,23 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.etcd.jetcd.ByteSequence;
 import io.etcd.jetcd.Client;
+import io.meridian.config.KeyEntry;
+import io.meridian.config.KeyQuery;
+import io.meridian.config.KeyValues;
+import io.meridian.config.Lease;
 import io.meridian.config.MeridianClient;
+import io.meridian.config.RangeResult;
 import java.time.Duration;
 import java.util.Collections;
+import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Stream;
 
 /** Three programs take a lock and run the election of the page at once. Each must get the lock and the leadership, and have them alone. */
 public final class Recipes {
@@ -63,7 +72,22 @@ public final class Recipes {
       }
     }
 
-    // From the page: Elections
+    // So do the candidates of both elections.
+    if (name.endsWith("1")) {
+      try (var etcd = Client.builder().endpoints(endpoint).build();
+          var lease = client.kv().lease(Duration.ofSeconds(10))) {
+        etcd.getElectionClient().campaign(ByteSequence.from("leaders/mail", UTF_8), lease.id(), ByteSequence.from(name, UTF_8)).get();
+        lead();
+      }
+    } else {
+      // From the page: Elections
+    }
+  }
+
+  private static void keyExamples(KeyValues kv) {
+    // From the page: Ranges and counts
+    // From the page: Keys that expire
+    // From the page: Futures and many calls at once
   }
 
   public static void main(String[] arguments) throws Exception {
@@ -87,6 +111,7 @@ public final class Recipes {
       if (REPORT.finished.get() != PROGRAMS || MAIL.finished.get() != 2 * PROGRAMS || client.kv().list("").iterator().hasNext()) {
         throw new AssertionError("not all programs have done their work and removed their keys");
       }
+      keyExamples(client.kv());
     }
   }
 }

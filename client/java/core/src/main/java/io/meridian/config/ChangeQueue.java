@@ -24,14 +24,14 @@ final class ChangeQueue extends KeyStream {
   private MeridianException failure;
   private boolean isClosed;
 
-  private ChangeQueue(MeridianClient client, KeyRange range, long after) {
-    super(client.members(), range, PROGRESS_MILLIS);
+  private ChangeQueue(MeridianClient client, KeyRange range, long after, boolean hasPrevious) {
+    super(client.members(), range, PROGRESS_MILLIS, hasPrevious);
     tasks = client.keyTasks();
     revision = after;
   }
 
-  static KeyWatch open(MeridianClient client, KeyRange range, long after) {
-    ChangeQueue queue = new ChangeQueue(client, range, after);
+  static KeyWatch open(MeridianClient client, KeyRange range, long after, boolean hasPrevious) {
+    ChangeQueue queue = new ChangeQueue(client, range, after, hasPrevious);
     queue.tasks.start("meridian-watch", queue);
     return new KeyWatch(queue);
   }

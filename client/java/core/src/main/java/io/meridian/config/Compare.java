@@ -29,7 +29,7 @@ public final class Compare {
 
   /** Compares the value, byte by byte. */
   public static Compare value(String key, Operator operator, String value) {
-    return value(bytes(key), operator, bytes(value));
+    return value(KeyText.encode(key), operator, bytes(value));
   }
 
   /** Like {@link #value(String, Operator, String)}. */
@@ -39,7 +39,7 @@ public final class Compare {
 
   /** Compares the revision of the last change. */
   public static Compare revision(String key, Operator operator, long revision) {
-    return revision(bytes(key), operator, revision);
+    return revision(KeyText.encode(key), operator, revision);
   }
 
   /** Like {@link #revision(String, Operator, long)}. */
@@ -49,7 +49,7 @@ public final class Compare {
 
   /** Compares the revision at which the key was created. */
   public static Compare createRevision(String key, Operator operator, long revision) {
-    return createRevision(bytes(key), operator, revision);
+    return createRevision(KeyText.encode(key), operator, revision);
   }
 
   /** Like {@link #createRevision(String, Operator, long)}. */
@@ -59,7 +59,7 @@ public final class Compare {
 
   /** Compares the number of writes since the key was created. */
   public static Compare version(String key, Operator operator, long version) {
-    return version(bytes(key), operator, version);
+    return version(KeyText.encode(key), operator, version);
   }
 
   /** Like {@link #version(String, Operator, long)}. */

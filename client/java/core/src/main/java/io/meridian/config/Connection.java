@@ -25,7 +25,8 @@ import javax.net.ssl.SSLSocket;
  * An HTTP/1.1 connection with one member, for one request after another.
  *
  * <p>{@code java.net.http} of Java 17 cannot be closed: each client would leave a thread and sockets until the garbage collector finds
- * it. It also has no time limit for the next bytes of a stream. Here, {@link #close} ends a blocked read at once.
+ * it. It has no time limit for the next bytes of a stream, and can neither ping nor replace a frozen HTTP/2 connection.
+ * Here, {@link #close} ends a blocked read at once.
  */
 final class Connection implements Closeable {
   /** The part of the answer before its body. */
@@ -186,17 +187,17 @@ final class Connection implements Closeable {
   }
 
   private static String line(InputStream input) throws IOException {
-    ByteArrayOutputStream line = new ByteArrayOutputStream();
+    StringBuilder line = new StringBuilder(64);
     for (int c = input.read(); c != '\n'; c = input.read()) {
       if (c < 0) {
         throw new EOFException("the member has closed the connection");
       }
-      if (line.size() > LINE_BYTES_MAX) {
+      if (line.length() > LINE_BYTES_MAX) {
         throw new IOException("the answer has a line that is too long");
       }
-      line.write(c);
+      line.append((char) c);
     }
-    return line.toString(StandardCharsets.ISO_8859_1).stripTrailing();
+    return line.toString().stripTrailing();
   }
 
   /** Applies the time limit to each read. */

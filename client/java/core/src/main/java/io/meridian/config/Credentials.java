@@ -4,6 +4,8 @@ import java.io.IOException;
 import java.lang.System.Logger.Level;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.BasicFileAttributes;
+import java.nio.file.attribute.FileTime;
 import java.security.GeneralSecurityException;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -24,9 +26,14 @@ final class Credentials {
    */
   record Snapshot(String token, SSLContext tls, String claim, long generation) {}
 
+  /** Tells whether a file has changed. */
+  private record Stamp(FileTime modified, long size) {
+    static final Stamp ABSENT = new Stamp(null, 0);
+  }
+
   private final Settings settings;
   private final List<Path> files;
-  private List<String> stamps = List.of();
+  private List<Stamp> stamps = List.of();
   private List<byte[]> contents = List.of();
   private boolean isExpired;
   private Snapshot known;
@@ -41,7 +48,7 @@ final class Credentials {
 
   /** The present credentials. Reads files that have changed. */
   synchronized Snapshot current() {
-    List<String> found = files.stream().map(Credentials::stamp).toList();
+    List<Stamp> found = files.stream().map(Credentials::stamp).toList();
     if (known != null && !isExpired && found.equals(stamps)) {
       return known;
     }
@@ -80,14 +87,15 @@ final class Credentials {
     return new MeridianException(error.code(), problem, error.hint(), 401, error);
   }
 
-  private static String stamp(Path file) {
+  private static Stamp stamp(Path file) {
     if (file == null) {
-      return "";
+      return Stamp.ABSENT;
     }
     try {
-      return Files.getLastModifiedTime(file) + " " + Files.size(file);
+      BasicFileAttributes found = Files.readAttributes(file, BasicFileAttributes.class);
+      return new Stamp(found.lastModifiedTime(), found.size());
     } catch (IOException missing) {
-      return "";
+      return Stamp.ABSENT;
     }
   }
 

@@ -4,6 +4,7 @@ import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.Collections;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -16,6 +17,10 @@ import java.util.TreeMap;
 final class FakeKeys {
   /** A version of a key; the value is null after a deletion. */
   private record Version(String key, String value, long revision, long created, long number, long lease) {
+    Version withoutValue() {
+      return new Version(key, "", revision, created, number, lease);
+    }
+
     Map<String, Object> json() {
       String encoded = KeyRange.encoded(key.getBytes(StandardCharsets.ISO_8859_1));
       return Map.of(
@@ -109,8 +114,26 @@ final class FakeKeys {
 
   private Map<String, Object> range(Map<String, String> request) {
     List<Version> found = find(request, request.containsKey("revision") ? Json.number(request.get("revision")) : LATEST);
+    if (request.containsKey("count_only")) {
+      return Map.of("count", found.size());
+    }
+
+    Comparator<Version> order =
+        switch (Json.text(request.get("sort_target"))) {
+          case "CREATE" -> Comparator.comparingLong(Version::created);
+          case "MOD" -> Comparator.comparingLong(Version::revision);
+          case "VERSION" -> Comparator.comparingLong(Version::number);
+          case "VALUE" -> Comparator.comparing(version -> decoded(Json.write(version.value())));
+          default -> Comparator.comparing(Version::key);
+        };
     long limit = request.containsKey("limit") ? Json.number(request.get("limit")) : found.size();
-    return Map.of("kvs", found.stream().limit(limit).map(Version::json).toList(), "count", found.size(), "more", found.size() > limit);
+    List<?> entries =
+        found.stream()
+            .sorted(Json.text(request.get("sort_order")).equals("DESCEND") ? order.reversed() : order)
+            .limit(limit)
+            .map(version -> (request.containsKey("keys_only") ? version.withoutValue() : version).json())
+            .toList();
+    return Map.of("kvs", entries, "count", found.size(), "more", found.size() > limit);
   }
 
   private Map<String, Object> put(Map<String, String> request) {
@@ -196,9 +219,17 @@ final class FakeKeys {
     List<?> events =
         history.stream()
             .filter(version -> version.revision() >= start && contains(range, version.key()))
-            .map(version -> Map.of("type", version.value() == null ? "DELETE" : "PUT", "kv", version.json()))
+            .map(version -> event(version, range.containsKey("prev_kv")))
             .toList();
     return events.isEmpty() ? "" : line(Map.of("events", events, "watch_id", Json.number(range.get("watch_id"))));
+  }
+
+  private Map<String, Object> event(Version version, boolean hasPrevious) {
+    Map<String, Object> event = new HashMap<>(Map.of("type", version.value() == null ? "DELETE" : "PUT", "kv", version.json()));
+    if (hasPrevious) {
+      all(version.revision() - 1).stream().filter(old -> old.key().equals(version.key())).forEach(old -> event.put("prev_kv", old.json()));
+    }
+    return event;
   }
 
   private String line(Map<String, Object> fields) {

@@ -10,6 +10,9 @@ public final class KeyEntry {
   /** Not copied inside the library. */
   final byte[] rawKey;
 
+  /** Set only in events, and null otherwise. A further component of {@link KeyEvent} would break record patterns. */
+  final KeyEntry previous;
+
   private final byte[] value;
   private final long revision;
   private final long createRevision;
@@ -17,6 +20,11 @@ public final class KeyEntry {
   private final long lease;
 
   KeyEntry(byte[] key, byte[] value, long revision, long createRevision, long version, long lease) {
+    this(key, value, revision, createRevision, version, lease, null);
+  }
+
+  private KeyEntry(byte[] key, byte[] value, long revision, long createRevision, long version, long lease, KeyEntry previous) {
+    this.previous = previous;
     rawKey = key;
     this.value = value;
     this.revision = revision;
@@ -37,6 +45,10 @@ public final class KeyEntry {
         Json.number(fields.get("lease")));
   }
 
+  KeyEntry withPrevious(KeyEntry before) {
+    return new KeyEntry(rawKey, value, revision, createRevision, version, lease, before);
+  }
+
   /** The reverse of {@link #of}. */
   Map<String, String> json() {
     return Map.of(
@@ -44,9 +56,9 @@ public final class KeyEntry {
         "create_revision", Long.toString(createRevision), "version", Long.toString(version), "lease", Long.toString(lease));
   }
 
-  /** The key as UTF-8. */
+  /** The key as UTF-8. Invalid bytes become lone surrogates, so all calls accept the text as the same key. */
   public String key() {
-    return new String(rawKey, StandardCharsets.UTF_8);
+    return KeyText.decode(rawKey);
   }
 
   /** The key. */

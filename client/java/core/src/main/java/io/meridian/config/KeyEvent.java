@@ -1,5 +1,7 @@
 package io.meridian.config;
 
+import java.util.Optional;
+
 /**
  * A change of a key.
  *
@@ -17,6 +19,19 @@ public record KeyEvent(Type type, KeyEntry entry) {
 
   static KeyEvent deletion(byte[] key, long revision) {
     return new KeyEvent(Type.DELETE, new KeyEntry(key, new byte[0], revision, 0, 0, 0));
+  }
+
+  /** The previous entry may be null. */
+  KeyEvent withPrevious(KeyEntry previous) {
+    return previous == null ? this : new KeyEvent(type, entry.withPrevious(previous));
+  }
+
+  /**
+   * The entry before the change. It is empty for a new key, and if a compaction has removed that
+   * entry. A {@link KeyWatch} has it only with {@link KeyValues#withPrevious}.
+   */
+  public Optional<KeyEntry> previous() {
+    return Optional.ofNullable(entry.previous);
   }
 
   /** The key as UTF-8. */

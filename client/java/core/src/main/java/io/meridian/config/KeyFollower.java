@@ -4,7 +4,6 @@ import java.io.IOException;
 import java.lang.System.Logger.Level;
 import java.nio.file.Path;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.function.Consumer;
 
@@ -32,7 +31,7 @@ final class KeyFollower extends KeyStream {
   private boolean isWatched;
 
   private KeyFollower(MeridianClient client, KeyRange range, int keysMax, Path folder) {
-    super(client.members(), range, PROGRESS_MILLIS);
+    super(client.members(), range, PROGRESS_MILLIS, false);
     this.keysMax = keysMax;
     tasks = client.keyTasks();
     content = new KeyContent(range.name(), client.callbacks());
@@ -85,7 +84,7 @@ final class KeyFollower extends KeyStream {
   private void list(long millis) {
     // A member that is cut off may have older keys than the map.
     boolean allowsStale = content.snapshot().revision() == 0;
-    KeyPage page = KeyPage.read(members, range, Map.of("limit", KeyValues.PAGE_SIZE), millis, allowsStale);
+    KeyPage page = KeyPage.first(members, range, KeyValues.PAGE_SIZE, 0, millis, allowsStale);
     if (page.source().isCutOff() && cache != null && page.revision() < cache.load().orElse(KeySnapshot.EMPTY).revision()) {
       throw Source.olderCopy();
     }
@@ -105,7 +104,7 @@ final class KeyFollower extends KeyStream {
       if (!page.hasMore()) {
         break;
       }
-      page = page.next(members, range, KeyValues.PAGE_SIZE);
+      page = page.next(members, range);
     }
     if (origin != null) {
       resetReason = origin.equals(page.origin()) ? resetReason : ResetReason.RESTORED;
@@ -158,7 +157,7 @@ final class KeyFollower extends KeyStream {
   void changed(List<KeyEvent> events, long revision) {
     KeySnapshot after = content.snapshot().after(events, revision);
     checkSize(after.size());
-    content.apply(after, events);
+    content.apply(after, content.snapshot().withPrevious(events));
     if (!events.isEmpty()) {
       store();
     }

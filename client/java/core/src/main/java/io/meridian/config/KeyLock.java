@@ -49,12 +49,13 @@ public final class KeyLock implements AutoCloseable {
   }
 
   /** Empty if the lock is still taken at the deadline. */
-  static Optional<KeyLock> acquire(MeridianClient client, String name, long ttlSeconds, Deadline deadline) throws InterruptedException {
+  static Optional<KeyLock> acquire(MeridianClient client, String name, byte[] value, long ttlSeconds, Deadline deadline)
+      throws InterruptedException {
     KeyLock lock = new KeyLock(client, name, Lease.grant(client, ttlSeconds));
     boolean isHeld = false;
     try {
       KeyValues keys = client.kv().cache(null);
-      lock.token = keys.put(lock.key, "", lock.lease);
+      lock.token = keys.put(KeyText.encode(lock.key), value, lock.lease);
       lock.queue = keys.watchPrefix(name + "/", batch -> lock.look(batch.snapshot()));
       lock.lease.onLost(lock::lose);
       isHeld = lock.awaitTurn(deadline);
@@ -74,6 +75,18 @@ public final class KeyLock implements AutoCloseable {
   /** The condition for a transaction that must only succeed while this program holds the lock. */
   public Compare held() {
     return Compare.createRevision(key, Compare.Operator.EQUAL, token);
+  }
+
+  /** Writes the value of the own key. Returns false if the lock is no longer held. */
+  boolean replaceValue(byte[] value) {
+    try {
+      return client.kv().transaction().when(held()).then(Operation.put(KeyText.encode(key), value, lease)).commit().succeeded();
+    } catch (MeridianException error) {
+      if (error.code().equals(LeaseKeeper.NOT_FOUND)) {
+        return false;
+      }
+      throw error;
+    }
   }
 
   /** Whether the lease of the lock is lost, or somebody has deleted its key. A lost lock stays lost. */

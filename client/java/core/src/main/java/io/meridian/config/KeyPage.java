@@ -8,8 +8,9 @@ import java.util.Map;
  *
  * @param revision that of the store, or the one that was asked for
  * @param count the number of keys in the whole range
+ * @param size the limit of the request; zero if it had none
  */
-record KeyPage(List<KeyEntry> entries, long revision, long count, boolean hasMore, Origin origin, Source source) {
+record KeyPage(List<KeyEntry> entries, long revision, long count, boolean hasMore, int size, Origin origin, Source source) {
   /** The history that revisions belong to. After a restore, the same numbers mean other changes. */
   record Origin(long generation, String cluster) {
     static Origin of(long generation, Map<String, String> header) {
@@ -17,27 +18,54 @@ record KeyPage(List<KeyEntry> entries, long revision, long count, boolean hasMor
     }
   }
 
+  /** The size of keys and values at which members end a page. */
+  private static final String PAGE_BYTES = Integer.toString(4 << 20);
+
   static KeyPage read(Members members, KeyRange range, Map<String, ?> options) {
-    return read(members, range, options, Members.REQUEST_MILLIS, false);
+    return of(members.send(request(range, options), Members.REQUEST_MILLIS), options);
   }
 
-  static KeyPage read(Members members, KeyRange range, Map<String, ?> options, long millis, boolean allowsStale) {
-    Members.Answer answer = members.send(Request.json("POST", "/v3/kv/range", range.json(options)).allowingStale(allowsStale), millis);
+  /** Reads for a watch, which must not wait behind calls. */
+  static KeyPage readReserved(Members members, KeyRange range) {
+    return of(members.send(request(range, Map.of()).reserved(), Members.REQUEST_MILLIS), Map.of());
+  }
+
+  /** Reads the first page of a range, which can have fewer keys than its size. Revision zero means now. */
+  static KeyPage first(Members members, KeyRange range, int size, long revision, long millis, boolean allowsStale) {
+    Map<String, ?> options = revision == 0 ? Map.of("limit", size) : Map.of("limit", size, "revision", revision);
+    try {
+      return of(members.send(request(range, options).with("Meridian-Page-Bytes", PAGE_BYTES).allowingStale(allowsStale), millis), options);
+    } catch (MeridianException error) {
+      if (size == 1 || !error.code().equals(MeridianException.MESSAGE_TOO_LARGE)) {
+        throw error;
+      }
+      // Older members do not limit a page by its size.
+      return first(members, range, Math.max(1, size / 8), revision, Members.REQUEST_MILLIS, allowsStale);
+    }
+  }
+
+  private static Request request(KeyRange range, Map<String, ?> options) {
+    return Request.json("POST", "/v3/kv/range", range.json(options));
+  }
+
+  private static KeyPage of(Members.Answer answer, Map<String, ?> options) {
     Map<String, String> fields = answer.fields();
     Map<String, String> header = Json.membersOrNone(fields.get("header"));
+    RangeResult found = RangeResult.of(fields, options, Json.number(header.get("revision")));
     return new KeyPage(
-        Json.items(fields.get("kvs")).stream().map(KeyEntry::of).toList(),
-        options.get("revision") instanceof Long asked ? asked : Json.number(header.get("revision")),
-        Json.number(fields.get("count")),
-        "true".equals(fields.get("more")),
+        found.entries(),
+        found.revision(),
+        found.count(),
+        found.more(),
+        options.get("limit") instanceof Integer size ? size : 0,
         Origin.of(answer.generation(), header),
         Source.ofHeaders(answer.headers()));
   }
 
   /** Reads the page after this one, at the same revision. */
-  KeyPage next(Members members, KeyRange range, int size) {
+  KeyPage next(Members members, KeyRange range) {
     KeyRange rest = range.after(entries.get(entries.size() - 1).rawKey);
-    KeyPage next = read(members, rest, Map.of("limit", size, "revision", revision), Members.REQUEST_MILLIS, source.trouble() != null);
+    KeyPage next = first(members, rest, size, revision, Members.REQUEST_MILLIS, source.trouble() != null);
     if (!next.origin.equals(origin)) {
       String problem = "the cluster was restored between two pages of " + range.name();
       throw new RevisionException(RevisionException.RESTORED, problem, "list them again", 0);

@@ -33,6 +33,17 @@ record KeyRange(byte[] first, byte[] end, String name) {
     return new KeyRange(prefix.length == 0 ? new byte[1] : prefix.clone(), length == 0 ? new byte[1] : end, name);
   }
 
+  /** An empty end means no end. */
+  static KeyRange between(byte[] start, byte[] end) {
+    String name = "keys from " + new String(start, StandardCharsets.UTF_8) + " to " + new String(end, StandardCharsets.UTF_8);
+    return new KeyRange(start.length == 0 ? new byte[1] : start.clone(), end.length == 0 ? new byte[1] : end.clone(), name);
+  }
+
+  static KeyRange toDelete(byte[] start, byte[] end) {
+    KeyValues.require(end.length > 0, "a range to delete needs an end");
+    return between(start, end);
+  }
+
   static KeyRange toDelete(byte[] prefix) {
     if (prefix.length == 0) {
       throw new MeridianException(MeridianException.INVALID_ARGUMENT, "an empty prefix would delete all keys; name a prefix");

@@ -1,9 +1,10 @@
 package io.meridian.config;
 
-import java.nio.charset.StandardCharsets;
+import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
+import java.util.HashMap;
 import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -40,7 +41,7 @@ public final class KeySnapshot implements Iterable<KeyEntry> {
    * @param key the whole key, with the watched prefix
    */
   public Optional<KeyEntry> get(String key) {
-    return get(key.getBytes(StandardCharsets.UTF_8));
+    return get(KeyText.encode(key));
   }
 
   /**
@@ -77,17 +78,33 @@ public final class KeySnapshot implements Iterable<KeyEntry> {
     return new KeySnapshot(changed, otherRevision);
   }
 
+  /** Adds the previous entries to the events that follow this snapshot. */
+  List<KeyEvent> withPrevious(List<KeyEvent> events) {
+    Map<ByteBuffer, KeyEvent> latest = new HashMap<>();
+    List<KeyEvent> complete = new ArrayList<>();
+    for (KeyEvent event : events) {
+      KeyEvent earlier = latest.put(ByteBuffer.wrap(event.entry().rawKey), event);
+      if (earlier == null) {
+        complete.add(event.withPrevious(KeyTree.get(tree, event.entry().rawKey)));
+      } else {
+        complete.add(earlier.type() == KeyEvent.Type.PUT ? event.withPrevious(earlier.entry()) : event);
+      }
+    }
+    return Collections.unmodifiableList(complete);
+  }
+
   /** The events that lead from another snapshot to this one. */
   List<KeyEvent> changesSince(KeySnapshot before) {
     List<KeyEvent> events = new ArrayList<>();
     for (KeyEntry entry : before) {
       if (KeyTree.get(tree, entry.rawKey) == null) {
-        events.add(KeyEvent.deletion(entry.rawKey, revision));
+        events.add(KeyEvent.deletion(entry.rawKey, revision).withPrevious(entry));
       }
     }
     for (KeyEntry entry : this) {
-      if (!entry.equals(KeyTree.get(before.tree, entry.rawKey))) {
-        events.add(new KeyEvent(KeyEvent.Type.PUT, entry));
+      KeyEntry previous = KeyTree.get(before.tree, entry.rawKey);
+      if (!entry.equals(previous)) {
+        events.add(new KeyEvent(KeyEvent.Type.PUT, entry).withPrevious(previous));
       }
     }
     events.sort((one, other) -> Arrays.compareUnsigned(one.entry().rawKey, other.entry().rawKey));

@@ -27,14 +27,16 @@ abstract class KeyStream extends StreamLoop implements KeyTasks.Task {
   KeyPage.Origin origin;
 
   private final long progressMillis;
+  private final boolean asksForPrevious;
   private boolean hasHeartbeats = true;
 
   /** Whether the last line was the first of a stream, and missed events may follow it. */
   private boolean isBehind;
 
   /** Progress keeps the revision ahead of compactions while nothing changes. */
-  KeyStream(Members members, KeyRange range, long progressMillis) {
+  KeyStream(Members members, KeyRange range, long progressMillis, boolean asksForPrevious) {
     super(members);
+    this.asksForPrevious = asksForPrevious;
     this.range = range;
     this.progressMillis = progressMillis;
   }
@@ -54,6 +56,9 @@ abstract class KeyStream extends StreamLoop implements KeyTasks.Task {
   @Override
   void follow() throws IOException {
     Map<String, Object> watch = range.json(Map.of("start_revision", Long.toString(revision() + 1), "progress_notify", true));
+    if (asksForPrevious) {
+      watch.put("prev_kv", true);
+    }
     Request request = Request.json("POST", "/v3/watch", Map.of("create_request", watch));
     String interval = Long.toString(hasHeartbeats ? progressMillis : 1_000);
     read(request.with("Meridian-Progress-Interval-Ms", interval), SILENCE_MILLIS, this::readLines);
@@ -107,7 +112,8 @@ abstract class KeyStream extends StreamLoop implements KeyTasks.Task {
       // While a watch catches up, the header is ahead of its events.
       reached = entry.revision();
       if (reached > revision()) {
-        events.add(new KeyEvent(Json.text(fields.get("type")).equals("DELETE") ? KeyEvent.Type.DELETE : KeyEvent.Type.PUT, entry));
+        KeyEvent event = new KeyEvent(Json.text(fields.get("type")).equals("DELETE") ? KeyEvent.Type.DELETE : KeyEvent.Type.PUT, entry);
+        events.add(fields.containsKey("prev_kv") ? event.withPrevious(KeyEntry.of(fields.get("prev_kv"))) : event);
       }
     }
     if (reached > revision()) {
@@ -124,7 +130,7 @@ abstract class KeyStream extends StreamLoop implements KeyTasks.Task {
   }
 
   private boolean hasGoneBack() {
-    KeyPage page = KeyPage.read(members, KeyRange.of(range.first()), Map.of());
+    KeyPage page = KeyPage.readReserved(members, KeyRange.of(range.first()));
     if (page.source().trouble() != null) {
       throw page.source().trouble();
     }

@@ -29,8 +29,10 @@ public final class KeyValues {
   private final Path cache;
 
   private final boolean mayStartEmpty;
+  private final boolean hasPrevious;
 
-  KeyValues(MeridianClient client, int keysMax, Path cache, boolean mayStartEmpty) {
+  KeyValues(MeridianClient client, int keysMax, Path cache, boolean mayStartEmpty, boolean hasPrevious) {
+    this.hasPrevious = hasPrevious;
     this.mayStartEmpty = mayStartEmpty;
     this.cache = cache;
     this.client = client;
@@ -42,15 +44,20 @@ public final class KeyValues {
     return text.getBytes(StandardCharsets.UTF_8);
   }
 
-  private static void require(boolean condition, String problem) {
+  static void require(boolean condition, String problem) {
     if (!condition) {
       throw new MeridianException(MeridianException.INVALID_ARGUMENT, problem);
     }
   }
 
+  /** The same calls with futures. */
+  public AsyncKeyValues async() {
+    return new AsyncKeyValues(this, client.members().async);
+  }
+
   /** Reads a key; empty if it does not exist. */
   public Optional<KeyEntry> get(String key) {
-    return get(bytes(key));
+    return get(KeyText.encode(key));
   }
 
   /** Like {@link #get(String)}. */
@@ -64,7 +71,7 @@ public final class KeyValues {
    * @throws RevisionException if the members do not have the revision
    */
   public Optional<KeyEntry> getAt(String key, long revision) {
-    return getAt(bytes(key), revision);
+    return getAt(KeyText.encode(key), revision);
   }
 
   /** Like {@link #getAt(String, long)}. */
@@ -72,8 +79,19 @@ public final class KeyValues {
     return KeyPage.read(client.members(), KeyRange.of(key), Map.of("revision", readable(revision))).entries().stream().findFirst();
   }
 
+  /** Reads keys in one request. For more than some megabytes, use {@link #list(String)}, which reads pages. */
+  public RangeResult range(KeyQuery query) {
+    KeyPage page = KeyPage.read(client.members(), query.range, query.options);
+    return new RangeResult(page.entries(), page.count(), page.hasMore(), page.revision());
+  }
+
+  /** The number of keys in a range, without reading them. */
+  public long count(KeyQuery query) {
+    return range(query.countOnly()).count();
+  }
+
   /** Rejects zero, which members would take for the current revision. */
-  private static long readable(long revision) {
+  static long readable(long revision) {
     require(revision > 0, "a revision to read is at least 1");
     return revision;
   }
@@ -84,7 +102,7 @@ public final class KeyValues {
    * @param prefix any key or prefix that the program may read
    */
   public long currentRevision(String prefix) {
-    return currentRevision(bytes(prefix));
+    return currentRevision(KeyText.encode(prefix));
   }
 
   /** Like {@link #currentRevision(String)}. */
@@ -94,7 +112,7 @@ public final class KeyValues {
 
   /** The versions and deletions of a key that were not compacted, the newest first. */
   public KeyHistory history(String key) {
-    return history(bytes(key));
+    return history(KeyText.encode(key));
   }
 
   /** Like {@link #history(String)}. */
@@ -104,7 +122,7 @@ public final class KeyValues {
 
   /** Writes a key, and returns the revision. */
   public long put(String key, String value) {
-    return put(bytes(key), bytes(value));
+    return put(KeyText.encode(key), bytes(value));
   }
 
   /** Like {@link #put(String, String)}. */
@@ -114,7 +132,7 @@ public final class KeyValues {
 
   /** Writes a key that is deleted when a lease ends, and returns the revision. */
   public long put(String key, String value, Lease lease) {
-    return put(bytes(key), bytes(value), lease);
+    return put(KeyText.encode(key), bytes(value), lease);
   }
 
   /** Like {@link #put(String, String, Lease)}. */
@@ -122,9 +140,25 @@ public final class KeyValues {
     return writes.put(KeyRange.of(key), value, lease.id());
   }
 
+  /**
+   * Writes a key that expires, whether or not the client is still open, and returns the revision.
+   * Each call creates a lease; many keys can share one of {@link #grant}.
+   *
+   * @param ttl rounded up to seconds
+   */
+  public long put(String key, String value, Duration ttl) {
+    return put(KeyText.encode(key), bytes(value), ttl);
+  }
+
+  /** Like {@link #put(String, String, Duration)}. */
+  public long put(byte[] key, byte[] value, Duration ttl) {
+    // After a failure the lease is left to expire, because the write may have been applied.
+    return writes.put(KeyRange.of(key), value, grant(ttl).id());
+  }
+
   /** Deletes a key, and returns whether it existed. */
   public boolean delete(String key) {
-    return delete(bytes(key));
+    return delete(KeyText.encode(key));
   }
 
   /** Like {@link #delete(String)}. */
@@ -134,12 +168,22 @@ public final class KeyValues {
 
   /** Deletes all keys with a prefix, which must not be empty, and returns their number. */
   public long deletePrefix(String prefix) {
-    return deletePrefix(bytes(prefix));
+    return deletePrefix(KeyText.encode(prefix));
   }
 
   /** Like {@link #deletePrefix(String)}. */
   public long deletePrefix(byte[] prefix) {
     return writes.delete(KeyRange.toDelete(prefix));
+  }
+
+  /** Deletes the keys from {@code start} to before {@code end}, which must not be empty, and returns their number. */
+  public long deleteRange(String start, String end) {
+    return deleteRange(KeyText.encode(start), KeyText.encode(end));
+  }
+
+  /** Like {@link #deleteRange(String, String)}. */
+  public long deleteRange(byte[] start, byte[] end) {
+    return writes.delete(KeyRange.toDelete(start, end));
   }
 
   /** The keys with a prefix, in order. Each iteration reads pages when it needs them, all at the revision of the first one. */
@@ -149,33 +193,33 @@ public final class KeyValues {
 
   /** Like {@link #list(String)}, with the number of keys in a page. */
   public Iterable<KeyEntry> list(String prefix, int pageSize) {
-    return list(bytes(prefix), pageSize);
+    return list(KeyText.encode(prefix), pageSize);
   }
 
   /** Like {@link #list(String, int)}. */
   public Iterable<KeyEntry> list(byte[] prefix, int pageSize) {
     require(pageSize > 0, "a page has at least one key");
     KeyRange range = KeyRange.ofPrefix(prefix);
-    return () -> pages(range, pageSize, Map.of("limit", pageSize));
+    return () -> pages(range, pageSize, 0);
   }
 
   /** Like {@link #list(String)}, with the keys at a revision. The iteration throws a {@link RevisionException} if that is not available. */
   public Iterable<KeyEntry> listAt(String prefix, long revision) {
-    return listAt(bytes(prefix), revision, PAGE_SIZE);
+    return listAt(KeyText.encode(prefix), revision, PAGE_SIZE);
   }
 
   /** Like {@link #listAt(String, long)}, with the number of keys in a page. */
   public Iterable<KeyEntry> listAt(byte[] prefix, long revision, int pageSize) {
     require(pageSize > 0, "a page has at least one key");
     KeyRange range = KeyRange.ofPrefix(prefix);
-    Map<String, ?> options = Map.of("limit", pageSize, "revision", readable(revision));
-    return () -> pages(range, pageSize, options);
+    long checked = readable(revision);
+    return () -> pages(range, pageSize, checked);
   }
 
-  private Iterator<KeyEntry> pages(KeyRange range, int size, Map<String, ?> options) {
+  private Iterator<KeyEntry> pages(KeyRange range, int size, long revision) {
     Members members = client.members();
-    KeyPage first = KeyPage.read(members, range, options);
-    return Stream.iterate(first, Objects::nonNull, page -> page.hasMore() ? page.next(members, range, size) : null)
+    KeyPage first = KeyPage.first(members, range, size, revision, Members.REQUEST_MILLIS, false);
+    return Stream.iterate(first, Objects::nonNull, page -> page.hasMore() ? page.next(members, range) : null)
         .flatMap(page -> page.entries().stream())
         .iterator();
   }
@@ -186,7 +230,7 @@ public final class KeyValues {
    * @param expectedRevision the {@link KeyEntry#revision} that the key must have; zero if it must not exist
    */
   public Swap compareAndSwap(String key, long expectedRevision, String value) {
-    return compareAndSwap(bytes(key), expectedRevision, bytes(value));
+    return compareAndSwap(KeyText.encode(key), expectedRevision, bytes(value));
   }
 
   /** Like {@link #compareAndSwap(String, long, String)}. */
@@ -197,13 +241,18 @@ public final class KeyValues {
 
   /** Begins a transaction. Nothing is sent before {@link Transaction#commit}. */
   public Transaction transaction() {
-    return new Transaction(writes);
+    return new Transaction(writes, client.members().async);
+  }
+
+  /** Returns an object whose {@link KeyWatch}es have {@link KeyEvent#previous}. Live maps always have it. */
+  public KeyValues withPrevious() {
+    return new KeyValues(client, keysMax, cache, mayStartEmpty, true);
   }
 
   /** Returns an object whose watches allow another number of keys than 100,000. */
   public KeyValues keysMax(int limit) {
     require(limit > 0, "a watch allows at least one key");
-    return new KeyValues(client, limit, cache, mayStartEmpty);
+    return new KeyValues(client, limit, cache, mayStartEmpty, hasPrevious);
   }
 
   /**
@@ -223,7 +272,7 @@ public final class KeyValues {
    * @param mayStartEmpty whether a watch starts if there are neither members nor stored keys
    */
   public KeyValues cache(Path folder, boolean mayStartEmpty) {
-    return new KeyValues(client, keysMax, folder, mayStartEmpty);
+    return new KeyValues(client, keysMax, folder, mayStartEmpty, hasPrevious);
   }
 
   /** Reads a key, which need not exist, and follows it. */
@@ -237,7 +286,7 @@ public final class KeyValues {
    * @param callback gets the first content as a batch with {@code reset}, and then all changes; may be null
    */
   public LiveKeys watch(String key, Consumer<KeyBatch> callback) {
-    return watch(bytes(key), callback);
+    return watch(KeyText.encode(key), callback);
   }
 
   /** Like {@link #watch(String, Consumer)}. */
@@ -256,7 +305,7 @@ public final class KeyValues {
    * @param callback gets the first content as a batch with {@code reset}, and then all changes; may be null
    */
   public LiveKeys watchPrefix(String prefix, Consumer<KeyBatch> callback) {
-    return watchPrefix(bytes(prefix), callback);
+    return watchPrefix(KeyText.encode(prefix), callback);
   }
 
   /** Like {@link #watchPrefix(String, Consumer)}. */
@@ -270,7 +319,7 @@ public final class KeyValues {
    * @param revision that of the last processed batch, or of a read
    */
   public KeyWatch watchAfter(String key, long revision) {
-    return watchAfter(bytes(key), revision);
+    return watchAfter(KeyText.encode(key), revision);
   }
 
   /** Like {@link #watchAfter(String, long)}. */
@@ -280,7 +329,7 @@ public final class KeyValues {
 
   /** Like {@link #watchAfter(String, long)}, for all keys with a prefix. */
   public KeyWatch watchPrefixAfter(String prefix, long revision) {
-    return watchPrefixAfter(bytes(prefix), revision);
+    return watchPrefixAfter(KeyText.encode(prefix), revision);
   }
 
   /** Like {@link #watchPrefixAfter(String, long)}. */
@@ -290,7 +339,7 @@ public final class KeyValues {
 
   private KeyWatch watchAfter(KeyRange range, long revision) {
     require(revision >= 0 && revision < Long.MAX_VALUE, "a watch begins after a revision of at least zero");
-    return ChangeQueue.open(client, range, revision);
+    return ChangeQueue.open(client, range, revision, hasPrevious);
   }
 
   /**
@@ -309,7 +358,23 @@ public final class KeyValues {
    */
   public Optional<KeyLock> tryLock(String name, Duration ttl, Duration timeout) throws InterruptedException {
     require(!name.isEmpty(), "the name of a lock cannot be empty");
-    return KeyLock.acquire(client, name, seconds(ttl), Deadline.after(Math.max(0, TimeUnit.MILLISECONDS.convert(timeout))));
+    return KeyLock.acquire(client, name, new byte[0], seconds(ttl), Deadline.after(Math.max(0, TimeUnit.MILLISECONDS.convert(timeout))));
+  }
+
+  /** Selects an election. It sends no request. */
+  public KeyElection election(String name) {
+    require(!name.isEmpty(), "the name of an election cannot be empty");
+    return new KeyElection(client, name);
+  }
+
+  /**
+   * Takes a lease that is never renewed. It ends after its time, or when it is closed. Closing the
+   * client does not end it.
+   *
+   * @param ttl rounded up to seconds
+   */
+  public Lease grant(Duration ttl) {
+    return Lease.withoutRenewal(client, seconds(ttl));
   }
 
   /**
@@ -329,7 +394,7 @@ public final class KeyValues {
    * @param ttl how long the key outlives this program; rounded up to seconds
    */
   public Registration register(String key, String value, Duration ttl) {
-    return register(bytes(key), bytes(value), ttl);
+    return register(KeyText.encode(key), bytes(value), ttl);
   }
 
   /** Like {@link #register(String, String, Duration)}. */
@@ -337,7 +402,7 @@ public final class KeyValues {
     return client.registrar().add(KeyRange.of(key), value.clone(), seconds(ttl));
   }
 
-  private static long seconds(Duration ttl) {
+  static long seconds(Duration ttl) {
     require(!ttl.isNegative() && !ttl.isZero(), "the time to live of a lease must be positive");
     return ttl.getSeconds() + (ttl.getNano() > 0 ? 1 : 0);
   }

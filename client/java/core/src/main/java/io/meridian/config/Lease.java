@@ -1,16 +1,19 @@
 package io.meridian.config;
 
 /**
- * A lease that renews itself every third of its time, at any member. Its keys are deleted when it is closed, or when it has not been
- * renewed for its whole time.
+ * Deletes its keys when it is closed, or has not been renewed for its whole time. A lease of {@link
+ * KeyValues#lease} renews itself every third of its time, at any member. One of {@link
+ * KeyValues#grant} is never renewed.
  */
 public final class Lease implements AutoCloseable {
   private static final long CLOSE_MILLIS = 5_000;
 
   private final MeridianClient client;
   private final LeaseKeeper keeper;
+  private final boolean isRenewed;
 
-  private Lease(MeridianClient client, LeaseKeeper keeper) {
+  private Lease(MeridianClient client, LeaseKeeper keeper, boolean isRenewed) {
+    this.isRenewed = isRenewed;
     this.client = client;
     this.keeper = keeper;
   }
@@ -18,7 +21,11 @@ public final class Lease implements AutoCloseable {
   static Lease grant(MeridianClient client, long seconds) {
     LeaseKeeper keeper = LeaseKeeper.grant(client, seconds);
     client.keyTasks().start("meridian-lease", keeper);
-    return new Lease(client, keeper);
+    return new Lease(client, keeper, true);
+  }
+
+  static Lease withoutRenewal(MeridianClient client, long seconds) {
+    return new Lease(client, LeaseKeeper.create(client, seconds), false);
   }
 
   /** The number that etcd's clients use for the lease. */
@@ -43,6 +50,10 @@ public final class Lease implements AutoCloseable {
    */
   public void onLost(Runnable function) {
     keeper.lost.thenRun(() -> client.callbacks().call(this, function));
+    if (!isRenewed) {
+      // No thread looks after this lease, and the function must not block the timers.
+      client.timers().after(keeper.leftMillis() + 1, client.callbacks().lane(keeper::noticeExpiry)::request);
+    }
   }
 
   /** Revokes the lease, which deletes its keys. If no member answers, the lease ends after its time. */

@@ -30,7 +30,17 @@ final class LeaseKeeper implements KeyTasks.Task {
     this.client = client;
   }
 
+  /** Creates a lease that has enough time left for its first renewal. */
   static LeaseKeeper grant(MeridianClient client, long seconds) {
+    LeaseKeeper keeper = create(client, seconds);
+    // After a slow grant, little or nothing of the time would be left.
+    if (keeper.renewal.leftMillis() <= 0 && !keeper.renew(Members.REQUEST_MILLIS, 0)) {
+      throw new MeridianException(NOT_FOUND, "the lease has ended before a member confirmed it", "choose a longer time to live", 0, null);
+    }
+    return keeper;
+  }
+
+  static LeaseKeeper create(MeridianClient client, long seconds) {
     LeaseKeeper keeper = new LeaseKeeper(client);
     Deadline start = Deadline.after(0);
     long granted = seconds;
@@ -43,10 +53,6 @@ final class LeaseKeeper implements KeyTasks.Task {
       }
     }
     keeper.extend(start, granted);
-    // After a slow grant, little or nothing of the time would be left.
-    if (keeper.renewal.leftMillis() <= 0 && !keeper.renew(Members.REQUEST_MILLIS, 0)) {
-      throw new MeridianException(NOT_FOUND, "the lease has ended before a member confirmed it", "choose a longer time to live", 0, null);
-    }
     return keeper;
   }
 
@@ -57,7 +63,7 @@ final class LeaseKeeper implements KeyTasks.Task {
   }
 
   private Request request(String call) {
-    return Request.json("POST", "/v3/lease/" + call, Map.of("ID", Long.toString(id))).repeated(Request.Repetition.URGENT);
+    return Request.json("POST", "/v3/lease/" + call, Map.of("ID", Long.toString(id))).repeated(Request.Repetition.URGENT).reserved();
   }
 
   /** Returns false if the lease has ended. */
@@ -79,6 +85,17 @@ final class LeaseKeeper implements KeyTasks.Task {
   synchronized boolean isLost() {
     isLost |= !isClosed && end.leftMillis() <= 0;
     return isLost;
+  }
+
+  synchronized long leftMillis() {
+    return end.leftMillis();
+  }
+
+  /** Reports the loss of a lease that is not renewed. */
+  void noticeExpiry() {
+    if (isLost()) {
+      lost.complete(null);
+    }
   }
 
   /** Whether the lease is lost or closed. */

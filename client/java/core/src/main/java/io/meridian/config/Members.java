@@ -8,10 +8,15 @@ import java.net.ProtocolException;
 import java.net.SocketTimeoutException;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Future;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 
 /** Sends requests to the best member of a {@link Ranking}. */
@@ -32,6 +37,17 @@ final class Members implements AutoCloseable {
     }
   }
 
+  /** The state of the requests to one member. */
+  private static final class Link {
+    /** For each member, so that a frozen one cannot use up the renewals of the others. */
+    final Semaphore reserved = new Semaphore(RESERVED_MAX, true);
+
+    volatile Deadline lastAnswer = Deadline.after(-REQUEST_MILLIS);
+  }
+
+  /** The reserved requests in flight to a member. With the calls, this leaves 10 of 64 connections for streams. */
+  static final int RESERVED_MAX = 6;
+
   /** The time limit of a request with all its attempts. */
   static final long REQUEST_MILLIS = 10_000;
 
@@ -43,6 +59,11 @@ final class Members implements AutoCloseable {
 
   private static final long LONGEST_PAUSE_MILLIS = 2_000;
   private static final int BODY_BYTES_MAX = 128 << 20;
+
+  /** A larger request may not fit into the buffer of a socket, whose writes have no time limit. */
+  private static final int BUFFERED_BYTES_MAX = 16 << 10;
+
+  private static final long CLOSE_MILLIS = 2_000;
   private static final String HEARTBEAT = "meridian-heartbeat-ms";
   private static final Request PROBE = Request.get("/version").with("Meridian-Probe", "true");
 
@@ -54,6 +75,11 @@ final class Members implements AutoCloseable {
   final Tenancy tenancy;
   final Rotation rotation;
   final Ranking ranking;
+  final AsyncCalls async;
+  private final Admission admission = new Admission();
+  private final RetryBudget retries = new RetryBudget();
+  private final List<Link> links = new ArrayList<>();
+  private final Timers timers;
   private final Worker probes;
   private final Settings settings;
   private final ConnectionPool pool = new ConnectionPool();
@@ -61,7 +87,10 @@ final class Members implements AutoCloseable {
   /** Streams of older members, which would notice late that their member is frozen. */
   private final Set<Stream> withoutHeartbeats = ConcurrentHashMap.newKeySet();
 
-  Members(Settings settings, Credentials credentials) {
+  Members(Settings settings, Credentials credentials, Timers timers) {
+    this.timers = timers;
+    async = new AsyncCalls(admission, timers);
+    settings.endpoints().forEach(endpoint -> links.add(new Link()));
     this.settings = settings;
     this.credentials = credentials;
     tenancy = new Tenancy(settings);
@@ -78,7 +107,7 @@ final class Members implements AutoCloseable {
     try {
       Credentials.Snapshot used = credentials.current();
       // A new connection, because the member may have closed an idle one.
-      Connection connection = pool.take(endpoint, used, true, Ranking.PROBE_MILLIS);
+      Connection connection = pool.take(endpoint, used, true, true, Deadline.after(Ranking.PROBE_MILLIS));
       try {
         connection.limit(Ranking.PROBE_MILLIS);
         answer = connection.send(PROBE.method(), PROBE.path(), headers(PROBE, used), PROBE.body());
@@ -139,11 +168,19 @@ final class Members implements AutoCloseable {
     }
 
     /** Reads the whole body. */
-    String text(long millis) {
-      connection.limit(millis);
+    String text(Admission.Ticket ticket) {
+      connection.limit(Math.max(1, ticket.deadline().leftMillis()));
       try {
+        if (Json.number(headers.getOrDefault("content-length", "0")) > BODY_BYTES_MAX) {
+          throw new AnswerTooLarge();
+        }
         return Members.text(body);
+      } catch (AnswerTooLarge error) {
+        throw new MeridianException(MeridianException.MESSAGE_TOO_LARGE, error.getMessage(), "read fewer keys at once", 0, error);
       } catch (IOException error) {
+        if (isCutShort(error, member, ticket)) {
+          throw cutShort(ticket, error);
+        }
         leave();
         throw new MeridianException(MeridianException.UNAVAILABLE, connection.endpoint + " has not answered completely: " + error, error);
       }
@@ -184,7 +221,7 @@ final class Members implements AutoCloseable {
   Stream follow(Request request, long millis) {
     ranking.settle(Ranking.PROBE_MILLIS);
     // A member without a leader cannot know what has changed.
-    return open(request.with(HEARTBEAT, "1000").with("Grpc-Metadata-Hasleader", "true"), millis);
+    return open(request.with(HEARTBEAT, "1000").with("Grpc-Metadata-Hasleader", "true").reserved(), millis);
   }
 
   /**
@@ -192,23 +229,35 @@ final class Members implements AutoCloseable {
    * the next request goes to that one.
    */
   Stream open(Request request, long millis) {
+    Deadline deadline = Deadline.after(millis);
+    return open(request, choose(request), deadline, new Admission.Ticket(deadline, 0));
+  }
+
+  private int choose(Request request) {
+    return rotation.choose(request.repetition() == Request.Repetition.URGENT);
+  }
+
+  private Stream open(Request request, int member, Deadline limit, Admission.Ticket ticket) {
     Credentials.Snapshot used = credentials.current();
-    int member = rotation.choose(request.repetition() == Request.Repetition.URGENT);
     URI endpoint = settings.endpoints().get(member);
     String headers = headers(request, used);
     for (boolean isNew = false; ; isNew = true) {
       Connection connection = null;
       try {
-        connection = pool.take(endpoint, used, isNew, millis);
-        Connection.Head head = connection.send(request.method(), request.path(), headers, request.body());
+        connection = pool.take(endpoint, used, isNew, request.isReserved(), limit);
+        Connection.Head head = exchange(connection, request, headers, limit);
+        links.get(member).lastAnswer = Deadline.after(0);
         return accepted(request, connection, head, member);
       } catch (IOException error) {
+        if (connection != null) {
+          pool.discard(connection);
+        }
+        if (isCutShort(error, member, ticket)) {
+          throw cutShort(ticket, error);
+        }
         if (error instanceof SocketTimeoutException) {
           // The others to the same host would not answer either.
           pool.forgetIdle(endpoint);
-        }
-        if (connection != null) {
-          pool.discard(connection);
         }
         // The member may have closed an idle connection meanwhile. But a silent one would use the time for the others.
         boolean isFinal = error instanceof SocketTimeoutException || error instanceof ProtocolException;
@@ -219,6 +268,33 @@ final class Members implements AutoCloseable {
         }
       }
     }
+  }
+
+  private Connection.Head exchange(Connection connection, Request request, String headers, Deadline limit) throws IOException {
+    if (request.body().length <= BUFFERED_BYTES_MAX) {
+      return connection.send(request.method(), request.path(), headers, request.body());
+    }
+
+    // A frozen member would otherwise keep the slot of the call for as long as TCP waits.
+    Future<?> abort = timers.after(limit.leftMillis(), connection::close);
+    try {
+      return connection.send(request.method(), request.path(), headers, request.body());
+    } catch (IOException error) {
+      throw limit.leftMillis() > 1 ? error : new SocketTimeoutException("no answer in time");
+    } finally {
+      abort.cancel(false);
+    }
+  }
+
+  /** Whether a call has expired at a working member, after it has spent a part of its time in the client's queue. */
+  private boolean isCutShort(IOException error, int member, Admission.Ticket ticket) {
+    boolean hasExpired = error instanceof SocketTimeoutException && ticket.deadline().leftMillis() < SHORTEST_ATTEMPT_MILLIS / 10;
+    return hasExpired && links.get(member).lastAnswer.plus(Math.min(ticket.queuedMillis(), ATTEMPT_MILLIS)).leftMillis() > 0;
+  }
+
+  private static MeridianException cutShort(Admission.Ticket ticket, IOException cause) {
+    String problem = "the time of the call ended after it had waited " + ticket.queuedMillis() + " ms for the client's limit of calls in flight";
+    return new MeridianException(MeridianException.UNAVAILABLE, problem, "start fewer calls at once", 0, cause);
   }
 
   private String headers(Request request, Credentials.Snapshot used) {
@@ -276,9 +352,17 @@ final class Members implements AutoCloseable {
   private static String text(InputStream body) throws IOException {
     byte[] bytes = body.readNBytes(BODY_BYTES_MAX + 1);
     if (bytes.length > BODY_BYTES_MAX) {
-      throw new IOException("the answer has more than " + BODY_BYTES_MAX + " bytes");
+      throw new AnswerTooLarge();
     }
     return new String(bytes, StandardCharsets.UTF_8);
+  }
+
+  private static final class AnswerTooLarge extends IOException {
+    private static final long serialVersionUID = 1;
+
+    AnswerTooLarge() {
+      super("the answer has more than " + BODY_BYTES_MAX + " bytes, which is the client's limit");
+    }
   }
 
   /** Sends a request until a member answers it. */
@@ -288,51 +372,106 @@ final class Members implements AutoCloseable {
 
   /** For slow answers: each member gets half of the remaining time, and at least {@code attemptMillisMin}, unless that is zero. */
   Answer send(Request request, long millis, long attemptMillisMin) {
-    Deadline deadline = Deadline.after(millis);
+    if (request.isReserved()) {
+      return repeat(request, new Admission.Ticket(Deadline.after(millis), 0), attemptMillisMin);
+    }
+
+    Admission.Ticket held = async.currentTicket();
+    Admission.Ticket ticket = held != null ? held : admission.enter(millis);
+    try {
+      retries.deposit();
+      return repeat(request, ticket, attemptMillisMin);
+    } finally {
+      if (held == null) {
+        admission.leave();
+      }
+    }
+  }
+
+  private Answer repeat(Request request, Admission.Ticket ticket, long attemptMillisMin) {
+    Deadline deadline = ticket.deadline();
     boolean hasNewToken = false;
     boolean mayBeApplied = false;
     for (int failures = 1; ; failures++) {
       try {
-        return attempt(request, deadline, attemptMillisMin);
+        return attempt(request, ticket, attemptMillisMin);
       } catch (MeridianException error) {
         if (error.status() == 401 && !hasNewToken) {
           hasNewToken = true;
           credentials.expire();
-          continue;
+          if (mayRetry(request, deadline)) {
+            continue;
+          }
         }
         if (error.isOwn() || error.isLasting()) {
-          throw error;
+          throw request.isWrite() && error.getCause() instanceof AnswerTooLarge ? error.withUnknownOutcome() : error;
         }
         mayBeApplied |= request.isWrite() && error.status() != 429;
         long requested = request.repetition() == Request.Repetition.URGENT ? 0 : rotation.requestedPauseMillis();
         // Every other member is asked once before the first pause, unless members ask for one.
         long pause = requested + (failures < count() ? 0 : pauseMillis(failures - count()));
         boolean isLast = request.repetition() == Request.Repetition.IMMEDIATE && (requested > 0 || failures >= count());
-        if (isLast || deadline.leftMillis() <= pause || !pause(pause)) {
+        if (isLast || deadline.leftMillis() <= pause || !pause(pause) || !mayRetry(request, deadline)) {
           throw mayBeApplied ? unavailable(error).withUnknownOutcome() : unavailable(error);
         }
       }
     }
   }
 
-  private Answer attempt(Request request, Deadline deadline, long attemptMillisMin) {
-    ranking.settle(deadline.leftMillis() / 2);
+  private boolean mayRetry(Request request, Deadline deadline) {
+    return request.isReserved() || retries.withdraw(deadline);
+  }
+
+  private Answer attempt(Request request, Admission.Ticket ticket, long attemptMillisMin) {
+    ranking.settle(ticket.deadline().leftMillis() / 2);
     Deadline sent = Deadline.after(0);
-    long left = deadline.leftMillis();
-    // Leaves time to ask another member, also if the caller has little of it.
-    long limit = Math.min(ATTEMPT_MILLIS, count() > 1 && left >= SHORTEST_ATTEMPT_MILLIS ? left / 2 : left);
+
+    // Leaves time to ask another member, also if the caller has little of it. Time in the queue does
+    // not shorten the attempt, or a busy client would take its members for silent.
+    long left = ticket.deadline().leftMillis();
+    long unqueued = left + ticket.queuedMillis();
+    long millis = Math.min(ATTEMPT_MILLIS, count() > 1 && unqueued >= SHORTEST_ATTEMPT_MILLIS ? Math.min(left, unqueued / 2) : left);
     if (attemptMillisMin > 0) {
-      limit = Math.max(Math.max(limit, left / 2), Math.min(left, attemptMillisMin));
+      millis = Math.max(Math.max(millis, left / 2), Math.min(left, attemptMillisMin));
     }
-    try (Stream found = open(request, Math.max(1, limit))) {
+    Deadline limit = sent.plus(Math.max(1, millis));
+
+    int member = choose(request);
+    if (request.isReserved()) {
+      reserve(member, limit);
+    }
+    try (Stream found = open(request, member, limit, ticket)) {
       // A large document on a slow network needs longer than an attempt.
-      return new Answer(found.headers, found.text(Math.max(1, deadline.leftMillis())), found.generation, sent);
+      return new Answer(found.headers, found.text(ticket), found.generation, sent);
+    } finally {
+      if (request.isReserved()) {
+        links.get(member).reserved.release();
+      }
     }
+  }
+
+  /** Waits for one of the reserved connections to a member. */
+  private void reserve(int member, Deadline limit) {
+    // An interrupted thread must still be able to release its lock.
+    boolean wasInterrupted = Thread.interrupted();
+    try {
+      if (links.get(member).reserved.tryAcquire(limit.leftMillis(), TimeUnit.MILLISECONDS)) {
+        return;
+      }
+      rotation.leave(member);
+    } catch (InterruptedException interrupted) {
+      wasInterrupted = true;
+    } finally {
+      if (wasInterrupted) {
+        Thread.currentThread().interrupt();
+      }
+    }
+    throw new MeridianException(MeridianException.UNAVAILABLE, settings.endpoints().get(member) + " does not answer earlier renewals");
   }
 
   /** Names all addresses, because a wrong one is the most frequent reason. */
   MeridianException unavailable(MeridianException last) {
-    if (last.status() != 0 || !last.code().equals(MeridianException.UNAVAILABLE)) {
+    if (last.status() != 0 || !last.code().equals(MeridianException.UNAVAILABLE) || !last.hint().isEmpty()) {
       return last;
     }
     String addresses = settings.endpoints().stream().map(URI::toString).collect(Collectors.joining(", "));
@@ -364,6 +503,8 @@ final class Members implements AutoCloseable {
   @Override
   public void close() {
     pool.close();
+    admission.close();
+    async.close(CLOSE_MILLIS);
     probes.close(PROBE_END_MILLIS);
   }
 }

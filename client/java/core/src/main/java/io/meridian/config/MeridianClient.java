@@ -58,7 +58,7 @@ public final class MeridianClient implements AutoCloseable {
     settings = Settings.of(options, System::getenv);
     Credentials credentials = new Credentials(settings);
     credentials.current();
-    members = new Members(settings, credentials);
+    members = new Members(settings, credentials, timers);
     cache = new CacheWriter();
     keyTasks = new KeyTasks(members, threads);
     registrar = new Registrar(this);
@@ -94,7 +94,7 @@ public final class MeridianClient implements AutoCloseable {
 
   /** The keys of the tenant, with their versions, watches, transactions, leases and locks. */
   public KeyValues kv() {
-    return new KeyValues(this, KeyValues.KEYS_MAX, settings.cache(), false);
+    return new KeyValues(this, KeyValues.KEYS_MAX, settings.cache(), false, false);
   }
 
   /**

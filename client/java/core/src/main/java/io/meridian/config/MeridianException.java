@@ -34,10 +34,16 @@ public class MeridianException extends RuntimeException {
   /** The client was closed. */
   public static final String CLOSED = "CLOSED";
 
+  /** The call was never sent, because too many other calls of this client were in flight. A write was not applied. */
+  public static final String CLIENT_OVERLOADED = "CLIENT_OVERLOADED";
+
+  /** A request or its answer exceeds a limit. */
+  public static final String MESSAGE_TOO_LARGE = "MESSAGE_TOO_LARGE";
+
   private static final long serialVersionUID = 1;
 
   /** Limits that a repetition does not escape, although members answer most of them with status 429. */
-  private static final Set<String> LIMITS = Set.of("MESSAGE_TOO_LARGE", "QUOTA_EXCEEDED", "NO_SPACE_ALARM", "DISK_FULL", TOO_MANY_KEYS);
+  private static final Set<String> LIMITS = Set.of(MESSAGE_TOO_LARGE, "QUOTA_EXCEEDED", "NO_SPACE_ALARM", "DISK_FULL", TOO_MANY_KEYS);
 
   private final String code;
   private final String problem;

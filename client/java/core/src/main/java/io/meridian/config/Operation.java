@@ -8,13 +8,22 @@ import java.util.Map;
 public final class Operation {
   final Map<String, Object> json;
 
+  /** Null unless it is a range or a count. */
+  final KeyQuery query;
+
   private Operation(String kind, KeyRange keys, Map<String, ?> fields) {
     json = Map.of(kind, keys.json(fields));
+    query = null;
+  }
+
+  private Operation(KeyQuery query) {
+    json = Map.of("request_range", query.range.json(query.options));
+    this.query = query;
   }
 
   /** Writes a key. */
   public static Operation put(String key, String value) {
-    return put(bytes(key), bytes(value));
+    return put(KeyText.encode(key), bytes(value));
   }
 
   /** Like {@link #put(String, String)}. */
@@ -24,7 +33,7 @@ public final class Operation {
 
   /** Writes a key that is deleted when a lease ends. */
   public static Operation put(String key, String value, Lease lease) {
-    return put(bytes(key), bytes(value), lease);
+    return put(KeyText.encode(key), bytes(value), lease);
   }
 
   /** Like {@link #put(String, String, Lease)}. */
@@ -34,7 +43,7 @@ public final class Operation {
 
   /** Deletes a key. */
   public static Operation delete(String key) {
-    return delete(bytes(key));
+    return delete(KeyText.encode(key));
   }
 
   /** Like {@link #delete(String)}. */
@@ -44,7 +53,7 @@ public final class Operation {
 
   /** Deletes all keys with a prefix, which must not be empty. */
   public static Operation deletePrefix(String prefix) {
-    return deletePrefix(bytes(prefix));
+    return deletePrefix(KeyText.encode(prefix));
   }
 
   /** Like {@link #deletePrefix(String)}. */
@@ -52,9 +61,29 @@ public final class Operation {
     return new Operation("request_delete_range", KeyRange.toDelete(prefix), Map.of());
   }
 
+  /** Deletes the keys from {@code start} to before {@code end}, which must not be empty. */
+  public static Operation deleteRange(String start, String end) {
+    return deleteRange(KeyText.encode(start), KeyText.encode(end));
+  }
+
+  /** Like {@link #deleteRange(String, String)}. */
+  public static Operation deleteRange(byte[] start, byte[] end) {
+    return new Operation("request_delete_range", KeyRange.toDelete(start, end), Map.of());
+  }
+
+  /** Reads keys, as the earlier operations have left them. It adds to {@link Transaction.Result#ranges}. */
+  public static Operation range(KeyQuery query) {
+    return new Operation(query);
+  }
+
+  /** Like {@link #range}, but the result contains no entries. */
+  public static Operation count(KeyQuery query) {
+    return new Operation(query.countOnly());
+  }
+
   /** Reads a key, as the earlier operations have left it. */
   public static Operation get(String key) {
-    return get(bytes(key));
+    return get(KeyText.encode(key));
   }
 
   /** Like {@link #get(String)}. */

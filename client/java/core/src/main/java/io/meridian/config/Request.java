@@ -12,8 +12,10 @@ import java.util.stream.Collectors;
  *
  * @param field identifies a successful answer of an older agent, which has no header for this: the name of a field of its JSON; empty
  *     for any object; null if only the headers count
+ * @param isReserved whether it keeps a lease or a watch alive, and therefore never waits behind calls
  */
-record Request(String method, String path, Map<String, String> headers, byte[] body, String field, Repetition repetition) {
+record Request(
+    String method, String path, Map<String, String> headers, byte[] body, String field, Repetition repetition, boolean isReserved) {
   /** How a request is repeated after a failure. */
   enum Repetition {
     /** Until its time is over. */
@@ -27,7 +29,7 @@ record Request(String method, String path, Map<String, String> headers, byte[] b
   private static final String REQUEST_ID = "Meridian-Request-Id";
 
   static Request get(String path) {
-    return new Request("GET", path, Map.of(), new byte[0], null, Repetition.PATIENT);
+    return new Request("GET", path, Map.of(), new byte[0], null, Repetition.PATIENT, false);
   }
 
   static Request json(String method, String path, Object body) {
@@ -41,13 +43,13 @@ record Request(String method, String path, Map<String, String> headers, byte[] b
 
   private static Request withText(String method, String path, String json) {
     byte[] text = json.getBytes(StandardCharsets.UTF_8);
-    return new Request(method, path, Map.of("Content-Type", "application/json"), text, null, Repetition.PATIENT);
+    return new Request(method, path, Map.of("Content-Type", "application/json"), text, null, Repetition.PATIENT, false);
   }
 
   Request with(String name, String value) {
     Map<String, String> all = new HashMap<>(headers);
     all.put(name, value);
-    return new Request(method, path, all, body, field, repetition);
+    return new Request(method, path, all, body, field, repetition, isReserved);
   }
 
   /** Lets a member that is cut off from its cluster answer from its own data. */
@@ -56,11 +58,15 @@ record Request(String method, String path, Map<String, String> headers, byte[] b
   }
 
   Request expecting(String name) {
-    return new Request(method, path, headers, body, name, repetition);
+    return new Request(method, path, headers, body, name, repetition, isReserved);
   }
 
   Request repeated(Repetition other) {
-    return new Request(method, path, headers, body, field, other);
+    return new Request(method, path, headers, body, field, other, isReserved);
+  }
+
+  Request reserved() {
+    return new Request(method, path, headers, body, field, repetition, true);
   }
 
   /** Lets members apply the request at most once, however often it is sent. */

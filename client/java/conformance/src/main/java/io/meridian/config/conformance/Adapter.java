@@ -160,6 +160,7 @@ public final class Adapter {
         live(id).refresh(Duration.ofSeconds(2));
         yield Map.of();
       }
+      case "load" -> new Load(client.kv().async(), this::run, command).run();
       case "track" -> flags.track(command);
       case "flush" -> {
         client.flush(Duration.ofSeconds(2));

@@ -19,15 +19,16 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 
 /** The commands for flags, through OpenFeature. */
 final class FlagCommands {
   private final MeridianClient client;
 
   /** By application, environment and cache, and the last one by application and environment. */
-  private final Map<String, Client> providers = new HashMap<>();
+  private final Map<String, Client> providers = new ConcurrentHashMap<>();
 
-  private final Map<String, Client> latest = new HashMap<>();
+  private final Map<String, Client> latest = new ConcurrentHashMap<>();
 
   FlagCommands(MeridianClient client) {
     this.client = client;

@@ -48,9 +48,12 @@ final class KeyCommands {
     return switch (text(command, "command")) {
       case "kv_get" ->
           Collections.singletonMap("entry", (revision == 0 ? keys.get(key) : keys.getAt(key, revision)).map(KeyCommands::entry).orElse(null));
-      case "kv_put" ->
-          Map.of("revision",
-              command.hasNonNull("lease") ? keys.put(key, value, (Lease) opened.get(text(command, "lease"))) : keys.put(key, value));
+      case "kv_put" -> {
+        if (command.hasNonNull("lease")) {
+          yield Map.of("revision", keys.put(key, value, (Lease) opened.get(text(command, "lease"))));
+        }
+        yield Map.of("revision", command.hasNonNull("ttl") ? keys.put(key, value, ttl) : keys.put(key, value));
+      }
       case "kv_delete" -> Map.of("deleted", isPrefix ? keys.deletePrefix(key) : keys.delete(key) ? 1 : 0);
       case "kv_list" -> {
         List<Object> entries = new ArrayList<>();
@@ -68,7 +71,7 @@ final class KeyCommands {
       }
       case "keys" -> content((LiveKeys) opened.get(id));
       case "lease" -> {
-        Lease lease = keys.lease(ttl);
+        Lease lease = command.path("renew").asBoolean(true) ? keys.lease(ttl) : keys.grant(ttl);
         lease.onLost(() -> Adapter.write(Map.of("event", "lease_lost", "id", id)));
         opened.put(id, lease);
         yield Map.of();
@@ -94,16 +97,19 @@ final class KeyCommands {
   }
 
   private void write(String id, KeyBatch batch) {
-    write(id, batch.revision(), batch.reset(), batch.events());
+    write(id, batch.revision(), batch.reset(), batch.events(), false);
     misbehave.accept(id);
   }
 
-  static void write(String id, long revision, boolean isReset, List<KeyEvent> changes) {
+  static void write(String id, long revision, boolean isReset, List<KeyEvent> changes, boolean hasPrevious) {
     List<Object> events = new ArrayList<>();
     for (KeyEvent event : changes) {
       boolean isPut = event.type() == KeyEvent.Type.PUT;
       Map<String, Object> fields = new HashMap<>(Map.of("type", isPut ? "put" : "delete", "key", event.key(), "revision", event.revision()));
       fields.put("value", isPut ? event.entry().text() : null);
+      if (hasPrevious) {
+        fields.put("previous", event.previous().map(KeyEntry::text).orElse(null));
+      }
       events.add(fields);
     }
     Adapter.write(Map.of("event", "keys", "id", id, "revision", revision, "reset", isReset, "events", events));

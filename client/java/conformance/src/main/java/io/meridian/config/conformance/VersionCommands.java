@@ -11,6 +11,7 @@ import io.meridian.config.KeyLock;
 import io.meridian.config.KeyValues;
 import io.meridian.config.KeyVersion;
 import io.meridian.config.KeyWatch;
+import io.meridian.config.Leadership;
 import io.meridian.config.Lease;
 import io.meridian.config.MeridianException;
 import io.meridian.config.Operation;
@@ -40,13 +41,15 @@ record VersionCommands(KeyValues keys, Map<String, AutoCloseable> opened) {
       case "kv_transaction" -> transact(command);
       case "watch_after" -> {
         long revision = command.path("revision").asLong();
-        KeyWatch watch = command.path("prefix").asBoolean() ? keys.watchPrefixAfter(key, revision) : keys.watchAfter(key, revision);
+        boolean hasPrevious = command.path("previous").asBoolean();
+        KeyValues source = hasPrevious ? keys.withPrevious() : keys;
+        KeyWatch watch = command.path("prefix").asBoolean() ? source.watchPrefixAfter(key, revision) : source.watchAfter(key, revision);
         opened.put(id, watch);
-        new Thread(() -> follow(id, watch, duration(command.path("sleep")))).start();
+        new Thread(() -> follow(id, watch, duration(command.path("sleep")), hasPrevious)).start();
         yield Map.of();
       }
       case "lock" -> lock(id, key, command);
-      default -> Map.of("unsupported", true);
+      default -> new RangeCommands(keys, opened).run(command);
     };
   }
 
@@ -70,7 +73,9 @@ record VersionCommands(KeyValues keys, Map<String, AutoCloseable> opened) {
 
     Transaction.Result result = transaction.commit();
     Object entries = result.entries().stream().map(found -> found.map(KeyCommands::entry).orElse(null)).toList();
-    return Map.of("succeeded", result.succeeded(), "revision", result.revision(), "entries", entries, "deleted", result.deleted());
+    Object ranges = RangeCommands.shown(command.path(result.succeeded() ? "then" : "otherwise"), result.ranges());
+    return Map.of(
+        "succeeded", result.succeeded(), "revision", result.revision(), "entries", entries, "deleted", result.deleted(), "ranges", ranges);
   }
 
   private Compare condition(JsonNode fields) {
@@ -82,8 +87,12 @@ record VersionCommands(KeyValues keys, Map<String, AutoCloseable> opened) {
       case "version" -> Compare.version(key, operator, expected);
       case "revision" -> Compare.revision(key, operator, expected);
       case "create_revision" -> Compare.createRevision(key, operator, expected);
-      default -> ((KeyLock) opened.get(text(fields, "id"))).held();
+      default -> held(opened.get(text(fields, "id")));
     };
+  }
+
+  private static Compare held(AutoCloseable holder) {
+    return holder instanceof Leadership leadership ? leadership.held() : ((KeyLock) holder).held();
   }
 
   private Operation operation(JsonNode fields) {
@@ -91,15 +100,22 @@ record VersionCommands(KeyValues keys, Map<String, AutoCloseable> opened) {
     String value = text(fields, "value");
     return switch (text(fields, "type")) {
       case "put" -> fields.has("lease") ? Operation.put(key, value, (Lease) opened.get(text(fields, "lease"))) : Operation.put(key, value);
-      case "delete" -> fields.path("prefix").asBoolean() ? Operation.deletePrefix(key) : Operation.delete(key);
+      case "delete" -> {
+        if (fields.hasNonNull("end")) {
+          yield Operation.deleteRange(key, text(fields, "end"));
+        }
+        yield fields.path("prefix").asBoolean() ? Operation.deletePrefix(key) : Operation.delete(key);
+      }
+      case "range" -> Operation.range(RangeCommands.query(fields));
+      case "count" -> Operation.count(RangeCommands.query(fields));
       default -> Operation.get(key);
     };
   }
 
-  private static void follow(String id, KeyWatch watch, Duration pause) {
+  private static void follow(String id, KeyWatch watch, Duration pause, boolean hasPrevious) {
     try {
       for (KeyChanges batch : watch) {
-        KeyCommands.write(id, batch.revision(), false, batch.events());
+        KeyCommands.write(id, batch.revision(), false, batch.events(), hasPrevious);
         Thread.sleep(pause.toMillis());
       }
     } catch (MeridianException error) {
