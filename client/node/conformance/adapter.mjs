@@ -11,6 +11,7 @@ import { OpenFeature } from '@openfeature/server-sdk';
 import { z } from 'zod';
 
 import { Client, MeridianError, RevisionError, Secret } from '../src/index.js';
+import { load } from './load.mjs';
 import { CONTEXTS } from './native.mjs';
 
 /** @typedef {import('../src/index.js').Live<any>} AnyLive */
@@ -54,7 +55,7 @@ const orders = new Map();
  * @type {Map<string | undefined, { sleep: number, fail: boolean }>}
  */
 const behaviours = new Map();
-/** @type {Map<string, import('@openfeature/server-sdk').Client>} */
+/** @type {Map<string, Promise<import('@openfeature/server-sdk').Client>>} */
 const providers = new Map();
 
 /** @param {string} id */
@@ -72,9 +73,34 @@ function conditionOf({ type, id, key, operator, value, expected }) {
   return { key, is: operator, [type === 'create_revision' ? 'createRevision' : type]: value ?? expected };
 }
 
+/** @param {import('../src/index.js').RangeResult} range */
+const rangeOf = (range) => ({ ...range, entries: range.entries.map(entryOf) });
 /** @param {any} fields */
-function operationOf({ type, key, value, lease, prefix }) {
-  return type === 'put' ? { put: key, value, lease: opened.get(lease) } : { [prefix ? 'deletePrefix' : type]: key };
+const boundsOf = ({ key, prefix, end }) => (prefix ? { prefix: key } : { start: key, end });
+
+/** @param {any} fields */
+function queryOf({ limit, order, descending, keys_only: keysOnly, revision, ...bounds }) {
+  const field = order === 'create' ? 'createRevision' : order === 'mod' ? 'revision' : order;
+  return { ...boundsOf(bounds), limit, order: field, descending, keysOnly, revision };
+}
+
+/** @param {any} fields */
+function operationOf(fields) {
+  const { type, key, value, lease, prefix, end } = fields;
+  if (type === 'put') return { put: key, value, lease: opened.get(lease) };
+  if (type === 'range') return { range: queryOf(fields) };
+  if (type === 'count') return { count: boundsOf(fields) };
+  return end ? { deleteRange: boundsOf(fields) } : { [prefix ? 'deletePrefix' : type]: key };
+}
+
+/**
+ * @param {string} id
+ * @param {import('../src/index.js').Lock} lock
+ */
+function hold(id, lock) {
+  lock.signal.onabort = () => lock.signal.reason.code === 'LEASE_LOST' && write({ event: 'lock_lost', id });
+  opened.set(id, lock);
+  return { token: lock.token };
 }
 
 /**
@@ -97,13 +123,12 @@ function follow(id, value, further) {
 /** @param {any} order */
 async function flagsOf({ application, environment, cache, labels }) {
   const domain = JSON.stringify([application, environment, cache]);
-  const flags = providers.get(domain) ?? OpenFeature.getClient(domain);
-  if (!providers.has(domain)) {
-    await OpenFeature.setProviderAndWait(
-      domain,
-      client.config(application, { environment, cache, labels }).openFeatureProvider(),
-    );
+  let flags = providers.get(domain);
+  if (!flags) {
+    const provider = client.config(application, { environment, cache, labels }).openFeatureProvider();
+    flags = OpenFeature.setProviderAndWait(domain, provider).then(() => OpenFeature.getClient(domain));
     providers.set(domain, flags);
+    flags.catch(() => providers.delete(domain));
   }
   return flags;
 }
@@ -203,8 +228,8 @@ const commands = {
     const entry = await client.kv.get(key, { revision });
     return { entry: entry ? entryOf(entry) : null };
   },
-  kv_put: async ({ key, value, lease }) => ({
-    revision: await client.kv.put(key, value, { lease: opened.get(lease) }),
+  kv_put: async ({ key, value, lease, ttl }) => ({
+    revision: await client.kv.put(key, value, { lease: opened.get(lease), ttl }),
   }),
   kv_delete: async ({ key, prefix }) => ({
     deleted: await (prefix ? client.kv.deletePrefix(key) : client.kv.delete(key)),
@@ -214,6 +239,8 @@ const commands = {
     for await (const entry of client.kv.list(key, { pageSize: page, revision })) entries.push(entryOf(entry));
     return { entries };
   },
+  kv_range: async (order) => rangeOf(await client.kv.range(queryOf(order))),
+  kv_count: async (order) => ({ count: await client.kv.count(boundsOf(order)) }),
   kv_swap: async ({ key, expected, value }) => ({
     swapped: (await client.kv.compareAndSwap(key, expected, value)).swapped,
   }),
@@ -229,20 +256,31 @@ const commands = {
   async kv_transaction({ when, then, otherwise }) {
     const parts = { when: when.map(conditionOf), then: then.map(operationOf), otherwise: otherwise.map(operationOf) };
     const result = await client.kv.transaction(parts);
-    return { ...result, entries: result.entries.map((entry) => (entry ? entryOf(entry) : null)) };
+    const counted = (result.succeeded ? then : otherwise).filter((/** @type {any} */ { type }) =>
+      /range|count/.test(type),
+    );
+    const ranges = result.ranges.map(({ count, more, entries }, at) => {
+      return counted[at].type === 'count' ? { count } : { entries: entries.map(entryOf), count, more };
+    });
+    return { ...result, ranges, entries: result.entries.map((entry) => (entry ? entryOf(entry) : null)) };
   },
-  watch_after({ id, key, prefix, revision, sleep: seconds = 0 }) {
+  watch_after({ id, key, prefix, revision, sleep: seconds = 0, previous }) {
     const ending = new AbortController();
     opened.set(id, { close: () => ending.abort() });
-    const batches = client.kv[prefix ? 'watchPrefixAfter' : 'watchAfter'](key, revision, { signal: ending.signal });
+    const { signal } = ending;
+    const batches = client.kv[prefix ? 'watchPrefixAfter' : 'watchAfter'](key, revision, { signal, previous });
     const follow = async () => {
       for await (const batch of batches) {
-        write({ event: 'keys', id, revision: batch.revision, reset: false, events: batch.events.map(eventOf) });
+        const events = batch.events.map((event) => {
+          return { ...eventOf(event), ...(previous && { previous: event.previous?.text() ?? null }) };
+        });
+        write({ event: 'keys', id, revision: batch.revision, reset: false, events });
         await sleep(seconds * 1_000);
       }
     };
     follow().catch((error) => {
-      if (!ending.signal.aborted) write({ event: 'ended', id, code: error.code, typed: error instanceof RevisionError });
+      if (!ending.signal.aborted)
+        write({ event: 'ended', id, code: error.code, typed: error instanceof RevisionError });
     });
   },
   async lock({ id, key, ttl, timeout }) {
@@ -251,11 +289,25 @@ const commands = {
     const lock = await taking.catch((error) => {
       if (error !== signal?.reason) throw error;
     });
-    if (!lock) return { token: null };
-    lock.signal.onabort = () => lock.signal.reason.code === 'LEASE_LOST' && write({ event: 'lock_lost', id });
-    opened.set(id, lock);
-    return { token: lock.token };
+    return lock ? hold(id, lock) : { token: null };
   },
+  campaign: async ({ id, key, value, ttl }) => hold(id, await client.kv.election(key).campaign(value, { ttl })),
+  proclaim: ({ id, value }) => opened.get(id).proclaim(value),
+  async leader({ key }) {
+    const entry = await client.kv.election(key).leader();
+    return { entry: entry ? entryOf(entry) : null };
+  },
+  observe({ id, key }) {
+    const ending = new AbortController();
+    opened.set(id, { close: () => ending.abort() });
+    const follow = async () => {
+      for await (const leader of client.kv.election(key).observe({ signal: ending.signal })) {
+        write({ event: 'leader', id, value: leader?.text() ?? null });
+      }
+    };
+    follow().catch((error) => ending.signal.aborted || write({ event: 'ended', id, code: error.code }));
+  },
+  load: (order) => load(order, async (call) => commands[call.command]?.(call)),
   async watch({ id, key, prefix, cache }) {
     const onChange = (/** @type {import('../src/index.js').KeyBatch} */ batch) => {
       write({ event: 'keys', id, revision: batch.revision, reset: batch.reset, events: batch.events.map(eventOf) });
@@ -270,9 +322,10 @@ const commands = {
     const entries = Object.fromEntries([...keys.snapshot()].map((entry) => [entry.key, entry.text()]));
     return { entries, revision, state, trouble: trouble?.message ?? null };
   },
-  async lease({ id, ttl }) {
-    const lease = await client.kv.lease(ttl);
-    lease.signal.onabort = () => lease.signal.reason.code === 'LEASE_LOST' && write({ event: 'lease_lost', id });
+  async lease({ id, ttl, renew = true }) {
+    const lease = await client.kv.lease(ttl, { renew });
+    lease.signal.onabort = () =>
+      renew && lease.signal.reason.code === 'LEASE_LOST' && write({ event: 'lease_lost', id });
     opened.set(id, lease);
   },
   register: async ({ id, key, value, ttl }) => void opened.set(id, await client.kv.register(key, value, ttl)),

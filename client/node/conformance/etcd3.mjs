@@ -18,7 +18,7 @@ const LOCK = "await etcd.lock('locks/invoices').ttl(5).do(sendInvoices);\n";
 
 const project = new Project(process.argv[2]);
 project.install(['etcd3@1.1.2']);
-project.write('recipe.mjs', FUNCTIONS + example('Elections').replace('const campaign', `${LOCK}$&`));
+project.write('recipe.mjs', FUNCTIONS + example('Locks and elections of etcd3').replace('const campaign', `${LOCK}$&`));
 
 const first = project.start('recipe.mjs');
 await eventually('the first program has the lock', () => first.output.includes('locked'));

@@ -30,7 +30,7 @@ class Client {
     this.#session = session instanceof Session ? session : new Session(new Settings(options));
     if (this.#session !== session) closeAtExit(this.#session);
     /**
-     * Plain keys with their versions, watches, transactions, leases and locks.
+     * Plain keys with their versions, watches, transactions, leases, locks and elections.
      * @readonly
      */
     this.kv = new Keys(this.#session);

@@ -20,10 +20,10 @@ class MeridianError extends Error {
     this.retryAfterMs = 0;
   }
 
-  /** Whether no member answered in time, or all were busy. */
+  /** Whether no member answered in time, all were busy, or the client has too many calls. */
   get isUnavailable() {
     if (LASTING_LIMITS.includes(this.code)) return false;
-    return this.code === 'UNAVAILABLE' || [429, 502, 503, 504].includes(this.status);
+    return ['UNAVAILABLE', 'CLIENT_OVERLOADED'].includes(this.code) || [429, 502, 503, 504].includes(this.status);
   }
 }
 
@@ -82,6 +82,14 @@ function unavailable(message) {
   return new MeridianError(message, 'UNAVAILABLE');
 }
 
+/**
+ * The error for a call beyond the limits of this client.
+ * @param {string} message
+ */
+function overloaded(message) {
+  return new MeridianError(message, 'CLIENT_OVERLOADED');
+}
+
 /** The error for calls after `close`. */
 function closed(what = 'the client') {
   return new MeridianError(`${what} is closed`, 'CLOSED');
@@ -129,6 +137,7 @@ module.exports = {
   closed,
   errorOfFields,
   namesOf,
+  overloaded,
   unavailable,
   withCacheTrouble,
 };

@@ -13,6 +13,7 @@ const { Client } = require('./client.js');
 const { Configuration, Document } = require('./configuration.js');
 const { InvalidDocument, MeridianError, RevisionError } = require('./errors.js');
 const { MeridianProvider } = require('./flags/provider.js');
+const { Election, Leadership } = require('./keys/election.js');
 const { Entry } = require('./keys/entry.js');
 const { KeyHistory } = require('./keys/history.js');
 const { Keys } = require('./keys/keys.js');
@@ -36,6 +37,9 @@ const { FakeClient } = require('./testing/fake-client.js');
 /** @typedef {import('./keys/changes.js').KeyChange} KeyChange */
 /** @typedef {import('./keys/changes.js').KeyChanges} KeyChanges */
 /** @typedef {import('./keys/history.js').KeyVersion} KeyVersion */
+/** @typedef {import('./keys/range.js').CountQuery} CountQuery */
+/** @typedef {import('./keys/range.js').RangeQuery} RangeQuery */
+/** @typedef {import('./keys/range.js').RangeResult} RangeResult */
 /** @typedef {import('./keys/transaction.js').Condition} Condition */
 /** @typedef {import('./keys/transaction.js').Operation} Operation */
 /** @typedef {import('./keys/transaction.js').Transaction} Transaction */
@@ -50,12 +54,14 @@ module.exports = {
   Client,
   Configuration,
   Document,
+  Election,
   Entry,
   FakeClient,
   InvalidDocument,
   KeyHistory,
   Keys,
   KeysSnapshot,
+  Leadership,
   Lease,
   Live,
   LiveKeys,

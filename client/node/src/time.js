@@ -65,6 +65,12 @@ class Watchdog {
   #timer;
   /** @type {NodeJS.Immediate | undefined} */
   #verdict;
+  #keepsRunning;
+
+  /** @param {{ keepsRunning?: boolean }} [options] whether the wait keeps the process running */
+  constructor({ keepsRunning = false } = {}) {
+    this.#keepsRunning = keepsRunning;
+  }
 
   /**
    * Replaces the limit.
@@ -74,7 +80,8 @@ class Watchdog {
   expect(ms, onExpiry) {
     this.stop();
     // The event loop reads its sockets between timers and immediates.
-    this.#timer = after(ms, () => (this.#verdict = setImmediate(onExpiry))).unref();
+    this.#timer = after(ms, () => (this.#verdict = setImmediate(onExpiry)));
+    if (!this.#keepsRunning) this.#timer.unref();
   }
 
   stop() {

@@ -8,7 +8,7 @@ export class Client {
      */
     constructor(options?: import("./settings.js").ClientOptions, session?: Session);
     /**
-     * Plain keys with their versions, watches, transactions, leases and locks.
+     * Plain keys with their versions, watches, transactions, leases, locks and elections.
      * @readonly
      */
     readonly kv: Keys;

@@ -29,7 +29,7 @@ export class MeridianError extends Error {
     status: number;
     /** The time that a busy member asks to wait; zero after other errors. */
     retryAfterMs: number;
-    /** Whether no member answered in time, or all were busy. */
+    /** Whether no member answered in time, all were busy, or the client has too many calls. */
     get isUnavailable(): boolean;
 }
 /** The members do not have a revision. `code` is `COMPACTED`, `FUTURE_REVISION` or `RESTORED`. */
@@ -54,6 +54,11 @@ export function errorOfFields(status: number, fields: any, code?: string): Merid
  * @param {string} pointer
  */
 export function namesOf(pointer: string): string[];
+/**
+ * The error for a call beyond the limits of this client.
+ * @param {string} message
+ */
+export function overloaded(message: string): MeridianError;
 /**
  * The error for members that do not answer.
  * @param {string} message

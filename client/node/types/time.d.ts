@@ -5,6 +5,10 @@ export class Pauses {
 }
 /** A time limit for data from a socket. Data that has arrived while the program was blocked or frozen is in time. */
 export class Watchdog {
+    /** @param {{ keepsRunning?: boolean }} [options] whether the wait keeps the process running */
+    constructor({ keepsRunning }?: {
+        keepsRunning?: boolean;
+    });
     /**
      * Replaces the limit.
      * @param {number} ms

@@ -10,9 +10,11 @@ const { setMaxListeners } = require('node:events');
 const { MeridianError, closed, unavailable } = require('../errors.js');
 const { Tenancy } = require('../live/cache-owner.js');
 const { Pauses, pause } = require('../time.js');
+const { Admission } = require('./admission.js');
 const { errorOfAnswer, isFromMeridian, isMarked, retryAfterMsOf } = require('./answer.js');
 const { Cluster } = require('./cluster.js');
 const { Ranking } = require('./ranking.js');
+const { RetryBudget } = require('./retry-budget.js');
 const { Rotation, requestedPause } = require('./rotation.js');
 const { isFromCutOffMember } = require('./stale.js');
 const { MOVED } = require('./stream-loop.js');
@@ -52,8 +54,15 @@ const ATTEMPT_MS = 2_000;
 const ATTEMPT_MS_MAX = 5_000;
 // Less time is not divided between members.
 const SHORTEST_ATTEMPT_MS = 500;
+const TIMER_SLACK_MS = 5;
 const HEARTBEAT_MS = 1_000;
 const HEARTBEATS_MISSED = 3;
+// Without HTTP/2, each call in flight needs a connection. These limits leave room for probes and
+// some streams within 64 connections.
+const CALLS_MAX = { multiplexed: 256, plain: 48 };
+const RESERVED_CALLS_MAX = { multiplexed: 256, plain: 8 };
+// The average time between two looks at an empty retry budget.
+const BUDGET_PAUSE_MS = 100;
 
 class Members {
   /** Whether the last request found no member. Then documents are opened from the cache without waiting again. */
@@ -63,7 +72,11 @@ class Members {
   #settings;
   #ranking;
   #rotation;
+  /** @type {Transport} */
   #transport;
+  #calls = new Admission(() => CALLS_MAX[this.#transport.isMultiplexed ? 'multiplexed' : 'plain']);
+  #reservedCalls = new Admission(() => RESERVED_CALLS_MAX[this.#transport.isMultiplexed ? 'multiplexed' : 'plain']);
+  #retries = new RetryBudget();
   #closing = new AbortController();
   /** @type {Set<{ endpoint: Endpoint, hasHeartbeats: boolean, abort: AbortController }>} */
   #streams = new Set();
@@ -105,24 +118,46 @@ class Members {
 
   close() {
     this.#closing.abort();
+    this.#calls.close();
+    this.#reservedCalls.close();
     this.#transport.close();
   }
 
   /**
-   * Sends a request until a member answers.
+   * Waits for the call's turn, and sends it until a member answers.
    * @param {Call} call
    * @returns {Promise<Answer>}
    */
   async request(call) {
-    const { timeoutMs = this.#settings.timeoutMs, began = performance.now(), signal = this.#closing.signal } = call;
-    const left = () => began + timeoutMs - performance.now();
+    const arrived = performance.now();
+    const { timeoutMs = this.#settings.timeoutMs, began = arrived } = call;
+    const admission = call.isReserved ? this.#reservedCalls : this.#calls;
+    const isQueued = !admission.tryEnter();
+    if (isQueued) await admission.enter(began + timeoutMs - arrived, call.signal);
+
+    try {
+      const queuedMs = isQueued ? performance.now() - arrived : 0;
+      return await this.#repeat(call, { timeoutMs, deadline: began + timeoutMs, queuedMs, admission });
+    } finally {
+      admission.leave();
+    }
+  }
+
+  /**
+   * @param {Call} call
+   * @param {{ timeoutMs: number, deadline: number, queuedMs: number, admission: Admission }} timing
+   */
+  async #repeat(call, { timeoutMs, deadline, queuedMs, admission }) {
+    const { signal = this.#closing.signal } = call;
+    const left = () => deadline - performance.now();
     const pauses = new Pauses();
-    let last = unavailable('no answer');
-    let failures = 0;
+    /** @type {MeridianError | undefined} */
+    let last;
+    let [attempts, failures] = [0, 0];
     let hasNewToken = false;
     let isUncertain = false;
     while (left() > 0 && !(call.cannotWait && failures >= this.size)) {
-      if (this.size > 1) await this.#ranking.settle(left() / 2);
+      if (!this.#ranking.isSettled) await this.#ranking.settle(left() / 2);
       if (signal.aborted || this.#closing.signal.aborted) throw closed();
       const refusal = call.isUrgent ? undefined : this.#rotation.refusal();
       if (refusal) {
@@ -132,9 +167,22 @@ class Members {
         await pause(Math.min(requestedPause(refusal), latest), signal, { keepsRunning: true });
         continue;
       }
-      const result = await this.#attempt({ ...call, signal }, failures, left());
+
+      const isRetry = attempts > 0 && !call.isReserved;
+      if (isRetry && !this.#retries.tryTake()) {
+        await pause(Math.min(BUDGET_PAUSE_MS * (0.5 + Math.random()), left()), signal, { keepsRunning: true });
+        continue;
+      }
+      if (attempts++ === 0) this.#retries.noteFirstAttempt();
+
+      const result = await this.#attempt(call, failures, left(), queuedMs);
+      if (isRetry && result && !(result instanceof MeridianError && result.isUnavailable)) {
+        this.#retries.noteSuccessfulRetry();
+      }
       if (result === undefined) {
         isUncertain = true;
+        // Timers can end slightly early, and another attempt would have no time.
+        if (left() < TIMER_SLACK_MS) break;
       } else if (!(result instanceof MeridianError)) {
         return result;
       } else if (result.status === 401 && !hasNewToken) {
@@ -150,27 +198,37 @@ class Members {
         if (hasAskedAll) await pause(Math.min(pauses.next(), left()), signal, { keepsRunning: true });
       }
     }
-    const isRefusal = last.status === 429 || (last.status > 0 && last.retryAfterMs > 0);
-    const error = isRefusal ? last : this.timedOut(call.cannotWait ? 0 : timeoutMs, last.message);
+
+    if (this.#closing.signal.aborted) throw closed();
+    let error = last;
+    if (!error && queuedMs > 0) {
+      error = admission.overloaded(
+        `the call waited ${Math.round(queuedMs)} ms for its turn, and then had too little time`,
+      );
+    } else if (!error || !(error.status === 429 || (error.status > 0 && error.retryAfterMs > 0))) {
+      error = this.timedOut(call.cannotWait ? 0 : timeoutMs, error?.message ?? 'no answer');
+    }
     if (call.isWrite && isUncertain) error.message += '; the outcome of the write is unknown';
     throw error;
   }
 
   /**
-   * Asks the current member. The result is undefined if the call was aborted, or the member had closed an idle
-   * connection.
+   * Asks the current member. The result is undefined if the attempt says nothing about the member: the call was
+   * aborted, the member had closed an idle connection, or the queue has left too little time.
    * @param {Call} call
    * @param {number} failures
    * @param {number} totalMs
+   * @param {number} queuedMs
    * @returns {Promise<Answer | MeridianError | undefined>}
    */
-  async #attempt(call, failures, totalMs) {
+  async #attempt(call, failures, totalMs, queuedMs) {
     const endpoint = this.#rotation.choose();
-    // Leaves time to ask another member, also if the caller has little of it.
-    const isDivided = this.size > 1 && totalMs >= SHORTEST_ATTEMPT_MS;
-    const usualMs = Math.min(isDivided ? totalMs / 2 : totalMs, this.#headMs(failures));
-    const headMs = call.attemptMsMin ? Math.min(totalMs, Math.max(usualMs, totalMs / 2, call.attemptMsMin)) : usualMs;
-    const request = { ...call, headers: { ...this.cluster.headers(), ...call.headers } };
+    // A member gets the time that it would have had without the queue, as far as the deadline allows.
+    const fairMs = this.#attemptMs(call, failures, totalMs + queuedMs);
+    const headMs = Math.min(fairMs, totalMs);
+    const { method, body, signal, isReserved } = call;
+    const headers = { ...this.cluster.headers(), ...call.headers };
+    const request = { method, path: call.path, body, headers, signal, isReserved };
     let error;
     try {
       const answer = /** @type {Answer} */ (await this.#transport.exchange(endpoint, request, { headMs, totalMs }));
@@ -180,7 +238,9 @@ class Members {
       if (!error.isUnavailable) return error;
       this.#rotation.hold(endpoint, error);
     } catch (/** @type {any} */ caught) {
-      if (call.signal?.aborted || (caught.wasIdle && ['ECONNRESET', 'EPIPE'].includes(caught.code))) return undefined;
+      if (signal?.aborted || this.#closing.signal.aborted || caught.wasIdle) return undefined;
+      if (caught.isTimeout && headMs < fairMs) return undefined;
+      if (caught instanceof MeridianError) return caught;
       error = unavailable(messageOf(caught));
       // Without heartbeats, a stream would notice much later that its member is gone.
       for (const stream of this.size > 1 ? this.#streams : []) {
@@ -191,6 +251,18 @@ class Members {
     this.#settings.logger.debug(`${call.method} ${path} at ${endpoint.name} failed: ${error.message}`);
     this.#ranking.leave(endpoint, error);
     return error;
+  }
+
+  /**
+   * Leaves time to ask another member, also if the caller has little of it.
+   * @param {Call} call
+   * @param {number} failures
+   * @param {number} totalMs
+   */
+  #attemptMs({ attemptMsMin }, failures, totalMs) {
+    const isDivided = this.size > 1 && totalMs >= SHORTEST_ATTEMPT_MS;
+    const usualMs = Math.min(isDivided ? totalMs / 2 : totalMs, this.#headMs(failures));
+    return attemptMsMin ? Math.min(totalMs, Math.max(usualMs, totalMs / 2, attemptMsMin)) : usualMs;
   }
 
   /**
@@ -301,8 +373,8 @@ class Members {
 
 /** @param {any} error */
 function messageOf(error) {
-  // Node wraps the reason of an abort, and the errors of several addresses.
-  const inner = error?.name === 'AbortError' ? error.cause : error?.errors?.[0];
+  // Node wraps the errors of several addresses.
+  const inner = error?.errors?.[0];
   return String(inner?.message ?? error?.message ?? error);
 }
 

@@ -2,9 +2,7 @@
 'use strict';
 
 const http = require('node:http');
-const https = require('node:https');
 const net = require('node:net');
-const tls = require('node:tls');
 
 const CONNECT_MS = 2_000;
 const LOCAL = 'localhost,127.0.0.0/8,::1';
@@ -45,48 +43,35 @@ function matches(exception, host, port) {
   return range.check(host, family);
 }
 
-/** Connects to members through a proxy. */
-class ProxyAgent extends https.Agent {
-  /** @type {URL} */
-  #proxy;
+/**
+ * Asks a proxy for a connection to an endpoint.
+ * @param {URL} proxy
+ * @param {{ host: string, port: number }} endpoint
+ * @param {Set<{ destroy(error?: Error): unknown }>} open contains the request while it waits
+ * @returns {Promise<net.Socket>}
+ */
+function tunnel(proxy, endpoint, open) {
+  const [username, password] = [proxy.username, proxy.password].map(decodeURIComponent);
+  const target = `${net.isIPv6(endpoint.host) ? `[${endpoint.host}]` : endpoint.host}:${endpoint.port}`;
+  const login = `Basic ${Buffer.from(`${username}:${password}`).toString('base64')}`;
+  const headers = { Host: target, ...(username ? { 'Proxy-Authorization': login } : {}) };
+  const host = proxy.hostname.replace(/^\[|\]$/g, '');
 
-  /**
-   * @param {URL} proxy
-   * @param {https.AgentOptions} options
-   */
-  constructor(proxy, options) {
-    super(options);
-    this.#proxy = proxy;
-  }
-
-  /**
-   * @override
-   * @param {any} options
-   * @param {any} [callback]
-   * @returns {any}
-   */
-  createConnection(options, callback) {
-    const { hostname, port } = this.#proxy;
-    const [username, password] = [this.#proxy.username, this.#proxy.password].map(decodeURIComponent);
-    const target = `${net.isIPv6(options.host) ? `[${options.host}]` : options.host}:${options.port}`;
-    const login = `Basic ${Buffer.from(`${username}:${password}`).toString('base64')}`;
-    const headers = { Host: target, ...(username ? { 'Proxy-Authorization': login } : {}) };
-    const host = hostname.replace(/^\[|\]$/g, '');
-    const request = http.request({ host, port: port || 80, method: 'CONNECT', path: target, headers });
+  return new Promise((resolve, reject) => {
+    const request = http.request({ host, port: proxy.port || 80, method: 'CONNECT', path: target, headers });
     const timer = setTimeout(() => request.destroy(new Error('the proxy does not answer')), CONNECT_MS);
-    request.once('close', () => clearTimeout(timer));
-    request.once('connect', (response, socket) => {
+    open.add(request);
+    request.once('close', () => {
       clearTimeout(timer);
-      if (response.statusCode !== 200) {
-        socket.destroy();
-        callback(new Error(`the proxy answers with status ${response.statusCode}`));
-        return;
-      }
-      callback(null, tls.connect({ ...options, socket }));
+      open.delete(request);
     });
-    request.once('error', (error) => callback(error));
-    request.end();
-  }
+    request.once('connect', (response, socket) => {
+      if (response.statusCode === 200) return resolve(socket.unref());
+      socket.destroy();
+      reject(new Error(`the proxy answers with status ${response.statusCode}`));
+    });
+    request.on('error', reject).end();
+  });
 }
 
-module.exports = { ProxyAgent, proxyOf };
+module.exports = { proxyOf, tunnel };

@@ -79,7 +79,7 @@ class Ranking {
    */
   use(endpoint) {
     const member = this.#member(endpoint);
-    this.#members = [member, ...this.#members.filter((other) => other !== member)];
+    if (this.#members[0] !== member) this.#members = [member, ...this.#members.filter((other) => other !== member)];
     this.#review(this.#rank(member));
   }
 
@@ -124,15 +124,20 @@ class Ranking {
     return this.#members.some((other) => this.#rank(other) < Math.min(own, Rank.FAILED));
   }
 
+  /** Whether `settle` has nothing to wait for. */
+  get isSettled() {
+    return this.#members.length < 2 || (this.#decideAt !== undefined && !this.#members.some((one) => one.isAwaited));
+  }
+
   /** Waits until enough probes are answered to choose a member, at most for this time. */
   async settle(ms = PROBE_MS) {
     const deadline = performance.now() + ms;
     if (this.#decideAt === undefined) this.#survey();
     for (;;) {
-      const awaited = this.#members.filter(({ isAwaited }) => isAwaited).map(({ probe }) => probe);
       const leftMs = Math.min(deadline, this.#decideAt ?? 0) - performance.now();
-      if (awaited.length === 0 || leftMs <= 0) return;
-      await within(leftMs, Promise.race(awaited));
+      if (this.isSettled || leftMs <= 0) return;
+      // Any answer can shorten the wait, also that of a member that was silent before.
+      await within(leftMs, Promise.race(this.#members.flatMap(({ probe }) => probe ?? [])));
     }
   }
 

@@ -43,6 +43,7 @@ class Rotation {
 
   /** If no member may be asked, returns the refusal that ends first, with the rest of its time. */
   refusal() {
+    if (this.#holds.size === 0) return undefined;
     const now = performance.now();
     let first;
     for (const endpoint of this.#ranking.ordered()) {

@@ -1,11 +1,8 @@
-/** One HTTP exchange with one endpoint: connections, credentials and time limits. */
+/** Sends one request to one endpoint, with the client's credentials. */
 'use strict';
 
-const http = require('node:http');
-const https = require('node:https');
-
-const { Watchdog } = require('../time.js');
-const { ProxyAgent, proxyOf } = require('./proxy.js');
+const { Exchange } = require('./exchange.js');
+const { Pool } = require('./pool.js');
 const { PROBE_MS } = require('./ranking.js');
 
 /** @typedef {import('./answer.js').Answer} Answer */
@@ -18,38 +15,35 @@ const { PROBE_MS } = require('./ranking.js');
  * @property {unknown} [body] sent as JSON, unless it is a `Buffer`
  * @property {Record<string, string>} [headers]
  * @property {AbortSignal} [signal]
+ * @property {boolean} [isReserved] neither waits behind other calls, nor needs the retry budget
  */
-
-/**
- * @typedef {object} LineReader
- * @property {number} silenceMs the connection is dead after this time without data
- * @property {() => void} [onData]
- * @property {(line: string) => void} onLine
- */
-
-const CONNECT_MS = 2_000;
-const TEXT_LENGTH_MAX = 256 << 20;
-const POOL = { keepAlive: true, maxFreeSockets: 32 };
 
 class Transport {
   #settings;
   #isClosed = false;
-  /** @type {Map<Endpoint, http.Agent>} */
-  #agents = new Map();
+  /** @type {Pool[]} in the order of the endpoints */
+  #pools;
 
   /** @param {import('../settings.js').Settings} settings */
   constructor(settings) {
     this.#settings = settings;
+    this.#pools = settings.endpoints.map((endpoint) => new Pool(endpoint, settings));
+  }
+
+  /** Whether all endpoints that have answered use HTTP/2, so that a call needs no connection of its own. */
+  get isMultiplexed() {
+    const pools = this.#pools;
+    return pools.some(({ protocol }) => protocol === 'h2') && !pools.some(({ protocol }) => protocol === 'http/1.1');
   }
 
   close() {
     this.#isClosed = true;
-    for (const agent of this.#agents.values()) agent.destroy();
+    for (const pool of this.#pools) pool.close();
   }
 
   /** @param {Endpoint} endpoint */
   closeIdle(endpoint) {
-    for (const socket of Object.values(this.#agent(endpoint).freeSockets).flat()) socket?.destroy();
+    this.#pool(endpoint).closeIdle();
   }
 
   /**
@@ -65,121 +59,49 @@ class Transport {
   }
 
   /**
-   * Sends a request and reads its answer. If `stream` returns a reader for the head of the answer, the reader gets the
-   * lines instead, and the result is undefined when the member has ended the stream.
+   * Sends a request and reads its answer. If `openStream` returns a reader for the head of the answer, the reader gets
+   * the lines instead, and the result is undefined when the member has ended the stream.
    * @param {Endpoint} endpoint
    * @param {Request} request
-   * @param {{ headMs: number, totalMs: number }} limits
-   * @param {(status: number, headers: http.IncomingHttpHeaders) => LineReader | undefined} [stream]
+   * @param {import('./exchange.js').Limits} limits
+   * @param {import('./exchange.js').StreamOpener} [openStream]
    * @returns {Promise<Answer | undefined>}
    */
-  exchange(endpoint, request, { headMs, totalMs }, stream) {
-    const sentAt = performance.now();
-    const watchdog = new Watchdog();
-    /** @type {Promise<Answer | undefined>} */
-    const exchanged = new Promise((resolve, reject) => {
-      const sent = this.#send(endpoint, request);
-      const fail = (/** @type {unknown} */ error) => {
-        reject(error);
-        sent.destroy();
-      };
-      const expect = (/** @type {number} */ ms, problem = `no answer within ${Math.round(ms)} ms`) =>
-        watchdog.expect(ms, () => fail(new Error(problem)));
-      let responded = false;
-      expect(headMs);
-      sent.on('error', (error) => fail(Object.assign(error, { wasIdle: sent.reusedSocket && !responded })));
-      // A program that only follows streams can end.
-      if (stream) sent.on('socket', (socket) => socket.unref());
-      sent.on('response', (response) => {
-        responded = true;
-        const { statusCode: status = 0, headers } = response;
-        response.on('error', fail);
-        try {
-          const reader = stream?.(status, headers);
-          const isAlive = () => reader && expect(reader.silenceMs, 'the connection is silent');
-          // A large document on a slow network needs longer than the answer of another member.
-          if (reader) isAlive();
-          else expect(sentAt + totalMs - performance.now());
-          let text = '';
-          response.setEncoding('utf8').on('data', (part) => {
-            try {
-              isAlive();
-              reader?.onData?.();
-              text = reader ? passLines(text, part, reader, sent) : text + part;
-              if (text.length > TEXT_LENGTH_MAX) throw new Error('the answer is too large');
-            } catch (error) {
-              fail(error);
-            }
-          });
-          response.on('end', () => resolve(reader ? undefined : { status, headers, text, sentAt }));
-        } catch (error) {
-          fail(error);
-        }
-      });
-    });
-    return exchanged.finally(() => watchdog.stop());
+  exchange(endpoint, request, limits, openStream) {
+    const exchange = new Exchange(limits, request.signal, openStream);
+    try {
+      this.#pool(endpoint).send(this.#messageOf(endpoint, request), exchange);
+    } catch (error) {
+      exchange.onError(error);
+    }
+    return exchange.result;
   }
 
   /**
    * @param {Endpoint} endpoint
    * @param {Request} request
+   * @returns {import('./pool.js').Message}
    */
-  #send(endpoint, { method, path, body, headers, signal }) {
-    const { host, port, isTls, prefix, socketPath } = endpoint;
+  #messageOf({ prefix }, { method, path, body, headers: own, isReserved }) {
     const content = body === undefined || Buffer.isBuffer(body) ? body : Buffer.from(JSON.stringify(body));
     const token = this.#settings.token();
     const { tenant } = this.#settings;
-    const sent = (isTls ? https : http).request({
-      ...(socketPath ? { socketPath } : { host, port }),
-      ...(isTls ? this.#settings.tls() : {}),
-      method,
-      path: prefix + path,
-      signal,
-      agent: this.#agent(endpoint),
-      headers: {
-        Accept: 'application/json',
-        ...(content ? { 'Content-Type': 'application/json', 'Content-Length': content.length } : {}),
-        ...(token ? { Authorization: `Bearer ${token}` } : {}),
-        ...(tenant ? { 'Meridian-Tenant': tenant } : {}),
-        ...headers,
-      },
-    });
-    sent.on('socket', (socket) => {
-      // A socket that is used again is connected. Another listener for each request would stay on it.
-      if (!socket.connecting) return;
-      const watchdog = new Watchdog();
-      watchdog.expect(CONNECT_MS, () => sent.destroy(new Error('no connection')));
-      socket.once(isTls ? 'secureConnect' : 'connect', () => watchdog.stop());
-      sent.once('close', () => watchdog.stop());
-    });
-    return sent.end(content);
+
+    /** @type {Record<string, string | number>} */
+    const headers = { Accept: 'application/json' };
+    if (content) {
+      headers['Content-Type'] = 'application/json';
+      headers['Content-Length'] = content.length;
+    }
+    if (token) headers.Authorization = `Bearer ${token}`;
+    if (tenant) headers['Meridian-Tenant'] = tenant;
+    return { method, path: prefix + path, headers: Object.assign(headers, own), content, isReserved };
   }
 
   /** @param {Endpoint} endpoint */
-  #agent(endpoint) {
-    let agent = this.#agents.get(endpoint);
-    if (!agent) {
-      const proxy = proxyOf(endpoint);
-      agent = proxy ? new ProxyAgent(proxy, POOL) : new (endpoint.isTls ? https : http).Agent(POOL);
-      this.#agents.set(endpoint, agent);
-    }
-    return agent;
+  #pool(endpoint) {
+    return /** @type {Pool} */ (this.#pools[this.#settings.endpoints.indexOf(endpoint)]);
   }
-}
-
-/**
- * Passes the complete lines on, until the request is ended. Returns the beginning of the next line.
- * @param {string} rest the beginning of the first line
- * @param {string} part
- * @param {LineReader} reader
- * @param {http.ClientRequest} sent
- */
-function passLines(rest, part, reader, sent) {
-  const lines = part.split('\n');
-  lines[0] = rest + lines[0];
-  const next = lines.pop() ?? '';
-  for (const line of lines) if (!sent.destroyed) reader.onLine(line);
-  return next;
 }
 
 module.exports = { Transport };

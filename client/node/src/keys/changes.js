@@ -14,12 +14,10 @@ const { KeyStream } = require('./key-stream.js');
 /** @typedef {import('../errors.js').MeridianError} MeridianError */
 
 /**
- * @typedef {object} KeyChange
- * @property {'put' | 'delete'} type
- * @property {string} key
- * @property {Buffer} keyBytes
- * @property {number} revision
- * @property {Entry | undefined} entry undefined after a deletion
+ * A change of a key. `previous` is the entry before it, if the watch has asked for that.
+ * @typedef {{ key: string, keyBytes: Buffer, revision: number, previous?: Entry } & (
+ *   { type: 'put', entry: Entry } | { type: 'delete', entry: undefined }
+ * )} KeyChange
  */
 
 /**
@@ -54,7 +52,7 @@ class ChangeQueue {
 
   /**
    * @param {import('../session.js').Session} session
-   * @param {import('./entry.js').Range} range
+   * @param {import('./key-stream.js').WatchedRange} range
    * @param {number} revision
    */
   constructor(session, range, revision) {
@@ -169,16 +167,18 @@ class ChangeQueue {
  * @param {import('./key-stream.js').WireEvent} event
  * @returns {KeyChange}
  */
-function changeOf({ type, kv }) {
+function changeOf({ type, kv, prev_kv: replaced }) {
   const entry = new Entry(kv);
   const { key, keyBytes, revision } = entry;
-  if (type === 'DELETE') return { type: 'delete', key, keyBytes, revision, entry: undefined };
-  return { type: 'put', key, keyBytes, revision, entry };
+  const change = { key, keyBytes, revision, ...(replaced && { previous: new Entry(replaced) }) };
+  return type === 'DELETE' ? { type: 'delete', ...change, entry: undefined } : { type: 'put', ...change, entry };
 }
 
 /** @param {KeyChanges} batch */
 function sizeOf({ events }) {
-  const sizes = events.map(({ keyBytes, entry }) => OVERHEAD_BYTES + keyBytes.length + (entry?.value.length ?? 0));
+  const sizes = events.map(({ keyBytes, entry, previous }) => {
+    return OVERHEAD_BYTES + keyBytes.length + (entry?.value.length ?? 0) + (previous?.value.length ?? 0);
+  });
   return sizes.reduce((sum, size) => sum + size, OVERHEAD_BYTES);
 }
 

@@ -4,6 +4,7 @@
 const { randomUUID } = require('node:crypto');
 
 const { jsonOf } = require('../connection/answer.js');
+const { MESSAGE_TOO_LARGE } = require('../connection/exchange.js');
 const { isFromCutOffMember } = require('../connection/stale.js');
 const { MeridianError, asMeridianError, errorOfFields } = require('../errors.js');
 
@@ -11,6 +12,7 @@ const { MeridianError, asMeridianError, errorOfFields } = require('../errors.js'
 /** @typedef {Pick<import('../session.js').Session, 'request'>} Sender a session, or its members while it closes */
 
 const PAGE_SIZE = 1_000;
+const PAGE_BYTES = { 'Meridian-Page-Bytes': String(4 << 20) };
 
 /**
  * The codes and statuses for the numbers of gRPC, because errors within a stream have no header with a code.
@@ -40,7 +42,7 @@ async function call(sender, method, body, options) {
   const json = jsonOf(answer.text) ?? jsonOf(answer.text.split('\n')[0] ?? '');
   if (!json) throw new MeridianError(`the answer to ${method} is not JSON`, 'INVALID_ANSWER');
   if (json.error) throw errorOfLine(json.error);
-  return { ...answer, json };
+  return Object.assign(answer, { json });
 }
 
 /**
@@ -76,13 +78,19 @@ async function write(sender, method, body, options) {
  */
 async function* pages(sender, range, limit = PAGE_SIZE, options = {}) {
   let { key, revision = 0 } = range;
+  const limited = { ...options, headers: { ...PAGE_BYTES, ...options.headers } };
   for (let hasMore = true; hasMore;) {
-    const { json, headers } = await call(
-      sender,
-      'kv/range',
-      { ...range, key, limit, ...(revision ? { revision } : {}) },
-      options,
-    );
+    const request = { ...range, key, limit, ...(revision ? { revision } : {}) };
+    const answer = await call(sender, 'kv/range', request, limited).catch((error) => {
+      if (error.code !== MESSAGE_TOO_LARGE || limit === 1) throw error;
+    });
+    if (!answer) {
+      // Earlier members limit a page only by the number of its keys.
+      limit = Math.ceil(limit / 8);
+      continue;
+    }
+
+    const { json, headers } = answer;
     const { kvs = [], header = {}, count = 0, more } = json;
     revision ||= Number(header.revision ?? 0);
     hasMore = Boolean(more) && kvs.length > 0;

@@ -9,7 +9,8 @@ const { jsonOf } = require('../connection/answer.js');
 const { RevisionError, unavailable } = require('../errors.js');
 const { call, errorOfCancellation, errorOfLine } = require('./gateway.js');
 
-/** @typedef {{ type?: string, kv: Record<string, string> }} WireEvent */
+/** @typedef {{ type?: string, kv: Record<string, string>, prev_kv?: Record<string, string> }} WireEvent */
+/** @typedef {import('./entry.js').Range & { prev_kv?: boolean }} WatchedRange */
 
 /**
  * @typedef {object} Consumer
@@ -38,7 +39,7 @@ class KeyStream {
 
   /**
    * @param {import('../session.js').Session} session
-   * @param {import('./entry.js').Range} range
+   * @param {WatchedRange} range
    * @param {number} progressMs how often the revision of quiet keys advances, to stay ahead of compactions
    * @param {Consumer} consumer
    */
@@ -85,7 +86,8 @@ class KeyStream {
    * @param {AbortSignal} signal
    */
   async #checkRevision(signal) {
-    const { json, headers } = await call(this.#session, 'kv/range', { key: this.#range.key }, { signal });
+    const options = { signal, isReserved: true };
+    const { json, headers } = await call(this.#session, 'kv/range', { key: this.#range.key }, options);
     this.#isAhead = false;
     const isCurrent = (headers['meridian-source'] ?? 'member') === 'member';
     if (isCurrent && Number(json.header?.revision ?? 0) < this.#consumer.revision()) throw this.#restored();

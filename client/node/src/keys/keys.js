@@ -1,15 +1,17 @@
-/** Plain keys: reads, writes, versions, watches, transactions, leases and locks. */
+/** Plain keys: reads, writes, versions, watches, transactions, leases, locks and elections. */
 'use strict';
 
 const { MeridianError } = require('../errors.js');
 const { checkOptions, checkWhole } = require('../options.js');
 const { ChangeQueue } = require('./changes.js');
+const { Election } = require('./election.js');
 const { Entry, encodeKey, encodeValue, entryOf, rangeOf, rangeToDelete } = require('./entry.js');
 const { call, pages, write } = require('./gateway.js');
 const { KeyHistory, readHistory } = require('./history.js');
-const { Lease } = require('./lease.js');
+const { Lease, grantLease, revokeLease } = require('./lease.js');
 const { LiveKeys } = require('./live-keys.js');
-const { Lock } = require('./lock.js');
+const { Lock, queueOf } = require('./lock.js');
+const { countRequestOf, rangeRequestOf, rangeResultOf, revisionOf } = require('./range.js');
 const { Registrar } = require('./registrar.js');
 const { putOf, requestOf, resultOf } = require('./transaction.js');
 const { Watch } = require('./watch.js');
@@ -20,6 +22,13 @@ const { Watch } = require('./watch.js');
 /**
  * @typedef {object} PutOptions
  * @property {Lease | string} [lease] the key ends with this lease, or the one with this id
+ * @property {number} [ttl] instead of a lease: the key expires after these seconds, whether or not the client still runs
+ */
+
+/**
+ * @typedef {object} ResumeOptions
+ * @property {AbortSignal} [signal]
+ * @property {boolean} [previous] events also have the entry that they replace, unless it was compacted
  */
 
 /**
@@ -31,7 +40,6 @@ const { Watch } = require('./watch.js');
  */
 
 const KEYS_MAX = 100_000;
-const LOCK_TTL = 10;
 
 /** The keys of a tenant. Each write is applied once, even if it has to be repeated at another member. */
 class Keys {
@@ -74,6 +82,23 @@ class Keys {
   }
 
   /**
+   * Reads a range of keys with one request. `list` reads a prefix of any size.
+   * @param {import('./range.js').RangeQuery} query
+   */
+  async range(query) {
+    const { json } = await call(this.#session, 'kv/range', rangeRequestOf(query));
+    return rangeResultOf(json, query.revision ?? Number(json.header?.revision ?? 0));
+  }
+
+  /**
+   * The number of keys in a range.
+   * @param {import('./range.js').CountQuery} query
+   */
+  async count(query) {
+    return Number((await call(this.#session, 'kv/range', countRequestOf(query))).json.count ?? 0);
+  }
+
+  /**
    * The revision of the tenant, at which you can read and after which you can watch.
    * @param {Bytes} prefix any key or prefix that the program may read
    */
@@ -98,7 +123,10 @@ class Keys {
    * @param {PutOptions} [options]
    */
   async put(key, value, options = {}) {
-    return (await write(this.#session, 'kv/put', putOf(key, value, leaseOf('put', options)))).revision;
+    const { lease, ttl } = checkedPutOptions('put', options);
+    const request = putOf(key, value, lease);
+    if (ttl !== undefined) request.lease = (await grantLease(this.#session, ttl)).id;
+    return (await write(this.#session, 'kv/put', request)).revision;
   }
 
   /**
@@ -112,15 +140,19 @@ class Keys {
    */
   async compareAndSwap(key, expectedRevision, value, options = {}) {
     checkWhole('the expected revision', expectedRevision, 0);
-    const request = requestOf({
+    const { lease, ttl } = checkedPutOptions('compareAndSwap', options);
+    const expiring = ttl === undefined ? undefined : (await grantLease(this.#session, ttl)).id;
+    const transaction = {
       when: [{ key, revision: expectedRevision }],
-      then: [{ put: key, value, lease: leaseOf('compareAndSwap', options) }, { get: key }],
-    });
-    const { revision, json } = await write(this.#session, 'kv/txn', request);
+      then: [{ put: key, value, lease: expiring ?? lease }, { get: key }],
+    };
+    const { revision, json } = await write(this.#session, 'kv/txn', requestOf(transaction));
     // The answer to a failed comparison is empty and always kept. So a lost one was that of a success.
     if (!json) return { swapped: true, entry: await this.get(key, { revision }) };
 
-    const { succeeded, entries } = resultOf(json);
+    const { succeeded, entries } = resultOf(json, transaction);
+    // Unused leases would count towards the tenant's limit until they expire, which is also the fallback.
+    if (!succeeded && expiring) await revokeLease(this.#session, expiring, { isReserved: false }).catch(() => {});
     return { swapped: succeeded, entry: succeeded ? entries[0] : await this.get(key) };
   }
 
@@ -131,7 +163,7 @@ class Keys {
    */
   async transaction(transaction) {
     const { revision, json } = await write(this.#session, 'kv/txn', requestOf(transaction));
-    if (json) return resultOf(json);
+    if (json) return resultOf(json, transaction);
     const message = `the transaction was applied at revision ${revision}, but its answer is lost: read the keys`;
     throw new MeridianError(message, 'ALREADY_APPLIED', 409);
   }
@@ -176,7 +208,7 @@ class Keys {
    * error if that refuses the watch, and the reason of the signal.
    * @param {Bytes} key
    * @param {number} revision that of the last processed batch, or of a read
-   * @param {{ signal?: AbortSignal }} [options]
+   * @param {ResumeOptions} [options]
    */
   watchAfter(key, revision, options = {}) {
     return this.#watchAfter({ key: encodeKey(key) }, revision, options);
@@ -186,7 +218,7 @@ class Keys {
    * The same as `watchAfter` for all keys with a prefix.
    * @param {Bytes} prefix
    * @param {number} revision
-   * @param {{ signal?: AbortSignal }} [options]
+   * @param {ResumeOptions} [options]
    */
   watchPrefixAfter(prefix, revision, options = {}) {
     return this.#watchAfter(rangeOf(prefix), revision, options);
@@ -199,8 +231,7 @@ class Keys {
    */
   async lock(name, options = {}) {
     checkOptions('lock', options, ['ttl', 'signal']);
-    const { ttl = LOCK_TTL, signal } = options;
-    return /** @type {Lock} */ (await Lock.acquire(this, name, { ttl, signal, waits: true }));
+    return /** @type {Lock} */ (await Lock.acquire(this, queueOf(name), { ...options, waits: true }));
   }
 
   /**
@@ -211,16 +242,27 @@ class Keys {
    */
   async tryLock(name, options = {}) {
     checkOptions('tryLock', options, ['ttl']);
-    return Lock.acquire(this, name, { ttl: options.ttl ?? LOCK_TTL, waits: false });
+    return Lock.acquire(this, queueOf(name), { ttl: options.ttl ?? undefined, waits: false });
   }
 
   /**
-   * Takes a lease that renews itself until it is closed or lost.
-   * @param {number} ttl how long it lasts without a renewal, in seconds
+   * An election, which etcd's clients can share. Nothing is sent yet.
+   * @param {Bytes} name
    */
-  async lease(ttl) {
+  election(name) {
+    return new Election(this, name);
+  }
+
+  /**
+   * Takes a lease that renews itself until it is closed or lost. With `renew: false`, it expires after `ttl`, and
+   * closing the client does not revoke it.
+   * @param {number} ttl how long it lasts without a renewal, in seconds
+   * @param {{ renew?: boolean }} [options]
+   */
+  async lease(ttl, options = {}) {
     checkWhole('ttl (in seconds)', ttl);
-    return Lease.grant(this.#session, ttl);
+    checkOptions('lease', options, ['renew']);
+    return options.renew === false ? Lease.grantExpiring(this.#session, ttl) : Lease.grant(this.#session, ttl);
   }
 
   /**
@@ -263,12 +305,13 @@ class Keys {
   /**
    * @param {Range} range
    * @param {number} revision
-   * @param {{ signal?: AbortSignal }} options
+   * @param {ResumeOptions} options
    */
   #watchAfter(range, revision, options) {
-    checkOptions('watchAfter', options, ['signal']);
+    checkOptions('watchAfter', options, ['signal', 'previous']);
     checkWhole('the revision', revision, 0);
-    return new ChangeQueue(this.#session, range, revision).batches(options.signal);
+    const watched = options.previous ? { ...range, prev_kv: true } : range;
+    return new ChangeQueue(this.#session, watched, revision).batches(options.signal);
   }
 }
 
@@ -276,17 +319,14 @@ class Keys {
  * @param {string} method
  * @param {PutOptions} options
  */
-function leaseOf(method, options) {
+function checkedPutOptions(method, options) {
   if (options instanceof Lease) throw new TypeError(`${method} expects the lease as an option: { lease }`);
-  checkOptions(method, options, ['lease']);
-  return options.lease;
-}
+  checkOptions(method, options, ['lease', 'ttl']);
+  if (options.ttl === undefined) return options;
 
-/** @param {{ revision?: number }} options */
-function revisionOf({ revision }) {
-  if (revision === undefined) return {};
-  checkWhole('revision', revision);
-  return { revision };
+  checkWhole('ttl (in seconds)', options.ttl);
+  if (options.lease !== undefined) throw new TypeError(`${method} takes either a lease or a ttl`);
+  return options;
 }
 
 module.exports = { Keys };

@@ -1,4 +1,4 @@
-/** Leases that renew themselves. They do not keep a program running. */
+/** Leases, which renew themselves unless they are meant to expire. They do not keep a program running. */
 'use strict';
 
 const { MeridianError, asMeridianError, closed } = require('../errors.js');
@@ -45,15 +45,33 @@ class Lease {
    * @param {() => void} [onRenewed]
    */
   static async grant(session, ttl, signal, onRenewed) {
-    // The client chooses the id, so that it is known even if the answer is not.
-    const id = randomId();
     let renewedAt = performance.now();
-    const { json } = await write(session, 'lease/grant', { ID: id, TTL: ttl }, { signal });
-    const lease = new Lease(session, id, Number(json?.TTL ?? ttl));
+    const granted = await grantLease(session, ttl, signal);
+    const lease = new Lease(session, granted.id, granted.ttl);
     // After repetitions, it is unknown which of them has started the time.
     if (performance.now() - renewedAt > lease.#periodMs) renewedAt = await lease.#renew({ signal });
     session.own(lease);
     void lease.#keepAlive(renewedAt, onRenewed);
+    return lease;
+  }
+
+  /**
+   * Use `Keys.lease`. The session does not own this lease, so it outlasts the client.
+   * @param {Session} session
+   * @param {number} ttl
+   */
+  static async grantExpiring(session, ttl) {
+    const began = performance.now();
+    const granted = await grantLease(session, ttl);
+    const lease = new Lease(session, granted.id, granted.ttl);
+    lease.#expiresAt = began + lease.ttl * 1_000;
+
+    const expire = () => {
+      // A timer cannot wait longer than 24 days.
+      if (lease.isAlive) lease.#expiry = after(lease.#expiresAt - performance.now(), expire).unref();
+      else lease.#end(new MeridianError(`the lease ${lease.id} has expired`, 'LEASE_LOST'));
+    };
+    expire();
     return lease;
   }
 
@@ -137,7 +155,7 @@ class Lease {
       this.#session,
       'lease/keepalive',
       { ID: this.id },
-      { isUrgent: true, ...options },
+      { isUrgent: true, isReserved: true, ...options },
     );
     if (Number(json.result?.TTL ?? 0) > 0) return sentAt;
     throw new MeridianError(`the lease ${this.id} does not exist any more`, 'LEASE_NOT_FOUND', 404);
@@ -161,7 +179,7 @@ class Lease {
   async #revoke() {
     this.#end(closed('the lease'));
     try {
-      await write(this.#session.members, 'lease/revoke', { ID: this.id }, { timeoutMs: REVOKE_MS });
+      await revokeLease(this.#session, this.id);
     } catch (caught) {
       const { code, message } = asMeridianError(caught);
       if (code !== 'LEASE_NOT_FOUND' && code !== 'CLOSED') {
@@ -172,4 +190,25 @@ class Lease {
   }
 }
 
-module.exports = { Lease };
+/**
+ * @param {Session} session
+ * @param {number} ttl
+ * @param {AbortSignal} [signal]
+ */
+async function grantLease(session, ttl, signal) {
+  // The client chooses the id, so that it is known even if the answer is not.
+  const id = randomId();
+  const { json } = await write(session, 'lease/grant', { ID: id, TTL: ttl }, { signal });
+  return { id, ttl: Number(json?.TTL ?? ttl) };
+}
+
+/**
+ * Also works while the session closes.
+ * @param {Session} session
+ * @param {string} id
+ */
+async function revokeLease(session, id, { isReserved = true } = {}) {
+  await write(session.members, 'lease/revoke', { ID: id }, { timeoutMs: REVOKE_MS, isReserved });
+}
+
+module.exports = { Lease, grantLease, revokeLease };

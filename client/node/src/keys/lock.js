@@ -14,10 +14,12 @@ const { after } = require('../time.js');
 const { bytesOf } = require('./entry.js');
 
 /** @typedef {import('./entry.js').Bytes} Bytes */
+/** @typedef {import('./lease.js').Lease} Lease */
 /** @typedef {import('./live-keys.js').LiveKeys} LiveKeys */
 
 // How often a waiting contender checks that it may still watch the queue.
 const CHECK_MS = 500;
+const DEFAULT_TTL = 10;
 
 /**
  * A lock that this program holds until `close`. A program that was paused can act before it notices a loss. So guard
@@ -42,7 +44,7 @@ class Lock {
   /**
    * Use `Keys.lock`.
    * @param {Buffer} prefix
-   * @param {import('./lease.js').Lease} lease
+   * @param {Lease} lease
    */
   constructor(prefix, lease) {
     this.#name = prefix.subarray(0, -1).toString();
@@ -59,21 +61,20 @@ class Lock {
   /**
    * Use `Keys.lock`. The result is undefined if the lock is taken, and the caller does not wait.
    * @param {import('./keys.js').Keys} keys
-   * @param {Bytes} name
-   * @param {{ ttl: number, waits: boolean, signal?: AbortSignal }} options
+   * @param {Buffer} prefix
+   * @param {{ ttl?: number, waits: boolean, signal?: AbortSignal, value?: Bytes, create?: (lease: Lease) => Lock }} options
    */
-  static async acquire(keys, name, { ttl, waits, signal }) {
-    const prefix = Buffer.concat([bytesOf(name, 'the name of a lock'), Buffer.from('/')]);
-    if (prefix.length === 1) throw new TypeError('the name of a lock cannot be empty');
+  static async acquire(keys, prefix, { ttl = DEFAULT_TTL, waits, signal, value = '', create }) {
     signal?.throwIfAborted();
 
-    const lock = new Lock(prefix, await keys.lease(ttl));
+    const lease = await keys.lease(ttl);
+    const lock = create?.(lease) ?? new Lock(prefix, lease);
     const abandon = () => lock.#end(signal?.reason);
     signal?.addEventListener('abort', abandon);
     let isHeld = false;
     try {
       signal?.throwIfAborted();
-      lock.#token = await keys.put(lock.#key, '', { lease: lock.#lease });
+      lock.#token = await keys.put(lock.#key, value, { lease });
       lock.#queue = await keys.watchPrefix(prefix, { cache: '', onChange: (_, queue) => lock.#look(queue) });
       isHeld = await lock.#awaitTurn(waits);
       return isHeld ? lock : undefined;
@@ -165,4 +166,14 @@ class Lock {
   }
 }
 
-module.exports = { Lock };
+/**
+ * The prefix of the keys that wait for a name.
+ * @param {Bytes} name
+ */
+function queueOf(name, what = 'a lock') {
+  const bytes = bytesOf(name, `the name of ${what}`);
+  if (bytes.length === 0) throw new TypeError(`the name of ${what} cannot be empty`);
+  return Buffer.concat([bytes, Buffer.from('/')]);
+}
+
+module.exports = { Lock, queueOf };

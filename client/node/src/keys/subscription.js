@@ -12,8 +12,9 @@ const { runCallback } = require('../callbacks.js');
 
 /**
  * A change of a key. `previous` is the entry before it.
- * @typedef {{ type: 'put', key: string, revision: number, entry: Entry, previous: Entry | undefined }
- *   | { type: 'delete', key: string, revision: number, entry: undefined, previous: Entry }} KeyEvent
+ * @typedef {{ key: string, keyBytes: Buffer, revision: number } & (
+ *   { type: 'put', entry: Entry, previous: Entry | undefined } | { type: 'delete', entry: undefined, previous: Entry }
+ * )} KeyEvent
  */
 
 /**
@@ -134,9 +135,9 @@ class Subscription {
  * @returns {KeyEvent}
  */
 function eventOf({ entry, previous, revision }) {
-  if (entry) return { type: 'put', key: entry.key, revision, entry, previous };
+  if (entry) return { type: 'put', key: entry.key, keyBytes: entry.keyBytes, revision, entry, previous };
   const deleted = /** @type {Entry} */ (previous);
-  return { type: 'delete', key: deleted.key, revision, entry, previous: deleted };
+  return { type: 'delete', key: deleted.key, keyBytes: deleted.keyBytes, revision, entry, previous: deleted };
 }
 
 module.exports = { ResetReason, Subscription };

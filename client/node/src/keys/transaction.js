@@ -3,8 +3,11 @@
 
 const { checkOptions, checkWhole } = require('../options.js');
 const { encodeKey, encodeValue, entryOf, rangeToDelete } = require('./entry.js');
+const { boundsOf, countRequestOf, rangeRequestOf, rangeResultOf } = require('./range.js');
 
 /** @typedef {import('./entry.js').Bytes} Bytes */
+/** @typedef {import('./range.js').RangeQuery} RangeQuery */
+/** @typedef {import('./range.js').CountQuery} CountQuery */
 /** @typedef {import('./lease.js').Lease | string} LeaseOrId */
 
 /**
@@ -17,7 +20,8 @@ const { encodeKey, encodeValue, entryOf, rangeToDelete } = require('./entry.js')
 
 /**
  * @typedef {{ put: Bytes, value: Bytes, lease?: LeaseOrId } | { delete: Bytes } | { deletePrefix: Bytes }
- *   | { get: Bytes }} Operation
+ *   | { deleteRange: { start: Bytes, end: Bytes } } | { get: Bytes } | { range: RangeQuery } | { count: CountQuery }
+ * } Operation
  */
 
 /**
@@ -32,6 +36,7 @@ const { encodeKey, encodeValue, entryOf, rangeToDelete } = require('./entry.js')
  * @property {boolean} succeeded whether all conditions held
  * @property {number} revision that of the writes; without writes, that of the reads
  * @property {(import('./entry.js').Entry | undefined)[]} entries one for each `get` that has run
+ * @property {import('./range.js').RangeResult[]} ranges one for each `range` and `count` that has run
  * @property {number} deleted the number of deleted keys
  */
 
@@ -77,8 +82,19 @@ function operationOf(operation) {
     if ('get' in operation) return { request_range: { key: encodeKey(operation.get) } };
     if ('delete' in operation) return { request_delete_range: { key: encodeKey(operation.delete) } };
     if ('deletePrefix' in operation) return { request_delete_range: rangeToDelete(operation.deletePrefix) };
+    if ('deleteRange' in operation) return { request_delete_range: deletionOf(operation.deleteRange) };
+    if ('range' in operation) return { request_range: rangeRequestOf(operation.range) };
+    if ('count' in operation) return { request_range: countRequestOf(operation.count) };
   }
-  throw new TypeError('an operation is { put, value, lease }, { delete }, { deletePrefix } or { get }');
+  const others = '{ delete }, { deletePrefix }, { deleteRange }, { range }, { count } or { get }';
+  throw new TypeError(`an operation is { put, value, lease }, ${others}`);
+}
+
+/** @param {{ start: Bytes, end: Bytes }} range */
+function deletionOf(range) {
+  // A prefix has its own operation, which refuses an empty one.
+  checkOptions('deleteRange', range, ['start', 'end']);
+  return boundsOf('deleteRange', range, []);
 }
 
 /**
@@ -92,17 +108,23 @@ function putOf(key, value, lease) {
 
 /**
  * @param {any} json
+ * @param {Transaction} transaction
  * @returns {TransactionResult}
  */
-function resultOf(json) {
-  /** @type {any[]} */
-  const responses = json.responses ?? [];
-  return {
-    succeeded: Boolean(json.succeeded),
-    revision: Number(json.header?.revision ?? 0),
-    entries: responses.filter((one) => one.response_range).map((one) => entryOf(one.response_range)),
-    deleted: responses.reduce((sum, one) => sum + Number(one.response_delete_range?.deleted ?? 0), 0),
-  };
+function resultOf(json, { then = [], otherwise = [] }) {
+  const [succeeded, revision] = [Boolean(json.succeeded), Number(json.header?.revision ?? 0)];
+  /** @type {TransactionResult} */
+  const result = { succeeded, revision, entries: [], ranges: [], deleted: 0 };
+  for (const [at, operation] of (succeeded ? then : otherwise).entries()) {
+    const { response_range: read, response_delete_range: deletion } = json.responses?.[at] ?? {};
+    const query = 'range' in operation ? operation.range : 'count' in operation ? operation.count : undefined;
+    if (read && query) result.ranges.push(rangeResultOf(read, query.revision ?? revision));
+    else if (read) result.entries.push(entryOf(read));
+    result.deleted += Number(deletion?.deleted ?? 0);
+  }
+
+  // Callers compare and print the results of other transactions, which have only the other fields.
+  return Object.defineProperty(result, 'ranges', { enumerable: result.ranges.length > 0 });
 }
 
 module.exports = { putOf, requestOf, resultOf };

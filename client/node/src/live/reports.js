@@ -167,7 +167,7 @@ class Reports {
     const listed = [...documents.values()].sort((one, other) => rank(one) - rank(other)).slice(0, DOCUMENTS_MAX);
     this.#reported.add(application);
     const call = this.#call(application, listed, takesPart, number);
-    const { headers, text } = await this.#session.members.request({ ...call, ...timing });
+    const { headers, text } = await this.#session.members.request({ ...call, ...timing, isReserved: true });
     if (documents.size === 0) this.#reported.delete(application);
     if (!headers['meridian-processes'] && /** @type {any} */ (require('node:cluster')).isWorker) {
       const advice = 'upgrade them, or give each worker its own instance name';

@@ -2,10 +2,11 @@
 'use strict';
 
 const { MeridianError, RevisionError } = require('../errors.js');
+const { after } = require('../time.js');
 
 /** @typedef {import('../keys/entry.js').Range} Range */
 /** @typedef {{ key: string, value?: string, mod_revision: number, [field: string]: unknown }} Stored */
-/** @typedef {{ type?: string, kv: Stored }} Event */
+/** @typedef {{ type?: string, kv: Stored, prev_kv?: Stored }} Event */
 
 /** @type {Record<string, string>} */
 const FIELDS = { MOD: 'mod_revision', CREATE: 'create_revision', VERSION: 'version', LEASE: 'lease' };
@@ -21,8 +22,8 @@ class FakeKeys {
   #history = [];
   /** @type {Map<string, Stored>} */
   #stored = new Map();
-  /** @type {Set<string>} */
-  #leases = new Set();
+  /** @type {Map<string, { ttl: number, expiry: NodeJS.Timeout }>} */
+  #leases = new Map();
   /** @type {Set<(events: Event[]) => void>} */
   #watches = new Set();
 
@@ -56,10 +57,10 @@ class FakeKeys {
       'kv/deleterange': () => ({ deleted: this.#delete(({ key }) => contains(body, key)) }),
       'kv/txn': () => this.#transaction(body),
       'keys/history': () => this.#versions(body.key),
-      'lease/grant': () => void this.#leases.add(body.ID),
-      'lease/keepalive': () => ({ result: { TTL: Number(this.#leases.has(body.ID)) } }),
+      'lease/grant': () => this.#extend(body.ID, body.TTL),
+      'lease/keepalive': () => ({ result: this.#extend(body.ID, this.#leases.get(body.ID)?.ttl ?? 0) }),
       'lease/revoke': () => {
-        this.#leases.delete(body.ID);
+        this.#extend(body.ID, 0);
         this.#delete(({ lease }) => lease === body.ID);
       },
     };
@@ -67,15 +68,28 @@ class FakeKeys {
   }
 
   /**
+   * Lets a lease last for this time from now; zero removes it.
+   * @param {string} id
+   * @param {number} ttl
+   */
+  #extend(id, ttl) {
+    clearTimeout(this.#leases.get(id)?.expiry);
+    const expire = () => this.answer('lease/revoke', { ID: id });
+    if (ttl > 0) this.#leases.set(id, { ttl, expiry: after(ttl * 1_000, expire).unref() });
+    else this.#leases.delete(id);
+    return { TTL: ttl };
+  }
+
+  /**
    * Sends the results of a watch until the returned function is called.
-   * @param {Range & { start_revision?: number, watch_id?: number }} request
+   * @param {Range & { start_revision?: number, watch_id?: number, prev_kv?: boolean }} request
    * @param {(result: object) => void} send
    */
   watch(request, send) {
     const { start_revision: start = this.#revision + 1, watch_id } = request;
     const watch = (/** @type {Event[]} */ all) => {
       const events = all.filter(({ kv }) => contains(request, kv.key) && kv.mod_revision >= start);
-      if (events.length > 0) send({ events });
+      if (events.length > 0) send({ events: request.prev_kv ? events : events.map(({ type, kv }) => ({ type, kv })) });
     };
     send({ created: true, watch_id, header: { revision: this.#revision } });
     watch(this.#history);
@@ -117,8 +131,8 @@ class FakeKeys {
     return { versions: versions.reverse() };
   }
 
-  /** @param {Range & { limit?: number, revision?: number }} request */
-  #range({ limit = Infinity, revision, ...range }) {
+  /** @param {Range & Record<string, any>} request */
+  #range({ limit = Infinity, revision, sort_target: target, sort_order: order, ...range }) {
     let stored = this.#stored;
     if (revision) {
       if (revision > this.#revision) throw new RevisionError('the revision does not exist yet', 'FUTURE_REVISION');
@@ -127,7 +141,12 @@ class FakeKeys {
     }
     const found = [...stored.values()].filter(({ key }) => contains(range, key));
     found.sort((one, other) => compare(one.key, other.key));
-    return { kvs: found.slice(0, limit), more: found.length > limit, count: found.length };
+    if (range.count_only) return { count: found.length };
+
+    const sign = order === 'DESCEND' ? -1 : 1;
+    if (target) found.sort((one, other) => sign * compareBy(target, one, other));
+    const kvs = found.slice(0, limit).map((kv) => (range.keys_only ? { ...kv, value: '' } : kv));
+    return { kvs, more: found.length > limit, count: found.length };
   }
 
   /** @param {{ key: string, value: string, lease?: string }} request */
@@ -150,7 +169,7 @@ class FakeKeys {
   /** @param {Event[]} events */
   #commit(events) {
     for (const event of events) {
-      this.#history.push(event);
+      this.#history.push({ ...event, prev_kv: this.#stored.get(event.kv.key) });
       apply(this.#stored, event);
     }
   }
@@ -171,6 +190,17 @@ function apply(stored, { type, kv }) {
  */
 function compare(one, other) {
   return Buffer.compare(Buffer.from(one, 'base64'), Buffer.from(other, 'base64'));
+}
+
+/**
+ * @param {string} target
+ * @param {Stored} one
+ * @param {Stored} other
+ */
+function compareBy(target, one, other) {
+  const field = FIELDS[target];
+  if (field) return Number(one[field]) - Number(other[field]);
+  return target === 'KEY' ? compare(one.key, other.key) : compare(one.value ?? '', other.value ?? '');
 }
 
 /**

@@ -78,7 +78,7 @@ export class Members {
     prefer(region: string): void;
     close(): void;
     /**
-     * Sends a request until a member answers.
+     * Waits for the call's turn, and sends it until a member answers.
      * @param {Call} call
      * @returns {Promise<Answer>}
      */

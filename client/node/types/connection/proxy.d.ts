@@ -1,19 +1,3 @@
-/** Connects to members through a proxy. */
-export class ProxyAgent extends https.Agent {
-    /**
-     * @param {URL} proxy
-     * @param {https.AgentOptions} options
-     */
-    constructor(proxy: URL, options: https.AgentOptions);
-    /**
-     * @override
-     * @param {any} options
-     * @param {any} [callback]
-     * @returns {any}
-     */
-    override createConnection(options: any, callback?: any): any;
-    #private;
-}
 /**
  * The proxy for an address, if there is one. Addresses of this host, such as the agent, never use it.
  * @param {{ host: string, port: number, isTls: boolean }} endpoint
@@ -25,4 +9,17 @@ export function proxyOf({ host, port, isTls }: {
     port: number;
     isTls: boolean;
 }, variables?: Record<string, string | undefined>): URL | undefined;
-import https = require("node:https");
+/**
+ * Asks a proxy for a connection to an endpoint.
+ * @param {URL} proxy
+ * @param {{ host: string, port: number }} endpoint
+ * @param {Set<{ destroy(error?: Error): unknown }>} open contains the request while it waits
+ * @returns {Promise<net.Socket>}
+ */
+export function tunnel(proxy: URL, endpoint: {
+    host: string;
+    port: number;
+}, open: Set<{
+    destroy(error?: Error): unknown;
+}>): Promise<net.Socket>;
+import net = require("node:net");

@@ -42,6 +42,8 @@ export class Ranking {
      * @param {Endpoint} endpoint
      */
     isOutranked(endpoint: Endpoint): boolean;
+    /** Whether `settle` has nothing to wait for. */
+    get isSettled(): boolean;
     /** Waits until enough probes are answered to choose a member, at most for this time. */
     settle(ms?: number): Promise<void>;
     #private;

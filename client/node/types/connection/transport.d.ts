@@ -9,18 +9,27 @@ export type Request = {
     body?: unknown;
     headers?: Record<string, string> | undefined;
     signal?: AbortSignal | undefined;
-};
-export type LineReader = {
     /**
-     * the connection is dead after this time without data
+     * neither waits behind other calls, nor needs the retry budget
      */
-    silenceMs: number;
-    onData?: (() => void) | undefined;
-    onLine: (line: string) => void;
+    isReserved?: boolean | undefined;
 };
+/** @typedef {import('./answer.js').Answer} Answer */
+/** @typedef {import('./endpoint.js').Endpoint} Endpoint */
+/**
+ * @typedef {object} Request
+ * @property {string} method
+ * @property {string} path
+ * @property {unknown} [body] sent as JSON, unless it is a `Buffer`
+ * @property {Record<string, string>} [headers]
+ * @property {AbortSignal} [signal]
+ * @property {boolean} [isReserved] neither waits behind other calls, nor needs the retry budget
+ */
 export class Transport {
     /** @param {import('../settings.js').Settings} settings */
     constructor(settings: import("../settings.js").Settings);
+    /** Whether all endpoints that have answered use HTTP/2, so that a call needs no connection of its own. */
+    get isMultiplexed(): boolean;
     close(): void;
     /** @param {Endpoint} endpoint */
     closeIdle(endpoint: Endpoint): void;
@@ -30,18 +39,14 @@ export class Transport {
      */
     probe(endpoint: Endpoint): Promise<import("./answer.js").Answer | undefined>;
     /**
-     * Sends a request and reads its answer. If `stream` returns a reader for the head of the answer, the reader gets the
-     * lines instead, and the result is undefined when the member has ended the stream.
+     * Sends a request and reads its answer. If `openStream` returns a reader for the head of the answer, the reader gets
+     * the lines instead, and the result is undefined when the member has ended the stream.
      * @param {Endpoint} endpoint
      * @param {Request} request
-     * @param {{ headMs: number, totalMs: number }} limits
-     * @param {(status: number, headers: http.IncomingHttpHeaders) => LineReader | undefined} [stream]
+     * @param {import('./exchange.js').Limits} limits
+     * @param {import('./exchange.js').StreamOpener} [openStream]
      * @returns {Promise<Answer | undefined>}
      */
-    exchange(endpoint: Endpoint, request: Request, { headMs, totalMs }: {
-        headMs: number;
-        totalMs: number;
-    }, stream?: (status: number, headers: http.IncomingHttpHeaders) => LineReader | undefined): Promise<Answer | undefined>;
+    exchange(endpoint: Endpoint, request: Request, limits: import("./exchange.js").Limits, openStream?: import("./exchange.js").StreamOpener): Promise<Answer | undefined>;
     #private;
 }
-import http = require("node:http");

@@ -1,14 +1,19 @@
 export type MeridianError = import("../errors.js").MeridianError;
+/**
+ * A change of a key. `previous` is the entry before it, if the watch has asked for that.
+ */
 export type KeyChange = {
-    type: "put" | "delete";
     key: string;
     keyBytes: Buffer;
     revision: number;
-    /**
-     * undefined after a deletion
-     */
-    entry: Entry | undefined;
-};
+    previous?: Entry;
+} & ({
+    type: "put";
+    entry: Entry;
+} | {
+    type: "delete";
+    entry: undefined;
+});
 export type KeyChanges = {
     /**
      * save it after you have processed the events, and pass it to the next watch as it is
@@ -23,10 +28,10 @@ export type KeyChanges = {
 export class ChangeQueue {
     /**
      * @param {import('../session.js').Session} session
-     * @param {import('./entry.js').Range} range
+     * @param {import('./key-stream.js').WatchedRange} range
      * @param {number} revision
      */
-    constructor(session: import("../session.js").Session, range: import("./entry.js").Range, revision: number);
+    constructor(session: import("../session.js").Session, range: import("./key-stream.js").WatchedRange, revision: number);
     /**
      * Follows the keys while the program iterates.
      * @param {AbortSignal} [signal]

@@ -1,6 +1,10 @@
 export type WireEvent = {
     type?: string;
     kv: Record<string, string>;
+    prev_kv?: Record<string, string>;
+};
+export type WatchedRange = import("./entry.js").Range & {
+    prev_kv?: boolean;
 };
 export type Consumer = {
     /**
@@ -20,11 +24,11 @@ export type Consumer = {
 export class KeyStream {
     /**
      * @param {import('../session.js').Session} session
-     * @param {import('./entry.js').Range} range
+     * @param {WatchedRange} range
      * @param {number} progressMs how often the revision of quiet keys advances, to stay ahead of compactions
      * @param {Consumer} consumer
      */
-    constructor(session: import("../session.js").Session, range: import("./entry.js").Range, progressMs: number, consumer: Consumer);
+    constructor(session: import("../session.js").Session, range: WatchedRange, progressMs: number, consumer: Consumer);
     /**
      * The cluster whose revisions the consumer has; undefined until a member has answered.
      * @type {{ epoch: number, id: string | undefined } | undefined}

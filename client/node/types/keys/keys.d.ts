@@ -5,6 +5,17 @@ export type PutOptions = {
      * the key ends with this lease, or the one with this id
      */
     lease?: string | Lease | undefined;
+    /**
+     * instead of a lease: the key expires after these seconds, whether or not the client still runs
+     */
+    ttl?: number | undefined;
+};
+export type ResumeOptions = {
+    signal?: AbortSignal | undefined;
+    /**
+     * events also have the entry that they replace, unless it was compacted
+     */
+    previous?: boolean | undefined;
 };
 export type WatchOptions = {
     /**
@@ -47,6 +58,16 @@ export class Keys {
         pageSize?: number;
         revision?: number;
     }): AsyncGenerator<Entry, void, void>;
+    /**
+     * Reads a range of keys with one request. `list` reads a prefix of any size.
+     * @param {import('./range.js').RangeQuery} query
+     */
+    range(query: import("./range.js").RangeQuery): Promise<import("./range.js").RangeResult>;
+    /**
+     * The number of keys in a range.
+     * @param {import('./range.js').CountQuery} query
+     */
+    count(query: import("./range.js").CountQuery): Promise<number>;
     /**
      * The revision of the tenant, at which you can read and after which you can watch.
      * @param {Bytes} prefix any key or prefix that the program may read
@@ -111,20 +132,16 @@ export class Keys {
      * error if that refuses the watch, and the reason of the signal.
      * @param {Bytes} key
      * @param {number} revision that of the last processed batch, or of a read
-     * @param {{ signal?: AbortSignal }} [options]
+     * @param {ResumeOptions} [options]
      */
-    watchAfter(key: Bytes, revision: number, options?: {
-        signal?: AbortSignal;
-    }): AsyncGenerator<import("./changes.js").KeyChanges, void, void>;
+    watchAfter(key: Bytes, revision: number, options?: ResumeOptions): AsyncGenerator<import("./changes.js").KeyChanges, void, void>;
     /**
      * The same as `watchAfter` for all keys with a prefix.
      * @param {Bytes} prefix
      * @param {number} revision
-     * @param {{ signal?: AbortSignal }} [options]
+     * @param {ResumeOptions} [options]
      */
-    watchPrefixAfter(prefix: Bytes, revision: number, options?: {
-        signal?: AbortSignal;
-    }): AsyncGenerator<import("./changes.js").KeyChanges, void, void>;
+    watchPrefixAfter(prefix: Bytes, revision: number, options?: ResumeOptions): AsyncGenerator<import("./changes.js").KeyChanges, void, void>;
     /**
      * Waits for a lock, in the order of arrival. It is not reentrant. The signal only ends the wait, with its reason.
      * @param {Bytes} name
@@ -144,10 +161,19 @@ export class Keys {
         ttl?: number;
     }): Promise<Lock | undefined>;
     /**
-     * Takes a lease that renews itself until it is closed or lost.
-     * @param {number} ttl how long it lasts without a renewal, in seconds
+     * An election, which etcd's clients can share. Nothing is sent yet.
+     * @param {Bytes} name
      */
-    lease(ttl: number): Promise<Lease>;
+    election(name: Bytes): Election;
+    /**
+     * Takes a lease that renews itself until it is closed or lost. With `renew: false`, it expires after `ttl`, and
+     * closing the client does not revoke it.
+     * @param {number} ttl how long it lasts without a renewal, in seconds
+     * @param {{ renew?: boolean }} [options]
+     */
+    lease(ttl: number, options?: {
+        renew?: boolean;
+    }): Promise<Lease>;
     /**
      * Keeps a key present while the program runs, unless another process has it. Registering it again replaces the value.
      * The promise is resolved after the first attempt, within three seconds, also if no member answers.
@@ -163,3 +189,4 @@ import { Entry } from "./entry.js";
 import { KeyHistory } from "./history.js";
 import { LiveKeys } from "./live-keys.js";
 import { Lock } from "./lock.js";
+import { Election } from "./election.js";

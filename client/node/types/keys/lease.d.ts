@@ -10,6 +10,12 @@ export class Lease {
      */
     static grant(session: Session, ttl: number, signal?: AbortSignal, onRenewed?: () => void): Promise<Lease>;
     /**
+     * Use `Keys.lease`. The session does not own this lease, so it outlasts the client.
+     * @param {Session} session
+     * @param {number} ttl
+     */
+    static grantExpiring(session: Session, ttl: number): Promise<Lease>;
+    /**
      * For registrations: finds out now whether a lease exists.
      * @param {Lease} lease
      */
@@ -40,3 +46,20 @@ export class Lease {
     [Symbol.asyncDispose](): Promise<void>;
     #private;
 }
+/**
+ * @param {Session} session
+ * @param {number} ttl
+ * @param {AbortSignal} [signal]
+ */
+export function grantLease(session: Session, ttl: number, signal?: AbortSignal): Promise<{
+    id: string;
+    ttl: number;
+}>;
+/**
+ * Also works while the session closes.
+ * @param {Session} session
+ * @param {string} id
+ */
+export function revokeLease(session: Session, id: string, { isReserved }?: {
+    isReserved?: boolean | undefined;
+}): Promise<void>;

@@ -1,4 +1,5 @@
 export type Bytes = import("./entry.js").Bytes;
+export type Lease = import("./lease.js").Lease;
 export type LiveKeys = import("./live-keys.js").LiveKeys;
 /**
  * A lock that this program holds until `close`. A program that was paused can act before it notices a loss. So guard
@@ -8,20 +9,22 @@ export class Lock {
     /**
      * Use `Keys.lock`. The result is undefined if the lock is taken, and the caller does not wait.
      * @param {import('./keys.js').Keys} keys
-     * @param {Bytes} name
-     * @param {{ ttl: number, waits: boolean, signal?: AbortSignal }} options
+     * @param {Buffer} prefix
+     * @param {{ ttl?: number, waits: boolean, signal?: AbortSignal, value?: Bytes, create?: (lease: Lease) => Lock }} options
      */
-    static acquire(keys: import("./keys.js").Keys, name: Bytes, { ttl, waits, signal }: {
-        ttl: number;
+    static acquire(keys: import("./keys.js").Keys, prefix: Buffer, { ttl, waits, signal, value, create }: {
+        ttl?: number;
         waits: boolean;
         signal?: AbortSignal;
+        value?: Bytes;
+        create?: (lease: Lease) => Lock;
     }): Promise<Lock | undefined>;
     /**
      * Use `Keys.lock`.
      * @param {Buffer} prefix
-     * @param {import('./lease.js').Lease} lease
+     * @param {Lease} lease
      */
-    constructor(prefix: Buffer, lease: import("./lease.js").Lease);
+    constructor(prefix: Buffer, lease: Lease);
     /** The fencing token: a revision that is higher than that of each earlier holder. */
     get token(): number;
     /**
@@ -39,3 +42,8 @@ export class Lock {
     [Symbol.asyncDispose](): Promise<void>;
     #private;
 }
+/**
+ * The prefix of the keys that wait for a name.
+ * @param {Bytes} name
+ */
+export function queueOf(name: Bytes, what?: string): Buffer<ArrayBuffer>;

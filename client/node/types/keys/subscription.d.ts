@@ -3,18 +3,18 @@ export type Entry = import("./entry.js").Entry;
  * A change of a key. `previous` is the entry before it.
  */
 export type KeyEvent = {
-    type: "put";
     key: string;
+    keyBytes: Buffer;
     revision: number;
+} & ({
+    type: "put";
     entry: Entry;
     previous: Entry | undefined;
 } | {
     type: "delete";
-    key: string;
-    revision: number;
     entry: undefined;
     previous: Entry;
-};
+});
 /**
  * Changes in their order. A revision is never divided.
  */
@@ -50,8 +50,9 @@ export type Changes = {
 /** @typedef {import('./entry.js').Entry} Entry */
 /**
  * A change of a key. `previous` is the entry before it.
- * @typedef {{ type: 'put', key: string, revision: number, entry: Entry, previous: Entry | undefined }
- *   | { type: 'delete', key: string, revision: number, entry: undefined, previous: Entry }} KeyEvent
+ * @typedef {{ key: string, keyBytes: Buffer, revision: number } & (
+ *   { type: 'put', entry: Entry, previous: Entry | undefined } | { type: 'delete', entry: undefined, previous: Entry }
+ * )} KeyEvent
  */
 /**
  * Changes in their order. A revision is never divided.

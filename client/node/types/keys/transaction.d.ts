@@ -1,4 +1,6 @@
 export type Bytes = import("./entry.js").Bytes;
+export type RangeQuery = import("./range.js").RangeQuery;
+export type CountQuery = import("./range.js").CountQuery;
 export type LeaseOrId = import("./lease.js").Lease | string;
 /**
  * Compares one field of a key's entry; `is` is `==` by default. The numbers of an absent key are zero, and no condition
@@ -25,7 +27,16 @@ export type Operation = {
 } | {
     deletePrefix: Bytes;
 } | {
+    deleteRange: {
+        start: Bytes;
+        end: Bytes;
+    };
+} | {
     get: Bytes;
+} | {
+    range: RangeQuery;
+} | {
+    count: CountQuery;
 };
 export type Transaction = {
     when?: readonly Condition[] | undefined;
@@ -49,6 +60,10 @@ export type TransactionResult = {
      */
     entries: (import("./entry.js").Entry | undefined)[];
     /**
+     * one for each `range` and `count` that has run
+     */
+    ranges: import("./range.js").RangeResult[];
+    /**
      * the number of deleted keys
      */
     deleted: number;
@@ -70,6 +85,7 @@ export function putOf(key: Bytes, value: Bytes, lease?: LeaseOrId): {
 export function requestOf(transaction: Transaction): object;
 /**
  * @param {any} json
+ * @param {Transaction} transaction
  * @returns {TransactionResult}
  */
-export function resultOf(json: any): TransactionResult;
+export function resultOf(json: any, { then, otherwise }: Transaction): TransactionResult;

@@ -32,6 +32,10 @@ export class Reports {
         body?: unknown;
         signal?: AbortSignal | undefined;
         /**
+         * neither waits behind other calls, nor needs the retry budget
+         */
+        isReserved?: boolean | undefined;
+        /**
          * default: that of the client
          */
         timeoutMs?: number | undefined;

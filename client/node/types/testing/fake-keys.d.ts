@@ -8,6 +8,7 @@ export type Stored = {
 export type Event = {
     type?: string;
     kv: Stored;
+    prev_kv?: Stored;
 };
 export class FakeKeys {
     /**
@@ -19,12 +20,13 @@ export class FakeKeys {
     answer(method: string, body: any): object;
     /**
      * Sends the results of a watch until the returned function is called.
-     * @param {Range & { start_revision?: number, watch_id?: number }} request
+     * @param {Range & { start_revision?: number, watch_id?: number, prev_kv?: boolean }} request
      * @param {(result: object) => void} send
      */
     watch(request: Range & {
         start_revision?: number;
         watch_id?: number;
+        prev_kv?: boolean;
     }, send: (result: object) => void): () => boolean;
     #private;
 }

@@ -1,0 +1,6 @@
+export class RetryBudget {
+    noteFirstAttempt(): void;
+    noteSuccessfulRetry(): void;
+    tryTake(): boolean;
+    #private;
+}
