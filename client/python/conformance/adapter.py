@@ -1,5 +1,6 @@
 """The adapter for the conformance program, ``client/conformance/README.md``."""
 
+import asyncio
 import contextlib
 import json
 import logging
@@ -13,7 +14,10 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).parents[1] / "src"))
 
+from load import Load
+
 import meridian_config as meridian
+from meridian_config.keys.transaction import Operation
 
 
 @dataclass(frozen=True)
@@ -59,11 +63,27 @@ def entry_fields(entry: meridian.Entry) -> Order:
     return {"key": entry.name, "value": entry.text(), "revision": entry.revision, "version": entry.version}
 
 
-def events_of(batch: meridian.Batch) -> list[Order]:
+def events_of(batch: meridian.Batch, has_previous: bool = False) -> list[Order]:
     return [
         {"type": one.type, "key": one.name, "value": one.entry and one.entry.text(), "revision": one.revision}
+        | ({"previous": one.previous and one.previous.text()} if has_previous else {})
         for one in batch.events
     ]
+
+
+def range_options(fields: Order) -> Order:
+    """The arguments of a range or count."""
+    bounds = {"prefix": fields["key"]} if fields.get("prefix") else {"start": fields["key"], "end": fields["end"]}
+    options = {
+        name: fields[name] for name in ("limit", "order", "descending", "keys_only", "revision") if name in fields
+    }
+    if "order" in options:
+        options["order"] = {"create": "create_revision", "mod": "revision"}.get(fields["order"], fields["order"])
+    return bounds | options
+
+
+def range_fields(result: meridian.RangeResult) -> Order:
+    return {"entries": [entry_fields(entry) for entry in result.entries], "count": result.count, "more": result.more}
 
 
 def write(**fields: Any) -> None:
@@ -86,11 +106,12 @@ class Adapter:
         self.lives: dict[str, meridian.Live[Any]] = {}
         self.maps: dict[str, meridian.LiveKeys] = {}
         self.leases: dict[str, meridian.Lease] = {}
-        self.watches: dict[str, meridian.KeyWatch] = {}
+        self.watches: dict[str, meridian.KeyWatch | meridian.LeaderWatch] = {}
         self.locks: dict[str, meridian.Lock] = {}
         self.registrations: dict[str, meridian.Registration] = {}
         # Clients of OpenFeature by application, environment and cache.
         self.providers: dict[tuple[object, ...], Any] = {}
+        self.opening_provider = threading.Lock()
         # The last command `callbacks` for each value; None stands for all.
         self.behaviour: dict[str | None, Order] = {None: {}}
         self.parent = os.getpid()
@@ -167,8 +188,10 @@ class Adapter:
 
         key = (order["application"], order.get("environment"), order.get("cache"))
         if key not in self.providers:
-            api.set_provider_and_wait(self.configuration(order).openfeature_provider(), repr(key))
-            self.providers[key] = api.get_client(repr(key))
+            with self.opening_provider:
+                if key not in self.providers:
+                    api.set_provider_and_wait(self.configuration(order).openfeature_provider(), repr(key))
+                    self.providers[key] = api.get_client(repr(key))
         return self.providers[key]
 
     def evaluate(self, flags: Any, case: Order) -> Order:
@@ -218,7 +241,17 @@ class Adapter:
 
     def kv_put(self, order: Order) -> Order:
         lease = self.leases[order["lease"]] if "lease" in order else 0
-        return {"revision": self.client.kv.put(order["key"], order["value"], lease)}
+        return {"revision": self.client.kv.put(order["key"], order["value"], lease, ttl=order.get("ttl"))}
+
+    def kv_range(self, order: Order) -> Order:
+        result = self.client.kv.range(**range_options(order))
+        return range_fields(result) | {"revision": result.revision}
+
+    def kv_count(self, order: Order) -> Order:
+        return {"count": self.client.kv.count(**range_options(order))}
+
+    def load(self, order: Order) -> Order:
+        return asyncio.run(Load(order, self.client.kv, lambda call: getattr(self, call["command"])(call)).run())
 
     def kv_delete(self, order: Order) -> Order:
         delete = self.client.kv.delete_prefix if order.get("prefix") else self.client.kv.delete
@@ -248,7 +281,12 @@ class Adapter:
         then, otherwise = (map(self.operation, order[branch]) for branch in ("then", "otherwise"))
         result = self.client.kv.transaction(when=map(self.condition, order["when"]), then=then, otherwise=otherwise)
         entries = [entry and entry_fields(entry) for entry in result.entries]
+        reads = [one for one in order["then" if result else "otherwise"] if one["type"] in ("range", "count")]
         return {
+            "ranges": [
+                range_fields(found) if read["type"] == "range" else {"count": found.count}
+                for read, found in zip(reads, result.ranges, strict=True)
+            ],
             "succeeded": result.succeeded,
             "revision": result.revision,
             "entries": entries,
@@ -264,7 +302,13 @@ class Adapter:
         )
         return compare
 
-    def operation(self, fields: Order) -> meridian.Put | meridian.Delete | meridian.Get:
+    def operation(self, fields: Order) -> Operation:
+        if fields["type"] == "range":
+            return meridian.GetRange(**range_options(fields))
+        if fields["type"] == "count":
+            return meridian.Count(**range_options(fields))
+        if fields["type"] == "delete" and "end" in fields:
+            return meridian.DeleteRange(fields["key"], fields["end"])
         if fields["type"] == "put":
             return meridian.Put(fields["key"], fields["value"], self.leases.get(fields.get("lease", ""), 0))
         if fields["type"] == "delete":
@@ -273,12 +317,14 @@ class Adapter:
 
     def watch_after(self, order: Order) -> Order:
         start = self.client.kv.watch_prefix_after if order.get("prefix") else self.client.kv.watch_after
-        self.watches[order["id"]] = watch = start(order["key"], order["revision"])
+        has_previous = order.get("previous", False)
+        self.watches[order["id"]] = watch = start(order["key"], order["revision"], previous=has_previous)
 
         def follow() -> None:
             try:
                 for batch in watch:
-                    write(event="keys", id=order["id"], revision=batch.revision, reset=False, events=events_of(batch))
+                    events = events_of(batch, has_previous)
+                    write(event="keys", id=order["id"], revision=batch.revision, reset=False, events=events)
                     time.sleep(order.get("sleep", 0))
             except meridian.MeridianError as error:
                 write(event="ended", id=order["id"], code=error.code, typed=isinstance(error, meridian.RevisionError))
@@ -291,10 +337,36 @@ class Adapter:
         lock = None
         with contextlib.suppress(meridian.LockTimeout):
             lock = kv.try_lock(name) if timeout == 0 else kv.lock(name, ttl=order.get("ttl", 10), timeout=timeout)
-        if lock is not None:
-            self.locks[order["id"]] = lock
-            lock.on_lost(lambda: write(event="lock_lost", id=order["id"]))
-        return {"token": lock and lock.token}
+        return {"token": None} if lock is None else self.hold(order["id"], lock)
+
+    def hold(self, name: str, lock: meridian.Lock) -> Order:
+        self.locks[name] = lock
+        lock.on_lost(lambda: write(event="lock_lost", id=name))
+        return {"token": lock.token}
+
+    def campaign(self, order: Order) -> Order:
+        election = self.client.kv.election(order["key"])
+        return self.hold(order["id"], election.campaign(order["value"], ttl=order.get("ttl", 10)))
+
+    def proclaim(self, order: Order) -> Order:
+        leadership = self.locks[order["id"]]
+        assert isinstance(leadership, meridian.Leadership)
+        leadership.proclaim(order["value"])
+        return {}
+
+    def leader(self, order: Order) -> Order:
+        entry = self.client.kv.election(order["key"]).leader()
+        return {"entry": entry and entry_fields(entry)}
+
+    def observe(self, order: Order) -> Order:
+        self.watches[order["id"]] = leaders = self.client.kv.election(order["key"]).observe()
+
+        def follow() -> None:
+            for leader in leaders:
+                write(event="leader", id=order["id"], value=leader and leader.text())
+
+        threading.Thread(target=follow).start()
+        return {}
 
     def kv_swap(self, order: Order) -> Order:
         return {"swapped": self.client.kv.compare_and_swap(order["key"], order["expected"], order["value"]).swapped}
@@ -315,8 +387,9 @@ class Adapter:
         return {"entries": snapshot.texts(), "revision": snapshot.revision, "state": status.state, "trouble": trouble}
 
     def lease(self, order: Order) -> Order:
-        self.leases[order["id"]] = lease = self.client.kv.lease(order["ttl"])
-        lease.on_lost(lambda: write(event="lease_lost", id=order["id"]))
+        self.leases[order["id"]] = lease = self.client.kv.lease(order["ttl"], renew=order.get("renew", True))
+        if order.get("renew", True):
+            lease.on_lost(lambda: write(event="lease_lost", id=order["id"]))
         return {}
 
     def register(self, order: Order) -> Order:

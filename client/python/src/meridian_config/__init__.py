@@ -18,15 +18,17 @@ from .errors import (
     Unauthenticated,
     Unavailable,
 )
+from .keys.election import Election, Leadership, LeaderWatch
 from .keys.entry import Batch, Entry, KeyEvent, ResetReason, Snapshot, Swap
 from .keys.history import KeyHistory, KeyVersion
 from .keys.key_watch import KeyWatch
 from .keys.lease import Lease
 from .keys.live import LiveKeys
 from .keys.lock import Lock
+from .keys.ranges import Count, GetRange, RangeResult
 from .keys.registration import Registration, RegistrationState
 from .keys.store import Keys
-from .keys.transaction import Compare, Delete, Get, Put, TransactionResult
+from .keys.transaction import Compare, Delete, DeleteRange, Get, Put, TransactionResult
 from .live import Live, Rejected, State, Status
 from .secret import Secret
 from .testing import FakeClient
@@ -36,11 +38,15 @@ __all__ = [
     "Client",
     "Compare",
     "Configuration",
+    "Count",
     "Delete",
+    "DeleteRange",
     "Document",
+    "Election",
     "Entry",
     "FakeClient",
     "Get",
+    "GetRange",
     "InvalidArgument",
     "InvalidDocument",
     "KeyEvent",
@@ -48,6 +54,8 @@ __all__ = [
     "KeyVersion",
     "KeyWatch",
     "Keys",
+    "LeaderWatch",
+    "Leadership",
     "Lease",
     "Live",
     "LiveKeys",
@@ -58,6 +66,7 @@ __all__ = [
     "OutcomeUnknown",
     "PermissionDenied",
     "Put",
+    "RangeResult",
     "Registration",
     "RegistrationState",
     "Rejected",

@@ -19,6 +19,7 @@ from .request import ALLOW_STALE, Request
 from .secret import Secret, parse_secret
 from .session import Session
 from .settings import Folder, Settings, known_options
+from .steps import Steps, blocking
 
 __all__ = ["Client", "Configuration", "Document"]
 
@@ -61,7 +62,7 @@ class Client:
         self._session = self._create_session(settings)
         self._has_warned_of_secret = False
         self.kv = Keys(self._session)
-        """Plain keys with their versions, watches, transactions, leases and locks."""
+        """Plain keys with their versions, watches, transactions, leases, locks and elections."""
 
     def _create_session(self, settings: Settings) -> Session:
         return Session(settings)
@@ -104,11 +105,14 @@ class Client:
                 environment,
             )
 
-    def secret_get(self, name: str) -> Secret:
+    @blocking
+    def secret_get(self, name: str) -> Steps[Secret]:
         """Reads a secret, such as ``checkout/db@prod``."""
         self._session.ensure_open()
         self._warn_of_general_secret(name)
-        answer = self._session.request(Request("POST", "/v1/secrets/get", {"name": name}, ALLOW_STALE, "version"))
+        answer = yield from self._session.send(
+            Request("POST", "/v1/secrets/get", {"name": name}, ALLOW_STALE, "version")
+        )
         if answer.is_from_cut_off_member():
             log.warning("the secret %s may be stale: the member is cut off from its cluster", name)
         return parse_secret(answer.body)

@@ -8,14 +8,18 @@ import ipaddress
 import os
 import re
 import socket
+import ssl
 import threading
 import urllib.request
 from urllib.parse import SplitResult, unquote, urlsplit
 
+from .awaiting import until_ready
+from .http1 import Response, ResponseParser
 from .settings import Endpoint, Settings
 
 # What can go wrong with a connection. `AttributeError` and `ValueError` occur when another thread closes it during a read.
 BROKEN = (OSError, http.client.HTTPException, AttributeError, ValueError)
+_READ_BYTES = 1 << 16
 
 
 class Connection:
@@ -23,6 +27,7 @@ class Connection:
 
     def __init__(self, endpoint: Endpoint, settings: Settings) -> None:
         self.endpoint = endpoint
+        self.has_answered = False
         self._http = _http_connection(endpoint, settings)
         # `http.client` forgets its socket while a response that ends with the connection is still being read.
         self._socket: socket.socket | None = None
@@ -44,11 +49,44 @@ class Connection:
 
     def set_timeout(self, seconds: float) -> None:
         """Limits the time of each read and write."""
-        if self._socket is not None:
+        if self._socket is not None and self._socket.gettimeout() != seconds:
             self._socket.settimeout(seconds)
 
+    def exchange(self, message: bytes, seconds: float) -> Response:
+        """Sends a request and reads its response. The time limits each read and write."""
+        assert self._socket is not None
+        self.set_timeout(seconds)
+        self._socket.sendall(message)
+
+        parser = ResponseParser()
+        while (response := parser.feed(self._socket.recv(_READ_BYTES))) is None:
+            pass
+        return response
+
+    async def exchange_async(self, message: bytes, seconds: float) -> Response:
+        """The awaitable form of `exchange`."""
+        assert self._socket is not None
+        self.set_timeout(0.0)
+        descriptor, unsent = self._socket.fileno(), memoryview(message)
+        while unsent:
+            try:
+                unsent = unsent[self._socket.send(unsent) :]
+            except (BlockingIOError, ssl.SSLWantWriteError, ssl.SSLWantReadError) as need:
+                await until_ready(descriptor, seconds, to_write=not isinstance(need, ssl.SSLWantReadError))
+
+        parser, to_write = ResponseParser(), False
+        while True:
+            await until_ready(descriptor, seconds, to_write=to_write)
+            try:
+                # TLS can hold data that the socket no longer announces, so read until nothing is left.
+                while (response := parser.feed(self._socket.recv(_READ_BYTES))) is None:
+                    pass
+                return response
+            except (BlockingIOError, ssl.SSLWantWriteError, ssl.SSLWantReadError) as need:
+                to_write = isinstance(need, ssl.SSLWantWriteError)
+
     def send(self, method: str, path: str, body: bytes | None, headers: dict[str, str]) -> http.client.HTTPResponse:
-        """Sends a request, and waits for the headers of the response."""
+        """Sends the request of a stream, and waits for the headers of the response."""
         self._http.request(method, self.endpoint.prefix + path, body, headers)
         return self._http.getresponse()
 

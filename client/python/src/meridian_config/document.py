@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable
 from typing import Any, TypeVar, overload
 
-from .address import Address
+from .address import Address, Content
 from .awaiting import in_thread
 from .binding import SLOW_SECONDS, Binding, Source
 from .callback import Callback
@@ -14,6 +14,7 @@ from .live import Live
 from .opening import Opening, read, source_of
 from .session import Session
 from .settings import known_options
+from .steps import complete, complete_async
 
 T = TypeVar("T")
 Check = Callable[[T], object] | None
@@ -38,7 +39,10 @@ class Document:
     def get(self, type: Any = Any) -> Any:
         """Reads the document once."""
         ensure_usable(type)
-        content, _ = read(self._session, self._address, None)
+        content, _ = complete(read(self._session, self._address, None))
+        return self._value_of(content, type)
+
+    def _value_of(self, content: Content, type: Any) -> Any:
         try:
             return Source(self._session, self._address, lambda text: parse(text, type)).value_of(content)
         except InvalidDocument as error:
@@ -52,7 +56,10 @@ class Document:
     async def get_async(self, type: Callable[[Any], T]) -> T: ...
     async def get_async(self, type: Any = Any) -> Any:
         """The awaitable form of `get`."""
-        return await in_thread(lambda: self.get(type))
+        ensure_usable(type)
+        content, _ = await complete_async(read(self._session, self._address, None))
+        # The type can be a function that blocks.
+        return await in_thread(lambda: self._value_of(content, type))
 
     @overload
     def live(self, *, default: Any = ..., check: Check[Any] = ..., timeout: float | None = ...) -> Live[Any]: ...

@@ -34,7 +34,7 @@ class Unauthenticated(MeridianError):
 
 
 class Unavailable(MeridianError):
-    """No member answered in time, or the members are too busy."""
+    """No member answered in time, the members are too busy, or the client has too many calls (``CLIENT_OVERLOADED``)."""
 
 
 class OutcomeUnknown(Unavailable):
@@ -46,7 +46,7 @@ class RevisionError(MeridianError):
 
 
 class LockTimeout(MeridianError):
-    """Another program has held a lock for the whole timeout."""
+    """Another program has held a lock, or led an election, for the whole timeout."""
 
 
 class InvalidArgument(MeridianError, ValueError):

@@ -4,36 +4,47 @@ All requests and new streams of a client use the best member of its `Ranking`. A
 not Meridian's count as failures, and so do members of an earlier epoch, which a restored cluster has replaced.
 """
 
+import asyncio
 import copy
 import http.client
 import logging
 import random
 import threading
 import time
-import weakref
+from asyncio.proactor_events import BaseProactorEventLoop
 
+from .admission import Admission
+from .awaiting import in_thread
 from .cache_owner import Tenancy
-from .connection import BROKEN, Connection
+from .connection import BROKEN
 from .errors import MeridianError, OutcomeUnknown, Unavailable, closed, error_of_answer
+from .http1 import encode_request
+from .pool import Pool
 from .ranking import PROBE_SECONDS, Ranking
 from .request import CUT_OFF, Answer, Request
+from .retry_budget import RetryBudget
 from .settings import Endpoint, Settings
+from .steps import Steps, complete, complete_async, step
 from .worker import Worker
 
 log = logging.getLogger("meridian")
 
-CONNECT_SECONDS = 2.0
 # The first wait for an answer if there are other members, and if there are none. It doubles with each round.
 _ANSWER_SECONDS, _ONLY_ANSWER_SECONDS = 2.0, 5.0
 # Less time is not divided between members.
 _SHORTEST_ATTEMPT_SECONDS = 0.5
-_IDLE_MAX = 4
-_PROBE = Request("GET", "/version", headers={"Meridian-Probe": "true"})
+# Each call in flight needs a connection. These limits leave room for probes and some streams within
+# 64 connections.
+_CALLS_MAX, _TASKS_MAX, _RESERVED_CALLS_MAX = 48, 40, 8
+# The time between two looks at an empty retry budget, and at `close` during a task's pause.
+_POLL_SECONDS = 0.1
+_PROBE = Request("GET", "/version", headers={"Meridian-Probe": "true"}, is_reserved=True)
 # A probe that is still connecting cannot be interrupted, and must not delay the end of the program.
 _PROBE_END_SECONDS = 0.1
 # How long the known cluster must be silent before another one of the same epoch replaces it.
 _CLUSTER_SILENCE_SECONDS = 30.0
 _RETRY_AFTER_SECONDS_MAX = 30.0
+_UNKNOWN = "the outcome is unknown, so read before you write again"
 
 
 class Pauses:
@@ -67,18 +78,18 @@ class Members:
         self.tenancy = Tenancy(settings)
         # Whether the last request found no member. Then documents are opened from the cache without waiting again.
         self.is_away = False
-        self._connections: weakref.WeakSet[Connection] = weakref.WeakSet()
+        self.pool = Pool(settings)
         self.reset()
 
     def reset(self) -> None:
         """Forgets all connections without using them, for the child process after a fork."""
-        for connection in list(self._connections):
-            connection.abandon()
-        self._connections = weakref.WeakSet()
-        self._unmonitored: weakref.WeakSet[Connection] = weakref.WeakSet()
+        self.pool.abandon()
+        self.pool = Pool(self._settings)
+        self._calls = Admission(_CALLS_MAX, _TASKS_MAX)
+        self._reserved_calls = Admission(_RESERVED_CALLS_MAX, _RESERVED_CALLS_MAX)
+        self._retries = RetryBudget()
         self._lock = threading.Lock()
         self._closed = threading.Event()
-        self._idle: list[Connection] = []
         self._probes = Worker("meridian-probes", 2 * len(self))
         self.ranking = Ranking(self._settings.endpoints, self._region, self._start_probe)
 
@@ -90,11 +101,9 @@ class Members:
         """Ends all connections, and the requests that use them."""
         self._closed.set()
         self._probes.close()
-        self._close_idle()
-        with self._lock:
-            used = list(self._connections)
-        for connection in used:
-            connection.interrupt()
+        self._calls.close()
+        self._reserved_calls.close()
+        self.pool.close()
         self._probes.join(time.monotonic() + _PROBE_END_SECONDS)
 
     def __len__(self) -> int:
@@ -124,7 +133,7 @@ class Members:
     def _probe(self, endpoint: Endpoint) -> None:
         answer = None
         try:
-            answer = self._send(endpoint, _PROBE, None, PROBE_SECONDS)
+            answer = complete(self._send(endpoint, _PROBE, None, PROBE_SECONDS))
         except (*BROKEN, MeridianError) as error:
             log.debug("%s does not answer a probe: %s", endpoint, error)
         finally:
@@ -133,7 +142,7 @@ class Members:
         # The connection to the best member saves the next request its handshakes.
         self.ranking.settle(PROBE_SECONDS)
         if self.ranking.ordered()[0] != endpoint:
-            self._close_idle(endpoint)
+            self.pool.close_idle(endpoint)
 
     def answer_seconds(self, failures: int) -> float:
         """How long to wait for one member after this number of failures."""
@@ -141,14 +150,39 @@ class Members:
         return first * (1 << min(failures // len(self), 2))
 
     def request(self, request: Request, timeout: float) -> Answer:
-        """Sends a request until a member answers. Raises the member's error, or `Unavailable`."""
-        deadline = time.monotonic() + timeout
-        pauses, failures = Pauses(), 0
-        last: MeridianError = Unavailable("there was no time to ask", code="UNAVAILABLE")
-        has_new_token = False
+        """Waits for the call's turn, and sends it until a member answers. Raises the member's error, or `Unavailable`."""
+        admission = self._admission(request)
+        queued = admission.enter(timeout)
+        try:
+            return complete(self._repeat(request, timeout, queued))
+        finally:
+            admission.leave(is_task=False)
+
+    async def request_async(self, request: Request, timeout: float) -> Answer:
+        """The awaitable form of `request`."""
+        if isinstance(asyncio.get_running_loop(), BaseProactorEventLoop):
+            # The default loop of Windows cannot wait until a socket is ready.
+            return await in_thread(lambda: self.request(request, timeout))
+
+        admission = self._admission(request)
+        queued = await admission.enter_async(timeout)
+        try:
+            return await complete_async(self._repeat(request, timeout, queued))
+        finally:
+            admission.leave(is_task=True)
+
+    def _admission(self, request: Request) -> Admission:
+        return self._reserved_calls if request.is_reserved else self._calls
+
+    def _repeat(self, request: Request, timeout: float, queued: float) -> Steps[Answer]:
+        deadline = time.monotonic() + timeout - queued
+        pauses, attempts, failures = Pauses(), 0, 0
+        last: MeridianError | None = None
+        has_new_token = was_cut_short = False
         while (left := deadline - time.monotonic()) > 0:
-            self.ranking.settle(left / 2)
-            left = deadline - time.monotonic()
+            if not self.ranking.is_settled():
+                yield from step(self.ranking.settle, self.ranking.settle_async, left / 2)
+                left = deadline - time.monotonic()
             if self._closed.is_set():
                 raise closed()
             try:
@@ -157,15 +191,25 @@ class Members:
                 last = refusal
                 if request.is_hasty or refusal.retry_after >= left:
                     break
-                self._closed.wait(min(requested_pause(refusal), (refusal.retry_after + left) / 2))
+                yield from self._pause(min(requested_pause(refusal), (refusal.retry_after + left) / 2))
                 continue
-            # Leaves time to ask another member, also if the caller has little of it.
-            share = left / 2 if len(self) > 1 and left >= _SHORTEST_ATTEMPT_SECONDS else max(left, 0.05)
-            seconds = min(share, self.answer_seconds(failures))
-            if request.attempt_seconds_min:
-                seconds = max(seconds, left / 2, min(left, request.attempt_seconds_min))
+
+            is_retry = attempts > 0 and not request.is_reserved
+            if is_retry and not self._retries.try_take():
+                yield from self._pause(min(_POLL_SECONDS * random.uniform(0.5, 1.5), left))
+                continue
+            if attempts == 0:
+                self._retries.note_first_attempt()
+            attempts += 1
+
+            # A member gets the time that it would have had without the queue, as far as the deadline allows.
+            fair = self._attempt_seconds(request, failures, left + queued)
+            seconds = min(fair, max(left, 0.05))
             try:
-                return self._attempt(endpoint, request, seconds)
+                return (yield from self._attempt(endpoint, request, seconds, seconds < fair, is_retry))
+            except TimeoutError:
+                was_cut_short = True
+                break
             except Unavailable as error:
                 last = error
             except MeridianError as error:
@@ -174,6 +218,7 @@ class Members:
                 # The file with the token may have been replaced since it was read.
                 has_new_token = True
                 continue
+
             log.debug("%s %s failed: %s", request.method, request.path.partition("?")[0], last)
             if last.status == 429 and last.retry_after and not request.is_urgent:
                 continue
@@ -181,8 +226,37 @@ class Members:
             if failures % len(self) == 0:
                 if request.is_hasty:
                     break
-                self._closed.wait(max(0.0, min(pauses.next(), deadline - time.monotonic())))
-        raise self._final_error(request, timeout, last, failures)
+                yield from self._pause(min(pauses.next(), deadline - time.monotonic()))
+
+        if last is None and queued:
+            raise self._overloaded(request, queued, was_sent=attempts > 0)
+        last = last or Unavailable("there was no time to ask", code="UNAVAILABLE")
+        # An attempt that the deadline has cut short may have been applied, too.
+        raise self._final_error(request, timeout, last, failures + was_cut_short)
+
+    def _attempt_seconds(self, request: Request, failures: int, left: float) -> float:
+        """Leaves time to ask another member, also if the caller has little of it."""
+        share = left / 2 if len(self) > 1 and left >= _SHORTEST_ATTEMPT_SECONDS else max(left, 0.05)
+        seconds = min(share, self.answer_seconds(failures))
+        if request.attempt_seconds_min:
+            seconds = max(seconds, left / 2, min(left, request.attempt_seconds_min))
+        return seconds
+
+    def _pause(self, seconds: float) -> Steps[object]:
+        return step(self._closed.wait, self._pause_async, max(seconds, 0.0))
+
+    async def _pause_async(self, seconds: float) -> object:
+        deadline = time.monotonic() + seconds
+        while not self._closed.is_set() and (left := deadline - time.monotonic()) > 0:
+            await asyncio.sleep(min(left, _POLL_SECONDS))
+        return None
+
+    def _overloaded(self, request: Request, queued: float, *, was_sent: bool) -> Unavailable:
+        problem = f"the call waited {queued:.3g} s for its turn, and then had too little time"
+        message = f"{problem}: {self._admission(request).limit()}"
+        if request.is_write and was_sent:
+            return OutcomeUnknown(f"{_UNKNOWN}: {message}", code="CLIENT_OVERLOADED")
+        return Unavailable(message, code="CLIENT_OVERLOADED")
 
     def _final_error(self, request: Request, timeout: float, last: MeridianError, failures: int) -> MeridianError:
         is_refusal = last.status == 429 or (last.status == 503 and last.retry_after > 0)
@@ -192,20 +266,29 @@ class Members:
         within = "" if request.is_hasty else f" within {timeout:.3g} s"
         message = f"no member answered{within} at {self.addresses()}: {last}"
         if request.is_write:
-            return OutcomeUnknown(
-                f"the outcome is unknown, so read before you write again: {message}", code="UNAVAILABLE"
-            )
+            return OutcomeUnknown(f"{_UNKNOWN}: {message}", code="UNAVAILABLE")
         return Unavailable(message, code="UNAVAILABLE")
 
-    def _attempt(self, endpoint: Endpoint, request: Request, seconds: float) -> Answer:
+    def _attempt(
+        self, endpoint: Endpoint, request: Request, seconds: float, is_shortened: bool, is_retry: bool
+    ) -> Steps[Answer]:
+        """Raises `TimeoutError` only if the queue has shortened the time, which is no failure of the member."""
         self.ranking.use(endpoint)
         try:
-            answer = self._send(endpoint, request, request.content(), seconds)
+            answer = yield from self._send(endpoint, request, request.content(), seconds)
         except BROKEN as broken:
+            if is_shortened and isinstance(broken, TimeoutError):
+                raise
             self.leave(endpoint)
-            self._move_streams(endpoint)
+            if len(self) > 1:
+                # Without heartbeats, a stream would notice much later that its member is gone.
+                self.pool.end_unmonitored(endpoint)
             raise Unavailable(f"{endpoint}: {type(broken).__name__}: {broken}", code="UNAVAILABLE") from None
-        self.check(endpoint, answer, answer.is_meridians(request.expects), request.accept)
+
+        is_meridians = answer.is_meridians(request.expects)
+        if is_retry and is_meridians and answer.status < 500 and answer.status != 429:
+            self._retries.note_successful_retry()
+        self.check(endpoint, answer, is_meridians, request.accept)
         return answer
 
     def check(self, endpoint: Endpoint, answer: Answer, is_meridians: bool, accept: tuple[int, ...] = ()) -> None:
@@ -254,72 +337,11 @@ class Members:
             error.args = (f"{token} was rejected; {causes} ({error})",)
         return error
 
-    def _send(self, endpoint: Endpoint, request: Request, content: bytes | None, seconds: float) -> Answer:
-        if (connection := self.take_idle(endpoint)) is not None:
-            try:
-                return self._exchange(connection, request, content, seconds)
-            except TimeoutError:
-                # The others to the same host would not answer either.
-                self._close_idle(endpoint)
-                raise
-            except BROKEN:
-                # The member has closed the idle connection.
-                if self._closed.is_set():
-                    raise
-        return self._exchange(self.connect(endpoint, min(seconds, CONNECT_SECONDS)), request, content, seconds)
-
-    def connect(self, endpoint: Endpoint, seconds: float) -> Connection:
-        connection = Connection(endpoint, self._settings)
-        with self._lock:
-            self._connections.add(connection)
-        try:
-            connection.connect(seconds)
-        except BaseException:
-            connection.close()
-            raise
-        return connection
-
-    def take_idle(self, endpoint: Endpoint) -> Connection | None:
-        with self._lock:
-            for index, connection in enumerate(self._idle):
-                if connection.endpoint == endpoint and connection.is_usable_here():
-                    return self._idle.pop(index)
-        return None
-
-    def _exchange(self, connection: Connection, request: Request, content: bytes | None, seconds: float) -> Answer:
-        unused: Connection | None = connection
-        try:
-            connection.set_timeout(seconds)
-            sent_at = time.monotonic()
-            response = connection.send(request.method, request.path, content, self.headers(request))
-            answer = Answer(response.status, headers_of(response), response.read(), sent_at)
-            with self._lock:
-                if not response.will_close and not self._closed.is_set():
-                    # The oldest one yields, because it may lead to a member that is no longer used.
-                    self._idle.append(connection)
-                    unused = self._idle.pop(0) if len(self._idle) >= _IDLE_MAX + len(self) else None
-            return answer
-        finally:
-            if unused is not None:
-                unused.close()
-
-    def _close_idle(self, endpoint: Endpoint | None = None) -> None:
-        with self._lock:
-            idle = [one for one in self._idle if endpoint in (None, one.endpoint)]
-            self._idle = [one for one in self._idle if one not in idle]
-        for connection in idle:
-            connection.close()
-
-    def end_on_failure(self, connection: Connection) -> None:
-        """Ends a stream with rare heartbeats as soon as its member fails a request."""
-        with self._lock:
-            self._unmonitored.add(connection)
-
-    def _move_streams(self, endpoint: Endpoint) -> None:
-        with self._lock:
-            moved = [one for one in self._unmonitored if one.endpoint == endpoint and len(self) > 1]
-        for connection in moved:
-            connection.interrupt()
+    def _send(self, endpoint: Endpoint, request: Request, content: bytes | None, seconds: float) -> Steps[Answer]:
+        path = endpoint.prefix + request.path
+        message = encode_request(request.method, path, endpoint.authority, self.headers(request), content)
+        response, sent_at = yield from self.pool.exchange(endpoint, message, seconds, is_reserved=request.is_reserved)
+        return Answer(response.status, response.headers, response.body, sent_at)
 
     def headers(self, request: Request) -> dict[str, str]:
         headers = {"Accept": "application/json"}

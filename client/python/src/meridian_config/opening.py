@@ -16,6 +16,7 @@ from .errors import InvalidDocument, MeridianError, NotFound, Unavailable, close
 from .request import ALLOW_STALE, Request, older_copy
 from .session import Session
 from .status import Origin, State
+from .steps import Steps, complete
 
 T = TypeVar("T")
 log = logging.getLogger("meridian")
@@ -32,10 +33,12 @@ def source_of(session: Session, address: Address, parse: Callable[[str], T], cac
 
 def read(
     session: Session, address: Address, timeout: float | None, *, allows_stale: bool = False
-) -> tuple[Content, Origin]:
+) -> Steps[tuple[Content, Origin]]:
     """Reads a document once."""
     session.ensure_open()
-    answer = session.request(Request("GET", address.path(), headers=ALLOW_STALE if allows_stale else {}), timeout)
+    answer = yield from session.send(
+        Request("GET", address.path(), headers=ALLOW_STALE if allows_stale else {}), timeout
+    )
     headers, origin = answer.headers, Origin.of_answer(answer)
     # Line feeds only occur between values. Events omit them.
     text, sha256 = answer.body.decode().replace("\n", ""), headers.get("meridian-sha256") or ""
@@ -125,12 +128,12 @@ class Opening(Generic[T]):
 
     def _read_first(self) -> tuple[Content, Origin]:
         try:
-            return read(self._session, self._source.address, self._timeout, allows_stale=True)
+            return complete(read(self._session, self._source.address, self._timeout, allows_stale=True))
         except NotFound:
             if self._cached is None:
                 raise
         # The cached document may have been created during a cut, so a current member has to confirm this.
-        return read(self._session, self._source.address, self._timeout)
+        return complete(read(self._session, self._source.address, self._timeout))
 
     def _use_newer_cache(self, read_revision: int) -> bool:
         """Starts from the cache if that is ahead of a member that is cut off."""

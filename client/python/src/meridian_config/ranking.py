@@ -5,6 +5,7 @@ which of them are silent. Otherwise only those are probed that could be better t
 Requests and heartbeats start the probes; there is no timer.
 """
 
+import asyncio
 import random
 import threading
 import time
@@ -20,6 +21,7 @@ PROBE_SECONDS = 2.0
 _SURVEY_SECONDS, _REVIEW_SECONDS = 1.0, 5.0
 # Random, so that programs do not return to a member together.
 _FAILED_SECONDS = (5.0, 10.0)
+_POLL_SECONDS = 0.01
 
 
 class Rank(IntEnum):
@@ -70,7 +72,8 @@ class Ranking:
     def use(self, endpoint: Endpoint) -> None:
         """Prefers a member to its equals."""
         with self._condition:
-            self._order.sort(key=lambda other: other != endpoint)
+            if self._order[0] is not endpoint:
+                self._order.sort(key=lambda other: other != endpoint)
             self._review(self._rank(self._members[endpoint]))
 
     def pass_over(self, endpoint: Endpoint) -> None:
@@ -104,16 +107,27 @@ class Ranking:
             self._review(own)
             return any(self._rank(other) < min(own, Rank.FAILED) for other in self._members.values())
 
-    def settle(self, seconds: float) -> None:
-        """Waits until enough probes are answered to choose a member, at most for this time."""
-        deadline = time.monotonic() + seconds
+    def is_settled(self) -> bool:
+        """Whether enough probes are answered to choose a member."""
         with self._condition:
             if self._decide_at is None:
                 self._survey()
-            while any(member.is_awaited for member in self._members.values()):
-                if (left := min(deadline, self._decide_at or 0.0) - time.monotonic()) <= 0:
-                    return
-                self._condition.wait(left)
+            return time.monotonic() >= (self._decide_at or 0.0) or not any(
+                member.is_awaited for member in self._members.values()
+            )
+
+    def settle(self, seconds: float) -> None:
+        """Waits for `is_settled`, at most for this time."""
+        deadline = time.monotonic() + seconds
+        with self._condition:
+            while not self.is_settled() and (now := time.monotonic()) < deadline:
+                self._condition.wait(min(deadline, self._decide_at or 0.0) - now)
+
+    async def settle_async(self, seconds: float) -> None:
+        """The awaitable form of `settle`."""
+        deadline = time.monotonic() + seconds
+        while not self.is_settled() and time.monotonic() < deadline:
+            await asyncio.sleep(_POLL_SECONDS)
 
     def record(self, endpoint: Endpoint, answer: Answer | None) -> None:
         """Ends a probe. Agents and earlier members count as current, and have no region."""
@@ -154,6 +168,8 @@ class Ranking:
                 self._decide_at = time.monotonic() + PROBE_SECONDS
 
     def _review(self, used: Rank) -> None:
+        if used is Rank.NEAR:
+            return
         for endpoint, member in self._members.items():
             if self._distance(member) < used:
                 self._probe(endpoint, _REVIEW_SECONDS)

@@ -144,7 +144,9 @@ class Reports:
             headers["Meridian-Exit-Code"] = "0"
 
         self._reported.add(application)
-        answer = self._session.request(Request("PUT", path, body, headers, expects="interval_seconds"), timeout)
+        answer = self._session.request(
+            Request("PUT", path, body, headers, expects="interval_seconds", is_reserved=True), timeout
+        )
         if not body["documents"]:
             self._reported.discard(application)
         self._needs_own_name = answer.headers.get("meridian-processes") != "true"

@@ -36,6 +36,10 @@ class Request:
     """Each member is asked at most once, without pauses."""
     is_urgent: bool = False
     """It is sent although the members have asked for a pause."""
+    is_reserved: bool = False
+    """It neither waits behind other calls, nor needs the retry budget."""
+    is_expiring: bool = False
+    """It grants a lease that is never renewed. Only `FakeClient` has to know that."""
     attempt_seconds_min: float = 0.0
     """For slow answers: each member gets half of the remaining time, and at least this."""
 

@@ -22,6 +22,7 @@ from .members import Members
 from .reports import Reports
 from .request import Answer, Request
 from .settings import Settings
+from .steps import Steps, step
 from .worker import Worker
 
 if TYPE_CHECKING:
@@ -85,6 +86,13 @@ class Session:
 
     def request(self, request: Request, timeout: float | None = None) -> Answer:
         return self.members.request(request, self.settings.timeout if timeout is None else timeout)
+
+    async def request_async(self, request: Request, timeout: float | None = None) -> Answer:
+        return await self.members.request_async(request, self.settings.timeout if timeout is None else timeout)
+
+    def send(self, request: Request, timeout: float | None = None) -> Steps[Answer]:
+        """A request as a step of an operation."""
+        return step(self.request, self.request_async, request, timeout)
 
     def stream_headers(self, address: Address) -> dict[str, str]:
         """The headers with which a stream belongs to this instance, and takes part in rollouts."""

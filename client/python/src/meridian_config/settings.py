@@ -20,6 +20,8 @@ log = logging.getLogger("meridian")
 _DEFAULT_ENDPOINT = "http://127.0.0.1:2379"
 _DEFAULT_PORTS = {"http": 80, "https": 443}
 _NAME_CHARACTERS_MAX = 253
+# Members accept no longer headers.
+_TOKEN_BYTES_MAX = 64 << 10
 
 
 @dataclass(frozen=True)
@@ -50,6 +52,12 @@ class Endpoint:
         if parts.scheme not in ("http", "https") or not parts.hostname or not port or parts.query or parts.fragment:
             raise ValueError(f"{text!r} is not an endpoint: expected http://HOST:PORT, https://HOST:PORT or unix:/PATH")
         return cls(parts.hostname, port, parts.scheme == "https", parts.path.rstrip("/"))
+
+    @functools.cached_property
+    def authority(self) -> str:
+        """The value of the header ``Host``."""
+        host = f"[{self.host.partition('%')[0]}]" if ":" in self.host else self.host.encode("idna").decode()
+        return host if self.port == _DEFAULT_PORTS["https" if self.is_tls else "http"] else f"{host}:{self.port}"
 
     def __str__(self) -> str:
         if self.socket_path:
@@ -125,7 +133,14 @@ class Settings:
         """The token. Its file is read each time, because it may have been replaced."""
         if self.token_file is None:
             return self.token
-        return _one_line(Path(self.token_file).read_text("utf-8"), f"the token in {self.token_file}") or None
+
+        # Each call reads the file. A file object would need three times as many system calls.
+        descriptor = os.open(self.token_file, os.O_RDONLY)
+        try:
+            content = os.read(descriptor, _TOKEN_BYTES_MAX)
+        finally:
+            os.close(descriptor)
+        return _one_line(content.decode(), f"the token in {self.token_file}") or None
 
     def tls(self) -> ssl.SSLContext:
         """The context for connections. Certificates are read again when their files have changed."""

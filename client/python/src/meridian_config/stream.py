@@ -8,7 +8,8 @@ from dataclasses import dataclass, replace
 
 from .connection import BROKEN, Connection
 from .errors import Unavailable
-from .members import CONNECT_SECONDS, Members, headers_of
+from .members import Members, headers_of
+from .pool import CONNECT_SECONDS
 from .pulse import Pulse
 from .ranking import PROBE_SECONDS
 from .request import Answer, Request
@@ -78,7 +79,7 @@ class Stream:
                 if self.has_heartbeats():
                     interval = max(int(self.headers["meridian-heartbeat-ms"]), _HEARTBEAT_MS) / 1_000
                 else:
-                    self._members.end_on_failure(connection)
+                    self._members.pool.end_on_failure(connection)
                     self._pulse.beat(_MISSED_HEARTBEATS * interval)
                 # A timeout of the socket does not occur while data is waiting, however long the program has paused.
                 connection.set_timeout(_MISSED_HEARTBEATS * interval)
@@ -91,9 +92,9 @@ class Stream:
 
     def _connect(self, media_type: str) -> tuple[Connection, http.client.HTTPResponse]:
         """Prefers an idle connection, because a new one with TLS costs two round trips."""
-        idle = self._members.take_idle(self.endpoint)
+        idle = self._members.pool.take_idle(self.endpoint)
         while True:
-            self._connection = connection = idle or self._members.connect(self.endpoint, CONNECT_SECONDS)
+            self._connection = connection = idle or self._members.pool.connect(self.endpoint, CONNECT_SECONDS)
             try:
                 return connection, self._open(connection, media_type)
             except BaseException as error:

@@ -15,6 +15,7 @@ from typing import Any
 from urllib.parse import unquote
 
 from .address import SECRETS, Content, Kind
+from .awaiting import in_thread
 from .binding import Binding
 from .client import Client
 from .errors import MeridianError, NotFound
@@ -168,6 +169,8 @@ class _FakeSession(Session):
         if self._failure is not None:
             raise self._failure
         path = unquote(request.path.partition("?")[0])
+        if request.is_expiring:
+            return Answer(200, {}, json.dumps(self._keys.grant_expiring(request.body)).encode())
         if path.startswith(("/v3/", "/v1/keys/")):
             return Answer(200, {}, json.dumps(self._answer_keys(path.split("/", 2)[2], request.body)).encode())
         if path == "/v1/secrets/get":
@@ -181,7 +184,12 @@ class _FakeSession(Session):
             raise self._missing(name)
         return Answer(200, {"meridian-revision": str(content.revision)}, content.text.encode())
 
+    async def request_async(self, request: Request, timeout: float | None = None) -> Answer:
+        # A write waits for its callbacks, which may need the event loop.
+        return await in_thread(lambda: self.request(request, timeout))
+
     def _answer_keys(self, path: str, body: dict[str, Any]) -> dict[str, Any]:
+        self._keys.expire()
         answer = self._keys.answer(path, body)
         # A callback can write keys. All watches must get these events after the present ones.
         if not self._is_delivering:

@@ -34,8 +34,8 @@ class Entry:
 
     @property
     def name(self) -> str:
-        """The key as text."""
-        return self.key.decode()
+        """The key as text. Bytes that are not UTF-8 appear as escapes, so pass `key` to other calls."""
+        return self.key.decode(errors="backslashreplace")
 
     def text(self) -> str:
         """The value as text."""
@@ -67,7 +67,7 @@ class KeyEvent:
     entry: Entry | None
     """The new entry; None after a deletion."""
     previous: Entry | None
-    """The entry that it replaces; None if the key is new. Only live maps know it."""
+    """The entry that it replaces; None if the key is new. A watch from a revision needs ``previous=True`` for it."""
 
     @property
     def type(self) -> Literal["put", "delete"]:
@@ -75,8 +75,8 @@ class KeyEvent:
 
     @property
     def name(self) -> str:
-        """The key as text."""
-        return self.key.decode()
+        """The key as text. Bytes that are not UTF-8 appear as escapes, so pass `key` to other calls."""
+        return self.key.decode(errors="backslashreplace")
 
     @property
     def value(self) -> bytes | None:

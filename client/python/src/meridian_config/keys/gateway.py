@@ -10,12 +10,14 @@ from typing import TYPE_CHECKING, Any
 from ..errors import InvalidArgument, MeridianError, RevisionError
 from ..request import ALLOW_STALE, Answer, Request
 from ..status import Origin
+from ..steps import Steps, complete
 from .entry import Entry, Text, to_bytes
 
 if TYPE_CHECKING:
     from ..session import Session
 
 PAGE_SIZE = 1_000
+_PAGE_BYTES = {"Meridian-Page-Bytes": str(4 << 20)}
 
 
 def encode(text: Text) -> str:
@@ -39,6 +41,17 @@ def first_entry(answer: dict[str, Any]) -> Entry | None:
 
 def revision_of(answer: dict[str, Any]) -> int:
     return int(answer["header"].get("revision", 0))
+
+
+def checked_revision(revision: int, least: int) -> int:
+    if not isinstance(revision, int) or not least <= revision < 2**63 - 1:
+        raise InvalidArgument(f"the revision must be a whole number of at least {least}")
+    return revision
+
+
+def revision_to_read(revision: int | None) -> int:
+    """For members, zero means the current revision."""
+    return 0 if revision is None else checked_revision(revision, 1)
 
 
 def history_of(headers: Mapping[str, str], answer: dict[str, Any]) -> tuple[int, int]:
@@ -75,6 +88,10 @@ class Range:
         return cls(encoded or b"\0", stem[:-1] + bytes([stem[-1] + 1]) if stem else b"\0")
 
     @classmethod
+    def between(cls, start: Text, end: Text) -> "Range":
+        return cls(cls.of_key(start).key, cls.of_key(end).key)
+
+    @classmethod
     def to_delete(cls, prefix: Text) -> "Range":
         if not to_bytes(prefix):
             raise InvalidArgument("the prefix is empty, which would delete all keys")
@@ -103,86 +120,117 @@ class Page:
 
 
 class Gateway:
-    """Sends the requests of a client."""
+    """The requests of a client, as operations for `steps.complete`."""
 
     def __init__(self, session: "Session") -> None:
         self.session = session
 
-    def read(self, body: dict[str, Any], timeout: float | None = None, *, allows_stale: bool = False) -> Answer:
-        """A linearizable read, unless it allows the answer of a member that is cut off."""
+    def read(
+        self,
+        body: dict[str, Any],
+        timeout: float | None = None,
+        *,
+        headers: Mapping[str, str] | None = None,
+        is_reserved: bool = False,
+    ) -> Steps[Answer]:
+        """A linearizable read, unless a header allows the answer of a member that is cut off."""
         self.session.ensure_open()
-        return self._send(
-            Request("POST", "/v3/kv/range", body, ALLOW_STALE if allows_stale else {}, expects="header"), timeout
-        )
+        request = Request("POST", "/v3/kv/range", body, headers or {}, expects="header", is_reserved=is_reserved)
+        return self._send(request, timeout)
 
-    def write(self, path: str, body: dict[str, Any], timeout: float | None = None) -> dict[str, Any]:
-        """A write that is applied at most once, however often it is sent."""
+    def write(
+        self, path: str, body: dict[str, Any], timeout: float | None = None, **options: Any
+    ) -> Steps[dict[str, Any]]:
+        """A write that is applied at most once, however often it is sent. The options are those of `Request`."""
         headers = {"Meridian-Request-Id": secrets.token_hex(16)}
-        return self._send(
-            Request("POST", f"/v3/{path}", body, headers, expects="header", is_write=True), timeout
-        ).json()
+        request = Request("POST", f"/v3/{path}", body, headers, expects="header", is_write=True, **options)
+        return (yield from self._send(request, timeout)).json()
 
-    def put(self, key: Text, value: Text, lease: int) -> int:
+    def put(self, key: Text, value: Text, lease: int) -> Steps[int]:
         self.session.ensure_open()
         try:
-            return revision_of(self.write("kv/put", put_message(key, value, lease)))
+            return revision_of((yield from self.write("kv/put", put_message(key, value, lease))))
         except MeridianError as error:
             return applied_at(error)
 
-    def count(self, keys: Range, revision: int) -> int:
-        return int(self.read(keys.message() | {"count_only": True, "revision": revision}).json().get("count", 0))
+    def count(self, keys: Range, revision: int) -> Steps[int]:
+        answer = yield from self.read(keys.message() | {"count_only": True, "revision": revision})
+        return int(answer.json().get("count", 0))
 
-    def pages(
-        self,
-        keys: Range,
-        size: int = PAGE_SIZE,
-        timeout: float | None = None,
-        *,
-        revision: int = 0,
-        allows_stale: bool = False,
-    ) -> Iterator[Page]:
-        """Reads a range at one revision, by default the current one. There is at least one page; ``timeout`` is for the first one."""
-        first: Page | None = None
-        while True:
-            body = keys.message() | {"limit": size} | ({"revision": revision} if revision else {})
-            answer = self.read(body, None if first else timeout, allows_stale=allows_stale)
-            fields = answer.json()
-            revision = revision or revision_of(fields)
-            page = Page(
-                [entry_of(one) for one in fields.get("kvs", ())],
-                revision,
-                history_of(answer.headers, fields),
-                int(fields.get("count", 0)),
-                Origin.of_answer(answer),
-            )
-            first = first or page
-            if page.history != first.history:
-                raise RevisionError("the cluster was restored during the list; read it again", code="COMPACTED")
-            yield page
-            if not fields.get("more") or not page.entries:
-                return
-            keys = Range(page.entries[-1].key + b"\0", keys.end)
+    def grant(self, lease: int, ttl: int, *, is_expiring: bool) -> Steps[int]:
+        """Returns the seconds of the new lease. Members can grant more than was asked for."""
+        self.session.ensure_open()
+        try:
+            answer = yield from self.write("lease/grant", {"ID": str(lease), "TTL": str(ttl)}, is_expiring=is_expiring)
+        except MeridianError as error:
+            if error.code not in ("ALREADY_APPLIED", "LEASE_EXISTS"):
+                raise
+            return ttl
+        return int(answer["TTL"])
 
-    def history(self, key: Range, before: int) -> dict[str, Any]:
+    def history(self, key: Range, before: int) -> Steps[dict[str, Any]]:
         """A page of the versions of a key."""
         self.session.ensure_open()
         request = Request("POST", "/v1/keys/history", key.message() | {"before": before}, expects="revision")
         try:
-            return self.session.request(request).json()
+            return (yield from self.session.send(request)).json()
         except MeridianError as error:
             if error.code != "NO_SUCH_PATH":
                 raise
             message = "agents and older members do not serve the history of keys: connect to a current member"
             raise MeridianError(message, code="UPGRADE_NEEDED", status=error.status) from None
 
-    def _send(self, request: Request, timeout: float | None) -> Answer:
+    def _send(self, request: Request, timeout: float | None) -> Steps[Answer]:
         try:
-            return self.session.request(request, timeout)
+            return (yield from self.session.send(request, timeout))
         except MeridianError as error:
             if error.code != "NO_SUCH_PATH":
                 raise
             message = "this agent serves no keys: upgrade it to version 0.2, or connect to a member"
             raise MeridianError(message, code=error.code, status=error.status) from None
+
+
+class Pages:
+    """Reads a range at one revision, by default the current one. There is at least one page; ``timeout`` is for the first one."""
+
+    def __init__(
+        self,
+        gateway: Gateway,
+        keys: Range,
+        size: int = PAGE_SIZE,
+        timeout: float | None = None,
+        *,
+        revision: int = 0,
+        allows_stale: bool = False,
+    ) -> None:
+        self.revision = revision
+        self._gateway = gateway
+        self._unread: Range | None = keys
+        self._size = size
+        self._timeout = timeout
+        self._headers = _PAGE_BYTES | (ALLOW_STALE if allows_stale else {})
+        self._history: tuple[int, int] | None = None
+
+    def __iter__(self) -> Iterator[Page]:
+        while (page := complete(self.read())) is not None:
+            yield page
+
+    def read(self) -> Steps[Page | None]:
+        """The next page; None after the last one."""
+        if (keys := self._unread) is None:
+            return None
+        body = keys.message() | {"limit": self._size} | ({"revision": self.revision} if self.revision else {})
+        answer = yield from self._gateway.read(body, None if self._history else self._timeout, headers=self._headers)
+
+        fields = answer.json()
+        history = history_of(answer.headers, fields)
+        if history != (self._history or history):
+            raise RevisionError("the cluster was restored during the list; read it again", code="COMPACTED")
+        self._history, self.revision = history, self.revision or revision_of(fields)
+
+        entries = [entry_of(one) for one in fields.get("kvs", ())]
+        self._unread = Range(entries[-1].key + b"\0", keys.end) if fields.get("more") and entries else None
+        return Page(entries, self.revision, history, int(fields.get("count", 0)), Origin.of_answer(answer))
 
 
 def put_message(key: Text, value: Text, lease: int) -> dict[str, Any]:

@@ -4,9 +4,9 @@ import base64
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from typing import Any
+from typing import Any, Self
 
-from ..awaiting import in_thread
+from ..steps import Steps, complete, complete_async
 from .entry import Entry
 from .gateway import Gateway, Range
 
@@ -32,17 +32,22 @@ class KeyHistory:
     """The versions of a key, the newest first, for ``for`` and ``async for``. Further pages are read when they are needed."""
 
     def __init__(self, gateway: Gateway, key: Range) -> None:
+        """Use `Keys.history`."""
         self._gateway = gateway
         self._key = key
         self.compacted_revision = 0
         """Versions that were replaced up to this revision are gone; zero if the tenant was never compacted."""
-        self._first = self._page(0)
+        self._first: tuple[list[KeyVersion], int] = ([], 0)
+
+    def _begin(self) -> Steps[Self]:
+        self._first = yield from self._page(0)
+        return self
 
     def __iter__(self) -> Iterator[KeyVersion]:
         versions, before = self._first
         yield from versions
         while before:
-            versions, before = self._page(before)
+            versions, before = complete(self._page(before))
             yield from versions
 
     async def __aiter__(self) -> AsyncIterator[KeyVersion]:
@@ -52,16 +57,13 @@ class KeyHistory:
                 yield version
             if not before:
                 return
-            versions, before = await self._page_async(before)
+            versions, before = await complete_async(self._page(before))
 
-    def _page(self, before: int) -> tuple[list[KeyVersion], int]:
+    def _page(self, before: int) -> Steps[tuple[list[KeyVersion], int]]:
         """The versions before a revision, and where the next page begins."""
-        page = self._gateway.history(self._key, before)
+        page = yield from self._gateway.history(self._key, before)
         self.compacted_revision = int(page.get("compacted_revision", 0))
         return [self._version(fields) for fields in page.get("versions", ())], int(page.get("next", 0))
-
-    async def _page_async(self, before: int) -> tuple[list[KeyVersion], int]:
-        return await in_thread(lambda: self._page(before))
 
     def _version(self, fields: dict[str, Any]) -> KeyVersion:
         revision, created, version, unix_ms = (

@@ -15,7 +15,8 @@ from ..follower import Follower
 from ..members import Members
 from ..request import Request
 from ..status import Origin
-from .entry import Entry
+from ..steps import complete
+from .entry import KeyEvent
 from .gateway import Gateway, Range, entry_of, history_of, revision_of
 
 # For members without heartbeats, progress is also the sign of life.
@@ -26,8 +27,9 @@ _STATUSES = {"PermissionDenied": 403, "Unauthenticated": 401, "InvalidArgument":
 class KeyStream(Follower):
     """Passes on each revision that changes the keys, once and in order."""
 
-    def __init__(self, gateway: Gateway, keys: Range, progress_seconds: float) -> None:
+    def __init__(self, gateway: Gateway, keys: Range, progress_seconds: float, *, has_previous: bool = False) -> None:
         self.keys = keys
+        self.has_previous = has_previous
         self._gateway = gateway
         self._progress_seconds = progress_seconds
         # The epoch and cluster of `revision`; None until a member has answered.
@@ -41,7 +43,7 @@ class KeyStream(Follower):
         """All changes up to this revision have been passed on."""
 
     @abstractmethod
-    def _changed(self, revision: int, changes: list[tuple[bytes, Entry | None]]) -> None:
+    def _changed(self, revision: int, events: list[KeyEvent]) -> None:
         """Takes all changes of the next revision. Without changes, only the revision advances."""
 
     @abstractmethod
@@ -60,6 +62,8 @@ class KeyStream(Follower):
     def _follow(self, generation: int) -> Iterator[None]:
         interval = self._progress_seconds if self._expects_heartbeats else _OLD_PROGRESS_SECONDS
         create = self.keys.message() | {"start_revision": str(self.revision + 1), "progress_notify": True}
+        if self.has_previous:
+            create["prev_kv"] = True
         headers = {"Meridian-Progress-Interval-Ms": str(int(interval * 1_000))}
         stream = self._open(Request("POST", "/v3/watch", {"create_request": create}, headers), generation)
 
@@ -100,19 +104,24 @@ class KeyStream(Follower):
 
     def _has_gone_back(self) -> bool:
         """Distinguishes a restored cluster from a member that is behind: a linearizable read has every revision that was seen."""
-        answer = self._gateway.read(Range(self.keys.key).message())
+        answer = complete(self._gateway.read(Range(self.keys.key).message(), is_reserved=True))
         if (trouble := Origin.of_answer(answer).trouble) is not None:
             raise trouble
         return revision_of(answer.json()) < self.revision
 
     def apply(self, result: dict[str, Any]) -> None:
         """Applies a response. It has all events of its revisions."""
-        events = [(entry_of(event["kv"]), event.get("type") == "DELETE") for event in result.get("events", ())]
+        events = [self._event_of(event) for event in result.get("events", ())]
         if not events and not result.get("created") and revision_of(result) > self.revision:
             self._changed(revision_of(result), [])
-        for revision, group in itertools.groupby(events, key=lambda event: event[0].revision):
+        for revision, group in itertools.groupby(events, key=lambda event: event.revision):
             if revision > self.revision:
-                self._changed(revision, [(entry.key, None if is_deleted else entry) for entry, is_deleted in group])
+                self._changed(revision, list(group))
+
+    def _event_of(self, event: dict[str, Any]) -> KeyEvent:
+        entry = entry_of(event["kv"])
+        previous = entry_of(event["prev_kv"]) if self.has_previous and event.get("prev_kv") else None
+        return KeyEvent(entry.key, entry.revision, None if event.get("type") == "DELETE" else entry, previous)
 
 
 def result_of(line: dict[str, Any], members: Members) -> dict[str, Any]:

@@ -12,7 +12,7 @@ from typing import Self
 from .. import fork
 from ..awaiting import Signal
 from ..errors import MeridianError, RevisionError
-from .entry import Batch, Entry, KeyEvent
+from .entry import Batch, KeyEvent
 from .gateway import Gateway, Range
 from .key_stream import KeyStream
 
@@ -25,12 +25,12 @@ _PROGRESS_SECONDS = 5.0
 class BatchQueue(KeyStream):
     """The batches that the program has not taken yet."""
 
-    def __init__(self, gateway: Gateway, keys: Range, after: int) -> None:
+    def __init__(self, gateway: Gateway, keys: Range, after: int, *, has_previous: bool = False) -> None:
         self._revision = after
         self._batches: deque[Batch] = deque()
         self._error: MeridianError | None = None
         self._trouble: MeridianError | None = None
-        super().__init__(gateway, keys, _PROGRESS_SECONDS)
+        super().__init__(gateway, keys, _PROGRESS_SECONDS, has_previous=has_previous)
 
     def reset(self) -> None:
         super().reset()
@@ -83,8 +83,8 @@ class BatchQueue(KeyStream):
             with self._condition:
                 self._condition.wait_for(lambda: not self._batches or self._is_closed)
 
-    def _changed(self, revision: int, changes: list[tuple[bytes, Entry | None]]) -> None:
-        batch = Batch(revision, tuple(KeyEvent(key, revision, entry, None) for key, entry in changes))
+    def _changed(self, revision: int, events: list[KeyEvent]) -> None:
+        batch = Batch(revision, tuple(events))
         with self._condition:
             if not self._is_closed:
                 self._batches.append(batch)

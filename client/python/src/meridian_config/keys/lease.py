@@ -1,4 +1,4 @@
-"""Leases that renew themselves.
+"""Leases, which renew themselves unless they are meant to expire.
 
 A lease counts from the moment its last confirmed renewal was *sent*, so the program gives it up before the members do.
 """
@@ -18,6 +18,7 @@ from ..awaiting import Signal, in_thread
 from ..callback import Callback
 from ..errors import InvalidArgument, MeridianError, closed
 from ..request import Request
+from ..steps import Steps, complete
 from .gateway import Gateway
 
 log = logging.getLogger("meridian")
@@ -35,6 +36,22 @@ def whole_seconds(ttl: float) -> int:
 
 def id_of(lease: "Lease | int") -> int:
     return lease.id if isinstance(lease, Lease) else lease
+
+
+def new_id() -> int:
+    """With an id of its own, the client also knows a lease if the answer to its grant is lost."""
+    return secrets.randbits(63) or 1
+
+
+def lease_for_write(gateway: Gateway, lease: "Lease | int", ttl: float | None) -> Steps[int]:
+    """The id of the given lease, or of a new one that expires after ``ttl``."""
+    if ttl is None:
+        return id_of(lease)
+    if id_of(lease):
+        raise InvalidArgument("a write takes either a lease or a ttl")
+    expiring = new_id()
+    yield from gateway.grant(expiring, whole_seconds(ttl), is_expiring=True)
+    return expiring
 
 
 class Closing:
@@ -78,26 +95,32 @@ class Closing:
 
 
 class Lease(Closing):
-    """A lease that is renewed after each third of its time. Only the process that has created it renews and revokes it."""
+    """A lease that is renewed after each third of its time, or else expires.
 
-    def __init__(self, gateway: Gateway, ttl: float, on_renewed: Callable[["Lease"], None] | None = None) -> None:
+    Only the process that has created it renews and revokes it.
+    """
+
+    def __init__(
+        self, gateway: Gateway, ttl: float, on_renewed: Callable[["Lease"], None] | None = None, *, renews: bool = True
+    ) -> None:
         super().__init__(gateway)
         self.ttl = whole_seconds(ttl)
         self._on_renewed = on_renewed
         self._session.ensure_open()
-        # With an id of its own, the client also knows the lease if the answer is lost.
-        self.id = secrets.randbits(63) or 1
+        self._renews = renews
+        self.id = new_id()
         self._lock = threading.Lock()
         self._ended = threading.Event()
         self._is_lost = False
         self._on_lost: list[Callback] = []
         self._waiting: set[Signal] = set()
         began = time.monotonic()
-        try:
-            self.ttl = int(gateway.write("lease/grant", {"ID": str(self.id), "TTL": str(self.ttl)})["TTL"])
-        except MeridianError as error:
-            if error.code not in ("ALREADY_APPLIED", "LEASE_EXISTS"):
-                raise
+        self.ttl = complete(gateway.grant(self.id, self.ttl, is_expiring=not renews))
+        if not renews:
+            # The session does not own this lease, so it outlasts the client.
+            self._expires = began + self.ttl
+            return
+
         if time.monotonic() - began > self.ttl / 3:
             # The search for a member has used too much of the time.
             began = time.monotonic()
@@ -122,16 +145,19 @@ class Lease(Closing):
         """Calls a function once when the lease is lost, or has been. `close` is no loss."""
         with self._lock:
             self._on_lost.append(Callback.here(callback))
+        self._notice_expiry()
         if self.is_lost:
             self._session.callbacks.submit(self, self._call_back)
 
     def wait_lost(self, timeout: float | None = None) -> bool:
         """Waits until the lease is lost or closed, and returns `is_lost`."""
+        self._notice_expiry()
         self._ended.wait(timeout)
         return self.is_lost
 
     async def wait_lost_async(self, timeout: float | None = None) -> bool:
         """The awaitable form of `wait_lost`."""
+        self._notice_expiry()
         ended = Signal()
         self._waiting.add(ended)
         try:
@@ -145,6 +171,11 @@ class Lease(Closing):
     def __repr__(self) -> str:
         return f"<Lease {self.id:x} ttl={self.ttl} lost={self.is_lost}>"
 
+    def _notice_expiry(self) -> None:
+        """A lease without renewal gets a timer only when somebody waits for its end."""
+        if not self._renews and not self._ended.is_set():
+            self._session.background.submit(self, lambda: self.is_lost, self._expires - time.monotonic() + 0.001)
+
     def _keep_alive(self, timeout: float, attempt_seconds_min: float = 0.0) -> float | None:
         """Returns when the confirmed renewal was sent; None if the lease does not exist."""
         request = Request(
@@ -153,6 +184,7 @@ class Lease(Closing):
             {"ID": str(self.id)},
             expects="result",
             is_urgent=True,
+            is_reserved=True,
             attempt_seconds_min=attempt_seconds_min,
         )
         answer = self._session.request(request, timeout)
@@ -197,7 +229,8 @@ class Lease(Closing):
                 return
             self._is_lost = True
             self._finish()
-        log.warning("lease %x is lost: %s", self.id, why)
+        if self._renews:
+            log.warning("lease %x is lost: %s", self.id, why)
         self._session.callbacks.submit(self, self._call_back)
 
     def _finish(self) -> None:
@@ -225,10 +258,9 @@ class Lease(Closing):
         self._revoke(timeout)
 
     def _revoke(self, timeout: float | None = None) -> None:
+        timeout = timeout or min(self.ttl, self._session.settings.timeout)
         try:
-            self._gateway.write(
-                "lease/revoke", {"ID": str(self.id)}, timeout or min(self.ttl, self._session.settings.timeout)
-            )
+            complete(self._gateway.write("lease/revoke", {"ID": str(self.id)}, timeout, is_reserved=True))
         except MeridianError as error:
             if error.code not in ("LEASE_NOT_FOUND", "ALREADY_APPLIED", "CLOSED") and not self._is_lost:
                 log.warning("lease %x is not revoked, and expires in %d s: %s", self.id, self.ttl, error)

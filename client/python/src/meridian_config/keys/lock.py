@@ -15,8 +15,9 @@ import time
 
 from ..awaiting import Signal
 from ..callback import Callback
-from ..errors import InvalidArgument, MeridianError, PermissionDenied, closed
-from .entry import Batch, Text, to_bytes
+from ..errors import InvalidArgument, LockTimeout, MeridianError, PermissionDenied, closed
+from ..steps import complete
+from .entry import Batch, Entry, Text, to_bytes
 from .gateway import Gateway, Range
 from .lease import Lease
 from .map import Subscription
@@ -33,20 +34,20 @@ class Lock(Lease):
     A program that was paused can act before it notices a loss. So guard writes with `held`, and give `token` to other systems.
     """
 
-    def __init__(self, gateway: Gateway, name: Text, ttl: float) -> None:
+    def __init__(self, gateway: Gateway, name: Text, ttl: float, value: Text = b"") -> None:
         """Joins the queue. Use `Keys.lock`."""
-        if not (encoded := to_bytes(name)):
-            raise InvalidArgument("the name of a lock cannot be empty")
-        self._name = encoded.decode(errors="backslashreplace")
-        self._queue = Watch(gateway, Range.of_prefix(encoded + b"/"), KEYS_MAX)
+        prefix = queue_prefix(name, "a lock")
+        self._name = prefix[:-1].decode(errors="backslashreplace")
+        self._queue = Watch(gateway, Range.of_prefix(prefix), KEYS_MAX)
+        self._holder: Entry | None = None
         # None until the map has reached the revision of the own key.
         self._is_first: bool | None = None
         self._moved = threading.Event()
         super().__init__(gateway, ttl)
 
-        self.key = b"%s/%x" % (encoded, self.id)
+        self.key = b"%s%x" % (prefix, self.id)
         try:
-            self.token = gateway.put(self.key, b"", self.id)
+            self.token = complete(gateway.put(self.key, value, self.id))
             """The fencing token: a revision that is higher than that of each earlier holder."""
             self._queue.begin()
             self._queue.map.subscribe(Subscription(Callback(self._look, None, "")), initial=False)
@@ -71,7 +72,8 @@ class Lock(Lease):
             return
 
         own = queue.get(self.key)
-        is_first = all(entry.create_revision >= self.token for entry in queue.values())
+        self._holder = min(queue.values(), key=lambda entry: entry.create_revision, default=None)
+        is_first = self._holder is None or self._holder.create_revision >= self.token
         # A restore can bring an earlier holder back.
         if own is None or own.create_revision != self.token or (self._is_first and not is_first):
             self._lose(f"its key in the queue of the lock {self._name!r} was deleted, or the cluster was restored")
@@ -121,6 +123,13 @@ class Lock(Lease):
             if not is_held:
                 await self.close_async()
 
+    def _timed_out(self, timeout: float | None) -> LockTimeout:
+        message = f"the lock {self._name!r} is still held by another program after {timeout} s"
+        if (holder := self._holder) is not None and not holder.lease:
+            problem = f"the lock {self._name!r} is still blocked after {timeout} s"
+            message = f"{problem} by the key {holder.name!r}, which has no lease: delete it, or use another name"
+        return LockTimeout(message, code="LOCK_TIMEOUT")
+
     def _finish(self) -> None:
         super()._finish()
         self._queue.close()
@@ -128,6 +137,13 @@ class Lock(Lease):
         if not self._is_closed:
             # Members can keep a lease longer than this program trusts it, and its key would block the queue.
             self._session.background.submit((self, "revoke"), self._revoke)
+
+
+def queue_prefix(name: Text, what: str) -> bytes:
+    """The prefix of the keys that wait for a name."""
+    if not (encoded := to_bytes(name)):
+        raise InvalidArgument(f"the name of {what} cannot be empty")
+    return encoded + b"/"
 
 
 def _deadline(timeout: float | None) -> float:

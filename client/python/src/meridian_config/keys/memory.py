@@ -2,6 +2,7 @@
 
 import base64
 import operator
+import time
 from collections.abc import Callable
 from typing import Any
 
@@ -10,7 +11,7 @@ from .gateway import Range
 
 Message = dict[str, Any]
 
-# Leases of a test end only when they are closed.
+# Nothing renews the leases of a test, so those that should be renewed last until they are closed.
 _TTL_SECONDS = 1_000_000
 _FIELDS = {"MOD": "mod_revision", "CREATE": "create_revision", "VERSION": "version", "LEASE": "lease"}
 _OPERATORS = {"EQUAL": operator.eq, "NOT_EQUAL": operator.ne, "LESS": operator.lt, "GREATER": operator.gt}
@@ -24,6 +25,16 @@ class MemoryKeys:
         self.events: list[tuple[bytes, Message]] = []
         self._entries: dict[bytes, Message] = {}
         self._leases: set[str] = set()
+        self._expiries: dict[str, float] = {}
+
+    def grant_expiring(self, body: Message) -> Message:
+        """Grants a lease that `expire` ends after its time."""
+        self._expiries[body["ID"]] = time.monotonic() + int(body["TTL"])
+        return self.answer("lease/grant", body) | {"TTL": body["TTL"]}
+
+    def expire(self) -> None:
+        for lease in [lease for lease, expiry in self._expiries.items() if expiry <= time.monotonic()]:
+            self.answer("lease/revoke", {"ID": lease})
 
     def answer(self, path: str, body: Message) -> Message:
         """``path`` is without the version of the API. All writes of a request have one revision."""
@@ -48,9 +59,17 @@ class MemoryKeys:
         return operations[path](body)
 
     def _range(self, body: Message) -> Message:
-        """One page has all keys."""
         entries = self._entries_at(body["revision"]) if body.get("revision") else self._entries
-        return {"kvs": [entries[key] for key in _keys(entries, body)]}
+        found = [entries[key] for key in _keys(entries, body)]
+        if body.get("count_only"):
+            return {"count": len(found)}
+
+        if target := body.get("sort_target"):
+            found.sort(key=lambda entry: _sort_key(entry, target), reverse=body["sort_order"] == "DESCEND")
+        kvs = [
+            entry | {"value": ""} if body.get("keys_only") else entry for entry in found[: body.get("limit") or None]
+        ]
+        return {"kvs": kvs, "count": len(found), "more": len(kvs) < len(found)}
 
     def _entries_at(self, revision: int) -> dict[bytes, Message]:
         if revision > self.revision:
@@ -74,14 +93,15 @@ class MemoryKeys:
         key, revision = base64.b64decode(body["key"]), self.revision + 1
         before = self._entries.get(key, {"create_revision": revision, "version": 0})
         numbers = {"create_revision": before["create_revision"], "version": before["version"] + 1}
-        self._entries[key] = body | numbers | {"mod_revision": revision}
-        self.events.append((key, {"kv": self._entries[key]}))
+        previous, self._entries[key] = self._entries.get(key), body | numbers | {"mod_revision": revision}
+        self.events.append((key, {"kv": self._entries[key], "prev_kv": previous}))
         return {}
 
     def _delete(self, keys: list[bytes]) -> Message:
         for key in keys:
-            deleted = {"key": self._entries.pop(key)["key"], "mod_revision": self.revision + 1}
-            self.events.append((key, {"type": "DELETE", "kv": deleted}))
+            previous = self._entries.pop(key)
+            deleted = {"key": previous["key"], "mod_revision": self.revision + 1}
+            self.events.append((key, {"type": "DELETE", "kv": deleted, "prev_kv": previous}))
         return {"deleted": len(keys)}
 
     def _transaction(self, body: Message) -> Message:
@@ -107,7 +127,12 @@ class MemoryKeys:
 
     def _revoke(self, body: Message) -> Message:
         self._leases.discard(body["ID"])
+        self._expiries.pop(body["ID"], None)
         return self._delete([key for key, entry in self._entries.items() if entry.get("lease") == body["ID"]])
+
+
+def _sort_key(entry: Message, target: str) -> Any:
+    return int(entry[_FIELDS[target]]) if target in _FIELDS else base64.b64decode(entry[target.lower()])
 
 
 def _keys(entries: dict[bytes, Message], body: Message) -> list[bytes]:

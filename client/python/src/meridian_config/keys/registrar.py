@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 
 from ..errors import MeridianError, PermissionDenied, Unavailable
 from ..members import requested_pause
+from ..steps import complete
 from .claim import Claim
 from .claim_watch import Changes, ClaimWatch
 from .gateway import Gateway
@@ -155,7 +156,7 @@ class Registrar:
         try:
             steps = [(claim, owner := claim.owner, self._lease((owner._ttl, b""))) for claim in claims]
             operations = [claim.operation(owner, lease) for claim, owner, lease in steps]
-            responses = self._gateway.write("kv/txn", {"success": operations})["responses"]
+            responses = complete(self._gateway.write("kv/txn", {"success": operations}))["responses"]
         except MeridianError as error:
             if _is_transient(error) or (error.status == 401 and claims[0].owner._is_attempted.is_set()):
                 raise
@@ -193,7 +194,7 @@ class Registrar:
         """For a token that may not read the key. Only a lease of its own can remove such a key without a comparison."""
         owner = claim.owner
         lease = self._lease((owner._ttl, claim.keys.key))
-        self._gateway.put(claim.keys.key, owner._value, lease.id)
+        complete(self._gateway.put(claim.keys.key, owner._value, lease.id))
         if not claim.is_blind:
             log.warning("%s: without the permission `read`, a deleted or replaced key is not noticed", claim.keys)
         claim.is_blind = True
@@ -207,7 +208,7 @@ class Registrar:
             lease.close()
         try:
             for number in () if claim.is_blind else list(claim.leases):
-                self._gateway.write("kv/txn", claim.removal(number))
+                complete(self._gateway.write("kv/txn", claim.removal(number)))
         except MeridianError as error:
             if _is_transient(error):
                 raise

@@ -1,20 +1,34 @@
 """The operations on keys."""
 
-from collections.abc import AsyncIterator, Callable, Iterable, Iterator
+import contextlib
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
 from ..awaiting import awaitable, in_thread
 from ..callback import Callback
-from ..errors import InvalidArgument, LockTimeout, MeridianError
+from ..errors import InvalidArgument, MeridianError
 from ..settings import Folder, known_options
+from ..steps import Steps, blocking, complete_async
+from .election import Election
 from .entry import Batch, Entry, Swap, Text
-from .gateway import PAGE_SIZE, Gateway, Page, Range, applied_at, first_entry, revision_of
+from .gateway import (
+    PAGE_SIZE,
+    Gateway,
+    Pages,
+    Range,
+    applied_at,
+    checked_revision,
+    first_entry,
+    revision_of,
+    revision_to_read,
+)
 from .history import KeyHistory
 from .key_watch import BatchQueue, KeyWatch
-from .lease import Lease, id_of
+from .lease import Lease, lease_for_write
 from .live import LiveKeys
 from .lock import Lock
 from .map import Subscription
+from .ranges import Count, GetRange, Order, RangeResult, range_message, range_result
 from .registration import Registration
 from .transaction import Compare, Get, Operation, Put, TransactionResult, request_of, result_of
 from .watch import KEYS_MAX, Watch
@@ -36,80 +50,161 @@ class Keys:
         self._session = session
         self._gateway = Gateway(session)
 
+    @blocking
     @known_options
-    def get(self, key: Text, *, revision: int | None = None) -> Entry | None:
+    def get(self, key: Text, *, revision: int | None = None) -> Steps[Entry | None]:
         """The entry of a key, now or at a revision; None if it does not exist. Raises `RevisionError`."""
-        return first_entry(self._gateway.read(Range.of_key(key).message() | {"revision": _to_read(revision)}).json())
+        return self._get(key, revision)
 
     get_async = awaitable(get)
 
-    def current_revision(self, prefix: Text) -> int:
+    def _get(self, key: Text, revision: int | None) -> Steps[Entry | None]:
+        answer = yield from self._gateway.read(Range.of_key(key).message() | {"revision": revision_to_read(revision)})
+        return first_entry(answer.json())
+
+    @blocking
+    @known_options
+    def range(
+        self,
+        prefix: Text | None = None,
+        *,
+        start: Text | None = None,
+        end: Text | None = None,
+        limit: int | None = None,
+        order: Order = "key",
+        descending: bool = False,
+        keys_only: bool = False,
+        revision: int | None = None,
+    ) -> Steps[RangeResult]:
+        """Reads the keys with a prefix, or those from ``start`` to before ``end``, with one request.
+
+        ``order`` names a field of `Entry`, and ``keys_only`` leaves the values empty. `list` reads a prefix of any size.
+        """
+        read = GetRange(
+            prefix,
+            start=start,
+            end=end,
+            limit=limit,
+            order=order,
+            descending=descending,
+            keys_only=keys_only,
+            revision=revision,
+        )
+        answer = (yield from self._gateway.read(range_message(read))).json()
+        return range_result(answer, revision or revision_of(answer))
+
+    range_async = awaitable(range)
+
+    @blocking
+    @known_options
+    def count(
+        self,
+        prefix: Text | None = None,
+        *,
+        start: Text | None = None,
+        end: Text | None = None,
+        revision: int | None = None,
+    ) -> Steps[int]:
+        """The number of keys with a prefix, or from ``start`` to before ``end``."""
+        answer = yield from self._gateway.read(range_message(Count(prefix, start=start, end=end, revision=revision)))
+        return int(answer.json().get("count", 0))
+
+    count_async = awaitable(count)
+
+    @blocking
+    def current_revision(self, prefix: Text) -> Steps[int]:
         """The revision of the tenant, at which you can read and after which you can watch.
 
         The key or prefix only has to be one that the program may read.
         """
-        return revision_of(self._gateway.read(Range(Range.of_prefix(prefix).key).message()).json())
+        return revision_of((yield from self._gateway.read(Range(Range.of_prefix(prefix).key).message())).json())
 
     current_revision_async = awaitable(current_revision)
 
-    def history(self, key: Text) -> KeyHistory:
+    @blocking
+    def history(self, key: Text) -> Steps[KeyHistory]:
         """The versions and deletions of a key that were not compacted, the newest first."""
-        return KeyHistory(self._gateway, Range.of_key(key))
+        return KeyHistory(self._gateway, Range.of_key(key))._begin()
 
     history_async = awaitable(history)
 
+    @blocking
     @known_options
-    def put(self, key: Text, value: Text, lease: Lease | int = 0) -> int:
-        """Writes a key and returns the revision. With a lease, the key ends with it."""
-        return self._gateway.put(key, value, id_of(lease))
+    def put(self, key: Text, value: Text, lease: Lease | int = 0, *, ttl: float | None = None) -> Steps[int]:
+        """Writes a key and returns the revision. With a lease, the key ends with it.
+
+        With ``ttl`` instead, it expires after these seconds, whether or not the client still runs.
+        """
+        return (yield from self._gateway.put(key, value, (yield from lease_for_write(self._gateway, lease, ttl))))
 
     put_async = awaitable(put)
 
-    def delete(self, key: Text) -> int:
+    @blocking
+    def delete(self, key: Text) -> Steps[int]:
         """Deletes a key. Returns 1 if it existed, and otherwise 0."""
         return self._delete(Range.of_key(key))
 
     delete_async = awaitable(delete)
 
-    def delete_prefix(self, prefix: Text) -> int:
+    @blocking
+    def delete_prefix(self, prefix: Text) -> Steps[int]:
         """Deletes all keys with a prefix, and returns their number."""
         return self._delete(Range.to_delete(prefix))
 
     delete_prefix_async = awaitable(delete_prefix)
 
-    def _delete(self, keys: Range) -> int:
+    def _delete(self, keys: Range) -> Steps[int]:
         self._session.ensure_open()
         try:
-            return int(self._gateway.write("kv/deleterange", keys.message()).get("deleted", 0))
+            return int((yield from self._gateway.write("kv/deleterange", keys.message())).get("deleted", 0))
         except MeridianError as error:
             revision = applied_at(error)
-        return max(0, self._gateway.count(keys, revision - 1) - self._gateway.count(keys, revision))
+        before = yield from self._gateway.count(keys, revision - 1)
+        return max(0, before - (yield from self._gateway.count(keys, revision)))
 
+    @blocking
     @known_options
-    def compare_and_swap(self, key: Text, expected_revision: int, value: Text, lease: Lease | int = 0) -> Swap:
+    def compare_and_swap(
+        self, key: Text, expected_revision: int, value: Text, lease: Lease | int = 0, *, ttl: float | None = None
+    ) -> Steps[Swap]:
         """Writes a key only if its last change has this revision. Zero means that the key must not exist."""
         unchanged = Compare.revision(key, "==", expected_revision)
+        lease = yield from lease_for_write(self._gateway, lease, ttl)
         try:
-            result = self.transaction(when=[unchanged], then=[Put(key, value, lease), Get(key)])
+            result = yield from self._transaction([unchanged], [Put(key, value, lease), Get(key)], [])
         except MeridianError as error:
             # The answer to a failed comparison is empty and always kept. So the lost one was that of a success.
-            return Swap(True, self.get(key, revision=applied_at(error)))
-        return Swap(result.succeeded, result.entries[0] if result.succeeded else self.get(key))
+            return Swap(True, (yield from self._get(key, applied_at(error))))
+        if result.succeeded:
+            return Swap(True, result.entries[0])
+
+        if ttl is not None:
+            # Unused leases would count towards the tenant's limit until they expire, which is also the fallback.
+            with contextlib.suppress(MeridianError):
+                yield from self._gateway.write("lease/revoke", {"ID": str(lease)})
+        return Swap(False, (yield from self._get(key, None)))
 
     compare_and_swap_async = awaitable(compare_and_swap)
 
+    @blocking
     @known_options
     def transaction(
         self, *, when: Iterable[Compare] = (), then: Iterable[Operation] = (), otherwise: Iterable[Operation] = ()
-    ) -> TransactionResult:
+    ) -> Steps[TransactionResult]:
         """Runs the operations ``then`` if all conditions hold, and ``otherwise`` if not, atomically and in one revision.
 
         If it had to be repeated and the members have not kept its first answer, the error has the code ``ALREADY_APPLIED``.
         """
-        self._session.ensure_open()
-        return result_of(self._gateway.write("kv/txn", request_of(when, then, otherwise)))
+        return self._transaction(when, tuple(then), tuple(otherwise))
 
     transaction_async = awaitable(transaction)
+
+    def _transaction(
+        self, when: Iterable[Compare], then: Sequence[Operation], otherwise: Sequence[Operation]
+    ) -> Steps[TransactionResult]:
+        self._session.ensure_open()
+        answer = yield from self._gateway.write("kv/txn", request_of(when, then, otherwise))
+        return result_of(answer, then, otherwise)
 
     @known_options
     def list(self, prefix: Text, page_size: int = PAGE_SIZE, *, revision: int | None = None) -> Iterator[Entry]:
@@ -122,14 +217,14 @@ class Keys:
     ) -> AsyncIterator[Entry]:
         """The form of `list` for ``async for``."""
         pages = self._pages(prefix, page_size, revision)
-        while (page := await in_thread(lambda: next(pages, None))) is not None:
+        while (page := await complete_async(pages.read())) is not None:
             for entry in page.entries:
                 yield entry
 
-    def _pages(self, prefix: Text, size: int, revision: int | None) -> Iterator[Page]:
+    def _pages(self, prefix: Text, size: int, revision: int | None) -> Pages:
         if size < 1:
             raise InvalidArgument("page_size must be at least 1")
-        return self._gateway.pages(Range.of_prefix(prefix), size, revision=_to_read(revision))
+        return Pages(self._gateway, Range.of_prefix(prefix), size, revision=revision_to_read(revision))
 
     @known_options
     def watch(self, key: Text, *, on_change: OnChange = None, cache: Folder = None) -> LiveKeys:
@@ -171,16 +266,21 @@ class Keys:
         self._session.watch(watch)
         return LiveKeys(watch)
 
-    def watch_after(self, key: Text, revision: int) -> KeyWatch:
-        """The changes of a key after a revision: that of the last processed batch, or of a read. It does not block."""
-        return self._watch_after(Range.of_key(key), revision)
+    @known_options
+    def watch_after(self, key: Text, revision: int, *, previous: bool = False) -> KeyWatch:
+        """The changes of a key after a revision: that of the last processed batch, or of a read. It does not block.
 
-    def watch_prefix_after(self, prefix: Text, revision: int) -> KeyWatch:
+        With ``previous``, events also have the entry that they replace, unless it was compacted.
+        """
+        return self._watch_after(Range.of_key(key), revision, previous)
+
+    @known_options
+    def watch_prefix_after(self, prefix: Text, revision: int, *, previous: bool = False) -> KeyWatch:
         """The same as `watch_after` for all keys with a prefix."""
-        return self._watch_after(Range.of_prefix(prefix), revision)
+        return self._watch_after(Range.of_prefix(prefix), revision, previous)
 
-    def _watch_after(self, keys: Range, revision: int) -> KeyWatch:
-        queue = BatchQueue(self._gateway, keys, _checked(revision, 0))
+    def _watch_after(self, keys: Range, revision: int, has_previous: bool) -> KeyWatch:
+        queue = BatchQueue(self._gateway, keys, checked_revision(revision, 0), has_previous=has_previous)
         self._session.watch(queue)
         return KeyWatch(queue)
 
@@ -192,7 +292,7 @@ class Keys:
         """
         lock = Lock(self._gateway, name, ttl)
         if not lock._acquire(timeout):
-            raise _timed_out(name, timeout)
+            raise lock._timed_out(timeout)
         return lock
 
     @known_options
@@ -200,7 +300,7 @@ class Keys:
         """The awaitable form of `lock`. A cancellation leaves the queue."""
         lock = await in_thread(lambda: Lock(self._gateway, name, ttl), closes=True)
         if not await lock._acquire_async(timeout):
-            raise _timed_out(name, timeout)
+            raise lock._timed_out(timeout)
         return lock
 
     @known_options
@@ -215,13 +315,22 @@ class Keys:
         lock = await in_thread(lambda: Lock(self._gateway, name, ttl), closes=True)
         return lock if await lock._acquire_async(0) else None
 
-    def lease(self, ttl: float) -> Lease:
-        """A lease that renews itself until it is closed. It expires ``ttl`` seconds after the program has ended."""
-        return Lease(self._gateway, ttl)
+    def election(self, name: Text) -> Election:
+        """An election, which etcd's clients can share. Nothing is sent yet."""
+        return Election(self._gateway, name)
 
-    async def lease_async(self, ttl: float) -> Lease:
+    @known_options
+    def lease(self, ttl: float, *, renew: bool = True) -> Lease:
+        """A lease that renews itself until it is closed. It expires ``ttl`` seconds after the program has ended.
+
+        With ``renew=False``, it expires ``ttl`` seconds from now, and closing the client does not revoke it.
+        """
+        return Lease(self._gateway, ttl, renews=renew)
+
+    @known_options
+    async def lease_async(self, ttl: float, *, renew: bool = True) -> Lease:
         """The awaitable form of `lease`."""
-        return await in_thread(lambda: self.lease(ttl), closes=True)
+        return await in_thread(lambda: self.lease(ttl, renew=renew), closes=True)
 
     @known_options
     def register(self, key: Text, value: Text, ttl: float = 10) -> Registration:
@@ -235,18 +344,3 @@ class Keys:
     async def register_async(self, key: Text, value: Text, ttl: float = 10) -> Registration:
         """The awaitable form of `register`."""
         return await in_thread(lambda: self.register(key, value, ttl), closes=True)
-
-
-def _checked(revision: int, least: int) -> int:
-    if not isinstance(revision, int) or not least <= revision < 2**63 - 1:
-        raise InvalidArgument(f"the revision must be a whole number of at least {least}")
-    return revision
-
-
-def _to_read(revision: int | None) -> int:
-    """For members, zero means the current revision."""
-    return 0 if revision is None else _checked(revision, 1)
-
-
-def _timed_out(name: Text, timeout: float | None) -> LockTimeout:
-    return LockTimeout(f"the lock {name!r} is still held by another program after {timeout} s", code="LOCK_TIMEOUT")

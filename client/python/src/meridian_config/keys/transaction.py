@@ -1,6 +1,6 @@
 """The parts of a transaction, and its result."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal, Self
 
@@ -8,6 +8,7 @@ from ..errors import InvalidArgument
 from .entry import Entry, Text
 from .gateway import Range, encode, first_entry, put_message, revision_of
 from .lease import Lease, id_of
+from .ranges import Count, GetRange, RangeResult, range_message, range_result
 
 Operator = Literal["==", "!=", "<", ">"]
 
@@ -62,13 +63,21 @@ class Delete:
 
 
 @dataclass(frozen=True)
+class DeleteRange:
+    """Deletes the keys from ``start`` to before ``end``."""
+
+    start: Text
+    end: Text
+
+
+@dataclass(frozen=True)
 class Get:
     """Reads a key, as the earlier operations have left it."""
 
     key: Text
 
 
-Operation = Put | Delete | Get
+Operation = Put | Delete | DeleteRange | Get | GetRange | Count
 
 
 @dataclass(frozen=True)
@@ -82,6 +91,8 @@ class TransactionResult:
     """One for each `Get` that has run; None for an absent key."""
     deleted: int
     """The number of deleted keys."""
+    ranges: tuple[RangeResult, ...] = ()
+    """One for each `GetRange` and `Count` that has run."""
 
     def __bool__(self) -> bool:
         return self.succeeded
@@ -103,11 +114,22 @@ def _message_of(operation: Operation) -> dict[str, Any]:
             return {"request_delete_range": (Range.to_delete(key) if prefix else Range.of_key(key)).message()}
         case Get(key):
             return {"request_range": Range.of_key(key).message()}
-    raise TypeError(f"an operation is a Put, Delete or Get, not {type(operation).__name__}")
+        case DeleteRange(start, end):
+            return {"request_delete_range": Range.between(start, end).message()}
+        case GetRange() | Count():
+            return {"request_range": range_message(operation)}
+    raise TypeError(
+        f"an operation is a Put, Delete, DeleteRange, Get, GetRange or Count, not {type(operation).__name__}"
+    )
 
 
-def result_of(answer: dict[str, Any]) -> TransactionResult:
-    responses = answer.get("responses", ())
-    entries = tuple(first_entry(one["response_range"]) for one in responses if "response_range" in one)
-    deleted = sum(int(one.get("response_delete_range", {}).get("deleted", 0)) for one in responses)
-    return TransactionResult(bool(answer.get("succeeded")), revision_of(answer), entries, deleted)
+def result_of(answer: dict[str, Any], then: Sequence[Operation], otherwise: Sequence[Operation]) -> TransactionResult:
+    has_succeeded, revision = bool(answer.get("succeeded")), revision_of(answer)
+    entries, ranges, deleted = [], [], 0
+    for operation, response in zip(then if has_succeeded else otherwise, answer.get("responses", ()), strict=False):
+        if isinstance(operation, Get):
+            entries.append(first_entry(response["response_range"]))
+        elif isinstance(operation, GetRange | Count):
+            ranges.append(range_result(response["response_range"], operation.revision or revision))
+        deleted += int(response.get("response_delete_range", {}).get("deleted", 0))
+    return TransactionResult(has_succeeded, revision, tuple(entries), deleted, tuple(ranges))

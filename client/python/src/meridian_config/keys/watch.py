@@ -9,8 +9,8 @@ from ..pulse import ANSWER_SECONDS
 from ..request import older_copy
 from ..status import State
 from .cached import CachedKeys
-from .entry import Entry, ResetReason
-from .gateway import Gateway, Range
+from .entry import Entry, KeyEvent, ResetReason
+from .gateway import Gateway, Pages, Range
 from .key_stream import KeyStream
 from .map import KeyMap
 
@@ -84,7 +84,7 @@ class Watch(KeyStream):
     def load(self, reason: str, timeout: float | None = None) -> None:
         """Replaces the map by the present keys."""
         entries: dict[bytes, Entry] = {}
-        for page in self._gateway.pages(self.keys, timeout=timeout, allows_stale=not self.map.revision):
+        for page in Pages(self._gateway, self.keys, timeout=timeout, allows_stale=not self.map.revision):
             self._check_size(len(entries) + max(page.remaining, len(page.entries)))
             entries |= {entry.key: entry for entry in page.entries}
         if page.origin.is_cut_off() and self._cache is not None:
@@ -129,11 +129,12 @@ class Watch(KeyStream):
             self._reason, why = ResetReason.RESTORED, "the cluster has another history"
         log.warning("%s: %s; the keys are read again", self.keys, why)
 
-    def _changed(self, revision: int, changes: list[tuple[bytes, Entry | None]]) -> None:
-        if not changes:
+    def _changed(self, revision: int, events: list[KeyEvent]) -> None:
+        if not events:
             self.map.advance(revision)
             return
 
+        changes = [(event.key, event.entry) for event in events]
         growth = sum((entry is not None) - (key in self.map.entries) for key, entry in changes)
         self._check_size(len(self.map.entries) + growth)
         self.map.apply(revision, changes)
