@@ -3,6 +3,7 @@
 import math
 import statistics
 from collections.abc import Callable
+from functools import partial
 
 from drivers import CLIENTS
 from measurements import AT_ONCE, PAUSE_SECONDS, Dose, Sample
@@ -20,9 +21,9 @@ def _rates(figure: str, pair: Pair) -> str:
     return f"{ours:,.0f} / {theirs:,.0f}" + (f" = **{ours / theirs:.2f}**" if theirs else "")
 
 
-def _catch_up(samples: list[Sample]) -> str:
+def _catch_up(samples: list[Sample], dose: Dose) -> str:
     seconds = _median("catch_up_seconds", samples)
-    return "never" if math.isinf(seconds) else f"{seconds:.1f} s"
+    return f"over {dose.seconds_after_pause:g} s" if math.isinf(seconds) else f"{seconds:.1f} s"
 
 
 def _both(show: Callable[[list[Sample]], object]) -> Callable[[Pair], str]:
@@ -45,7 +46,9 @@ def markdown(results: dict[str, Pair], dose: Dose) -> str:
     }
     if dose.has_pause:
         rows |= {
-            f"catch-up after the leader pauses for {PAUSE_SECONDS:g} s, at half capacity": _both(_catch_up),
+            f"catch-up after the leader pauses for {PAUSE_SECONDS:g} s, at half capacity": _both(
+                partial(_catch_up, dose=dose)
+            ),
             "- failed gets around the pause": _total("pause_failed"),
             "- the SDK keeps its lock": lambda pair: f"{sum(run.is_lock_kept for run in pair[0])} of {dose.runs} runs",
         }

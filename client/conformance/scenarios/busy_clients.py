@@ -54,7 +54,7 @@ def expect_success(answer: dict[str, Any], total: int, what: str) -> None:
     expect((answer["succeeded"], answer["failed"], answer["failure"]), (total, 0, None), f"results of {what}")
 
 
-@scenario(190, title="steady calls while the leader pauses", seconds=20, is_costly=True)
+@scenario(190, title="steady calls while the leader pauses", seconds=15, is_costly=True, runs_alone=True)
 def paused_leader(run: Run) -> None:
     cluster = run.own_cluster(3, has_relays=False, certificates=run.scratch / "tls")
     service, leader = Service(run, cluster, cluster.store), cluster.leader()
@@ -187,7 +187,5 @@ def bursts_with_http1(run: Run) -> None:
     start_nginx(run, cluster.endpoints, cluster.endpoints, f"listen 127.0.0.1:{port} ssl; {tls}")
     adapter = start(run, f"https://127.0.0.1:{port}/member", calls.token)
 
-    # The Rust client needs gRPC for keys.
-    if run.language.name != "rust":
-        calls.of_keys(adapter, _HTTP1_CONNECTIONS_MAX)
+    calls.of_keys(adapter, _HTTP1_CONNECTIONS_MAX)
     calls.of_configuration(adapter, _HTTP1_CONNECTIONS_MAX)
