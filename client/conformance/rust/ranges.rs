@@ -1,7 +1,7 @@
 //! Ranges, counts and transactions.
 
 use meridian_client::{
-    Client, Compare, Delete, Error, Keys, Op, OpAnswer, Order, Put, Range, RangeResult, SortBy,
+    Client, Compare, Delete, Error, Keys, Op, OpAnswer, Order, Put, Range, RangeResult, SortBy, Txn,
 };
 use serde_json::{Value, json};
 
@@ -63,7 +63,7 @@ pub async fn transaction(
 ) -> Result<Value, Error> {
     let branch = |name: &str| command[name].as_array().into_iter().flatten();
     let mut txn = client.txn();
-    txn = conditions.into_iter().fold(txn, |txn, condition| txn.when(condition));
+    txn = conditions.into_iter().fold(txn, Txn::when);
     txn = branch("then").fold(txn, |txn, given| txn.then(operation(given)));
     txn = branch("otherwise").fold(txn, |txn, given| txn.otherwise(operation(given)));
     let done = txn.await?;
