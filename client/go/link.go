@@ -18,15 +18,15 @@ type traffic int
 const (
 	// callTraffic passes the admission queue, and draws on the retry budget.
 	callTraffic traffic = iota
-	// controlTraffic consists of the small requests that keep leases and watches alive.
+	// controlTraffic consists of the small requests that keep leases, watches and reports current.
 	controlTraffic
 	// streamTraffic includes the probes of members.
 	streamTraffic
 )
 
 const (
-	// controlConnectionsMax leaves 10 of 64 connections for streams, which need one each.
-	controlConnectionsMax = 6
+	// controlConnectionsMax leaves 8 of 64 connections for streams, which need one each.
+	controlConnectionsMax = 8
 	// pingAfter is the silence after which an HTTP/2 connection is checked. It is longer than a
 	// heartbeat, so a connection with a stream needs no pings.
 	pingAfter = 1500 * time.Millisecond
@@ -109,11 +109,21 @@ func (l *link) roundTrip(call *http.Request, class traffic) (*http.Response, err
 		transport = l.multiplexed
 	}
 	response, err := transport.RoundTrip(call)
-	if err == nil {
-		now := time.Now()
-		l.lastAnswer.Store(&now)
+	if err != nil {
+		return nil, withCause(call.Context(), err)
 	}
-	return response, err
+	now := time.Now()
+	l.lastAnswer.Store(&now)
+	return response, nil
+}
+
+// withCause replaces the error of a cancelled context by its cause. net/http does that only for
+// HTTP/1.1, and a silent member must not look like a cancellation by the caller.
+func withCause(ctx context.Context, err error) error {
+	if err == context.Canceled && ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
 }
 
 func (l *link) hasAnsweredWithin(period time.Duration) bool {

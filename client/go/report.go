@@ -223,7 +223,7 @@ func (r *reporter) send(ctx context.Context, applications map[string][]reportedD
 		path := "/v1/applications/" + url.PathEscape(application) + "/instances/" + url.PathEscape(options.Instance)
 		call := jsonRequest(http.MethodPut, path, report)
 		call.headers.Set(processHeader, r.client.process)
-		call.expects = "interval_seconds"
+		call.expects, call.class = "interval_seconds", controlTraffic
 		found, problem := r.client.members.do(ctx, call)
 		if problem != nil {
 			err = problem

@@ -126,7 +126,7 @@ func (s *stream) Read(buffer []byte) (int, error) {
 	if err != nil && !isCancelled(s.ctx) {
 		s.leave()
 	}
-	return count, err
+	return count, withCause(s.ctx, err)
 }
 
 // feed lets the data of the stream keep a pulse alive, beginning with the last one.

@@ -150,6 +150,13 @@ func TestFrozenConnectionIsReplacedButACancelledCallKeepsIt(t *testing.T) {
 		t.Errorf("after a cancellation: %v, %d connections", err, member.connections.Load())
 	}
 
+	silent, giveUp := context.WithCancelCause(t.Context())
+	time.AfterFunc(20*time.Millisecond, func() { giveUp(errSilent) })
+	_, err := member.client.members.open(silent, jsonRequest(http.MethodPost, "/", keyRange{Key: []byte("held")}))
+	if !errors.Is(err, errSilent) {
+		t.Errorf("the error of a silent member: %v", err)
+	}
+
 	member.frozenUpTo.Store(1)
 	if _, err := kv.Get(t.Context(), "free"); err != nil || member.connections.Load() != 2 {
 		t.Errorf("after the connection froze: %v, %d connections", err, member.connections.Load())

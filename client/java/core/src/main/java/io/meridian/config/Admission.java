@@ -24,7 +24,7 @@ final class Admission {
     }
   }
 
-  static final int CALLS_MAX = 48;
+  static final int CALLS_MAX = 56;
   static final int WAITING_MAX = 65_536;
 
   private final Set<Runnable> waiting = new LinkedHashSet<>();

@@ -45,8 +45,8 @@ final class Members implements AutoCloseable {
     volatile Deadline lastAnswer = Deadline.after(-REQUEST_MILLIS);
   }
 
-  /** The reserved requests in flight to a member. With the calls, this leaves 10 of 64 connections for streams. */
-  static final int RESERVED_MAX = 6;
+  /** The reserved requests in flight to a member. With the calls, they need at most 64 connections. */
+  static final int RESERVED_MAX = 8;
 
   /** The time limit of a request with all its attempts. */
   static final long REQUEST_MILLIS = 10_000;
@@ -404,7 +404,8 @@ final class Members implements AutoCloseable {
           }
         }
         if (error.isOwn() || error.isLasting()) {
-          throw request.isWrite() && error.getCause() instanceof AnswerTooLarge ? error.withUnknownOutcome() : error;
+          boolean isUnknown = error.isOwn() ? mayBeApplied : request.isWrite() && error.getCause() instanceof AnswerTooLarge;
+          throw isUnknown ? error.withUnknownOutcome() : error;
         }
         mayBeApplied |= request.isWrite() && error.status() != 429;
         long requested = request.repetition() == Request.Repetition.URGENT ? 0 : rotation.requestedPauseMillis();
@@ -466,7 +467,7 @@ final class Members implements AutoCloseable {
         Thread.currentThread().interrupt();
       }
     }
-    throw new MeridianException(MeridianException.UNAVAILABLE, settings.endpoints().get(member) + " does not answer earlier renewals");
+    throw new MeridianException(MeridianException.UNAVAILABLE, settings.endpoints().get(member) + " does not answer earlier requests");
   }
 
   /** Names all addresses, because a wrong one is the most frequent reason. */

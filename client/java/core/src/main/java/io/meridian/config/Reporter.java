@@ -125,7 +125,7 @@ final class Reporter implements Runnable {
     try {
       Request request = Request.json("PUT", path, report).with(PROCESS, client.process()).expecting("");
       request = hasSucceeded ? request.with("Meridian-Exit-Code", "0") : request;
-      Map<String, String> advice = Json.membersOrNone(client.members().send(request, millis).body());
+      Map<String, String> advice = Json.membersOrNone(client.members().send(request.reserved(), millis).body());
       synchronized (this) {
         if (documents.isEmpty()) {
           reported.remove(application);

@@ -12,7 +12,7 @@ import java.util.stream.Collectors;
  *
  * @param field identifies a successful answer of an older agent, which has no header for this: the name of a field of its JSON; empty
  *     for any object; null if only the headers count
- * @param isReserved whether it keeps a lease or a watch alive, and therefore never waits behind calls
+ * @param isReserved whether it keeps a lease, a watch or a report current, and therefore never waits behind calls
  */
 record Request(
     String method, String path, Map<String, String> headers, byte[] body, String field, Repetition repetition, boolean isReserved) {
