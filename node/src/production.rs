@@ -9,14 +9,15 @@ use meridian_domain::access::principal::Binding;
 use meridian_domain::access::role::{Assignment, ROOT};
 use meridian_domain::access::scope::Scope;
 use meridian_domain::access::user::{self, User};
-use meridian_domain::access::{administrators, environments};
+use meridian_domain::access::{Action, administrators, environments, query};
 use meridian_domain::backup::BackupState;
 use meridian_domain::host::HostState;
 use meridian_domain::name::TenantId;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::time::rfc3339;
 use meridian_domain::view::View;
-use meridian_member::authn::unix_ms;
+use meridian_member::authn::used_tokens::ExpiringToken;
+use meridian_member::authn::{Requester, unix_ms};
 use meridian_member::directory::exchange;
 use meridian_member::keyring::Locked;
 use meridian_member::pipeline::Pipeline;
@@ -36,6 +37,11 @@ const ADMINISTRATORS: [&str; 2] = [ROOT, "meridian:cluster-admin"];
 const SUBJECTS_READ_MAX: i64 = 10_000;
 /// Administrators change with the access rules, and when the time of a role begins.
 const ADMINISTRATORS_AGE_MAX: Duration = Duration::from_mins(1);
+
+/// The check for API tokens that are in use and expire soon.
+const TOKENS: &str = "tokens";
+/// The most tokens that its finding names.
+const TOKENS_NAMED_MAX: usize = 5;
 
 /// One thing that production needs.
 pub struct Check {
@@ -82,6 +88,11 @@ pub const CHECKS: &[Check] = &[
         name: "authority",
         find: authority,
         next_step: "replace the files; members load them without a restart",
+    },
+    Check {
+        name: TOKENS,
+        find: tokens,
+        next_step: "give their services new ones (`meridian access token issue`), and then revoke these (`meridian access token revoke ID`)",
     },
     Check {
         name: "secret-keys",
@@ -283,6 +294,43 @@ fn authority(pipeline: &Pipeline) -> Option<String> {
         let end = rfc3339(ends_ms);
         format!("a certificate or its authority is only valid until {end}")
     })
+}
+
+fn tokens(pipeline: &Pipeline) -> Option<String> {
+    let expiring = pipeline.authn.used_tokens.expiring(unix_ms());
+    let end = rfc3339(expiring.first()?.token.expires_ms);
+    Some(format!("API tokens that are in use expire soon, the first at {end}"))
+}
+
+/// Names the expiring tokens and their tenants, for a caller who may list tenants. A holder is only
+/// shown to those who may list the tokens of its tenant.
+pub fn name_tokens(
+    pipeline: &Pipeline,
+    requester: &Requester,
+    missing: &mut [MissingForProduction],
+) {
+    let Some(finding) = missing.iter_mut().find(|finding| finding.check == TOKENS) else {
+        return;
+    };
+
+    let expiring = pipeline.authn.used_tokens.expiring(unix_ms());
+    let named =
+        expiring.iter().take(TOKENS_NAMED_MAX).filter_map(|ExpiringToken { tenant, token }| {
+            let tenant = pipeline.store.tenant(*tenant)?;
+            let holder = match pipeline.permits(&tenant, requester, Action::Read(&query::Tokens)) {
+                Ok(()) => format!(" of {}", token.holder),
+                Err(_) => String::new(),
+            };
+            let (name, end) = (tenant.record().name.clone(), rfc3339(token.expires_ms));
+            Some(format!("{}{holder} in tenant {name} at {end}", token.id))
+        });
+    let mut named: Vec<String> = named.collect();
+    if expiring.len() > TOKENS_NAMED_MAX {
+        named.push(format!("and {} more", expiring.len() - TOKENS_NAMED_MAX));
+    }
+    if !named.is_empty() {
+        finding.problem = format!("API tokens that are in use expire soon: {}", named.join(", "));
+    }
 }
 
 fn secret_keys(pipeline: &Pipeline) -> Option<String> {

@@ -15,7 +15,7 @@ use super::time::rfc3339_ms;
 use super::upgrade;
 
 /// The checks that also matter to users of `meridian dev`, because they would not expect these findings.
-const CHECKS_FOR_DEV: [&str; 2] = ["open-tenants", "missing-writes"];
+const CHECKS_FOR_DEV: [&str; 3] = ["open-tenants", "missing-writes", "tokens"];
 
 /// What the members say about their cluster. Those of earlier versions say nothing.
 #[derive(Default)]

@@ -297,6 +297,23 @@ tests:
         eval_time: 2h
         exp_samples:
           - {labels: '{alertname="MeridianAuthorityExpires"}', value: 1}
+  - name: a token that one member sees in use expires soon, until it is revoked
+    interval: 1h
+    input_series:
+      - {series: 'meridian_node_build_info{job="m", instance="a"}', values: 1x4}
+      - {series: 'meridian_node_token_expires_seconds{job="m", instance="a"}', values: 0x4}
+      - {series: 'meridian_node_token_expires_seconds{job="m", instance="b"}', values: 0 900000 900000 0 0}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 1h
+        exp_samples: []
+      - expr: *firing
+        eval_time: 2h
+        exp_samples:
+          - {labels: '{alertname="MeridianTokenExpires"}', value: 1}
+      - expr: *firing
+        eval_time: 3h
+        exp_samples: []
   - name: one member refuses the writes of a tenant
     interval: 1h
     input_series:

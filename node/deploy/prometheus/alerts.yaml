@@ -345,6 +345,15 @@ groups:
         annotations:
           summary: "A certificate of {{ $labels.instance }} expires in less than 3 days"
           description: "It expires at {{ $value | humanizeTimestamp }}. After that, members and clients cannot connect. Replace the file; no restart is needed."
+      - alert: MeridianTokenExpires
+        # The wait keeps tokens that last only an hour or two, and are renewed by their service, silent.
+        expr: min by (job, namespace) (meridian_node_token_expires_seconds > 0)
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "An API token that is in use at {{ $labels.job }} expires soon"
+          description: "It expires at {{ $value | humanizeTimestamp }}. `meridian status --cluster` names it. Give its service a new token, and then revoke the old one."
       - alert: MeridianScheduledChangeStuck
         expr: max by (job) (meridian_configuration_scheduled_overdue) > 0
         for: 1m

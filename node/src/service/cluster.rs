@@ -300,7 +300,10 @@ impl ClusterService for Cluster {
         self.pipeline.permit_operation(&ctx, operation).await?;
 
         let sees_tenants = sees_tenants(&self.pipeline, &ctx.requester);
-        let status = self.local.read(sees_tenants).await?;
+        let mut status = self.local.read(sees_tenants).await?;
+        if sees_tenants {
+            production::name_tokens(&self.pipeline, &ctx.requester, &mut status.missing);
+        }
         let space_warnings = space_warnings(&self.pipeline, sees_tenants);
         let failing_jobs = failing_jobs(&self.pipeline, sees_tenants);
         let history = super::history_reach::status(&self.pipeline, sees_tenants);

@@ -4,6 +4,7 @@
 
 use meridian_domain::level;
 use meridian_domain::view::ClusterView as _;
+use meridian_member::authn::unix_ms;
 use meridian_member::growth::Space;
 use meridian_member::metrics::metric;
 use meridian_member::pipeline::Pipeline;
@@ -29,6 +30,8 @@ metric!(FULL_IN: IntGaugeVec = register_int_gauge_vec!(
     "meridian_quota_full_in_seconds", "Time until the quota or the disk is full at the rate of the last day; absent if nothing grows.", &["space"]));
 metric!(AUDIT: IntGauge = register_int_gauge!(
     "meridian_audit_trail_bytes", "Estimated size of all audit trails; they count for no quota."));
+metric!(TOKEN_EXPIRES: IntGauge = register_int_gauge!(
+    "meridian_node_token_expires_seconds", "When the first API token expires that is in use at this member and near its end, in seconds since 1970-01-01; 0 if there is none."));
 
 /// Updates the gauges, and then calls `gather`. Reads files.
 pub(super) fn update<T>(pipeline: &Pipeline, gather: impl FnOnce() -> T) -> T {
@@ -54,6 +57,8 @@ pub(super) fn update<T>(pipeline: &Pipeline, gather: impl FnOnce() -> T) -> T {
     LEVEL.set(current.into());
     UNFINISHED.set((current < level::NEWEST).into());
     AUDIT.set(growth::tenants(pipeline).audit_bytes as i64);
+    let expiring = pipeline.authn.used_tokens.expiring(unix_ms());
+    TOKEN_EXPIRES.set(expiring.first().map_or(0, |first| (first.token.expires_ms / 1_000) as i64));
     FULL_IN.reset();
     if let Some(full) = pipeline.growth.full() {
         let space = if full.space == Space::Disk { "disk" } else { "quota" };

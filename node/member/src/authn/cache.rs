@@ -11,9 +11,9 @@
 //! generations: when the young one is full, the old one is dropped. Permissions of callers with many grants count more
 //! ([`GRANTS_MAX`]).
 //!
-//! The session of a user with a password does not expire while it is used: each use extends it in this cache to [`TTL_MS`] from
-//! then, for at most [`EXTENSION_MS`]. Other members do not know this use, so a client that changes the member may have to log in
-//! again, as with etcd's simple tokens.
+//! The session of a user with a password does not expire while it is used: each use extends it in
+//! this cache, within its [`Lifetime`]. Other members do not know this use, so a client that
+//! changes the member may have to log in again, as with etcd's simple tokens.
 //!
 //! When the rules change, permissions are compiled again on demand. Concurrent requests of the same caller wait for a
 //! single compilation ([`AuthnCache::lock_compilation`]).
@@ -32,7 +32,7 @@ use sha2::{Digest, Sha256};
 
 use super::AuthenticatedCaller;
 use super::credentials::{Credentials, PresentedToken};
-use super::session::{EXTENSION_MS, TTL_MS};
+use super::session::Lifetime;
 
 /// Maximum number of entries of each table.
 pub const REMEMBERED_MAX: usize = 8192;
@@ -42,8 +42,6 @@ pub const GRANTS_MAX: usize = 1_000_000;
 const COMPILING: usize = 64;
 /// How long a verified JWT is cached, in milliseconds.
 const JWT_MS: u64 = 60_000;
-/// A session is extended only if it gains at least this time, in milliseconds.
-const EXTENSION_MS_MIN: u64 = 30_000;
 
 /// The permissions of a caller.
 #[derive(Clone, Debug)]
@@ -60,17 +58,7 @@ pub struct AuthnCache {
     rights: Recent<(Arc<Identity>, Option<Address>), Rights>,
     compilation_locks: [Mutex<()>; COMPILING],
     lock_hasher: RandomState,
-}
-
-impl Default for AuthnCache {
-    fn default() -> Self {
-        Self {
-            verified: Recent::new(|_| 1, REMEMBERED_MAX),
-            rights: Recent::new(|rights| rights.caller.rights.grants_count(), GRANTS_MAX),
-            compilation_locks: std::array::from_fn(|_| Mutex::default()),
-            lock_hasher: RandomState::new(),
-        }
-    }
+    sessions: Lifetime,
 }
 
 /// The credentials of a request as a key. Compared completely.
@@ -92,11 +80,11 @@ struct VerifiedCaller {
 }
 
 impl VerifiedCaller {
-    /// Returns the entry of a used session with a later expiry, if it is time to extend it.
-    fn extended(&self, now_ms: u64) -> Option<Self> {
-        let until_ms = self.extendable_until_ms?.min(now_ms.saturating_add(TTL_MS));
+    /// Returns the entry of a used session with a later expiry, if it gains a tenth of `idle_ms`.
+    fn extended(&self, idle_ms: u64, now_ms: u64) -> Option<Self> {
+        let until_ms = self.extendable_until_ms?.min(now_ms.saturating_add(idle_ms));
         let gained_ms = until_ms.saturating_sub(self.expires_ms?);
-        (gained_ms >= EXTENSION_MS_MIN).then(|| Self { expires_ms: Some(until_ms), ..self.clone() })
+        (gained_ms >= idle_ms / 10).then(|| Self { expires_ms: Some(until_ms), ..self.clone() })
     }
 }
 
@@ -116,6 +104,16 @@ impl Credential {
 }
 
 impl AuthnCache {
+    pub fn new(sessions: Lifetime) -> Self {
+        Self {
+            verified: Recent::new(|_| 1, REMEMBERED_MAX),
+            rights: Recent::new(|rights| rights.caller.rights.grants_count(), GRANTS_MAX),
+            compilation_locks: std::array::from_fn(|_| Mutex::default()),
+            lock_hasher: RandomState::new(),
+            sessions,
+        }
+    }
+
     /// Returns the caller of these credentials, if they were verified under the rules of `view`.
     pub fn verified(
         &self,
@@ -132,7 +130,7 @@ impl AuthnCache {
         if !matches || expired {
             return None;
         }
-        if let Some(extended) = found.extended(now_ms) {
+        if let Some(extended) = found.extended(self.sessions.idle_ms, now_ms) {
             self.verified.put(key, extended);
         }
         Some(found.held)
@@ -166,14 +164,14 @@ impl AuthnCache {
                 && held.sign_in.is_none();
             let extendable_until_ms = expires_ms
                 .filter(|_| is_extendable)
-                .map(|until| until.saturating_add(EXTENSION_MS));
+                .map(|until| until.saturating_add(self.sessions.extension_ms));
             let verified = VerifiedCaller {
                 rules_revision: view.rules_revision(),
                 expires_ms,
                 extendable_until_ms,
                 held: Arc::clone(held),
             };
-            let verified = verified.extended(now_ms).unwrap_or(verified);
+            let verified = verified.extended(self.sessions.idle_ms, now_ms).unwrap_or(verified);
             self.verified.put((view.tenant().id, credential), verified);
         }
     }
@@ -290,6 +288,16 @@ mod tests {
     use meridian_storage::machine::{self, Machine};
 
     use super::*;
+    use crate::authn::session::TTL_MS;
+    use crate::settings::Settings;
+
+    const HOUR_MS: u64 = 60 * 60 * 1_000;
+
+    fn cache_with(max_login_age: &str) -> AuthnCache {
+        let mut settings = Settings::default();
+        settings.access.max_login_age = max_login_age.into();
+        AuthnCache::new(Lifetime::of(&settings))
+    }
 
     #[test]
     fn a_jwt_is_verified_again_because_its_key_may_have_been_revoked() {
@@ -312,7 +320,7 @@ mod tests {
             access_context: AccessContext::default(),
             sign_in: None,
         });
-        let remembered = AuthnCache::default();
+        let remembered = cache_with("");
         for (shown, for_long) in [
             (PresentedToken::Jwt("eyJ".into()), false),
             (PresentedToken::Session("s".into()), true),
@@ -348,25 +356,20 @@ mod tests {
             source: None,
             is_foreign_page: false,
         };
-        let cache = AuthnCache::default();
-        let keep = |signed_until_ms, now_ms| {
-            cache.keep_verified(&view, &credentials, &held, Some(signed_until_ms), now_ms);
+        let end_while_used_ms = |cache: &AuthnCache| {
+            cache.keep_verified(&view, &credentials, &held, Some(TTL_MS), 0);
+            let mut uses = (0..100 * 24 * HOUR_MS).step_by(4 * 60 * 1_000);
+            uses.find(|now_ms| cache.verified(&view, &credentials, *now_ms).is_none())
         };
-        let verified = |now_ms| cache.verified(&view, &credentials, now_ms).is_some();
-
-        keep(TTL_MS, 0);
-        let mut now_ms = 0;
-        while now_ms < EXTENSION_MS {
-            assert!(verified(now_ms), "{now_ms}");
-            now_ms += TTL_MS - EXTENSION_MS_MIN;
-        }
-        assert!(!verified(EXTENSION_MS + TTL_MS));
+        assert_eq!(end_while_used_ms(&cache_with("12h")), Some(12 * HOUR_MS));
+        let cache = cache_with("");
+        assert_eq!(end_while_used_ms(&cache), None);
 
         // After a change of the rules, the session is verified again.
-        keep(TTL_MS, 2 * TTL_MS);
+        cache.keep_verified(&view, &credentials, &held, Some(TTL_MS), 2 * TTL_MS);
         assert!(cache.is_extended(&view, &credentials, 3 * TTL_MS - 1));
         assert!(!cache.is_extended(&view, &credentials, 3 * TTL_MS));
-        assert!(!verified(3 * TTL_MS));
+        assert!(cache.verified(&view, &credentials, 3 * TTL_MS).is_none());
     }
 
     #[test]

@@ -6,8 +6,8 @@
 //!   connection                the name in the client certificate, if there is one, and the address
 //! ```
 //!
-//! An invalid token is rejected even if the connection has a valid certificate. A duplicate header is also rejected,
-//! because its meaning would depend on the implementation that reads it.
+//! An invalid token is rejected even if the connection has a valid certificate. A header that is repeated with another
+//! token is also rejected, because its meaning would depend on the implementation that reads it.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -146,12 +146,11 @@ impl<'a> PresentedToken<&'a [u8]> {
             Some(_) => headers.get_all(TOKEN_KEY),
             None => headers.get_all(header::AUTHORIZATION),
         };
-        let mut values = values.iter();
-        let token = values.next()?;
-        if values.next().is_some() {
-            return Some(Self::Unreadable);
-        }
-        Some(Self::parse(token.as_bytes()))
+
+        // Some of etcd's clients send their token both as metadata and as call credentials.
+        let mut tokens = values.iter().map(|value| Self::parse(value.as_bytes()));
+        let token = tokens.next()?;
+        Some(if tokens.all(|other| other == token) { token } else { Self::Unreadable })
     }
 
     fn parse(value: &'a [u8]) -> Self {
@@ -227,8 +226,9 @@ mod tests {
         assert_eq!(shown(&[("authorization", "Bearer mrs_1")]), session("mrs_1"));
         assert_eq!(shown(&[("token", "bearer mrs_1")]), session("mrs_1"));
         for twice in ["token", "authorization"] {
-            let shown_twice = shown(&[(twice, "mrs_1"), (twice, "mrs_1")]);
-            assert_eq!(shown_twice, Some(PresentedToken::Unreadable), "{twice}");
+            assert_eq!(shown(&[(twice, "mrs_1"), (twice, "Bearer mrs_1")]), session("mrs_1"));
+            let different = shown(&[(twice, "mrs_1"), (twice, "mrs_1"), (twice, "mrs_2")]);
+            assert_eq!(different, Some(PresentedToken::Unreadable), "{twice}");
         }
         let both = [("authorization", "mrs_2"), ("token", "mrs_1")];
         assert_eq!(shown(&both), session("mrs_1"));

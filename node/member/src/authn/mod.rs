@@ -28,6 +28,7 @@ pub mod jwt;
 pub mod session;
 pub mod signed;
 pub mod token;
+pub mod used_tokens;
 
 pub mod issuers;
 
@@ -66,6 +67,8 @@ use self::issuers::fetch::Fetch;
 use self::newcomers::Newcomers;
 use self::password::Passwords;
 use self::rule_locks::RuleLocks;
+use self::session::Lifetime;
+use self::used_tokens::UsedTokens;
 use crate::settings::Settings;
 use crate::threads::block_in_place;
 
@@ -107,6 +110,10 @@ pub struct Authn {
     development_user: Option<Box<str>>,
     cache: AuthnCache,
     homes: HomeTenants,
+    /// How long password logins last.
+    pub sessions: Lifetime,
+    /// The API tokens that are in use, for warnings before they expire.
+    pub used_tokens: UsedTokens,
     /// Cached keys of JWT issuers.
     pub issuers: Issuers,
     /// Threads that hash and verify passwords.
@@ -123,11 +130,14 @@ impl Authn {
     /// Creates the authentication for the tenants of a store.
     pub fn new(store: Store, settings: &Settings, fetch: Fetch) -> Self {
         let acting = &settings.access.acting_as;
+        let sessions = Lifetime::of(settings);
         Self {
+            sessions,
+            used_tokens: UsedTokens::new(store.clone()),
             store,
             is_required: settings.is_production(),
             development_user: (!acting.is_empty()).then(|| acting.as_str().into()),
-            cache: AuthnCache::default(),
+            cache: AuthnCache::new(sessions),
             homes: HomeTenants::default(),
             issuers: Issuers::new(fetch),
             passwords: Passwords::default(),
@@ -179,7 +189,8 @@ impl Authn {
     ) -> Result<Requester, Rejection> {
         match requester {
             Requester::Unverified(_) if self.is_enabled(view)? => {
-                Ok(Requester::Authenticated(self.authenticated_caller(view, requester)?))
+                let caller = self.authenticated_caller(view, requester)?;
+                Ok(Requester::Authenticated(self.used_tokens.note_stream(caller, unix_ms())))
             }
             _ => Ok(requester.clone()),
         }
@@ -345,12 +356,15 @@ impl Authn {
             }
             Requester::Cluster => return Err(Rejection::UserNameEmpty),
         };
-        if let Some(held) = self.cache.verified(view, credentials, now) {
-            return Ok(held);
-        }
-        let (held, expires_ms) = self.verify_credentials(view, credentials, now)?;
-        let held = Arc::new(held);
-        self.cache.keep_verified(view, credentials, &held, expires_ms, now);
+        let held = if let Some(held) = self.cache.verified(view, credentials, now) {
+            held
+        } else {
+            let (held, expires_ms) = self.verify_credentials(view, credentials, now)?;
+            let held = Arc::new(held);
+            self.cache.keep_verified(view, credentials, &held, expires_ms, now);
+            held
+        };
+        self.used_tokens.note_request(&held, now);
         Ok(held)
     }
 

@@ -12,8 +12,8 @@
 //! Sessions are signed with a key of the cluster, so all members can verify them without communication, even
 //! immediately after their start. They are valid for [`TTL_MS`], as in etcd, or [`BREAK_GLASS_MS`]; after that, clients
 //! request a new one. That of `meridian login` is valid until the end of the sign-in that has confirmed it.
-//! As in etcd, a member extends the session of a user while it is used ([`super::cache`]), because every login
-//! is expensive, and some clients fail over if it takes longer than usual.
+//! As in etcd, a member extends the session of a password login while it is used ([`Lifetime`],
+//! [`super::cache`]), because some of etcd's clients never log in again.
 //!
 //! A session contains the generation of the credential it was issued for. It becomes invalid when
 //! the password changes, the user is deleted, the issuer configuration changes, or new shares are created.
@@ -28,10 +28,10 @@ use meridian_domain::hex::hex;
 use meridian_domain::name::TenantId;
 use sha2::Sha256;
 
+use crate::settings::Settings;
+
 /// Validity of a session in milliseconds.
 pub const TTL_MS: u64 = 5 * 60 * 1000;
-/// The longest time for which the use of a session extends its validity, in milliseconds.
-pub const EXTENSION_MS: u64 = 12 * 60 * 60 * 1000;
 /// Validity of a break-glass session in milliseconds.
 pub const BREAK_GLASS_MS: u64 = 60 * 60 * 1000;
 /// Separator between the fields of the holder.
@@ -44,6 +44,27 @@ const ADDRESS: char = '\u{2}';
 const ALIAS: char = '\u{3}';
 /// Separator before the parts of a sign-in, which base64url does not contain.
 const SIGN_IN_SEPARATOR: char = '~';
+
+/// How long the session of a password login lasts. Sign-ins of the console have their own limits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Lifetime {
+    /// The validity after the login and after each use, in milliseconds.
+    pub idle_ms: u64,
+    /// How far use can move the end beyond the signed one, in milliseconds.
+    pub extension_ms: u64,
+}
+
+impl Lifetime {
+    pub fn of(settings: &Settings) -> Self {
+        let idle_ms = match settings.access.auth_token_ttl {
+            0 => TTL_MS,
+            seconds => seconds.saturating_mul(1_000),
+        };
+        let age_max_ms = settings.max_login_age().and_then(|age| age.as_millis().try_into().ok());
+        let age_max_ms = age_max_ms.unwrap_or(u64::MAX);
+        Self { idle_ms: idle_ms.min(age_max_ms), extension_ms: age_max_ms.saturating_sub(idle_ms) }
+    }
+}
 
 /// A session.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -44,7 +44,7 @@ impl Authn {
         let (caller, expires_ms) = match (&credentials.token, certificate) {
             (Some(PresentedToken::Session(text)), _) => {
                 let extension_ms = if self.cache.is_extended(view, credentials, now_ms) {
-                    session::EXTENSION_MS
+                    self.sessions.extension_ms
                 } else {
                     0
                 };
@@ -99,7 +99,9 @@ impl Authn {
     ) -> Result<(AuthenticatedCaller, Public), Rejection> {
         let parts = token::read_public(text).ok_or(Rejection::InvalidToken)?;
         let from = AccessContext { now_ms: None, source };
-        let (caller, public) = self.verify_token(&parts, None, unix_ms(), from)?;
+        let now_ms = unix_ms();
+        let (caller, public) = self.verify_token(&parts, None, now_ms, from)?;
+        self.used_tokens.note_request(&caller, now_ms);
         Ok((
             AuthenticatedCaller { until_ms: None, ..caller },
             public.ok_or(Rejection::InvalidToken)?,

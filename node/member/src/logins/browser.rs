@@ -101,9 +101,7 @@ impl Logins<'_> {
             end_ms = end_ms.min(*until_ms);
         }
         // A copied session must not become one that lasts longer.
-        if !is_copy {
-            session.expires_ms = end_ms;
-        }
+        session.expires_ms = if is_copy { session.expires_ms.min(end_ms) } else { end_ms };
         // A copy ends with the sign-in that it comes from.
         session.sign_in.get_or_insert_with(|| SignInId {
             until_ms: session.expires_ms,

@@ -3,6 +3,7 @@
 //! | module | content |
 //! |---|---|
 //! | `password` | a user name with a password or a JWT; hashes of new passwords |
+//! | `qualified` | the user name `USER@TENANT` of etcd's clients |
 //! | `program` | the token of a program as the password of etcd's clients |
 //! | [`browser`] | sign-ins of the web console |
 //! | [`command_line`] | `meridian login`, which a person confirms in the console |
@@ -13,6 +14,7 @@ pub mod browser;
 pub mod command_line;
 mod password;
 mod program;
+mod qualified;
 
 use std::sync::Arc;
 

@@ -34,7 +34,7 @@ use crate::request::RequestContext;
 use crate::status::{EtcdError, RequestError};
 
 /// Represents all tenants that do not exist in the counters of failures.
-const NO_TENANT: TenantId = TenantId(u32::MAX);
+pub(super) const NO_TENANT: TenantId = TenantId(u32::MAX);
 
 /// The size of the names of groups up to which a session contains all of them, in bytes.
 const GROUPS_BYTES_MAX: usize = 2_048;
@@ -134,7 +134,7 @@ impl Logins<'_> {
             tenant: tenant.id(),
             holder: Holder::User(name),
             generation: user.generation,
-            expires_ms: unix_ms().saturating_add(session::TTL_MS),
+            expires_ms: unix_ms().saturating_add(self.pipeline.authn.sessions.idle_ms),
             sign_in: None,
         };
         Ok(LoggedIn { tenant, session: session::write(&key, &session), actor })

@@ -183,6 +183,12 @@ pub fn check(settings: &Settings) -> Result<(), SettingsError> {
             settings.max_rules_age
         )));
     }
+    let age = &settings.access.max_login_age;
+    if !age.is_empty() && super::audit::duration(age).is_none() {
+        return Err(SettingsError::Invalid(format!(
+            "--max-login-age: {age:?} is neither a duration such as 12h nor 0"
+        )));
+    }
     if settings.name.is_empty() || settings.name.contains([',', '=']) {
         return Err(SettingsError::Invalid(format!(
             "--name: {:?} is empty or contains `,` or `=`",

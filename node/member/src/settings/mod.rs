@@ -186,6 +186,10 @@ pub struct Access {
     pub vault_mounts: Vec<String>,
     /// The user of requests without credentials, for development; empty: none.
     pub acting_as: String,
+    /// Seconds after its last use at which a password login ends; zero: 300.
+    pub auth_token_ttl: u64,
+    /// The age at which a password login ends although it is in use; empty or zero: never.
+    pub max_login_age: String,
 }
 
 /// The peer port, for other members.
@@ -651,6 +655,11 @@ impl Settings {
             0 => Some(2 << 30),
             bytes => u64::try_from(bytes).ok(),
         }
+    }
+
+    /// The age at which a password login ends although it is in use; `None`: never.
+    pub fn max_login_age(&self) -> Option<Duration> {
+        audit::duration(&self.access.max_login_age).filter(|age| !age.is_zero())
     }
 
     /// How long after its last contact with the cluster this member serves; zero: not at all.

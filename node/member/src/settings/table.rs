@@ -209,6 +209,16 @@ pub const SETTINGS: &[Setting] = &[
         "User of requests without credentials; for development on this host",
     ),
     setting(
+        "access.auth-token-ttl",
+        "auth-token-ttl",
+        "Seconds after its last use at which a password login ends; 0 is 300",
+    ),
+    setting(
+        "access.max-login-age",
+        "max-login-age",
+        "Age at which a password login ends although it is in use, such as 12h [default: none]",
+    ),
+    setting(
         "cluster.join",
         "join",
         "Peer URLs that a member with an empty data directory asks for their cluster; as a flag or variable, it also lets the member found one if all are empty",

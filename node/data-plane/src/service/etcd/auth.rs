@@ -16,6 +16,7 @@ use meridian_domain::rejection::Rejection;
 use meridian_domain::revision::Revision;
 use meridian_member::authn::credentials::{TOKEN_KEY, source};
 use meridian_member::authn::{Requester, token};
+use meridian_member::context::TENANT_KEY;
 use meridian_member::logins::{LoggedIn, Logins};
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::request::RequestContext;
@@ -81,7 +82,8 @@ impl Auth {
         let mut ctx = self.pipeline.context(&request)?;
         // Ignored, because clients also send their expired token when they log in again.
         ctx.requester = Requester::Anonymous;
-        logins.log_in(&ctx, name, password, from).await
+        let is_tenant_fixed = request.metadata().contains_key(TENANT_KEY);
+        logins.log_in_qualified(&ctx, is_tenant_fixed, name, password, from).await
     }
 
     /// Reads the current access rules. Also returns the header of the response.

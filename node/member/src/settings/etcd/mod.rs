@@ -242,7 +242,7 @@ pub const FLAGS: &[Flag] = &[
         NoEffect("tokens are signed with a key of the cluster, and every member accepts them"),
     ),
     value("bcrypt-cost", NoEffect("passwords are hashed with Argon2id")),
-    value("auth-token-ttl", NoEffect("tokens are valid for 300 seconds after their last use")),
+    value("auth-token-ttl", Supported),
     // Profiling and monitoring
     switch(
         "enable-pprof",
