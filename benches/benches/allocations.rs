@@ -75,6 +75,7 @@ fn main() {
                 keys_only: false,
                 count_only: false,
                 bounds: RevisionBounds::default(),
+                page_bytes: 0,
             });
             answer(Call::new(&view, &Principal::Anonymous, 1), &query).unwrap();
         }

@@ -2,17 +2,16 @@
 //!
 //! Start a member with `meridian dev`, then run `cargo run -p meridian-client --example election -- NAME` in several
 //! terminals, and stop the leader.
+//! For another cluster, set `MERIDIAN_ENDPOINTS`, `MERIDIAN_CACERT` and `MERIDIAN_TOKEN_FILE`.
 
 use std::time::Duration;
 
-use meridian_client::{Client, Options, Result};
+use meridian_client::{Client, Result};
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    let mut arguments = std::env::args().skip(1);
-    let name = arguments.next().unwrap_or("anonymous".into());
-    let endpoints = arguments.next().unwrap_or("http://127.0.0.1:2379".into());
-    let client = Client::connect(endpoints.split(','), Options::default()).await?;
+    let name = std::env::args().nth(1).unwrap_or("anonymous".into());
+    let client = Client::from_env()?;
     let election = client.election("example/election").ttl(Duration::from_secs(5));
 
     let mut observe = election.observe();

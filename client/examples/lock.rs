@@ -2,15 +2,15 @@
 //!
 //! Start a member with `meridian dev`, then run `cargo run -p meridian-client --example lock` in two terminals: the
 //! second one waits for the first.
+//! For another cluster, set `MERIDIAN_ENDPOINTS`, `MERIDIAN_CACERT` and `MERIDIAN_TOKEN_FILE`.
 
 use std::time::Duration;
 
-use meridian_client::{Client, Options, Put, Result};
+use meridian_client::{Client, Put, Result};
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    let endpoints = std::env::args().nth(1).unwrap_or("http://127.0.0.1:2379".into());
-    let client = Client::connect(endpoints.split(','), Options::default()).await?;
+    let client = Client::from_env()?;
 
     println!("waiting for the lock");
     let lock = client.lock("example/lock").ttl(Duration::from_secs(5)).acquire().await?;

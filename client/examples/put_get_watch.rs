@@ -1,13 +1,13 @@
 //! Writes a key while watching it, then reads an old version.
 //!
 //! Start a member with `meridian dev`, then run `cargo run -p meridian-client --example put_get_watch`.
+//! For another cluster, set `MERIDIAN_ENDPOINTS`, `MERIDIAN_CACERT` and `MERIDIAN_TOKEN_FILE`.
 
-use meridian_client::{Client, Event, Keys, Options, Result};
+use meridian_client::{Client, Event, Keys, Result};
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    let endpoints = std::env::args().nth(1).unwrap_or("http://127.0.0.1:2379".into());
-    let client = Client::connect(endpoints.split(','), Options::default()).await?;
+    let client = Client::from_env()?;
 
     let mut watch = client.watch(Keys::prefix("example/")).prev_kv().await?;
     println!("watching example/ from revision {}", watch.start_revision());

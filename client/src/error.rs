@@ -106,7 +106,8 @@ impl Error {
     }
 
     /// The stable error code, such as `QUOTA_EXCEEDED`. Meridian sends it as `meridian-code`; for etcd it is derived
-    /// from the message. `None` if no server answered.
+    /// from the message. `None` if no server answered, except for `CLIENT_OVERLOADED`: the call was
+    /// not sent, because this client has too many.
     pub fn code(&self) -> Option<&str> {
         self.0.code.as_deref()
     }
@@ -375,6 +376,8 @@ fn kind_of(status: &Status, code: Option<&str>, reach: Delivery) -> Kind {
         Some("FUTURE_REVISION") => return Kind::FutureRevision,
         Some("QUOTA_EXCEEDED" | "NO_SPACE_ALARM" | "DISK_FULL") => return Kind::QuotaExceeded,
         Some("RATE_EXCEEDED" | "TOO_MANY_REQUESTS" | "CONTENDED") => return Kind::Busy,
+        // Its status is that of an overload, but no later attempt can succeed.
+        Some("RESTORE_TOO_LARGE") => return Kind::Refused,
         Some("NOT_PRIMARY_LESSOR") => return Kind::Unavailable,
         Some("ALREADY_APPLIED") => return Kind::AlreadyApplied,
         Some("LEASE_EXISTS" | "TENANT_EXISTS") => return Kind::AlreadyExists,

@@ -57,6 +57,7 @@ mod tls;
 
 mod contender;
 mod election;
+mod exports;
 mod keys;
 mod kv;
 mod lease;
@@ -96,31 +97,8 @@ pub mod service_level;
 mod snapshot;
 pub mod subject;
 
-pub use connect::Client;
-pub use connect::GuardOptions;
-pub use connection_problem::ConnectionProblem;
-pub use election::{Election, Leadership, Observe};
-pub use error::{Error, Kind, Result};
-pub use keys::Keys;
-pub use kv::{
-    Compact, Compare, CompareNumber, CompareValue, Delete, DeleteResult, Get, Op, OpAnswer, Order,
-    Pages, Put, PutResult, Range, RangeResult, SortBy, Swap, Txn, TxnAnswer, versions,
-};
-pub use lease::{Grant, KeepAlive, Lease, LeaseStatus};
-pub use locality::Locality;
-pub use lock::{Lock, LockBuilder};
-pub use meridian_api::v1::{RestoreTenantRequest, SwapStep, TenantRow};
-pub use meridian_core::kv::KeyValue;
-pub use meridian_core::tenant::{Quota, Retention, Usage};
-pub use options::{Login, Options, Prefer, Tls};
-pub use registration::{Registration, RegistrationState};
+pub use exports::*;
 pub use renamed::*;
-pub use retry::Policy;
-pub use tenant::{Shred, SwapProgress, Tenant, TenantPart, TenantSizes};
-pub use watch::{
-    Changes, Event, KeyBatch, KeyBatches, KeySnapshot, KeysStatus, LiveKeys, LiveKeysBuilder,
-    ResetReason, Watch, WatchBuilder,
-};
 
 pub use backup::{
     BackupChange, BackupKeyPeriod, BackupList, BackupPoint, BackupRetention, BackupSetting,

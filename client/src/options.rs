@@ -27,8 +27,8 @@ pub struct Options {
     pub acting_as: Option<String>,
     /// The name of this program in the `user-agent` header, in front of the client's own name.
     pub user_agent: Option<String>,
-    /// Number of connections to each endpoint, opened on demand. One connection carries any number of requests; several
-    /// connections use more CPU cores on both sides.
+    /// Number of connections to each endpoint, opened on demand. Several connections use more CPU
+    /// cores on both sides. For each of them, the client has up to 96 calls in flight; others wait.
     pub connections: usize,
     /// Time limit for opening a connection.
     pub connect_timeout: Duration,

@@ -39,7 +39,18 @@ pub struct RelayedWatch {
 impl Client {
     /// Reads keys.
     pub async fn relay_range(&self, request: RangeRequest) -> Result<RangeResponse> {
-        self.call(Call::hedged_read("range"), request, kv_methods::RANGE).await
+        self.relay_page(request, None).await
+    }
+
+    /// Reads keys. With `page_bytes`, the member ends the response when its keys and values have
+    /// this size, and sets `more`.
+    pub async fn relay_page(
+        &self,
+        request: RangeRequest,
+        page_bytes: Option<usize>,
+    ) -> Result<RangeResponse> {
+        let call = Call::hedged_read("range").page_bytes(page_bytes);
+        self.call(call, request, kv_methods::RANGE).await
     }
 
     /// Opens a stream of watches at a member that has a leader. `progress_interval_ms` replaces the member's interval of progress

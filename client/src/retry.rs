@@ -17,6 +17,7 @@
 
 use std::error::Error as _;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -360,21 +361,25 @@ impl EndedStreams {
     }
 }
 
-/// A token bucket that limits retries. Successful calls fill it, retries empty it.
+/// A token bucket that limits retries and hedged reads.
 ///
-/// Every successful call adds one token and every retry takes ten. During a long failure, retries are therefore at most
-/// a tenth of the successful calls. A full bucket is enough for a short failure.
+/// Every successful call adds one token and every retry takes five. During a long failure, retries
+/// are therefore at most a fifth of the successful calls, plus one in each
+/// [`Budget::REFILL_INTERVAL`]. A full bucket is enough for a short failure.
 #[derive(Debug)]
 pub(crate) struct Budget {
     tokens: AtomicU32,
+    /// When an empty bucket allows the next retry.
+    refill_at: Mutex<Instant>,
 }
 
 impl Budget {
-    const FULL: u32 = 2_000;
-    const RETRY: u32 = 10;
+    const FULL: u32 = 1_000;
+    const RETRY: u32 = 5;
+    pub(crate) const REFILL_INTERVAL: Duration = Duration::from_millis(50);
 
     pub(crate) fn new() -> Self {
-        Self { tokens: AtomicU32::new(Self::FULL) }
+        Self { tokens: AtomicU32::new(Self::FULL), refill_at: Mutex::new(Instant::now()) }
     }
 
     /// Adds a token for a successful call.
@@ -386,11 +391,21 @@ impl Budget {
 
     /// Takes the tokens for a retry. Returns false if there are not enough.
     pub(crate) fn spend(&self) -> bool {
-        self.tokens
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |tokens| {
-                tokens.checked_sub(Self::RETRY)
-            })
-            .is_ok()
+        self.spend_at(Instant::now())
+    }
+
+    fn spend_at(&self, now: Instant) -> bool {
+        let take = |tokens: u32| tokens.checked_sub(Self::RETRY);
+        if self.tokens.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok() {
+            return true;
+        }
+
+        let mut refill_at = self.refill_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_due = now >= *refill_at;
+        if is_due {
+            *refill_at = now + Self::REFILL_INTERVAL;
+        }
+        is_due
     }
 }
 
@@ -525,13 +540,14 @@ mod tests {
     }
 
     #[test]
-    fn a_budget_is_used_up_and_refilled_by_successful_calls() {
-        let budget = Budget::new();
-        let granted = (0..10_000).filter(|_| budget.spend()).count();
-        assert_eq!(granted, 200);
-        (0..9).for_each(|_| budget.earn());
-        assert!(!budget.spend());
+    fn a_budget_is_used_up_and_refilled_by_successful_calls_and_by_time() {
+        let (budget, now) = (Budget::new(), Instant::now());
+        let granted = |at: Instant| (0..10_000).filter(|_| budget.spend_at(at)).count();
+        assert_eq!(granted(now), 200 + 1);
+        (0..4).for_each(|_| budget.earn());
+        assert_eq!(granted(now), 0);
         budget.earn();
-        assert!(budget.spend());
+        assert_eq!(granted(now), 1);
+        assert_eq!(granted(now + Budget::REFILL_INTERVAL), 1);
     }
 }

@@ -109,6 +109,7 @@ fn reading(criterion: &mut Criterion) {
             keys_only: false,
             count_only,
             bounds: RevisionBounds::default(),
+            page_bytes: 0,
         })
     };
     let mut group = criterion.benchmark_group("read");

@@ -225,7 +225,7 @@ impl Router {
                 self.route_flags(&decode(application)?, rest, head, body).await
             }
             (&Method::POST, ["v3", "kv", "range"]) => {
-                gateway::range(&self.keys, &read_body(body).await?).await
+                gateway::range(&self.keys, &head.headers, &read_body(body).await?).await
             }
             (&Method::POST, ["v3", "watch"]) => {
                 let body = read_body(body).await?;

@@ -5,28 +5,34 @@
 //! same. A library below both crates would not do: `meridian-client` adds methods to [`Client`],
 //! which Rust only allows in the crate of the type.
 
-// `meridian-client` runs the tests and examples of the shared modules, and finds their unused code.
+// `meridian-client` runs the tests and examples of the shared modules. Five of them also have code
+// that only its other features use.
 #![cfg(not(any(test, doctest)))]
-#![allow(dead_code, unused_imports, unused_macros, rustdoc::broken_intra_doc_links)]
+#![allow(rustdoc::broken_intra_doc_links)]
 
+#[allow(dead_code, unused_imports, unused_macros)]
 #[path = "../../src/connect/mod.rs"]
 mod connect;
 #[path = "../../src/connection_problem.rs"]
 mod connection_problem;
+#[allow(dead_code)]
 #[path = "../../src/error.rs"]
 mod error;
 #[path = "../../src/locality.rs"]
 mod locality;
 #[path = "../../src/options.rs"]
 mod options;
+#[allow(dead_code)]
 #[path = "../../src/request_count.rs"]
 mod request_count;
 #[path = "../../src/request_id.rs"]
 mod request_id;
 #[path = "../../src/restart.rs"]
 mod restart;
+#[allow(dead_code)]
 #[path = "../../src/retry.rs"]
 mod retry;
+#[allow(dead_code)]
 #[path = "../../src/time.rs"]
 mod time;
 
@@ -34,6 +40,8 @@ mod time;
 mod contender;
 #[path = "../../src/election.rs"]
 mod election;
+#[path = "../../src/exports.rs"]
+mod exports;
 #[path = "../../src/keys.rs"]
 mod keys;
 #[path = "../../src/kv/mod.rs"]
@@ -53,27 +61,4 @@ mod watch;
 #[cfg_attr(not(feature = "tls"), path = "without_tls.rs")]
 mod tls;
 
-pub use connect::Client;
-pub use connect::GuardOptions;
-pub use connection_problem::ConnectionProblem;
-pub use election::{Election, Leadership, Observe};
-pub use error::{Error, Kind, Result};
-pub use keys::Keys;
-pub use kv::{
-    Compact, Compare, CompareNumber, CompareValue, Delete, DeleteResult, Get, Op, OpAnswer, Order,
-    Pages, Put, PutResult, Range, RangeResult, SortBy, Swap, Txn, TxnAnswer, versions,
-};
-pub use lease::{Grant, KeepAlive, Lease, LeaseStatus};
-pub use locality::Locality;
-pub use lock::{Lock, LockBuilder};
-pub use meridian_api::v1::{RestoreTenantRequest, SwapStep, TenantRow};
-pub use meridian_core::kv::KeyValue;
-pub use meridian_core::tenant::{Quota, Retention, Usage};
-pub use options::{Login, Options, Prefer, Tls};
-pub use registration::{Registration, RegistrationState};
-pub use retry::Policy;
-pub use tenant::{Shred, SwapProgress, Tenant, TenantPart, TenantSizes};
-pub use watch::{
-    Changes, Event, KeyBatch, KeyBatches, KeySnapshot, KeysStatus, LiveKeys, LiveKeysBuilder,
-    ResetReason, Watch, WatchBuilder,
-};
+pub use exports::*;

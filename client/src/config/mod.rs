@@ -13,6 +13,7 @@ mod change;
 pub(crate) mod compiled_flags;
 mod difference;
 mod document;
+mod first_streams;
 pub mod group;
 pub mod live;
 mod masks;

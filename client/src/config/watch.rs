@@ -22,12 +22,14 @@ use bytes::Bytes;
 use meridian_api::rpc::Channel;
 use meridian_api::v1::config_service_client::ConfigServiceClient;
 use tokio::time::Instant;
+use tokio_util::sync::DropGuard;
 use tonic::metadata::{Ascii, MetadataMap, MetadataValue};
 use tonic::{Status, Streaming};
 
 use crate::config::api;
 use crate::config::difference::Differences;
 use crate::config::document::Instance;
+use crate::config::first_streams::Turn;
 use crate::config::secret::{MANIFESTS, SECRETS, explain_old_version};
 use crate::config::single::SingleStream;
 use crate::connect::{Answered, CUT_OFF, Call, Client, Heartbeat, HeartbeatGuard, MOVED, Member};
@@ -106,6 +108,7 @@ struct OpenStream {
     /// Whether the member is cut off. It ends the stream when that changes.
     is_stale: bool,
     guard: Option<HeartbeatGuard>,
+    _turn: Option<DropGuard>,
 }
 
 enum Responses {
@@ -312,6 +315,7 @@ impl ConfigWatch {
 
     /// Opens a stream at one of the members.
     async fn open_stream(&mut self) -> Result<OpenStream> {
+        let turn = if self.generation.is_none() { Turn::wait(&self.client).await } else { None };
         let mut opened = self.request_stream(false).await;
         if self.evaluates_flags && opened.as_ref().is_err_and(|it| *it.kind() == Kind::Denied) {
             // The permission `evaluate` is enough for this form.
@@ -332,6 +336,7 @@ impl ConfigWatch {
             opened_at: Instant::now(),
             is_stale: opened.is_stale,
             guard: opened.heartbeat,
+            _turn: turn.and_then(|turn| turn.keep_for_stream(&self.client)),
         })
     }
 

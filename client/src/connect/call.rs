@@ -46,6 +46,8 @@ pub(crate) struct Call {
     pub(crate) timeout: Option<Duration>,
     /// The maximum age of the data that a read returns. `None`: as in the request.
     pub(crate) staleness_max: Option<Duration>,
+    /// The size at which a member ends the page of a range, in bytes.
+    page_bytes: Option<usize>,
     /// Whether a member computes the effects of a change, which can take long on a busy machine.
     is_planned: bool,
     /// Whether an attempt may take the time of the whole call.
@@ -58,7 +60,7 @@ pub(crate) struct Call {
     is_login: bool,
     /// Whether the response is a stream of Meridian.
     is_stream: bool,
-    /// Whether it is sent also while the member has asked for a pause.
+    /// Whether it is sent also while the member has asked for a pause, and before waiting calls.
     pub(super) is_urgent: bool,
 }
 
@@ -113,6 +115,7 @@ impl Call {
             has_request_id: false,
             timeout: None,
             staleness_max: None,
+            page_bytes: None,
             is_planned: false,
             is_patient: false,
             earlier_failures: 0,
@@ -176,6 +179,12 @@ impl Call {
         self
     }
 
+    /// Lets the member end the page of a range at this size.
+    pub(crate) fn page_bytes(mut self, bytes: Option<usize>) -> Self {
+        self.page_bytes = bytes;
+        self
+    }
+
     /// Sets the time limit.
     pub(crate) fn within(mut self, timeout: Duration) -> Self {
         self.timeout = Some(timeout);
@@ -199,7 +208,7 @@ impl Call {
         policy.pause(failures.saturating_add(earlier)) + requested_pause(Some(last))
     }
 
-    /// Sends the call also while the member has asked for a pause.
+    /// Sends the call also while the member has asked for a pause, and before waiting calls.
     pub(crate) fn urgent(mut self) -> Self {
         self.is_urgent = true;
         self
@@ -270,7 +279,7 @@ impl Client {
     ) -> BoxFuture<'a, Result<Answered<Message>>> {
         Box::pin(async move {
             let began = Instant::now();
-            let outcome = self.repeat(call, send).await;
+            let outcome = self.admit_and_repeat(call, began, send).await;
             // Calls to a certain member are about this member, and not about the store.
             if !call.is_login && !matches!(call.to, Destination::Member(_)) {
                 let error = outcome.as_ref().err();
@@ -280,13 +289,39 @@ impl Client {
         })
     }
 
+    /// Whether a call waits neither for a slot nor for the retry budget. A login is part of calls
+    /// that already have their slots.
+    fn is_reserved(&self, call: &Call) -> bool {
+        call.is_stream || call.is_login || call.is_urgent || self.is_urgent
+    }
+
+    async fn admit_and_repeat(
+        &self,
+        call: &Call,
+        began: Instant,
+        send: &SendRequest<'_>,
+    ) -> Result<Answered<Message>> {
+        if self.is_reserved(call) {
+            return self.repeat(call, began, false, send).await;
+        }
+        let slot = self.inner().admission.admit(call.operation, self.pool(), self.time_limit(call));
+        let slot = slot.await?;
+        self.repeat(call, began, slot.has_waited, send).await
+    }
+
     /// Sends the request until an attempt succeeds, the time limit is exceeded, or a retry is not safe.
-    async fn repeat(&self, call: &Call, send: &SendRequest<'_>) -> Result<Answered<Message>> {
+    async fn repeat(
+        &self,
+        call: &Call,
+        began: Instant,
+        has_waited: bool,
+        send: &SendRequest<'_>,
+    ) -> Result<Answered<Message>> {
         let inner = self.inner();
         let id = (call.has_request_id && inner.options.request_ids).then(|| inner.ids.next());
-        let (began, time_limit) = (Instant::now(), self.time_limit(call));
+        let time_limit = self.time_limit(call);
         let deadline = began + time_limit;
-        self.wait_for_probes(call).await;
+        self.wait_for_probes(call, deadline).await;
 
         let mut tried_members: Vec<Arc<str>> = vec![];
         let (mut failures, mut maybe_applied, mut has_renewed) = (0, false, false);
@@ -322,18 +357,15 @@ impl Client {
             }
             let needed = retry::time_needed(call.effect, id.is_some(), &status, sent_at.elapsed());
             failures += 1;
-            self.record_failure(&member, &status);
+            // A member is not to blame if the queue has left the attempt too little time.
+            if !(has_waited && limit < inner.options.attempt_timeout && Instant::now() >= deadline)
+            {
+                self.record_failure(&member, &status);
+            }
             member.pauses.note(call.operation, &status);
             tried_members.push(member.url().clone());
-            let is_any_untried =
-                || !tried_members.contains(self.choose_member(&call.to, &tried_members).url());
-            let again = if lacks_keys(&status) && is_any_untried() {
-                Verdict::Again
-            } else {
-                verdict(call.effect, id.is_some(), &status)
-            };
-            let exhausted = failures >= inner.options.retry.attempts_max.max(1);
-            if again == Verdict::Stop || exhausted || !inner.budget.spend() {
+            let again = self.judge(call, id.is_some(), &status, &tried_members);
+            if again == Verdict::Stop || failures >= inner.options.retry.attempts_max.max(1) {
                 // Even a rejection does not settle an earlier attempt, which may still be applied.
                 return Err(call.error(status, &member, maybe_applied));
             }
@@ -348,10 +380,9 @@ impl Client {
             let is_untried = !tried_members.contains(next.url());
             if !(is_untried && Delivery::of(&status) == Delivery::NotSent) {
                 let pause = call.pause(&inner.options.retry, failures, is_untried, &status);
-                if Instant::now() + pause + needed >= deadline {
+                if !self.wait_for_retry(call, pause, needed, deadline).await {
                     return Err(call.error(status, &member, maybe_applied));
                 }
-                tokio::time::sleep(pause).await;
             }
             if Instant::now() >= deadline {
                 return Err(call.error(status, &member, maybe_applied));
@@ -361,6 +392,41 @@ impl Client {
             }
             member = next;
         }
+    }
+
+    /// Decides whether to repeat a failed attempt.
+    fn judge(
+        &self,
+        call: &Call,
+        has_request_id: bool,
+        status: &Status,
+        tried_members: &[Arc<str>],
+    ) -> Verdict {
+        let is_any_untried =
+            || !tried_members.contains(self.choose_member(&call.to, tried_members).url());
+        if lacks_keys(status) && is_any_untried() {
+            return Verdict::Again;
+        }
+        verdict(call.effect, has_request_id, status)
+    }
+
+    /// Waits for `pause`, and then for the retry budget. Returns false if that would leave the next
+    /// attempt no more than the time that it has `needed`.
+    async fn wait_for_retry(
+        &self,
+        call: &Call,
+        mut pause: Duration,
+        needed: Duration,
+        deadline: Instant,
+    ) -> bool {
+        while Instant::now() + pause + needed < deadline {
+            tokio::time::sleep(pause).await;
+            if self.is_reserved(call) || self.inner().budget.spend() {
+                return true;
+            }
+            pause = retry::with_jitter(retry::Budget::REFILL_INTERVAL);
+        }
+        false
     }
 
     /// Returns an answer, unless it has old data and a current member answers too.
@@ -409,9 +475,9 @@ impl Client {
     }
 
     /// Spends up to half of the time of a first call on learning which members answer.
-    async fn wait_for_probes(&self, call: &Call) {
+    async fn wait_for_probes(&self, call: &Call, deadline: Instant) {
         if !self.has_one_member(call) {
-            self.pool().settle(self.time_limit(call) / 2).await;
+            self.pool().settle(deadline.saturating_duration_since(Instant::now()) / 2).await;
         }
     }
 
@@ -593,6 +659,9 @@ impl Client {
         if let Some(age) = call.staleness_max {
             let ms = u64::try_from(age.as_millis()).unwrap_or(u64::MAX);
             metadata.insert("meridian-max-staleness-ms", MetadataValue::from(ms));
+        }
+        if let Some(bytes) = call.page_bytes {
+            metadata.insert("meridian-page-bytes", MetadataValue::from(bytes));
         }
         if let Some(session) = session {
             metadata.insert("token", session.clone());

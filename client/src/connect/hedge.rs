@@ -140,7 +140,8 @@ impl Client {
         let other = self.pool().pick(None, false, &others);
         let is_useful =
             !others.contains(other.url()) && other.avoided_for().is_zero() && !other.is_cut_off();
-        (is_useful && self.pool().near.hedges.spend()).then_some(other)
+        (is_useful && self.pool().near.hedges.spend() && self.inner().budget.spend())
+            .then_some(other)
     }
 
     /// Records that another member answered first. A member to which this happens repeatedly counts as failed, because it may

@@ -50,6 +50,8 @@ pub(crate) struct Channels {
     pub(super) calls: Vec<Link>,
     /// For streams of Meridian. They are given up after a shorter silence, which would cut slow calls off.
     pub(super) streams: Vec<Link>,
+    /// Set when the endpoint has shown that it only speaks HTTP/1.
+    pub(super) is_http1: Arc<AtomicBool>,
 }
 
 /// A member with its channels and health.
@@ -143,6 +145,11 @@ impl Member {
         self.channels.store(Arc::new(channels));
         // The new connections have not proven anything yet.
         self.latency_us.store(0, Ordering::Relaxed);
+    }
+
+    /// Whether the endpoint has shown that it only speaks HTTP/1.
+    pub(super) fn is_http1(&self) -> bool {
+        self.channels.load().is_http1.load(Ordering::Relaxed)
     }
 
     /// Whether the member has answered a request.

@@ -8,6 +8,7 @@
 //!
 //! This module does not know the meaning of the calls and does not resolve names itself.
 
+mod admission;
 mod call;
 #[cfg_attr(keys_only, path = "../../keys/src/without_counting.rs")]
 mod counting;
@@ -93,6 +94,7 @@ pub(crate) struct Inner {
     pub(crate) config_defaults: OnceLock<ConfigDefaults>,
     pub(crate) pool: Arc<Pool>,
     pub(crate) ids: RequestIds,
+    admission: admission::Admission,
     pub(crate) budget: Budget,
     pub(crate) session: Session,
     /// The requests that the program has served or sent, for rollouts.
@@ -158,6 +160,7 @@ impl Client {
             is_urgent: false,
             allows_stale: false,
             inner: Arc::new(Inner {
+                admission: admission::Admission::new(options.connections),
                 options,
                 credentials: CurrentCredentials::new(credentials),
                 token_file: OnceLock::new(),

@@ -107,6 +107,12 @@ impl Pool {
         &self.members
     }
 
+    /// Whether an endpoint only speaks HTTP/1, or none has shown its protocol yet.
+    pub(crate) fn may_use_http1(&self) -> bool {
+        let mut members = self.members.iter();
+        members.clone().any(|it| it.is_http1()) || !members.any(|it| it.has_answered())
+    }
+
     /// The server software, if known.
     pub(crate) fn server_kind(&self) -> Option<ServerKind> {
         match self.server_kind.load(Ordering::Relaxed) {
@@ -318,7 +324,8 @@ fn create_channels(url: &str, options: &Options, tls: Option<&Tls>) -> Result<Ch
         (interval, timeout) =
             (interval.min(STREAM_PING_INTERVAL), timeout.min(STREAM_PING_TIMEOUT));
     }
-    Ok(Channels { calls, streams: links(interval, timeout) })
+    let streams = links(interval, timeout);
+    Ok(Channels { calls, streams, is_http1 })
 }
 
 #[cfg(test)]

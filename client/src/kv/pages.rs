@@ -10,6 +10,9 @@ use crate::error::Result;
 use crate::keys::Keys;
 use crate::kv::{Order, SortBy};
 
+/// The size of keys and values at which a page ends. etcd and earlier versions only count keys.
+const PAGE_BYTES: usize = 4 << 20;
+
 /// A read in pages.
 #[derive(Debug)]
 #[must_use = "pages are read with `next` or as a stream"]
@@ -26,7 +29,8 @@ impl Pages {
         Self { client, rest: Some(keys), size: 1_000, revision: 0, keys_only: false }
     }
 
-    /// Number of keys per page. The default is 1,000, the minimum 1.
+    /// Maximum number of keys per page. The default is 1,000, the minimum 1. A page also ends at
+    /// 4 MiB.
     pub fn size(mut self, keys: i64) -> Self {
         self.size = keys.max(1);
         self
@@ -59,6 +63,7 @@ impl Pages {
             .range(keys.clone())
             .revision(self.revision)
             .limit(self.size)
+            .page_bytes(PAGE_BYTES)
             .sort(SortBy::Key, Order::Ascending);
         if self.keys_only {
             read = read.keys_only();

@@ -19,6 +19,7 @@ use crate::kv::{key_value, revision_of};
 pub struct Range<C = ()> {
     pub(crate) request: wire::RangeRequest,
     staleness_max: Option<Duration>,
+    page_bytes: Option<usize>,
     client: C,
 }
 
@@ -59,6 +60,7 @@ impl<C> Range<C> {
         Self {
             request: wire::RangeRequest { key, range_end, ..Default::default() },
             staleness_max: None,
+            page_bytes: None,
             client,
         }
     }
@@ -159,14 +161,20 @@ impl RangeResult {
 }
 
 impl Range<Client> {
+    /// Lets the member end the result at this size of its keys and values, and set `more`.
+    pub(super) fn page_bytes(mut self, bytes: usize) -> Self {
+        self.page_bytes = Some(bytes);
+        self
+    }
+
     /// Sends the read. Also returns the maximum age of the data: every write that was acknowledged longer ago is included.
     /// `None` if the read was linearizable, or if the member does not know the age.
     pub async fn with_staleness(self) -> Result<(RangeResult, Option<Duration>)> {
-        let Self { mut request, staleness_max, client } = self;
+        let Self { mut request, staleness_max, page_bytes, client } = self;
         let is_local = request.serializable || staleness_max.is_some();
         // Members that do not know the maximum staleness then answer with current data.
         request.serializable &= staleness_max.is_none();
-        let call = Call::hedged_read("range").staleness_max(staleness_max);
+        let call = Call::hedged_read("range").page_bytes(page_bytes).staleness_max(staleness_max);
         let answer = client.call_encoded(&call, kv_methods::RANGE.encode(request.clone())).await?;
         let staleness = answer.staleness;
         let answer = answer.decode(&call, &kv_methods::RANGE)?;
@@ -176,7 +184,7 @@ impl Range<Client> {
         }
         // The client has already seen a newer state at another member. This member catches up before it answers.
         let request = wire::RangeRequest { serializable: false, ..request };
-        let newer = client.call(Call::hedged_read("range"), request, kv_methods::RANGE).await?;
+        let newer = client.call(call.staleness_max(None), request, kv_methods::RANGE).await?;
         Ok((RangeResult::from_wire(newer), None))
     }
 }

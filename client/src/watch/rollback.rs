@@ -33,7 +33,7 @@ pub(super) async fn check_rollback(
     };
     let mut failures = 0;
     let revision = loop {
-        match client.call(Call::read("watch"), request.clone(), kv_methods::RANGE).await {
+        match client.call(Call::read("watch").urgent(), request.clone(), kv_methods::RANGE).await {
             Ok(answer) => break revision_of(answer.header.as_ref()),
             Err(error) if error.is_retryable() => {
                 failures += 1;

@@ -184,7 +184,7 @@ pub fn read(
             kv.value = bytes::Bytes::new();
         }
     }
-    Ok(RangeReply { kvs, more, count })
+    Ok(RangeReply { kvs, more, count }.into_page(range))
 }
 
 /// Returns the visible keys of a part in key order, with their values if the sort needs them, and the number of visible
@@ -199,6 +199,7 @@ fn read_part(
     let plain = Range {
         range: part.range.clone(),
         limit: 0,
+        page_bytes: 0,
         order: Order::Unordered,
         target: Target::Key,
         keys_only: range.keys_only && range.target != Target::Value,

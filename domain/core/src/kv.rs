@@ -88,6 +88,9 @@ pub struct Range {
     pub count_only: bool,
     /// Filters by revision.
     pub bounds: RevisionBounds,
+    /// The reply ends with the key with which its keys and values reach this size; zero is no
+    /// limit. Records of the log do not contain it, so transactions must not set it.
+    pub page_bytes: usize,
 }
 
 impl Range {
@@ -103,7 +106,13 @@ impl Range {
             keys_only: false,
             count_only: false,
             bounds: RevisionBounds::default(),
+            page_bytes: 0,
         }
+    }
+
+    /// Whether a page whose keys and values have this size takes no further key.
+    pub fn is_page_full(&self, bytes: usize) -> bool {
+        self.page_bytes > 0 && bytes >= self.page_bytes
     }
 }
 
@@ -172,4 +181,26 @@ pub struct RangeReply {
     pub more: bool,
     /// The number of keys in the range at that revision, regardless of limit and bounds.
     pub count: i64,
+}
+
+impl RangeReply {
+    /// Removes the keys that follow a full [page](Range::page_bytes). The first key always stays.
+    #[must_use]
+    pub fn into_page(mut self, range: &Range) -> Self {
+        if range.page_bytes == 0 {
+            return self;
+        }
+
+        let mut bytes = 0;
+        let surplus = self.kvs.iter().position(|kv| {
+            let was_full = range.is_page_full(bytes);
+            bytes += kv.key.len() + kv.value.len();
+            was_full
+        });
+        if let Some(surplus) = surplus {
+            self.kvs.truncate(surplus);
+            self.more = true;
+        }
+        self
+    }
 }

@@ -19,6 +19,7 @@
 //!   meridian-masks: flags  the document has feature flags: those with such secrets are withheld, instead of an error
 //!   meridian-flags: 0.2    with it: the program knows all tests of conditions of that version
 //!   meridian-filter: true  return only the keys of ranges and watches that the caller may see
+//!   meridian-page-bytes    a range ends with the key with which its keys and values reach this size
 //!   meridian-allow-stale: true  a member that is cut off may answer from its last data
 //!   meridian-max-staleness-ms  a read of keys or documents may miss only writes of this time before the answer
 //! ```
@@ -119,6 +120,15 @@ pub fn staleness_ms(age: Duration) -> u64 {
 /// Whether a request asks only for the keys that its caller may see.
 pub fn is_filtered(headers: &HeaderMap) -> bool {
     find_header(headers, FILTER_KEY).is_some_and(|value| value.as_bytes() == b"true")
+}
+
+/// The size at which the page of a range ends, in bytes; zero if the request sets none.
+pub fn page_bytes(headers: &HeaderMap) -> Result<usize, RequestError> {
+    let Some(value) = find_header(headers, "meridian-page-bytes") else {
+        return Ok(0);
+    };
+    let bytes = value.to_str().ok().and_then(|text| text.parse().ok());
+    Ok(bytes.filter(|bytes| *bytes > 0).ok_or(EtcdError::InvalidPageBytes)?)
 }
 
 /// Whether a request must not wait for, or be refused because of, the other requests of its tenant.

@@ -70,6 +70,9 @@ pub enum EtcdError {
     /// The maximum staleness is not a number.
     #[error("meridian: meridian-max-staleness-ms must be a number of milliseconds")]
     InvalidStaleness,
+    /// The size of a page is not a positive number.
+    #[error("meridian: meridian-page-bytes must be a number of bytes, at least 1")]
+    InvalidPageBytes,
     /// The metadata `grpc-timeout` does not parse.
     #[error(
         "malformed grpc-timeout: it must be one to eight digits and one of the units H, M, S, m, u, n"
@@ -302,6 +305,7 @@ impl EtcdError {
         match self {
             Self::InvalidClientApiVersion
             | Self::InvalidStaleness
+            | Self::InvalidPageBytes
             | Self::InvalidTimeout
             | Self::MemberUrlsInvalid
             | Self::MemberNameInvalid
@@ -364,6 +368,7 @@ impl EtcdError {
             Self::TooStale { .. } => "TOO_STALE",
             Self::CutOff { .. } => "MEMBER_CUT_OFF",
             Self::InvalidStaleness => "INVALID_STALENESS",
+            Self::InvalidPageBytes => "INVALID_PAGE_BYTES",
             Self::InvalidTimeout => "INVALID_TIMEOUT",
             Self::NoLeader | Self::NoCluster { .. } => "NO_LEADER",
             Self::DeadlineExceeded => "DEADLINE_EXCEEDED",

@@ -187,6 +187,7 @@ fn read_read(range: schema::Range) -> Result<Range, Unreadable> {
             create_min: range.create_min,
             create_max: range.create_max,
         },
+        page_bytes: 0,
     })
 }
 

@@ -52,6 +52,7 @@ pub fn range(request: RangeRequest) -> Result<Range, Rejection> {
             create_min: request.min_create_revision,
             create_max: request.max_create_revision,
         },
+        page_bytes: 0,
     })
 }
 

@@ -285,6 +285,7 @@ fn full_range() -> Range {
         keys_only: true,
         count_only: true,
         bounds: RevisionBounds { mod_min: 1, mod_max: 2, create_min: 3, create_max: 4 },
+        page_bytes: 0,
     }
 }
 

@@ -7,6 +7,7 @@
 //! 3. The bounds filter, then the rows are sorted, then the limit applies; `more` is set if rows were cut off.
 //! 4. A quirk of etcd that clients can observe: without an order but with a target other than the key, the limit is
 //!    applied in key order first, and the remaining rows are sorted.
+//! 5. A page that is limited by bytes ends last. In key order, one row beyond it is read.
 //!
 //! Sorting is stable, so rows with equal targets stay in key order.
 
@@ -102,15 +103,23 @@ pub fn read(
 
     let mut found = Vec::with_capacity(wanted.min(count as usize).min(1024));
     let backwards = range.order == Order::Descend && !sorts;
+    let mut bytes = 0;
     reader.walk(backwards, &mut |version| {
         let row = match version {
             VisibleVersion::Cell(cell) => Row::Cell(cell),
             VisibleVersion::Past(past) => Row::Fetched(fetch(past)?),
         };
-        if range.bounds.is_off() || range.bounds.admit(&row.numbers()) {
-            found.push(row);
+        if !range.bounds.is_off() && !range.bounds.admit(&row.numbers()) {
+            return Ok(true);
         }
-        Ok(found.len() < wanted)
+
+        // The first row after a full page only shows that there are more.
+        let is_surplus = !sorts && range.is_page_full(bytes);
+        if range.page_bytes > 0 {
+            bytes += row.key().len() + if range.keys_only { 0 } else { row.value().len() };
+        }
+        found.push(row);
+        Ok(found.len() < wanted && !is_surplus)
     })?;
 
     if sorts {
@@ -119,7 +128,7 @@ pub fn read(
     let more = limit.is_some_and(|limit| found.len() > limit);
     found.truncate(limit.unwrap_or(usize::MAX));
     let kvs = found.iter().map(|row| row.to_key_value(range.keys_only)).collect();
-    Ok(RangeReply { kvs, more, count })
+    Ok(RangeReply { kvs, more, count }.into_page(range))
 }
 
 /// A row of the result.
@@ -151,6 +160,13 @@ impl Row<'_> {
             Target::Create => numbers.1,
             Target::Mod => numbers.2,
             Target::Key | Target::Value => 0,
+        }
+    }
+
+    fn key(&self) -> &[u8] {
+        match self {
+            Self::Cell(cell) => cell.key(),
+            Self::Fetched(kv) => &kv.key,
         }
     }
 

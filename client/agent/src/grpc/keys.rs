@@ -24,7 +24,8 @@ pub(super) async fn range(
     router: &Router,
     request: Request<RangeRequest>,
 ) -> Result<Response<RangeResponse>, Status> {
-    let (found, source) = router.keys.range(request.into_inner()).await?;
+    let (metadata, _, request) = request.into_parts();
+    let (found, source) = router.keys.range(metadata.as_ref(), request).await?;
     let mut response = Response::new(found);
     response.metadata_mut().insert("meridian-source", MetadataValue::from_static(source));
     Ok(response)

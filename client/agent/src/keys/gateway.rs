@@ -27,9 +27,13 @@ use crate::query::invalid;
 type Responses = BoxStream<'static, Result<WatchResponse, Status>>;
 
 /// Serves `POST /v3/kv/range`.
-pub async fn range(keys: &ServedKeys, body: &[u8]) -> Result<Response<Body>, Problem> {
+pub async fn range(
+    keys: &ServedKeys,
+    headers: &HeaderMap,
+    body: &[u8],
+) -> Result<Response<Body>, Problem> {
     let request = read_range(body).map_err(invalid)?;
-    let found = keys.range(request).await;
+    let found = keys.range(headers, request).await;
     Ok(match found.and_then(|(found, source)| Ok((write_range(&found)?, source))) {
         Ok((text, source)) => with_source(json_response(StatusCode::OK, text), source),
         Err(status) => error_response(&status, false),

@@ -11,6 +11,7 @@ use super::prefixes::OPEN_END;
 /// `entries` are those from the first key of the request on, at the revision of the header. `None` if the request needs a member.
 pub fn answer<'e>(
     request: &RangeRequest,
+    page_bytes: Option<usize>,
     header: ResponseHeader,
     entries: impl Iterator<Item = &'e KeyValue>,
 ) -> Option<RangeResponse> {
@@ -29,18 +30,22 @@ pub fn answer<'e>(
     }
     let limit = usize::try_from(request.limit).ok().filter(|limit| *limit > 0);
     let mut response = RangeResponse { header: Some(header), ..RangeResponse::default() };
+    let mut bytes = 0;
     for entry in entries.take_while(|entry| is_in_range(&entry.key, request)) {
         response.count += 1;
-        if limit == Some(response.kvs.len()) {
+        if limit == Some(response.kvs.len()) || page_bytes.is_some_and(|page| bytes >= page) {
             response.more = true;
             continue;
         }
+
+        let value = if request.keys_only { Bytes::new() } else { entry.value.clone() };
+        bytes += entry.key.len() + value.len();
         response.kvs.push(mvccpb::KeyValue {
             key: entry.key.clone(),
             create_revision: entry.create_revision,
             mod_revision: entry.mod_revision,
             version: entry.version,
-            value: if request.keys_only { Bytes::new() } else { entry.value.clone() },
+            value,
             lease: entry.lease,
         });
     }
@@ -60,6 +65,10 @@ mod tests {
 
     /// The number of returned keys, `more` and `count`.
     fn read(request: RangeRequest) -> Option<(usize, bool, i64)> {
+        read_page(request, None)
+    }
+
+    fn read_page(request: RangeRequest, bytes: Option<usize>) -> Option<(usize, bool, i64)> {
         let entries = ["a/1", "a/2", "a/3", "b"].map(|key| KeyValue {
             key: key.into(),
             create_revision: 1,
@@ -70,7 +79,7 @@ mod tests {
         });
         let header = ResponseHeader { revision: 9, ..ResponseHeader::default() };
         let request = RangeRequest { key: "a/1".into(), ..request };
-        answer(&request, header, entries.iter()).map(|it| (it.kvs.len(), it.more, it.count))
+        answer(&request, bytes, header, entries.iter()).map(|it| (it.kvs.len(), it.more, it.count))
     }
 
     #[test]
@@ -80,6 +89,9 @@ mod tests {
         assert_eq!(read(range()), Some((3, false, 3)));
         assert_eq!(read(RangeRequest { limit: 2, revision: 9, ..range() }), Some((2, true, 3)));
         assert_eq!(read(RangeRequest { limit: 3, ..range() }), Some((3, false, 3)));
+        assert_eq!(read_page(range(), Some(1)), Some((1, true, 3)));
+        assert_eq!(read_page(range(), Some(6)), Some((2, true, 3)));
+        assert_eq!(read_page(range(), Some(7)), Some((3, false, 3)));
         for other in [
             RangeRequest { revision: 8, ..range() },
             RangeRequest { count_only: true, ..range() },

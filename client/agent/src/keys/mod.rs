@@ -59,6 +59,19 @@ pub fn progress_interval_ms(headers: &HeaderMap) -> Option<u64> {
     names.into_iter().find_map(|name| headers.get(name)?.to_str().ok()?.parse().ok())
 }
 
+/// The size at which a client asks to end the page of a range.
+fn page_bytes(headers: &HeaderMap) -> Result<Option<usize>, Problem> {
+    let names = ["meridian-page-bytes", "grpc-metadata-meridian-page-bytes"];
+    let Some(value) = names.into_iter().find_map(|name| headers.get(name)) else {
+        return Ok(None);
+    };
+    let bytes = value.to_str().ok().and_then(|text| text.parse().ok());
+    bytes.filter(|bytes| *bytes > 0).map(Some).ok_or_else(|| {
+        let text = "meridian-page-bytes must be a number of bytes, at least 1";
+        Problem::new(StatusCode::BAD_REQUEST, "INVALID_PAGE_BYTES", text)
+    })
+}
+
 /// The status for an error of the members. Their rejections stay as they are, because etcd's clients compare the messages.
 fn failure(error: &Error) -> Status {
     let is_outage = is_unreachable(error) && *error.kind() != Kind::Busy;
@@ -114,21 +127,23 @@ impl ServedKeys {
     /// Reads keys. Also returns the source of the answer.
     pub async fn range(
         &self,
+        headers: &HeaderMap,
         request: RangeRequest,
     ) -> Result<(RangeResponse, &'static str), Status> {
+        let page_bytes = page_bytes(headers).map_err(|problem| status(&problem))?;
         let prefix = self.prefixes.find(&request.key, &request.range_end);
         let prefix = prefix.map_err(|problem| status(&problem))?;
         let recalled = async {
             loop {
                 tokio::time::sleep(MEMBER_WAIT).await;
-                if let Some(found) = self.recall(prefix, &request) {
+                if let Some(found) = self.recall(prefix, &request, page_bytes) {
                     return found;
                 }
             }
         };
         let answered = tokio::select! {
             biased;
-            answered = self.client.relay_range(request.clone()) => answered,
+            answered = self.client.relay_page(request.clone(), page_bytes) => answered,
             found = recalled => return Ok((found, "memory")),
         };
         self.refusal.note(answered.as_ref().map(drop));
@@ -137,7 +152,8 @@ impl ServedKeys {
             Ok(found) if request.serializable && self.is_stale(prefix) => Ok((found, "memory")),
             Ok(found) => Ok((found, "member")),
             Err(error) if is_unreachable(&error) => {
-                let found = self.recall(prefix, &request).ok_or_else(|| failure(&error))?;
+                let found =
+                    self.recall(prefix, &request, page_bytes).ok_or_else(|| failure(&error))?;
                 Ok((found, "memory"))
             }
             Err(error) => Err(failure(&error)),
@@ -151,7 +167,12 @@ impl ServedKeys {
     }
 
     /// Answers a read from the map of a prefix, if that is stale only because no member answers.
-    fn recall(&self, prefix: usize, request: &RangeRequest) -> Option<RangeResponse> {
+    fn recall(
+        &self,
+        prefix: usize,
+        request: &RangeRequest,
+        page_bytes: Option<usize>,
+    ) -> Option<RangeResponse> {
         let map = self.maps.get(prefix)?.get()?;
         if !self.is_stale(prefix) || self.refusal.current().is_some() {
             return None;
@@ -161,7 +182,7 @@ impl ServedKeys {
         let cluster_id = self.client.cluster().map_or(0, |(_, id)| id);
         let header =
             ResponseHeader { cluster_id, revision: keys.revision(), ..ResponseHeader::default() };
-        memory::answer(request, header, keys.entries_from(&request.key))
+        memory::answer(request, page_bytes, header, keys.entries_from(&request.key))
     }
 
     /// Opens a stream of watches at a member.

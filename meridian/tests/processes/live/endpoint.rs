@@ -83,10 +83,15 @@ struct Agent {
 impl Agent {
     /// The status and the whole response.
     fn send(&self, request: &str, body: &str) -> (u16, String) {
+        self.send_with(request, "", body)
+    }
+
+    /// Each line of `headers` ends with CRLF.
+    fn send_with(&self, request: &str, headers: &str, body: &str) -> (u16, String) {
         let mut stream = TcpStream::connect(&self.address).unwrap();
         let head =
             format!("Host: localhost\r\nConnection: close\r\nContent-Length: {}", body.len());
-        write!(stream, "{request} HTTP/1.1\r\n{head}\r\n\r\n{body}").unwrap();
+        write!(stream, "{request} HTTP/1.1\r\n{headers}{head}\r\n\r\n{body}").unwrap();
         let mut response = String::new();
         stream.read_to_string(&mut response).unwrap();
         (response[9..12].parse().unwrap(), response)
@@ -162,6 +167,7 @@ fn keys_are_read_from_memory_while_the_member_is_away() {
     let mut host = Host::new();
     host.issue();
     host.as_root("kv put services/a 1");
+    host.as_root("kv put services/b 2");
     let agent = host.start_agent();
     // From `services/` to `services0`, and to the last key.
     let read = |end: &str| {
@@ -172,7 +178,12 @@ fn keys_are_read_from_memory_while_the_member_is_away() {
         let (_, response) = read("c2VydmljZXMw");
         response.contains(&format!("meridian-source: {source}")) && response.contains(r#""MQ==""#)
     };
-    assert!(is_from("member"));
+    let has_pages = || {
+        let body = r#"{"key": "c2VydmljZXMv", "range_end": "c2VydmljZXMw"}"#;
+        let (_, page) = agent.send_with("POST /v3/kv/range", "Meridian-Page-Bytes: 1\r\n", body);
+        page.contains(r#""more":true"#) && !page.contains(r#""Mg==""#)
+    };
+    assert!(is_from("member") && has_pages());
     assert_eq!(read("AA==").0, 403);
     // The agent opens its map in the background, and nothing shows when it has.
     wait_until("the keys come from memory", || {
@@ -184,5 +195,6 @@ fn keys_are_read_from_memory_while_the_member_is_away() {
         }
         has_map
     });
+    assert!(has_pages());
     assert_eq!(read("AA==").0, 403);
 }

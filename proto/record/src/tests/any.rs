@@ -78,6 +78,7 @@ fn any_read() -> impl Strategy<Value = Range> {
                 create_min: n[4],
                 create_max: n[5],
             },
+            page_bytes: 0,
         },
     )
 }

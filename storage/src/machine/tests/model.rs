@@ -76,6 +76,7 @@ pub(super) fn range_strategy() -> impl Strategy<Value = Range> {
                 create_min: bounds.2,
                 create_max: bounds.3,
             },
+            page_bytes: 0,
         })
 }
 

@@ -10,7 +10,7 @@ use meridian_domain::intent::Intent;
 use meridian_domain::query;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::txn::Txn;
-use meridian_member::context::{add_staleness, consistency, is_filtered};
+use meridian_member::context::{add_staleness, consistency, is_filtered, page_bytes};
 use meridian_member::pipeline::{DatedAnswer, Pipeline};
 use meridian_member::status::RequestError;
 use meridian_member::{metrics, named_tenant};
@@ -59,7 +59,9 @@ impl kv_server::Kv for Kv {
         let is_filtered = is_filtered(request.metadata().as_ref());
         let headers = request.metadata().as_ref();
         let consistency = consistency(headers, request.get_ref().serializable)?;
-        let range = etcd::kv::range(request.into_inner())?;
+        let page_bytes = page_bytes(headers)?;
+        let mut range = etcd::kv::range(request.into_inner())?;
+        range.page_bytes = page_bytes;
         let pipeline = &self.pipeline;
         let DatedAnswer { answer, current_at } = if is_filtered {
             let query = query::Filtered(range);
