@@ -320,6 +320,13 @@ impl Out {
         }
     }
 
+    /// A key within a sentence. Of a key that is not UTF-8, only the invalid bytes are escaped.
+    pub(crate) fn key_cell(&self, key: &[u8]) -> String {
+        key.utf8_chunks()
+            .map(|it| self.cell(it.valid().as_bytes()) + &escapes(it.invalid()))
+            .collect()
+    }
+
     /// A value for a cell of a table. In a terminal, only the beginning of a long value is shown.
     pub(crate) fn excerpt(&self, value: &[u8]) -> String {
         const CHARS_MAX: usize = 400;

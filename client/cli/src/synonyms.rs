@@ -266,11 +266,7 @@ const OPTIONS: &[(&str, &str)] = &[
 
 /// What replaces an option of other tools: the command, the options, and the suggestion.
 const ABSENT_OPTIONS: &[(&str, &[&str], &str)] = &[
-    (
-        "kv put",
-        &["--ttl", "--expire", "--expires"],
-        "a key expires with its lease: `meridian lease grant SECONDS` prints an ID for `meridian kv put KEY VALUE --lease ID`",
-    ),
+    ("kv put", &["--expire", "--expires"], "use --ttl TIME, such as --ttl 10m"),
     (
         "kv put",
         &["--env", "-e"],
@@ -719,9 +715,9 @@ mod tests {
             ("meridian config rollback --to 3 --propose back", "--propose=back"),
             ("meridian config rollback shop/settings 3", "`meridian change revert CHANGE`"),
             ("meridian config diff a/b staging prod", "--env staging --against prod"),
-            ("meridian kv put k v --ttl 60", "`meridian lease grant SECONDS`"),
-            ("meridian kv put k --ttl 60", "`meridian lease grant SECONDS`"),
-            ("meridian kv put --ttl 60 k v", "`meridian lease grant SECONDS`"),
+            ("meridian kv put k v --expire 60", "use --ttl"),
+            ("meridian kv put k --expire 60", "use --ttl"),
+            ("meridian kv put --expire 60 k v", "use --ttl"),
         ] {
             let message = error_message(line);
             assert!(message.contains(suggested), "{line}: {message}");

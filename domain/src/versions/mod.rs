@@ -44,10 +44,10 @@ rejections! {
         Changed { key: String, changed: Revision, seen: Revision } => Conflict "RESTORE_CONFLICT",
             "look at the new difference, and restore again";
         #[error(
-            "meridian: the restore does not fit into one transaction, which takes {} keys and {bytes_max} bytes; nothing was restored",
+            "meridian: the restore does not fit into one transaction, which takes {} keys and {bytes_max} bytes: it is full at key \"{key}\", after {keys} keys; nothing was restored",
             RESTORED_KEYS_MAX
         )]
-        TooLarge { bytes_max: usize } => LimitReached "RESTORE_TOO_LARGE",
+        TooLarge { bytes_max: usize, key: String, keys: usize } => LimitReached "RESTORE_TOO_LARGE",
             "restore longer prefixes one after the other; `meridian kv diff PREFIX --prefix --from REVISION` lists the keys";
     }
 }

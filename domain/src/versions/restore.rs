@@ -132,13 +132,16 @@ impl Restore {
     }
 
     fn effect(&self, view: &dyn View, at: Revision) -> Result<Effect, Rejection> {
-        let too_large = || VersionsRejection::TooLarge { bytes_max: self.bytes_max }.into();
+        let too_large = |key: &Bytes, keys| {
+            VersionsRejection::TooLarge { bytes_max: self.bytes_max, key: shown(key), keys }.into()
+        };
         let (mut effect, mut bytes) = (Effect::default(), 0);
         let range = self.keys.range();
         for (compared, (key, changed)) in view.changed_keys(SPACE, &range, self.to).enumerate() {
             if compared >= COMPARED_KEYS_MAX {
-                return Err(too_large());
+                return Err(too_large(&key, effect.changes.len()));
             }
+            let (fitting, last_key) = (effect.changes.len(), key.clone());
             let Some(difference) = Difference::between(view, key, at, self.to)? else { continue };
             view.spend(difference.bytes())?;
             bytes += difference.key.len();
@@ -153,7 +156,7 @@ impl Restore {
                 effect.changes.push(difference);
             }
             if effect.changes.len() > RESTORED_KEYS_MAX || bytes > self.bytes_max {
-                return Err(too_large());
+                return Err(too_large(&last_key, fitting));
             }
         }
         Ok(effect)

@@ -374,12 +374,10 @@ fn missing_files_are_written_again_and_keys_are_never_replaced() {
     site.run("meridian init --file answers.toml");
     let complete = site.files();
     for path in complete.keys() {
-        assert_eq!(
-            fs::metadata(path).unwrap().permissions().mode() & 0o077,
-            0,
-            "{}",
-            path.display()
-        );
+        // Clients of other users need copies of the authority's certificate, which keep its mode.
+        let expected = if path.ends_with("meridian-setup/ca.pem") { 0o044 } else { 0 };
+        let mode = fs::metadata(path).unwrap().permissions().mode();
+        assert_eq!(mode & 0o077, expected, "{}", path.display());
         let name = path.file_name().unwrap().to_str().unwrap();
         // Only these cannot be derived.
         if ["recovery.toml", ".first-start", "tls.key", "tls.crt"].contains(&name) {

@@ -2,7 +2,7 @@
 
 use std::fs::{self, DirBuilder};
 use std::io::ErrorKind;
-use std::os::unix::fs::DirBuilderExt as _;
+use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -142,6 +142,8 @@ pub(super) fn claim(directory: &Path, file: &RecoveryFile) -> Result<(), Failure
     create_folder(directory)?;
     add(&path, &file.authority.certificate)?;
     if read(&path)? == file.authority.certificate {
+        // The certificate is public, and its copies keep the mode. The folder may be read-only.
+        let _ = fs::set_permissions(&path, fs::Permissions::from_mode(0o644));
         return Ok(());
     }
     let text = format!("{} is not the authority of the recovery file", path.display());

@@ -84,7 +84,7 @@ pub(super) fn print(out: &mut Out, difference: &KeyDifference) -> io::Result<()>
         Some(it) => format!("revision {} with lease {}", it.revision, it.lease),
         None => "absent".to_owned(),
     };
-    out.line(format!("{}: {} → {}", out.cell(&difference.key), state(before), state(after)))?;
+    out.line(format!("{}: {} → {}", out.key_cell(&difference.key), state(before), state(after)))?;
 
     for Line { mark, text } in lines(before, after) {
         let line = format!("  {} {}", mark.sign(), out.cell(text.as_bytes()));

@@ -2,6 +2,7 @@
 
 mod diff;
 mod history;
+mod put;
 mod restore;
 
 use std::ffi::{OsStr, OsString};
@@ -30,7 +31,7 @@ pub(super) struct Kv {
 #[derive(Debug, Subcommand)]
 enum Verb {
     /// Write a key
-    Put(PutArgs),
+    Put(put::SinglePutArgs),
     /// Read a key or a range of keys
     Get(GetArgs),
     /// Delete a key or a range of keys
@@ -134,7 +135,8 @@ impl PutArgs {
         if self.ignore_lease { put.ignore_lease() } else { put }
     }
 
-    async fn run(&self, client: &Client, out: &mut Out) -> Result<(), Failure> {
+    /// The value from the command line or from standard input.
+    async fn read_value(&self, client: &Client) -> Result<Vec<u8>, Failure> {
         let value = match &self.value {
             Some(value) => value.as_encoded_bytes().to_vec(),
             None if self.ignore_value => vec![],
@@ -149,10 +151,7 @@ impl PutArgs {
                 ));
             }
         }
-        let put = client.put(self.key.as_encoded_bytes(), value);
-        let written = self.with_flags(put).await?;
-        show_written(out, &written)?;
-        out.for_people(|out| Ok(out.line(format!("revision {}", written.revision))?))
+        Ok(value)
     }
 }
 
@@ -175,7 +174,7 @@ fn value_from_stdin() -> Result<Vec<u8>, Failure> {
 }
 
 /// Prints the result of a put.
-pub(super) fn show_written(out: &mut Out, written: &PutResult) -> Result<(), Failure> {
+fn show_written(out: &mut Out, written: &PutResult) -> Result<(), Failure> {
     let prev = written.prev_kv.as_ref().map(|kv| out.kv_json(kv));
     let json = json!({"revision": written.revision, "prev_kv": prev});
     out.show(&json, |out| {
@@ -278,7 +277,7 @@ impl GetArgs {
         }
 
         if found.count == 0 && self.keys.keys().is_one() && !self.count_only {
-            let key = out.cell(self.keys.key.as_encoded_bytes());
+            let key = out.key_cell(self.keys.key.as_encoded_bytes());
             if self.rev > 0 {
                 let text = format!("key \"{key}\" did not exist at revision {}", self.rev);
                 let hint = "revisions count all writes of the tenant; `meridian kv history KEY` lists those of a key";

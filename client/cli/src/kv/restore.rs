@@ -48,7 +48,7 @@ impl RestoreArgs {
         };
         let mut effect = client.restore_keys(request.clone()).await?;
         if let ([skipped], false) = (effect.skipped.as_slice(), self.prefix) {
-            let key = out.cell(&skipped.key);
+            let key = out.key_cell(&skipped.key);
             let text = format!("key \"{key}\" is not restored: {}", skipped.reason);
             return Err(Failure::general(text).hint("write or delete it with `meridian kv`"));
         }
@@ -98,7 +98,7 @@ fn print_effect(out: &mut Out, effect: &RestoreKeysResponse) -> Result<(), Failu
         diff::print(out, change)?;
     }
     for SkippedKey { key, reason } in &effect.skipped {
-        out.line(format!("{}: skipped, because {reason}", out.cell(key)))?;
+        out.line(format!("{}: skipped, because {reason}", out.key_cell(key)))?;
     }
     Ok(())
 }

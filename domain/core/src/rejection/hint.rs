@@ -40,7 +40,7 @@ impl Rejection {
             }
             Self::Compacted { compacted } => {
                 format!(
-                    "the oldest revision that can be read is {compacted}; restart from this revision"
+                    "the next revision that can be read is {compacted}; restart from this revision"
                 )
             }
             Self::FutureRevision { current } => format!("the current revision is {current}"),
