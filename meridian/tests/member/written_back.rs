@@ -408,6 +408,35 @@ async fn an_unchanged_file_brings_a_deleted_layer_back_only_with_overwrite() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_edit_of_a_file_does_not_undo_the_rollback_of_its_new_layer() {
+    let shop = Shop::start().await;
+    let (root, read) = (&*shop.secured.root, "m config get shop/limits /max --env prod");
+    let launch = "m export conf; m apply -f conf; m label set dark
+        mkdir -p conf/documents/shop/limits/environment";
+    shop.succeed(root, launch).await;
+    let apply = |values: &str| {
+        format!(
+            "echo '{values}' > conf/documents/shop/limits/environment/prod.yaml; m apply -f conf"
+        )
+    };
+    let roll_back = "m config rollback --to dark";
+    shop.succeed(root, &format!("{}; {roll_back}", apply("{max: 7, min: 1}"))).await;
+
+    // Both sides have changed `min`, and the file can win against the rollback only on request.
+    shop.refuse(root, &apply("{max: 7, min: 2}"), "in change c-").await;
+    for values in ["{max: 7}", "{max: 7, wait: 3}"] {
+        let output = shop.succeed(root, &apply(values)).await;
+        assert!(output.contains("/max stays as it is"), "{values}: {output}");
+        assert_eq!(shop.succeed(root, read).await, "5\n", "{values}");
+    }
+    assert_eq!(shop.succeed(root, &read.replace("max", "wait")).await, "3\n");
+
+    // A file without any of the deleted values is new.
+    shop.succeed(root, &format!("m config rollback --to dark; {}", apply("{max: 8}"))).await;
+    assert_eq!(shop.succeed(root, read).await, "8\n");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_export_of_an_owner_has_the_documents_that_belong_to_nobody() {
     let shop = Shop::start().await;
     let script = "m export conf --owner team; cat conf/documents/shop/limits/defaults.*";

@@ -54,6 +54,18 @@ impl Authors {
             edits.extend(in_history(client, key, open).await);
             found.insert(key.clone(), edits);
         }
+
+        // Only the history knows who has deleted a layer.
+        for (object, base) in bases {
+            if let ConfigObject::Document(key) = object
+                && !store.documents.contains_key(key)
+                && in_files.get(object).is_some_and(|it| !it.has_values_of(&base.digest))
+                && let Some(file) = files.documents.get(key).and_then(|json| values(json))
+            {
+                let paths = file.leaves().into_iter().map(|(at, _)| at).collect();
+                found.insert(key.clone(), in_history(client, key, paths).await);
+            }
+        }
         Ok(Self(found))
     }
 

@@ -69,6 +69,36 @@ impl<'f> Comparison<'f> {
         Ok(Self { files, current, recorded, exported, bases, prefix, settled })
     }
 
+    /// The bases of the layers that somebody has deleted in the store, as a rollback does with a new
+    /// layer. An edit of one value in such a file must not bring the others back.
+    pub(super) fn bases_of_deleted_layers(&self) -> Vec<(ConfigObject, Base)> {
+        // An import names what it creates.
+        if !self.prefix.starts_with(APPLY) {
+            return vec![];
+        }
+
+        let files = self.files.documents.iter();
+        let deleted = files.filter(|(key, _)| !self.current.tree.documents.contains_key(*key));
+        let with_base = deleted.filter_map(|(key, json)| {
+            let object = ConfigObject::Document(key.clone());
+            let (base, _) = self.recorded.of(&object).filter(|_| !self.lacks_parent(&object))?;
+            let file = values(json)?;
+            let own = Digest::of(&file);
+            let has_old_value = file.leaves().iter().any(|(at, _)| own.at(at) == base.at(at));
+            has_old_value.then(|| (object, Base { digest: base.clone(), is_recorded: true }))
+        });
+        with_base.collect()
+    }
+
+    /// Whether this is a layer whose application or environment is not in the store.
+    pub(super) fn lacks_parent(&self, object: &ConfigObject) -> bool {
+        let ConfigObject::Document((application, _, place)) = object else { return false };
+        let tree = &self.current.tree;
+        let environment = place.strip_prefix("environment/");
+        !application.is_empty() && !tree.applications.contains_key(application)
+            || environment.is_some_and(|name| !tree.environments.contains_key(name))
+    }
+
     /// Whether this directory has applied an object, and no other one has.
     pub(super) fn is_owned(&self, object: &ConfigObject, stamp: &api::ConfigStamp) -> bool {
         self.recorded.shared(object).is_none()

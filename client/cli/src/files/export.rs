@@ -153,7 +153,7 @@ impl Export {
             }
             for file in &outdated.kept {
                 out.line(format!(
-                    "kept {file}: it was deleted in the cluster, but edited here; `meridian apply` creates it again"
+                    "kept {file}: it was deleted in the cluster, but edited here; `meridian apply` adds its edits"
                 ))?;
             }
             for file in &files.without_comments {

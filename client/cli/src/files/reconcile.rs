@@ -55,11 +55,15 @@ pub(super) struct Outcome {
 impl Comparison<'_> {
     /// What applying the files would do.
     pub(super) async fn outcome(
-        self,
+        mut self,
         client: &Client,
         prune: bool,
         overwrite: bool,
     ) -> Result<Outcome, Failure> {
+        if !overwrite {
+            self.bases.extend(self.bases_of_deleted_layers());
+        }
+
         let options = CompareOptions { owner: &self.prefix, prune, overwrite };
         let found = if self.current.keeps_files {
             let authors =
@@ -98,6 +102,9 @@ impl Reconciliation<'_> {
                 (_, None) if self.stays_deleted(&object, &digest) => {
                     outcome.kept.push(format!("{object} stays deleted"));
                 }
+                (ConfigObject::Document(key), None) if self.states.bases.contains_key(&object) => {
+                    self.merge_layer(key, &digest, &mut wanted, &mut outcome);
+                }
                 (_, Some(found)) if !self.replaces(&object, &digest, found, &mut outcome) => {}
                 _ => wanted.copy(&object, self.states.files),
             }
@@ -106,7 +113,8 @@ impl Reconciliation<'_> {
                     && self.states.bases.get(&object).is_none_or(|base| base.is_recorded);
             let Some(key) = object.key() else { continue };
             keys.insert(key.clone());
-            let is_stale = self.lacks_parent(&object) && self.states.recorded.of(&object).is_some();
+            let is_stale =
+                self.states.lacks_parent(&object) && self.states.recorded.of(&object).is_some();
             if is_stale {
                 outcome
                     .cleared
@@ -199,17 +207,8 @@ impl Reconciliation<'_> {
     fn stays_deleted(&self, object: &ConfigObject, file: &Digest) -> bool {
         matches!(object, ConfigObject::Document(_))
             && !self.options.overwrite
-            && !self.lacks_parent(object)
+            && !self.states.lacks_parent(object)
             && self.states.recorded.of(object).is_some_and(|(known, _)| known.has_values_of(file))
-    }
-
-    /// Whether this is a layer whose application or environment is not in the store.
-    fn lacks_parent(&self, object: &ConfigObject) -> bool {
-        let ConfigObject::Document((application, _, place)) = object else { return false };
-        let tree = &self.states.current.tree;
-        let environment = place.strip_prefix("environment/");
-        !application.is_empty() && !tree.applications.contains_key(application)
-            || environment.is_some_and(|name| !tree.environments.contains_key(name))
     }
 
     /// Whether the file wins for an object that is compared as a whole.
@@ -235,7 +234,8 @@ impl Reconciliation<'_> {
         false
     }
 
-    /// Adds the merged content of a layer that both have to `wanted`, unless the store's stays as it is.
+    /// Adds the merged content of a layer to `wanted`, unless the store's stays as it is. A deleted
+    /// layer counts as an empty one.
     fn merge_layer(
         &self,
         key: &LayerKey,
@@ -244,8 +244,10 @@ impl Reconciliation<'_> {
         outcome: &mut Outcome,
     ) {
         let object = ConfigObject::Document(key.clone());
-        let of =
-            |tree: &Tree| tree.documents.get(key).and_then(|json| values(json)).unwrap_or_default();
+        let of = |tree: &Tree| match tree.documents.get(key) {
+            Some(json) => values(json).unwrap_or_default(),
+            None => Value::empty(),
+        };
         let (base, file, store) =
             (self.base(&object), of(self.states.files), of(&self.states.current.tree));
         let mut merged = file.clone();
@@ -275,6 +277,9 @@ impl Reconciliation<'_> {
         }
         // An unchanged file also leaves the comments and the order of the store alone.
         if base == *digest && !self.options.overwrite {
+            return;
+        }
+        if merged == Value::empty() && !self.states.current.tree.documents.contains_key(key) {
             return;
         }
         wanted.copy(&object, self.states.files);
