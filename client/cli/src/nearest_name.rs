@@ -40,6 +40,11 @@ pub(crate) async fn complete(failure: Failure, client: &Client) -> Failure {
     let Ok(Ok(known)) = tokio::time::timeout(PATIENCE, names(client, kind, &name)).await else {
         return failure;
     };
+    if is_top_level && known.contains(&name) {
+        return failure.hint(
+            "it exists now, but not in the requested state; choose a later label, revision or time",
+        );
+    }
     if is_top_level
         && nearest(&name, &known).is_none()
         && let Ok(Some(tenant)) = tokio::time::timeout(PATIENCE, tenant_among_others(client)).await

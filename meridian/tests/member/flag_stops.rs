@@ -270,6 +270,39 @@ async fn a_copy_gets_its_own_kill_switch_where_no_value_has_the_same_effect() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_answers_after_a_failed_launch_name_what_can_release_it_again() {
+    let secured = start().await;
+    let launch = [
+        "config set shop/prices /markup 5",
+        "label set dark",
+        "flag create shop/pay",
+        "flag rollout shop/pay 100 --env prod",
+        "label set live",
+        "config set shop/prices /surge 3 --env prod --not-before 2077-01-01T00:00:00Z --propose=night",
+        "config set shop/prices /surge 3 --env staging --not-before 2077-01-01T00:00:00Z --propose=test",
+        "flag off shop/pay --everywhere",
+    ];
+    run_all(&secured, &launch).await;
+    let answer = async |line| run(&secured, &secured.root, line).await.1;
+
+    let enabled = answer("flag on shop/pay --everywhere --dry-run").await;
+    assert!(enabled.contains("in prod") && !enabled.contains("but everybody still"), "{enabled}");
+
+    // The second rollback changes nothing.
+    for is_first in [true, false] {
+        let notes = answer("config rollback --to dark --env prod").await;
+        assert!(notes.contains("night is scheduled to change shop/prices /surge"), "{notes}");
+        assert!(!notes.contains("test is scheduled"), "{notes}");
+        assert_eq!(notes.contains("pinned to a later label: live"), is_first, "{notes}");
+    }
+
+    run_all(&secured, &["config rollback --to dark"]).await;
+    let created = answer("flag create shop/pay --dry-run").await;
+    assert!(created.contains("ends the kill switch of the earlier flag shop/pay"), "{created}");
+    secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_diff_with_a_label_has_later_kill_switches_also_in_a_newer_environment() {
     let secured = start().await;
     let steps = [
@@ -351,6 +384,9 @@ async fn a_pinned_spring_service_in_a_newer_environment_never_gets_the_defaults_
         "config set shop/s /db later-db --env prod",
     ];
     run_all(&secured, &steps).await;
+
+    let (is_ok, answer) = run(&secured, &secured.root, "config get shop/s --env qa --at v1").await;
+    assert!(!is_ok && answer.contains("exists now, but not in the requested state"), "{answer}");
 
     let key = format!("Authorization: Bearer {}", secured.root);
     for (profiles, status, text) in [

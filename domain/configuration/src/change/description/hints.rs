@@ -22,6 +22,7 @@ use crate::change::plan_notes::NoteKind;
 use crate::change::protection::Restrictions;
 use crate::change::sensitive::is_sensitive_name;
 use crate::change::set::{ChangeSet, Edit};
+use crate::change::touched::{NewValue, TouchedValue};
 use crate::format::{Format, json};
 use crate::key::{self, Key, RowKind};
 use crate::layer::Layer;
@@ -98,21 +99,23 @@ impl Selection<'_> {
             }
         }
         // Most environments share their documents, and would repeat the same hints.
-        let mut known = BTreeSet::new();
+        let (mut known, mut of_flags) = (BTreeSet::new(), vec![]);
         let readable = self.notable_documents().into_iter().filter(|(_, it)| it.is_complete());
         for (effect, _) in readable.filter(|(it, _)| it.label.is_none()).take(EXAMINED_MAX) {
             let addresses =
                 [&effect.before, &effect.after].map(|side| side.as_deref().map(std::ptr::from_ref));
             if known.insert((&effect.application, &effect.document, addresses)) {
-                hints.of_document(effect);
+                of_flags.extend(hints.of_document(effect).map(|it| (&effect.application, it)));
             }
         }
+        hints.add_for_flags(&of_flags);
         for edit in edits.iter().take(EXAMINED_MAX) {
             hints.of_edit(edit);
         }
         // A description must not fail a write.
         hints.found.splice(0..0, self.escape_hints(view, visibility).unwrap_or_default());
         hints.found.splice(0..0, self.pinned_flag_hints(view, visibility).unwrap_or_default());
+        hints.found.splice(0..0, self.ended_stop_hints(visibility, edits));
         hints
             .found
             .splice(0..0, self.limited_stop_hints(view, visibility, edits).unwrap_or_default());
@@ -136,7 +139,11 @@ impl Selection<'_> {
                 hints.add(kind, note.sentence(&environments, shows_values));
             }
         }
-        let touched = self.touched(visibility, edits);
+        let mut touched = self.touched(visibility, edits);
+        let scheduled = super::rollbacks::scheduled_layers(view, edits).unwrap_or_default();
+        for layer in scheduled {
+            touched.values.push(TouchedValue::new(layer, Pointer::root(), NewValue::Unknown));
+        }
         EffectDescription { hints: hints.found, touched, ..self.describe() }
     }
 }
@@ -260,14 +267,15 @@ impl Hints<'_> {
         }
     }
 
-    fn of_document(&mut self, effect: &Effect) {
+    /// For a document of flags, returns the hints about what they serve, which are not added yet.
+    fn of_document(&mut self, effect: &Effect) -> Option<Vec<Hint>> {
         let sides @ [Some(before), Some(after)] =
             [effect.before.as_deref(), effect.after.as_deref()]
         else {
-            return;
+            return None;
         };
         if effect.document.as_str() == meridian_flags::DOCUMENT {
-            return self.of_flags(&effect.application, sides);
+            return Some(self.of_flags(&effect.application, sides));
         }
         let document = format!("{}/{}", effect.application, effect.document);
         for leaf in differences(&Pointer::root(), sides, &Detail::Values).iter().take(EXAMINED_MAX)
@@ -295,6 +303,7 @@ impl Hints<'_> {
                 }
             }
         }
+        None
     }
 
     /// A new `/smtp.port` in a document that has `/smtp/port`.
@@ -309,20 +318,32 @@ impl Hints<'_> {
         }
     }
 
-    fn of_flags(&mut self, application: &Application, documents: Sides<'_>) {
-        // The advice continues in the layer that the author has edited.
-        let place = self.selection.rows.iter().find_map(|(key, ..)| {
-            let layer = key.value_layer()?;
-            (layer.document.as_str() == meridian_flags::DOCUMENT).then_some(&layer.place)
-        });
-        for hint in served::hints(application, place, documents, &self.effort) {
-            self.push(hint);
-        }
-
+    fn of_flags(&mut self, application: &Application, documents: Sides<'_>) -> Vec<Hint> {
         let flags = below(documents, "flags");
         for (name, sides) in changed_members(flags).take(EXAMINED_MAX) {
             if let [None, _] = sides {
                 self.compare_name(&format!("flag {application}/"), name, kept_names(flags));
+            }
+        }
+
+        // The advice continues in the layer that the author has edited. With several, as in most
+        // rollbacks, its command could name the wrong one.
+        let layers = self.selection.rows.iter().filter_map(|(key, ..)| key.value_layer());
+        let layers = layers.filter(|layer| layer.document.as_str() == meridian_flags::DOCUMENT);
+        let places: BTreeSet<_> = layers.map(|layer| &layer.place).collect();
+        let place = places.first().copied().filter(|_| places.len() == 1);
+        served::hints(application, place, documents, &self.effort)
+    }
+
+    /// Adds the hints about effective documents of flags. One that speaks of everybody must hold in
+    /// all documents of its application.
+    fn add_for_flags(&mut self, documents: &[(&Application, Vec<Hint>)]) {
+        for (application, hints) in documents {
+            for hint in hints {
+                let mut own = documents.iter().filter(|(other, _)| other == application);
+                if hint.kind != HintKind::StillOff || own.all(|(_, all)| all.contains(hint)) {
+                    self.push(hint.clone());
+                }
             }
         }
     }

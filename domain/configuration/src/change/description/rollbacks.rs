@@ -6,6 +6,8 @@
 //!     parents, profiles, later stops of flags                  the readers of the rollback would notice it
 //!   a running rollout                                        rollout-continues
 //!   newer versions of secrets                                secrets-stay
+//!   later labels                                             pinned-programs
+//!   scheduled changes                                        scheduled, through [`scheduled_layers`]
 //! ```
 //!
 //! The hints follow from the rows that the rollback does not select. These are the same before and
@@ -19,11 +21,12 @@ use meridian_core::verb::Verb;
 use meridian_core::view::View;
 use meridian_secret_value::Versions;
 
+use super::stops::is_rolled_back;
 use super::values::path;
 use super::{Hint, HintKind, Selection, counted, listed, rollouts};
 use crate::change::affected_documents::{DocumentName, Focus};
 use crate::change::impact::Effect;
-use crate::change::past_state::PastState;
+use crate::change::past_state::{PastState, labels};
 use crate::change::rollback::{Rollback, Selected};
 use crate::change::row_history::RowHistory;
 use crate::change::set::Edit;
@@ -41,6 +44,8 @@ use crate::visibility::{Disclosure, Visibility};
 
 /// The maximum number of rollbacks and reverts in a change that are examined.
 const EDITS_MAX: usize = 8;
+/// The maximum number of pending changes that are examined.
+const PENDING_MAX: usize = 200;
 /// The maximum number of documents with a hint of their own.
 const DOCUMENTS_MAX: usize = 20;
 /// The maximum number of values in the compared documents. The answer to a write must not take long.
@@ -55,7 +60,7 @@ pub(super) fn hints(
     let present = RowReader::of(view);
     let each = edits.iter().filter_map(|edit| match edit {
         Edit::Revert { change, .. } => Some(of_revert(selection, &present, visibility, change)),
-        _ => Some(of_rollback(&present, visibility, Rollback::of(edit)?)),
+        _ => Some(of_rollback(selection, &present, visibility, Rollback::of(edit)?)),
     });
 
     // A description must not fail a write, but silence would say that nothing differs.
@@ -67,6 +72,31 @@ pub(super) fn hints(
         vec![Hint { kind: HintKind::StillDiffers, text, command: String::new() }]
     };
     each.take(EDITS_MAX).flat_map(|found| found.unwrap_or_else(unknown)).collect()
+}
+
+/// The layers in the scope of rollbacks that scheduled changes edit. Such a change can continue a
+/// launch in a value that the rollback has no reason to touch.
+pub(super) fn scheduled_layers(
+    view: &dyn View,
+    edits: &[Edit],
+) -> Result<BTreeSet<Layer>, Rejection> {
+    let rollbacks: Vec<_> = edits.iter().filter_map(Rollback::of).take(EDITS_MAX).collect();
+    if rollbacks.is_empty() {
+        return Ok(BTreeSet::new());
+    }
+
+    let present = RowReader::of(view);
+    let (resolver, mut found) = (Resolver::new(&present), BTreeSet::new());
+    for (_, held) in present.peek(&RowKind::Waiting.prefix(), false)?.iter().take(PENDING_MAX) {
+        let waiting: WaitingChange = held.state()?;
+        let keys = waiting.bases.iter().filter_map(|(key, _)| Key::decode(key));
+        let layers = keys.filter_map(|key| key.value_layer().cloned()).filter(|layer| {
+            waiting.set.not_before_ms != 0
+                && rollbacks.iter().any(|it| is_rolled_back(&resolver, *it, layer))
+        });
+        found.extend(layers);
+    }
+    Ok(found)
 }
 
 /// A revert leaves the secrets of its change if one of them was replaced since then.
@@ -98,6 +128,7 @@ fn secrets_stay(why: &str, names: &[SecretName]) -> Option<Hint> {
 }
 
 fn of_rollback(
+    selection: &Selection<'_>,
     present: &RowReader<'_>,
     visibility: Visibility<'_>,
     rollback: Rollback<'_>,
@@ -146,6 +177,9 @@ fn of_rollback(
     let mut found = outcome.rollouts()?;
     found.extend(outcome.secrets()?);
     found.extend(outcome.documents()?);
+    if !selection.rows.is_empty() {
+        found.extend(outcome.later_labels()?);
+    }
     Ok(found)
 }
 
@@ -223,6 +257,21 @@ impl Outcome<'_> {
                 && self.inherits(environment_of(layer))?)
         };
         rollouts::hints(self.present, self.visibility, is_other, is_concerned)
+    }
+
+    /// Pinned services keep what the rollback undoes for all others.
+    fn later_labels(&self) -> Result<Option<Hint>, Rejection> {
+        let later = labels(self.present.view())?.split_off(&(self.selected.revision + 1));
+        let mut names: Vec<_> = later.into_values().rev().flatten().collect();
+        names.retain(|name| self.visibility.allows_row(Verb::List, &Key::Label(name.clone())));
+
+        Ok((!names.is_empty()).then(|| {
+            let text = format!(
+                "this does not reach services that are pinned to a later label: {}; `meridian label set` moves a label",
+                listed(&names)
+            );
+            Hint { kind: HintKind::PinnedPrograms, text, command: String::new() }
+        }))
     }
 
     /// An old host can meet a new password. Programs also read the secrets of their application

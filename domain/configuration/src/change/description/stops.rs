@@ -123,6 +123,29 @@ impl Selection<'_> {
         Ok(shortened(found))
     }
 
+    /// The stops of earlier flags that end, because a new flag takes their name.
+    pub(super) fn ended_stop_hints(&self, visibility: Visibility<'_>, edits: &[Edit]) -> Vec<Hint> {
+        let ended = self.rows.iter().filter_map(|(key, row, _)| {
+            let Key::Switch(switch) = key else { return None };
+            let mut removed = edits.iter().filter_map(switches::removed_by);
+            let is_ended = is_stop(row.before.as_ref())
+                && row.after.is_none()
+                && removed.any(|(_, flag)| *flag == *switch.flag)
+                && visibility.row_disclosure(key) == Disclosure::Full;
+            is_ended.then_some(switch)
+        });
+
+        let hint = |switch: &Switch| {
+            let text = format!(
+                "this ends the kill switch of the earlier flag {} at {}, also for services that are pinned to a label",
+                switch.full_name(),
+                switch.layer.place
+            );
+            Hint { kind: HintKind::Stopped, text, command: String::new() }
+        };
+        ended.take(NAMED_MAX).map(hint).collect()
+    }
+
     /// The stops that no longer hold for some readers, because these get another parent or lose a
     /// profile.
     pub(super) fn escape_hints(
@@ -253,7 +276,11 @@ fn is_whole_edit(edit: &Edit) -> bool {
 }
 
 /// Whether a rollback covers readers of a layer.
-fn is_rolled_back(resolver: &Resolver<'_>, rollback: Rollback<'_>, layer: &Layer) -> bool {
+pub(super) fn is_rolled_back(
+    resolver: &Resolver<'_>,
+    rollback: Rollback<'_>,
+    layer: &Layer,
+) -> bool {
     let restored = Layer {
         application: rollback.application.cloned(),
         document: rollback.document.unwrap_or(&layer.document).clone(),
