@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -22,6 +23,23 @@ type admission struct {
 	limit, active int
 	// waiting contains a channel for each call, which is closed when the call has a slot.
 	waiting list.List
+	// trouble is why the last attempt of a call has failed; nil if a member has answered it.
+	trouble atomic.Pointer[Error]
+}
+
+// slotKey marks a context whose calls already have a slot. Its value is the time in the queue.
+type slotKey struct{}
+
+// together lets consecutive calls share one slot and one time limit, so only the first one waits.
+func (a *admission) together(ctx context.Context, calls func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	queued, err := a.enter(ctx)
+	if err != nil {
+		return err
+	}
+	defer a.leave()
+	return calls(context.WithValue(ctx, slotKey{}, queued))
 }
 
 // enter takes a slot, and returns the time spent in the queue. The context must have a deadline.
@@ -35,7 +53,7 @@ func (a *admission) enter(ctx context.Context) (time.Duration, error) {
 	}
 	if a.waiting.Len() >= waitingCallsMax {
 		a.mu.Unlock()
-		return 0, overloaded(nil, "%d calls already wait for the client's limit of %d calls in flight", waitingCallsMax, limit)
+		return 0, a.overloaded(nil, "%d calls already wait for the client's limit of %d calls in flight", waitingCallsMax, limit)
 	}
 	admitted := make(chan struct{})
 	place := a.waiting.PushBack(admitted)
@@ -66,7 +84,7 @@ func (a *admission) enter(ctx context.Context) (time.Duration, error) {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		cause, ending = context.Cause(ctx), "it was cancelled"
 	}
-	return 0, overloaded(cause, "%s while it waited for the client's limit of %d calls in flight", ending, a.limit)
+	return 0, a.overloaded(cause, "%s while it waited for the client's limit of %d calls in flight", ending, a.limit)
 }
 
 // leave returns a slot.
@@ -94,11 +112,17 @@ func (a *admission) admit() {
 	}
 }
 
-func overloaded(cause error, format string, arguments ...any) *Error {
-	return &Error{
+// overloaded also names the failure of the calls in flight, because an outage fills all slots.
+func (a *admission) overloaded(cause error, format string, arguments ...any) *Error {
+	problem := &Error{
 		Code:    CodeClientOverloaded,
 		Message: "the call was not sent: " + fmt.Sprintf(format, arguments...),
 		Hint:    "start fewer calls at once, or read frequent keys from a live map",
 		cause:   cause,
 	}
+	if trouble := a.trouble.Load(); trouble != nil {
+		problem.Message += "; those calls are failing: " + trouble.Message
+		problem.Hint = trouble.Hint
+	}
+	return problem
 }

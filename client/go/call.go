@@ -19,17 +19,23 @@ func (m *members) do(ctx context.Context, r request) (*answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if r.class == callTraffic {
-		var err error
-		if r.queued, err = m.admission.enter(ctx); err != nil {
-			return nil, err
+		var hasSlot bool
+		if r.queued, hasSlot = ctx.Value(slotKey{}).(time.Duration); !hasSlot {
+			var err error
+			if r.queued, err = m.admission.enter(ctx); err != nil {
+				return nil, err
+			}
+			defer m.admission.leave()
 		}
-		defer m.admission.leave()
 		m.retries.deposit()
 	}
 
 	hasNewToken := false
 	for failures := 0; ; failures++ {
 		found, err := m.attempt(ctx, r)
+		if r.class == callTraffic && !isCancelled(ctx) {
+			m.noteOutcome(err)
+		}
 		if err == nil {
 			return found, nil
 		}
@@ -57,6 +63,15 @@ func (m *members) do(ctx context.Context, r request) (*answer, error) {
 		if r.class == callTraffic && !m.retries.withdraw(ctx) {
 			return nil, m.unavailable(problem)
 		}
+	}
+}
+
+// noteOutcome records whether the slots of calls are in use because members fail.
+func (m *members) noteOutcome(err error) {
+	if err == nil || asError(err).isLasting() {
+		m.admission.trouble.Store(nil)
+	} else if problem := asError(err); problem.Hint != cutShortHint {
+		m.admission.trouble.Store(asError(m.unavailable(problem)))
 	}
 }
 
@@ -100,7 +115,7 @@ func (m *members) attempt(ctx context.Context, r request) (*answer, error) {
 	case err == errAnswerTooLarge:
 		message := fmt.Sprintf("the answer has more than %d bytes, which is the client's limit", bodyBytesMax)
 		return nil, &Error{Code: CodeMessageTooLarge, Message: message, Hint: "read fewer keys at once", cause: err}
-	case err != nil && isCutShort(ctx, r, response.link):
+	case err != nil && m.isCutShort(ctx, r, response.link):
 		return nil, cutShort(r, err)
 	case err != nil:
 		if !isCancelled(ctx) {

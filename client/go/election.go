@@ -106,7 +106,7 @@ type observer struct {
 func (o *observer) follow(ctx context.Context) error {
 	prefix := o.name + "/"
 	o.candidates = map[string]Entry{}
-	header, err := o.kv.scan(ctx, rangeRequest{keyRange: prefixRange(prefix)}, func(entry Entry) bool {
+	header, err := o.kv.scan(ctx, rangeRequest{keyRange: prefixRange(prefix), class: streamTraffic}, func(entry Entry) bool {
 		o.candidates[entry.Key] = entry
 		return true
 	})

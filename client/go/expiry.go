@@ -8,13 +8,22 @@ import (
 
 // PutWithTTL writes a key that is deleted after ttl, in whole seconds, whether or not the client is
 // still open. It returns the revision. Each call creates a lease; many keys can share one of [KV.Grant].
-func (kv KV) PutWithTTL(ctx context.Context, key string, value []byte, ttl time.Duration) (int64, error) {
-	lease, err := kv.grant(ctx, ttl)
-	if err != nil {
-		return 0, err
-	}
-	// After a failure the lease is left to expire, because the write may have been applied.
-	return lease.Put(ctx, key, value)
+func (kv KV) PutWithTTL(ctx context.Context, key string, value []byte, ttl time.Duration) (revision int64, err error) {
+	// The lease could expire while the write waits for a slot of its own.
+	err = kv.client.members.admission.together(ctx, func(ctx context.Context) error {
+		lease, err := kv.grant(ctx, ttl)
+		if err != nil {
+			return err
+		}
+
+		// Only a refusal proves that no key depends on the lease.
+		revision, err = lease.Put(ctx, key, value)
+		if err != nil && asError(err).isLasting() && asError(err).Code != "ALREADY_APPLIED" {
+			lease.revoke()
+		}
+		return err
+	})
+	return revision, err
 }
 
 // Grant creates a lease that is never renewed. It ends after ttl, in whole seconds, or with

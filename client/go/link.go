@@ -20,7 +20,7 @@ const (
 	callTraffic traffic = iota
 	// controlTraffic consists of the small requests that keep leases, watches and reports current.
 	controlTraffic
-	// streamTraffic includes the probes of members.
+	// streamTraffic includes the lists that precede a stream, and the probes of members.
 	streamTraffic
 )
 

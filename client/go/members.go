@@ -242,7 +242,7 @@ func (m *members) open(ctx context.Context, r request) (*opened, error) {
 	}
 	response, err := links[at].roundTrip(call, r.class)
 	if err != nil {
-		if isCutShort(ctx, r, links[at]) {
+		if m.isCutShort(ctx, r, links[at]) {
 			return nil, cutShort(r, err)
 		}
 		if !isCancelled(ctx) {
@@ -359,22 +359,25 @@ var errSilent = errors.New("no answer in time")
 
 // isCutShort reports whether a call has expired at a working member, after it has spent a part of
 // its time in the client's queue.
-func isCutShort(ctx context.Context, r request, member *link) bool {
-	return r.queued > 0 && errors.Is(ctx.Err(), context.DeadlineExceeded) && member.hasAnsweredWithin(min(r.queued, attemptTimeout))
+func (m *members) isCutShort(ctx context.Context, r request, member *link) bool {
+	isWorking := m.admission.trouble.Load() == nil && member.hasAnsweredWithin(min(r.queued, attemptTimeout))
+	return isWorking && r.queued > 0 && errors.Is(ctx.Err(), context.DeadlineExceeded)
 }
+
+const cutShortHint = "start fewer calls at once, or allow more time"
 
 func cutShort(r request, cause error) *Error {
 	return &Error{
 		Code:    CodeUnavailable,
 		Message: fmt.Sprintf("the time of the call ended after it had waited %v for the client's limit of calls in flight", r.queued.Round(time.Millisecond)),
-		Hint:    "start fewer calls at once, or allow more time",
+		Hint:    cutShortHint,
 		cause:   cause,
 	}
 }
 
 // unavailable names all addresses, because a wrong one is the most frequent reason.
 func (m *members) unavailable(last *Error) error {
-	if last.Status != 0 || last.Code == CodeUnavailable && last.Hint != "" {
+	if last.Status != 0 || last.Hint == cutShortHint {
 		return last
 	}
 	return &Error{

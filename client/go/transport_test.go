@@ -133,6 +133,9 @@ func TestBurstSharesConnectionsAndLeavesRoomForRenewals(t *testing.T) {
 			if count := int(member.connections.Load()); count > limits.connections {
 				t.Errorf("%d connections", count)
 			}
+			if _, err := kv.WatchPrefix(t.Context(), "free"); err != nil {
+				t.Errorf("a live map: %v", err)
+			}
 		})
 	}
 }
@@ -220,6 +223,58 @@ func TestRetriesWaitForTheBudget(t *testing.T) {
 	calls.Wait()
 	if allowed := count*(1+retryShare) + time.Since(began).Seconds()*retriesPerSecond; float64(attempts.Load()) > allowed {
 		t.Errorf("%d attempts, but the budget allows %.0f", attempts.Load(), allowed)
+	}
+}
+
+func TestOutageIsNamedByACallThatWaitsBehindIt(t *testing.T) {
+	failing := httptest.NewServer(http.HandlerFunc(func(response http.ResponseWriter, _ *http.Request) {
+		response.WriteHeader(http.StatusBadGateway)
+	}))
+	defer failing.Close()
+	client := newTestClient(t, Options{Endpoints: []string{failing.URL}})
+	queue := &client.members.admission
+	queue.active = pooledCallsMax - 1
+
+	ctx, cancel := context.WithCancel(t.Context())
+	var retrying sync.WaitGroup
+	defer retrying.Wait()
+	defer cancel()
+	retrying.Go(func() { _, _ = client.KV().Get(ctx, "a") })
+	waitUntil(t, "an attempt has failed", func() bool { return queue.trouble.Load() != nil })
+
+	brief, end := context.WithTimeout(ctx, 20*time.Millisecond)
+	defer end()
+	_, err := client.KV().Put(brief, "a", nil)
+	if err == nil || asError(err).Code != CodeClientOverloaded || !strings.Contains(err.Error(), "no member answered at "+failing.URL) {
+		t.Error(err)
+	}
+}
+
+func TestPutWithTTLWaitsOnceAndRevokesTheLeaseOfARefusedWrite(t *testing.T) {
+	var queue atomic.Pointer[admission]
+	var revocations atomic.Int32
+	refusing := httptest.NewServer(http.HandlerFunc(func(response http.ResponseWriter, call *http.Request) {
+		response.Header().Set(clusterHeader, "1")
+		switch call.URL.Path {
+		case "/v3/lease/grant":
+			// Other calls take all further slots.
+			queue.Load().mu.Lock()
+			queue.Load().active += pooledCallsMax
+			queue.Load().mu.Unlock()
+		case "/v3/kv/put":
+			response.WriteHeader(http.StatusForbidden)
+		case "/v3/lease/revoke":
+			revocations.Add(1)
+		}
+		fmt.Fprint(response, "{}")
+	}))
+	defer refusing.Close()
+	client := newTestClient(t, Options{Endpoints: []string{refusing.URL}})
+	queue.Store(&client.members.admission)
+
+	_, err := client.KV().PutWithTTL(t.Context(), "a", nil, time.Hour)
+	if err == nil || asError(err).Status != http.StatusForbidden || revocations.Load() != 1 {
+		t.Errorf("%d revocations after %v", revocations.Load(), err)
 	}
 }
 

@@ -108,7 +108,7 @@ func (w *watch) open(ctx context.Context) error {
 	// Only the first answer has to be quick: a large map needs longer.
 	brief, cancel := context.WithTimeout(ctx, startPatience-w.kv.client.members.silence())
 	defer cancel()
-	_, err := w.kv.read(brief, rangeRequest{keyRange: w.watched, Limit: 1, allowsStale: true})
+	_, err := w.kv.read(brief, rangeRequest{keyRange: w.watched, Limit: 1, allowsStale: true, class: streamTraffic})
 	if err == nil {
 		err = w.list(ctx)
 	}
@@ -138,7 +138,7 @@ func (w *watch) list(ctx context.Context) error {
 	entries := map[string]Entry{}
 	// A member that is cut off may have older keys than the map.
 	allowsStale := w.keys.Status().Revision == 0
-	header, err := w.kv.scan(ctx, rangeRequest{keyRange: w.watched, allowsStale: allowsStale}, func(entry Entry) bool {
+	header, err := w.kv.scan(ctx, rangeRequest{keyRange: w.watched, allowsStale: allowsStale, class: streamTraffic}, func(entry Entry) bool {
 		entries[entry.Key] = entry
 		return len(entries) <= w.keysMax
 	})

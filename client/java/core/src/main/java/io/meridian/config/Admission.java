@@ -31,6 +31,9 @@ final class Admission {
   private int active;
   private boolean isClosed;
 
+  /** Why the last attempt of a call has failed; null if a member has answered it. */
+  volatile MeridianException trouble;
+
   /**
    * How long a call may wait. The last tenth of its time is kept for the member. Otherwise a
    * lasting overload would only send calls that are about to expire, and none would succeed.
@@ -39,17 +42,20 @@ final class Admission {
     return millis - millis / 10;
   }
 
-  static MeridianException expired() {
+  MeridianException expired() {
     return overloaded("its time ended while it waited");
   }
 
-  private static MeridianException overloaded(String why) {
-    return new MeridianException(
-        MeridianException.CLIENT_OVERLOADED,
-        "the call was not sent: " + why + " for the client's limit of " + CALLS_MAX + " calls in flight",
-        "start fewer calls at once, or read frequent keys from a live map",
-        0,
-        null);
+  /** Also names the failure of the calls in flight, because an outage fills all slots. */
+  private MeridianException overloaded(String why) {
+    String problem = "the call was not sent: " + why + " for the client's limit of " + CALLS_MAX + " calls in flight";
+    String hint = "start fewer calls at once, or read frequent keys from a live map";
+    MeridianException failure = trouble;
+    if (failure != null) {
+      problem += "; those calls are failing: " + failure.problem();
+      hint = failure.hint();
+    }
+    return new MeridianException(MeridianException.CLIENT_OVERLOADED, problem, hint, 0, null);
   }
 
   /** Waits for a slot, which the caller returns with {@link #leave}. */

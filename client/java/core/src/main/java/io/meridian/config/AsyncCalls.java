@@ -41,6 +41,21 @@ final class AsyncCalls {
     return running.get();
   }
 
+  /** Lets consecutive requests of this thread share one slot and one time limit, so only the first one waits. */
+  <T> T together(Supplier<T> requests) {
+    if (running.get() != null) {
+      return requests.get();
+    }
+
+    running.set(admission.enter(Members.REQUEST_MILLIS));
+    try {
+      return requests.get();
+    } finally {
+      running.remove();
+      admission.leave();
+    }
+  }
+
   /** Runs a blocking call once it is admitted. Cancelling the future before that withdraws it. */
   <T> CompletableFuture<T> submit(Supplier<T> call) {
     CompletableFuture<T> result = new CompletableFuture<>();
@@ -56,7 +71,7 @@ final class AsyncCalls {
 
     Future<?> expiry = timers.after(Admission.patienceMillis(Members.REQUEST_MILLIS), () -> {
       if (admission.withdraw(start)) {
-        complete(() -> result.completeExceptionally(Admission.expired()));
+        complete(() -> result.completeExceptionally(admission.expired()));
       }
     });
     result.whenComplete((value, error) -> {

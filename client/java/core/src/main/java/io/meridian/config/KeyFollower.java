@@ -84,7 +84,7 @@ final class KeyFollower extends KeyStream {
   private void list(long millis) {
     // A member that is cut off may have older keys than the map.
     boolean allowsStale = content.snapshot().revision() == 0;
-    KeyPage page = KeyPage.first(members, range, KeyValues.PAGE_SIZE, 0, millis, allowsStale);
+    KeyPage page = KeyPage.first(members, range, KeyValues.PAGE_SIZE, 0, millis, allowsStale, Request.Traffic.STREAM);
     if (page.source().isCutOff() && cache != null && page.revision() < cache.load().orElse(KeySnapshot.EMPTY).revision()) {
       throw Source.olderCopy();
     }
@@ -104,7 +104,7 @@ final class KeyFollower extends KeyStream {
       if (!page.hasMore()) {
         break;
       }
-      page = page.next(members, range);
+      page = page.next(members, range, Request.Traffic.STREAM);
     }
     if (origin != null) {
       resetReason = origin.equals(page.origin()) ? resetReason : ResetReason.RESTORED;

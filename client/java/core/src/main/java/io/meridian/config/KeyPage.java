@@ -25,22 +25,23 @@ record KeyPage(List<KeyEntry> entries, long revision, long count, boolean hasMor
     return of(members.send(request(range, options), Members.REQUEST_MILLIS), options);
   }
 
-  /** Reads for a watch, which must not wait behind calls. */
-  static KeyPage readReserved(Members members, KeyRange range) {
-    return of(members.send(request(range, Map.of()).reserved(), Members.REQUEST_MILLIS), Map.of());
+  /** Reads little, without waiting behind calls. */
+  static KeyPage readReserved(Members members, KeyRange range, Map<String, ?> options) {
+    return of(members.send(request(range, options).reserved(), Members.REQUEST_MILLIS), options);
   }
 
   /** Reads the first page of a range, which can have fewer keys than its size. Revision zero means now. */
-  static KeyPage first(Members members, KeyRange range, int size, long revision, long millis, boolean allowsStale) {
+  static KeyPage first(Members members, KeyRange range, int size, long revision, long millis, boolean allowsStale, Request.Traffic traffic) {
     Map<String, ?> options = revision == 0 ? Map.of("limit", size) : Map.of("limit", size, "revision", revision);
     try {
-      return of(members.send(request(range, options).with("Meridian-Page-Bytes", PAGE_BYTES).allowingStale(allowsStale), millis), options);
+      Request request = request(range, options).with("Meridian-Page-Bytes", PAGE_BYTES).allowingStale(allowsStale).as(traffic);
+      return of(members.send(request, millis), options);
     } catch (MeridianException error) {
       if (size == 1 || !error.code().equals(MeridianException.MESSAGE_TOO_LARGE)) {
         throw error;
       }
       // Older members do not limit a page by its size.
-      return first(members, range, Math.max(1, size / 8), revision, Members.REQUEST_MILLIS, allowsStale);
+      return first(members, range, Math.max(1, size / 8), revision, Members.REQUEST_MILLIS, allowsStale, traffic);
     }
   }
 
@@ -63,9 +64,9 @@ record KeyPage(List<KeyEntry> entries, long revision, long count, boolean hasMor
   }
 
   /** Reads the page after this one, at the same revision. */
-  KeyPage next(Members members, KeyRange range) {
+  KeyPage next(Members members, KeyRange range, Request.Traffic traffic) {
     KeyRange rest = range.after(entries.get(entries.size() - 1).rawKey);
-    KeyPage next = first(members, rest, size, revision, Members.REQUEST_MILLIS, source.trouble() != null);
+    KeyPage next = first(members, rest, size, revision, Members.REQUEST_MILLIS, source.trouble() != null, traffic);
     if (!next.origin.equals(origin)) {
       String problem = "the cluster was restored between two pages of " + range.name();
       throw new RevisionException(RevisionException.RESTORED, problem, "list them again", 0);

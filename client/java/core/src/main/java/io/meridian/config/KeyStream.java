@@ -130,7 +130,7 @@ abstract class KeyStream extends StreamLoop implements KeyTasks.Task {
   }
 
   private boolean hasGoneBack() {
-    KeyPage page = KeyPage.readReserved(members, KeyRange.of(range.first()));
+    KeyPage page = KeyPage.readReserved(members, KeyRange.of(range.first()), Map.of());
     if (page.source().trouble() != null) {
       throw page.source().trouble();
     }

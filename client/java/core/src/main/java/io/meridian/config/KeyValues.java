@@ -152,8 +152,20 @@ public final class KeyValues {
 
   /** Like {@link #put(String, String, Duration)}. */
   public long put(byte[] key, byte[] value, Duration ttl) {
-    // After a failure the lease is left to expire, because the write may have been applied.
-    return writes.put(KeyRange.of(key), value, grant(ttl).id());
+    KeyRange range = KeyRange.of(key);
+    // The lease could expire while the write waits for a slot of its own.
+    return client.members().async.together(() -> {
+      Lease lease = grant(ttl);
+      try {
+        return writes.put(range, value, lease.id());
+      } catch (MeridianException error) {
+        // Only a refusal proves that no key depends on the lease.
+        if (error.isLasting() && !error.code().equals("ALREADY_APPLIED")) {
+          lease.close();
+        }
+        throw error;
+      }
+    });
   }
 
   /** Deletes a key, and returns whether it existed. */
@@ -218,8 +230,8 @@ public final class KeyValues {
 
   private Iterator<KeyEntry> pages(KeyRange range, int size, long revision) {
     Members members = client.members();
-    KeyPage first = KeyPage.first(members, range, size, revision, Members.REQUEST_MILLIS, false);
-    return Stream.iterate(first, Objects::nonNull, page -> page.hasMore() ? page.next(members, range) : null)
+    KeyPage first = KeyPage.first(members, range, size, revision, Members.REQUEST_MILLIS, false, Request.Traffic.CALL);
+    return Stream.iterate(first, Objects::nonNull, page -> page.hasMore() ? page.next(members, range, Request.Traffic.CALL) : null)
         .flatMap(page -> page.entries().stream())
         .iterator();
   }

@@ -33,7 +33,7 @@ final class KeyWrites {
     try {
       return Json.number(send("deleterange", range.json(Map.of())).get("deleted"));
     } catch (MeridianException error) {
-      return KeyPage.read(members, range, Map.of("count_only", true, "revision", appliedAt(error) - 1)).count();
+      return readOutcome(range, Map.of("count_only", true, "revision", appliedAt(error) - 1)).count();
     }
   }
 
@@ -47,19 +47,20 @@ final class KeyWrites {
       answer = send("txn", Map.of("compare", List.of(comparison), "success", List.of(put, read)));
     } catch (MeridianException error) {
       // The answer to a failed comparison is empty and always kept. So the lost one was that of a success with a long key.
-      return new Swap(true, read(key, Map.of("revision", appliedAt(error))));
+      return new Swap(true, readOutcome(key, Map.of("revision", appliedAt(error))).entries().stream().findFirst());
     }
 
     if (!"true".equals(answer.get("succeeded"))) {
-      return new Swap(false, read(key, Map.of()));
+      return new Swap(false, KeyPage.read(members, key, Map.of()).entries().stream().findFirst());
     }
     Map<String, String> range = Json.members(Json.members(Json.items(answer.get("responses")).get(1)).get("response_range"));
     KeyEntry bare = KeyEntry.of(Json.items(range.get("kvs")).get(0));
     return new Swap(true, Optional.of(new KeyEntry(bare.rawKey, value.clone(), bare.revision(), bare.createRevision(), bare.version(), 0)));
   }
 
-  private Optional<KeyEntry> read(KeyRange key, Map<String, Object> options) {
-    return KeyPage.read(members, key, options).entries().stream().findFirst();
+  /** Bypasses the queue of calls, whose error would say that the applied write was not sent. */
+  private KeyPage readOutcome(KeyRange range, Map<String, Object> options) {
+    return KeyPage.readReserved(members, range, options);
   }
 
   Map<String, String> send(String call, Map<String, Object> body) {

@@ -64,6 +64,7 @@ final class Members implements AutoCloseable {
   private static final int BUFFERED_BYTES_MAX = 16 << 10;
 
   private static final long CLOSE_MILLIS = 2_000;
+  private static final String CUT_SHORT_HINT = "start fewer calls at once";
   private static final String HEARTBEAT = "meridian-heartbeat-ms";
   private static final Request PROBE = Request.get("/version").with("Meridian-Probe", "true");
 
@@ -76,7 +77,7 @@ final class Members implements AutoCloseable {
   final Rotation rotation;
   final Ranking ranking;
   final AsyncCalls async;
-  private final Admission admission = new Admission();
+  final Admission admission = new Admission();
   private final RetryBudget retries = new RetryBudget();
   private final List<Link> links = new ArrayList<>();
   private final Timers timers;
@@ -221,7 +222,7 @@ final class Members implements AutoCloseable {
   Stream follow(Request request, long millis) {
     ranking.settle(Ranking.PROBE_MILLIS);
     // A member without a leader cannot know what has changed.
-    return open(request.with(HEARTBEAT, "1000").with("Grpc-Metadata-Hasleader", "true").reserved(), millis);
+    return open(request.with(HEARTBEAT, "1000").with("Grpc-Metadata-Hasleader", "true").as(Request.Traffic.STREAM), millis);
   }
 
   /**
@@ -244,7 +245,7 @@ final class Members implements AutoCloseable {
     for (boolean isNew = false; ; isNew = true) {
       Connection connection = null;
       try {
-        connection = pool.take(endpoint, used, isNew, request.isReserved(), limit);
+        connection = pool.take(endpoint, used, isNew, !request.isCall(), limit);
         Connection.Head head = exchange(connection, request, headers, limit);
         links.get(member).lastAnswer = Deadline.after(0);
         return accepted(request, connection, head, member);
@@ -289,12 +290,13 @@ final class Members implements AutoCloseable {
   /** Whether a call has expired at a working member, after it has spent a part of its time in the client's queue. */
   private boolean isCutShort(IOException error, int member, Admission.Ticket ticket) {
     boolean hasExpired = error instanceof SocketTimeoutException && ticket.deadline().leftMillis() < SHORTEST_ATTEMPT_MILLIS / 10;
-    return hasExpired && links.get(member).lastAnswer.plus(Math.min(ticket.queuedMillis(), ATTEMPT_MILLIS)).leftMillis() > 0;
+    boolean hasAnswered = links.get(member).lastAnswer.plus(Math.min(ticket.queuedMillis(), ATTEMPT_MILLIS)).leftMillis() > 0;
+    return hasExpired && hasAnswered && admission.trouble == null;
   }
 
   private static MeridianException cutShort(Admission.Ticket ticket, IOException cause) {
     String problem = "the time of the call ended after it had waited " + ticket.queuedMillis() + " ms for the client's limit of calls in flight";
-    return new MeridianException(MeridianException.UNAVAILABLE, problem, "start fewer calls at once", 0, cause);
+    return new MeridianException(MeridianException.UNAVAILABLE, problem, CUT_SHORT_HINT, 0, cause);
   }
 
   private String headers(Request request, Credentials.Snapshot used) {
@@ -372,7 +374,7 @@ final class Members implements AutoCloseable {
 
   /** For slow answers: each member gets half of the remaining time, and at least {@code attemptMillisMin}, unless that is zero. */
   Answer send(Request request, long millis, long attemptMillisMin) {
-    if (request.isReserved()) {
+    if (!request.isCall()) {
       return repeat(request, new Admission.Ticket(Deadline.after(millis), 0), attemptMillisMin);
     }
 
@@ -394,8 +396,11 @@ final class Members implements AutoCloseable {
     boolean mayBeApplied = false;
     for (int failures = 1; ; failures++) {
       try {
-        return attempt(request, ticket, attemptMillisMin);
+        Answer answer = attempt(request, ticket, attemptMillisMin);
+        noteOutcome(request, null);
+        return answer;
       } catch (MeridianException error) {
+        noteOutcome(request, error);
         if (error.status() == 401 && !hasNewToken) {
           hasNewToken = true;
           credentials.expire();
@@ -419,8 +424,15 @@ final class Members implements AutoCloseable {
     }
   }
 
+  /** Records whether the slots of calls are in use because members fail. The error is null after a success. */
+  private void noteOutcome(Request request, MeridianException error) {
+    if (request.isCall() && (error == null || !error.hint().equals(CUT_SHORT_HINT))) {
+      admission.trouble = error == null || error.isLasting() ? null : unavailable(error);
+    }
+  }
+
   private boolean mayRetry(Request request, Deadline deadline) {
-    return request.isReserved() || retries.withdraw(deadline);
+    return !request.isCall() || retries.withdraw(deadline);
   }
 
   private Answer attempt(Request request, Admission.Ticket ticket, long attemptMillisMin) {
@@ -438,14 +450,15 @@ final class Members implements AutoCloseable {
     Deadline limit = sent.plus(Math.max(1, millis));
 
     int member = choose(request);
-    if (request.isReserved()) {
+    boolean isReserved = request.traffic() == Request.Traffic.RESERVED;
+    if (isReserved) {
       reserve(member, limit);
     }
     try (Stream found = open(request, member, limit, ticket)) {
       // A large document on a slow network needs longer than an attempt.
       return new Answer(found.headers, found.text(ticket), found.generation, sent);
     } finally {
-      if (request.isReserved()) {
+      if (isReserved) {
         links.get(member).reserved.release();
       }
     }

@@ -18,12 +18,14 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** The member answers reads only after {@link #release}, and refuses pages of more than 100 keys as too large. */
+/** The member answers reads of the key "a" only after {@link #release}, and refuses pages of more than 100 keys as too large. */
 class AdmissionTest {
   private final FakeServer server = new FakeServer();
   private final MeridianClient client = MeridianClient.builder().endpoints(server.url()).instance("-").build();
@@ -36,7 +38,7 @@ class AdmissionTest {
   }
 
   private void answer(FakeServer.Request request, OutputStream output) throws IOException {
-    if (request.path().endsWith("range")) {
+    if (request.path().endsWith("range") && request.body().contains("YQ==")) {
       reads.incrementAndGet();
       release.join();
     } else if (request.path().endsWith("put")) {
@@ -62,11 +64,13 @@ class AdmissionTest {
 
   @Test
   void callsBeyondTheLimitWaitWithoutThreadsButRenewalsDoNot() throws Exception {
+    Deadline firstFailure = Deadline.after(Members.ATTEMPT_MILLIS);
     List<? extends CompletableFuture<?>> calls = fillSlots();
     Request put = Request.json("POST", "/v3/kv/put", Map.of()).asWrite();
     MeridianException late = assertThrows(MeridianException.class, () -> client.members().send(put, 20));
     assertEquals(MeridianException.CLIENT_OVERLOADED, late.code());
-    assertFalse(late.getMessage().contains("unknown") || late.getMessage().contains("member"), late.getMessage());
+    boolean blamesWorkingMember = late.getMessage().contains("member") && firstFailure.leftMillis() > 0;
+    assertFalse(late.getMessage().contains("unknown") || blamesWorkingMember, late.getMessage());
 
     client.kv().async().put("cancelled", "").cancel(false);
     client.members().send(Request.json("POST", "/v3/lease/keepalive", Map.of()).reserved(), Members.REQUEST_MILLIS);
@@ -76,6 +80,74 @@ class AdmissionTest {
     release.complete(null);
     calls.forEach(CompletableFuture::join);
     assertEquals(0, puts.get());
+  }
+
+  @Test
+  void aLiveMapLoadsBeforeTheWaitingCalls() throws Exception {
+    List<? extends CompletableFuture<?>> calls = fillSlots();
+    try (LiveKeys keys = client.kv().watchPrefix("b")) {
+      assertEquals(1, keys.snapshot().size());
+      assertTrue(calls.stream().noneMatch(CompletableFuture::isDone));
+    }
+  }
+
+  /** Starts a member whose function returns the status for a path. */
+  private static MeridianClient clientOf(FakeServer member, String body, UnaryOperator<String> status) {
+    member.start((request, output) -> {
+      String answer = "HTTP/1.1 " + status.apply(request.path()) + "\r\nMeridian-Cluster: 1\r\n\r\n" + body;
+      output.write(answer.getBytes(StandardCharsets.US_ASCII));
+    });
+    return MeridianClient.builder().endpoints(member.url()).instance("-").build();
+  }
+
+  /** Takes all slots that are free or become free. */
+  private static void occupy(MeridianClient client) {
+    for (int slot = 0; slot < Admission.CALLS_MAX; slot++) {
+      client.members().admission.request(() -> {});
+    }
+  }
+
+  @Test
+  void aCallThatWaitsBehindAnOutageNamesIt() throws Exception {
+    try (FakeServer member = new FakeServer();
+        MeridianClient other = clientOf(member, "{\"code\": 14, \"message\": \"no leader\"}", path -> "503 Unavailable")) {
+      other.kv().async().get("a");
+      eventually("an attempt has failed", () -> other.members().admission.trouble != null);
+      occupy(other);
+      MeridianException late = assertThrows(MeridianException.class, () -> other.members().send(Request.get("/"), 20));
+      assertEquals(MeridianException.CLIENT_OVERLOADED, late.code());
+      assertTrue(late.getMessage().contains("no leader"), late.getMessage());
+    }
+  }
+
+  @Test
+  void aPutWithATimeToLiveWaitsOnceAndRevokesTheLeaseOfARefusedWrite() {
+    CompletableFuture<MeridianClient> busy = new CompletableFuture<>();
+    List<String> paths = new CopyOnWriteArrayList<>();
+    UnaryOperator<String> refusing = path -> {
+      paths.add(path);
+      occupy(busy.join());
+      return path.endsWith("put") ? "403 Forbidden" : "200 OK";
+    };
+    try (FakeServer member = new FakeServer(); MeridianClient other = clientOf(member, "{}", refusing)) {
+      busy.complete(other);
+      assertEquals(403, assertThrows(MeridianException.class, () -> other.kv().put("a", "", Duration.ofHours(1))).status());
+      assertEquals(List.of("/v3/lease/grant", "/v3/kv/put", "/v3/lease/revoke"), paths);
+    }
+  }
+
+  @Test
+  void anAppliedDeletionIsNotReportedAsUnsent() {
+    CompletableFuture<MeridianClient> busy = new CompletableFuture<>();
+    UnaryOperator<String> forgetful = path -> {
+      occupy(busy.join());
+      return path.endsWith("deleterange") ? "409 Conflict" : "200 OK";
+    };
+    String body = "{\"code\": \"ALREADY_APPLIED\", \"message\": \"applied at revision 7\", \"count\": \"3\"}";
+    try (FakeServer member = new FakeServer(); MeridianClient other = clientOf(member, body, forgetful)) {
+      busy.complete(other);
+      assertEquals(3, other.kv().deletePrefix("a"));
+    }
   }
 
   @Test
