@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
+import { setMaxListeners } from 'node:events';
 import { test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 import { Admission, WAITING_MAX } from '../src/connection/admission.js';
 import { Members } from '../src/connection/members.js';
@@ -64,6 +66,69 @@ test('a write whose time ends in the queue is not sent, and no member is blamed'
   assert.deepEqual([member.count('kv/put'), members.isAway], [0, false]);
   member.release();
   await reads;
+});
+
+test('during an outage, the error of a waiting call names the failure of the members', async (context) => {
+  const member = await startMember(context, (_, response) => response.writeHead(503).end('{"message":"no leader"}'));
+  const members = new Members(new Settings({ endpoints: member.url, timeoutMs: 60_000 }, {}));
+  context.after(() => members.close());
+  const read = (timeoutMs = 60_000) => members.request({ method: 'POST', path: '/v3/kv/range', timeoutMs });
+  void Promise.allSettled(Array.from({ length: CALLS_MAX }, () => read()));
+  await eventually(() => member.asked.length > CALLS_MAX);
+  await assert.rejects(read(20), { code: 'CLIENT_OVERLOADED', message: /members are failing them: .*no leader/ });
+});
+
+test('short attempts behind a queue reveal a frozen member, and a sent write is uncertain', async (context) => {
+  const member = await holdingMember(context);
+  const members = new Members(new Settings({ endpoints: member.url }, {}));
+  context.after(() => members.close());
+  const [blocking, freeing] = [new AbortController(), new AbortController()];
+  setMaxListeners(0, blocking.signal);
+  const call = { method: 'POST', path: '/v3/kv/range', timeoutMs: 60_000 };
+  const block = (/** @type {AbortSignal} */ signal) => void members.request({ ...call, signal }).catch(() => {});
+  for (let count = 1; count < CALLS_MAX; count += 1) block(blocking.signal);
+  block(freeing.signal);
+  await eventually(() => member.count('kv/range') === CALLS_MAX);
+
+  // Each write gets the only free slot when the one before it has timed out.
+  const write = () => members.request({ ...call, isWrite: true, timeoutMs: 1_000 }).catch((error) => error);
+  const first = write();
+  await sleep(100);
+  freeing.abort();
+  await sleep(400);
+  const second = write();
+  const [{ code, message }, later] = [await first, await second];
+  assert.equal(code, 'UNAVAILABLE');
+  assert.match(message, /the outcome of the write is unknown$/);
+  assert.match(later.message, /^no member answered/);
+});
+
+test('a live map reloads while calls wait', async (context) => {
+  let [lists, isFull] = [0, false];
+  const member = await startMember(context, async ({ path, body }, response) => {
+    if (path === '/v3/watch' && lists === 1) {
+      response.write('{"result":{"created":true,"header":{"revision":"1"}}}\n');
+      await eventually(() => isFull);
+      response.end('{"result":{"canceled":true,"compact_revision":"5"}}\n');
+    } else if (body.range_end) {
+      response.end(JSON.stringify({ header: { revision: (lists += 1) } }));
+    }
+  });
+  const { kv } = connect(context, { endpoints: member.url, timeoutMs: 60_000 }).client;
+  await kv.watchPrefix('a');
+  void Promise.allSettled(Array.from({ length: 5_000 }, () => kv.get('b')));
+  isFull = true;
+  await eventually(() => lists === 2);
+});
+
+test('renewals do not wait behind other reserved calls', async (context) => {
+  const member = await holdingMember(context);
+  const members = new Members(new Settings({ endpoints: member.url, timeoutMs: 60_000 }, {}));
+  context.after(() => members.close());
+  const call = { method: 'POST', path: '/v3/kv/range', isReserved: true };
+  void Promise.allSettled(Array.from({ length: 100 }, () => members.request(call)));
+  const renewal = await members.request({ ...call, path: '/v3/lease/keepalive', isUrgent: true, timeoutMs: 3_000 });
+  assert.equal(renewal.status, 200);
 });
 
 test('the queue keeps its order, has a limit, and ends with the client', async () => {

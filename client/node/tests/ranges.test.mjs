@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
 import { example } from '../conformance/project.mjs';
-import { FakeClient } from '../src/index.js';
-import { eventually } from './member.mjs';
+import { FakeClient, MeridianError } from '../src/index.js';
+import { connect, eventually, startMember } from './member.mjs';
 
 /** @param {import('node:test').TestContext} context */
 function fake(context) {
@@ -80,6 +80,39 @@ test('keys expire without renewal', async (context) => {
 
   await eventually(async () => (await kv.count({ prefix: 'c/' })) === 1 && lease.signal.aborted);
   assert.deepEqual([(await kv.get('c/3'))?.version, lease.isAlive], [1, false]);
+});
+
+test('the lease of a ttl is revoked only if its key is certainly not written', async (context) => {
+  let status = 403;
+  const member = await startMember(context, ({ path }, response) => {
+    response.writeHead(/put|txn/.test(path) ? status : 200).end('{}');
+  });
+  const { kv } = connect(context, { endpoints: member.url }).client;
+  const idsOf = (/** @type {string} */ method) =>
+    member.asked.filter(({ path }) => path === `/v3/lease/${method}`).map(({ body }) => body.ID);
+
+  await assert.rejects(kv.put('a', '', { ttl: 60 }), { status });
+  await assert.rejects(kv.compareAndSwap('a', 0, '', { ttl: 60 }), { status });
+  await assert.rejects(kv.compareAndSwap('', 0, '', { ttl: 60 }), TypeError);
+  status = 200;
+  assert.equal((await kv.compareAndSwap('a', 0, '', { ttl: 60 })).swapped, false);
+  status = 500;
+  await assert.rejects(kv.put('a', '', { ttl: 60 }), { status });
+  assert.deepEqual([idsOf('grant').length, idsOf('revoke')], [4, idsOf('grant').slice(0, 3)]);
+});
+
+test('the operations of a transaction can be reused before it has ended', async (context) => {
+  const then = [{ get: 'b' }];
+  const result = fake(context).kv.transaction({ then });
+  then.length = 0;
+  assert.equal((await result).entries[0]?.text(), 'outside');
+});
+
+test('a proclamation whose first answer is lost has succeeded', async (context) => {
+  const { kv } = fake(context);
+  const leadership = await kv.election('e').campaign('first');
+  context.mock.method(kv, 'transaction', () => Promise.reject(new MeridianError('applied', 'ALREADY_APPLIED', 409)));
+  await assert.doesNotReject(leadership.proclaim('moved'));
 });
 
 test('candidates lead in their order, and observers see each leader', async (context) => {

@@ -12,6 +12,8 @@ from scripted import Reply, WithMember, eventually
 import meridian_config as meridian
 from meridian_config.admission import Admission
 from meridian_config.connection import Connection
+from meridian_config.keys.gateway import Range
+from meridian_config.keys.watch import Watch
 from meridian_config.request import Request
 from meridian_config.retry_budget import RetryBudget
 
@@ -76,6 +78,50 @@ class HeldReads(WithMember):
             session.request(Request("POST", "/v3/kv/put", {}, is_write=True), 0.05)
         self.assertEqual((type(raised.exception), raised.exception.code), (meridian.Unavailable, "CLIENT_OVERLOADED"))
         self.assertFalse(session.members.is_away or "/v3/kv/put" in self.server.paths)
+
+    def test_during_an_outage_a_waiting_call_names_the_failure_of_the_members(self) -> None:
+        self.server.replies[_READ] = lambda _: Reply(503, {"code": "NO_LEADER", "message": "no leader"})
+
+        async def run() -> None:
+            reads = asyncio.gather(*(self.meridian.kv.get_async("a") for _ in range(_TASKS_MAX)))
+            await asyncio.to_thread(eventually, lambda: len(self.server.paths) > _TASKS_MAX)
+            with self.assertRaisesRegex(meridian.Unavailable, "not sent.*members are failing them: .*no leader"):
+                await self.meridian._session.request_async(Request("POST", _READ, {}), 0.02)
+            self.server.replies[_READ] = lambda _: Reply(200, {})
+            await reads
+
+        asyncio.run(run())
+
+    def test_short_attempts_reveal_a_frozen_member_and_a_sent_write_is_uncertain(self) -> None:
+        write, session = Request("POST", _READ, {}, is_write=True), self.meridian._session
+        # The queue leaves each call 0.6 of its 1 s.
+        with patch.object(session.members._calls, "enter", return_value=0.4):
+            with self.assertRaises(meridian.OutcomeUnknown) as raised:
+                session.request(write, 1.0)
+            self.assertEqual(raised.exception.code, "UNAVAILABLE")
+            self.assertRaisesRegex(meridian.OutcomeUnknown, "no member answered", session.request, write, 1.0)
+
+    def test_a_live_map_reloads_while_calls_wait(self) -> None:
+        listed = Reply(200, {"header": {"revision": "3"}})
+        self.server.replies[_READ] = lambda body: listed if "range_end" in body else self.hold(body)
+        self.fill_with_threads()
+        watch = Watch(self.meridian.kv._gateway, Range.of_prefix("a"), 10)
+        watch.load(meridian.ResetReason.COMPACTED, 3.0)
+        self.assertEqual(watch.revision, 3)
+
+    def test_renewals_do_not_wait_behind_other_reserved_calls(self) -> None:
+        session = self.meridian._session
+
+        async def run() -> None:
+            read = Request("POST", _READ, {}, is_reserved=True)
+            reads = asyncio.gather(*(session.request_async(read) for _ in range(20)))
+            await asyncio.sleep(0)
+            renewal = await session.request_async(Request("POST", _RENEW, {}, is_urgent=True, is_reserved=True), 3.0)
+            self.assertEqual(renewal.status, 200)
+            self.release.set()
+            await reads
+
+        asyncio.run(run())
 
     def test_close_ends_calls_in_flight_and_in_the_queue(self) -> None:
         async def run() -> set[object]:

@@ -8,12 +8,34 @@ from pathlib import Path
 from typing import Any
 from unittest.mock import patch
 
+from scripted import Reply, WithMember
+
 import meridian_config as meridian
 from meridian_config import Compare, Count, DeleteRange, Get, GetRange
 
 
 def shown(result: meridian.RangeResult) -> tuple[str, int, bool]:
     return ",".join(f"{entry.name}={entry.text()}" for entry in result.entries), result.count, result.more
+
+
+class UnusedLeases(WithMember):
+    def test_the_lease_of_a_ttl_is_revoked_only_if_its_key_is_certainly_not_written(self) -> None:
+        member = self.member()
+        kv = self.connect(member).kv
+        member.replies["/v3/lease/grant"] = lambda _: Reply(200, {"TTL": "60"})
+        member.replies["/v3/kv/put"] = member.replies["/v3/kv/txn"] = lambda _: Reply(403, {})
+        self.assertRaises(meridian.PermissionDenied, kv.put, "a", "", ttl=60)
+        self.assertRaises(meridian.PermissionDenied, kv.compare_and_swap, "a", 0, "", ttl=60)
+        self.assertRaises(meridian.InvalidArgument, kv.put, "", "", ttl=60)
+        member.replies["/v3/kv/txn"] = lambda _: Reply(200, {"header": {}})
+        self.assertFalse(kv.compare_and_swap("a", 0, "", ttl=60).swapped)
+        self.assertEqual(member.paths.count("/v3/lease/revoke"), 4)
+
+        member.replies["/v3/kv/put"] = lambda _: Reply(500, {})
+        self.assertRaises(meridian.MeridianError, kv.put, "a", "", ttl=60)
+        member.replies["/v3/kv/txn"] = lambda _: Reply(409, {"code": "ALREADY_APPLIED", "message": "at revision 7"})
+        self.assertTrue(kv.compare_and_swap("a", 0, "", ttl=60).swapped)
+        self.assertEqual(member.paths.count("/v3/lease/revoke"), 4)
 
 
 class KeyApi(unittest.TestCase):

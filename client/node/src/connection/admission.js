@@ -11,6 +11,8 @@ const USEFUL_SHARE = 0.1;
 const USEFUL_MS_MAX = 250;
 
 class Admission {
+  /** Why the last attempt of a call has failed; empty if a member has answered it. */
+  trouble = '';
   #inFlight = 0;
   /** @type {Set<(error?: Error) => void>} */
   #waiting = new Set();
@@ -72,8 +74,10 @@ class Admission {
 
   /** @param {string} problem */
   overloaded(problem) {
-    const advice = 'make fewer calls at once, or raise timeoutMs';
-    return overloaded(`${problem}: this client has a limit of ${this.#limit()} calls in flight; ${advice}`);
+    const limit = `this client has a limit of ${this.#limit()} calls in flight`;
+    // During an outage the queue is only a symptom.
+    if (this.trouble) return overloaded(`${problem}: ${limit}, and the members are failing them: ${this.trouble}`);
+    return overloaded(`${problem}: ${limit}; make fewer calls at once, or raise timeoutMs`);
   }
 }
 

@@ -60,7 +60,8 @@ const HEARTBEATS_MISSED = 3;
 // Without HTTP/2, each call in flight needs a connection. These limits leave room for probes and
 // some streams within 64 connections.
 const CALLS_MAX = { multiplexed: 256, plain: 48 };
-const RESERVED_CALLS_MAX = { multiplexed: 256, plain: 8 };
+const RENEWALS_MAX = { multiplexed: 256, plain: 8 };
+const RESERVED_CALLS_MAX = { multiplexed: 256, plain: 6 };
 // The average time between two looks at an empty retry budget.
 const BUDGET_PAUSE_MS = 100;
 
@@ -74,9 +75,13 @@ class Members {
   #rotation;
   /** @type {Transport} */
   #transport;
-  #calls = new Admission(() => CALLS_MAX[this.#transport.isMultiplexed ? 'multiplexed' : 'plain']);
-  #reservedCalls = new Admission(() => RESERVED_CALLS_MAX[this.#transport.isMultiplexed ? 'multiplexed' : 'plain']);
+  #calls = this.#admission(CALLS_MAX);
+  // Other reserved calls keep their slots while members ask for a pause, which renewals ignore.
+  #renewals = this.#admission(RENEWALS_MAX);
+  #reservedCalls = this.#admission(RESERVED_CALLS_MAX);
   #retries = new RetryBudget();
+  /** @type {Map<Endpoint, number>} the start of the first attempt that has timed out since the member's last answer */
+  #silentSince = new Map();
   #closing = new AbortController();
   /** @type {Set<{ endpoint: Endpoint, hasHeartbeats: boolean, abort: AbortController }>} */
   #streams = new Set();
@@ -118,9 +123,13 @@ class Members {
 
   close() {
     this.#closing.abort();
-    this.#calls.close();
-    this.#reservedCalls.close();
+    for (const admission of [this.#calls, this.#renewals, this.#reservedCalls]) admission.close();
     this.#transport.close();
+  }
+
+  /** @param {{ multiplexed: number, plain: number }} limits */
+  #admission({ multiplexed, plain }) {
+    return new Admission(() => (this.#transport.isMultiplexed ? multiplexed : plain));
   }
 
   /**
@@ -131,7 +140,8 @@ class Members {
   async request(call) {
     const arrived = performance.now();
     const { timeoutMs = this.#settings.timeoutMs, began = arrived } = call;
-    const admission = call.isReserved ? this.#reservedCalls : this.#calls;
+    const reserved = call.isUrgent ? this.#renewals : this.#reservedCalls;
+    const admission = call.isReserved ? reserved : this.#calls;
     const isQueued = !admission.tryEnter();
     if (isQueued) await admission.enter(began + timeoutMs - arrived, call.signal);
 
@@ -176,8 +186,11 @@ class Members {
       if (attempts++ === 0) this.#retries.noteFirstAttempt();
 
       const result = await this.#attempt(call, failures, left(), queuedMs);
-      if (isRetry && result && !(result instanceof MeridianError && result.isUnavailable)) {
-        this.#retries.noteSuccessfulRetry();
+      if (result instanceof MeridianError && result.isUnavailable) {
+        admission.trouble = result.message;
+      } else if (result) {
+        admission.trouble = '';
+        if (isRetry) this.#retries.noteSuccessfulRetry();
       }
       if (result === undefined) {
         isUncertain = true;
@@ -205,6 +218,8 @@ class Members {
       error = admission.overloaded(
         `the call waited ${Math.round(queuedMs)} ms for its turn, and then had too little time`,
       );
+      // Callers may repeat a write after `CLIENT_OVERLOADED`.
+      if (call.isWrite && isUncertain) error = unavailable(error.message);
     } else if (!error || !(error.status === 429 || (error.status > 0 && error.retryAfterMs > 0))) {
       error = this.timedOut(call.cannotWait ? 0 : timeoutMs, error?.message ?? 'no answer');
     }
@@ -229,9 +244,11 @@ class Members {
     const { method, body, signal, isReserved } = call;
     const headers = { ...this.cluster.headers(), ...call.headers };
     const request = { method, path: call.path, body, headers, signal, isReserved };
+    const began = performance.now();
     let error;
     try {
       const answer = /** @type {Answer} */ (await this.#transport.exchange(endpoint, request, { headMs, totalMs }));
+      this.#silentSince.delete(endpoint);
       this.#checkAnswer(endpoint, answer, call.field);
       if (answer.status < 300 || call.accept?.includes(answer.status)) return answer;
       error = errorOfAnswer(answer);
@@ -239,7 +256,12 @@ class Members {
       this.#rotation.hold(endpoint, error);
     } catch (/** @type {any} */ caught) {
       if (signal?.aborted || this.#closing.signal.aborted || caught.wasIdle) return undefined;
-      if (caught.isTimeout && headMs < fairMs) return undefined;
+      if (caught.isTimeout) {
+        // Behind a long queue all attempts are short. Together they still reveal a frozen member.
+        const silentSince = this.#silentSince.get(endpoint) ?? began;
+        this.#silentSince.set(endpoint, silentSince);
+        if (headMs < fairMs && performance.now() - silentSince < fairMs) return undefined;
+      }
       if (caught instanceof MeridianError) return caught;
       error = unavailable(messageOf(caught));
       // Without heartbeats, a stream would notice much later that its member is gone.

@@ -37,7 +37,11 @@ class Leadership extends Lock {
   async proclaim(value) {
     this.signal.throwIfAborted();
     const then = [{ put: this.held.key, value, lease: this.#lease }];
-    const { succeeded } = await this.#keys.transaction({ when: [this.held], then });
+    const { succeeded } = await this.#keys.transaction({ when: [this.held], then }).catch((error) => {
+      if (error.code !== 'ALREADY_APPLIED') throw error;
+      // The answer to a failed comparison is empty and always kept. So a lost one was that of a success.
+      return { succeeded: true };
+    });
     if (!succeeded) throw new MeridianError('the lead in the election is lost: campaign again', 'LEASE_LOST');
   }
 

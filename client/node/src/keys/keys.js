@@ -8,7 +8,7 @@ const { Election } = require('./election.js');
 const { Entry, encodeKey, encodeValue, entryOf, rangeOf, rangeToDelete } = require('./entry.js');
 const { call, pages, write } = require('./gateway.js');
 const { KeyHistory, readHistory } = require('./history.js');
-const { Lease, grantLease, revokeLease } = require('./lease.js');
+const { Lease, writeExpiring } = require('./lease.js');
 const { LiveKeys } = require('./live-keys.js');
 const { Lock, queueOf } = require('./lock.js');
 const { countRequestOf, rangeRequestOf, rangeResultOf, revisionOf } = require('./range.js');
@@ -125,8 +125,8 @@ class Keys {
   async put(key, value, options = {}) {
     const { lease, ttl } = checkedPutOptions('put', options);
     const request = putOf(key, value, lease);
-    if (ttl !== undefined) request.lease = (await grantLease(this.#session, ttl)).id;
-    return (await write(this.#session, 'kv/put', request)).revision;
+    if (ttl === undefined) return (await write(this.#session, 'kv/put', request)).revision;
+    return (await writeExpiring(this.#session, 'kv/put', request, request, ttl)).revision;
   }
 
   /**
@@ -141,18 +141,19 @@ class Keys {
   async compareAndSwap(key, expectedRevision, value, options = {}) {
     checkWhole('the expected revision', expectedRevision, 0);
     const { lease, ttl } = checkedPutOptions('compareAndSwap', options);
-    const expiring = ttl === undefined ? undefined : (await grantLease(this.#session, ttl)).id;
     const transaction = {
       when: [{ key, revision: expectedRevision }],
-      then: [{ put: key, value, lease: expiring ?? lease }, { get: key }],
+      then: [{ put: key, value, lease }, { get: key }],
     };
-    const { revision, json } = await write(this.#session, 'kv/txn', requestOf(transaction));
+    const request = requestOf(transaction);
+    const [{ request_put: put }] = /** @type {[{ request_put: object }, object]} */ (request.success);
+    const { revision, json } = await (ttl === undefined
+      ? write(this.#session, 'kv/txn', request)
+      : writeExpiring(this.#session, 'kv/txn', request, put, ttl));
     // The answer to a failed comparison is empty and always kept. So a lost one was that of a success.
     if (!json) return { swapped: true, entry: await this.get(key, { revision }) };
 
     const { succeeded, entries } = resultOf(json, transaction);
-    // Unused leases would count towards the tenant's limit until they expire, which is also the fallback.
-    if (!succeeded && expiring) await revokeLease(this.#session, expiring, { isReserved: false }).catch(() => {});
     return { swapped: succeeded, entry: succeeded ? entries[0] : await this.get(key) };
   }
 
@@ -162,8 +163,11 @@ class Keys {
    * @param {import('./transaction.js').Transaction} transaction
    */
   async transaction(transaction) {
-    const { revision, json } = await write(this.#session, 'kv/txn', requestOf(transaction));
-    if (json) return resultOf(json, transaction);
+    const request = requestOf(transaction);
+    // The caller may reuse its arrays before the answer arrives.
+    const sent = { then: [...(transaction.then ?? [])], otherwise: [...(transaction.otherwise ?? [])] };
+    const { revision, json } = await write(this.#session, 'kv/txn', request);
+    if (json) return resultOf(json, sent);
     const message = `the transaction was applied at revision ${revision}, but its answer is lost: read the keys`;
     throw new MeridianError(message, 'ALREADY_APPLIED', 409);
   }

@@ -211,4 +211,26 @@ async function revokeLease(session, id, { isReserved = true } = {}) {
   await write(session.members, 'lease/revoke', { ID: id }, { timeoutMs: REVOKE_MS, isReserved });
 }
 
-module.exports = { Lease, grantLease, revokeLease };
+/**
+ * Sends a write whose key gets a new lease without renewal. If the key is certainly not written, the
+ * lease is revoked, because it would count towards the tenant's limit until it expires.
+ * @param {Session} session
+ * @param {'kv/put' | 'kv/txn'} method
+ * @param {object} request
+ * @param {object} put the part of the request that gets the lease
+ * @param {number} ttl
+ */
+async function writeExpiring(session, method, request, put, ttl) {
+  const { id } = await grantLease(session, ttl);
+  const discard = () => revokeLease(session, id, { isReserved: false }).catch(() => {});
+  Object.assign(put, { lease: id });
+
+  const written = await write(session, method, request).catch(async (/** @type {MeridianError} */ error) => {
+    if (!error.isUnavailable && error.status >= 400 && error.status < 500) await discard();
+    throw error;
+  });
+  if (method === 'kv/txn' && written.json && !written.json.succeeded) await discard();
+  return written;
+}
+
+module.exports = { Lease, writeExpiring };

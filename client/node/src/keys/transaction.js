@@ -50,7 +50,7 @@ const TARGETS = new Map([
 
 /**
  * @param {Transaction} transaction
- * @returns {object}
+ * @returns {{ compare: object[], success: object[], failure: object[] }}
  */
 function requestOf(transaction) {
   checkOptions('transaction', transaction, ['when', 'then', 'otherwise']);

@@ -127,7 +127,7 @@ class Watch {
     try {
       if (stored && members.isAway) throw members.timedOut(0, 'another call has just waited for them');
       // Slow members are better than an empty map.
-      await this.#list(undefined, stored || (mayStartEmpty && members.isAway) ? PATIENCE_MS : undefined);
+      await this.#list({ timeoutMs: stored || (mayStartEmpty && members.isAway) ? PATIENCE_MS : undefined });
       return true;
     } catch (error) {
       if (!(error instanceof MeridianError) || !error.isUnavailable) throw error;
@@ -141,17 +141,16 @@ class Watch {
 
   /**
    * Replaces the entries, and returns the differences.
-   * @param {AbortSignal} [signal]
-   * @param {number} [timeoutMs] for each page
+   * @param {import('./gateway.js').Options} options for each page
    */
-  async #list(signal, timeoutMs) {
+  async #list(options) {
     /** @type {Map<string, Entry>} */
     const entries = new Map();
     let revision = 0;
     let cluster;
     // A member that is cut off may have older keys than the map.
     const headers = this.revision === 0 ? ALLOW_STALE : {};
-    for await (const page of pages(this.#session, this.#range, undefined, { signal, timeoutMs, headers })) {
+    for await (const page of pages(this.#session, this.#range, undefined, { ...options, headers })) {
       const stored = page.isCutOff && revision === 0 ? await this.cache?.read() : undefined;
       if (stored && page.revision < stored.revision) throw olderCopy();
       for (const fields of page.kvs) entries.set(fields.key ?? '', new Entry(fields));
@@ -159,7 +158,7 @@ class Watch {
       revision = page.revision;
       cluster ??= { epoch: this.#session.members.cluster.epoch, id: page.clusterId };
     }
-    if (signal?.aborted) throw closed('the live map');
+    if (options.signal?.aborted) throw closed('the live map');
     const changes = differences(this.entries, entries, revision);
     this.entries = entries;
     this.revision = revision;
@@ -192,7 +191,7 @@ class Watch {
   async #closeGap(signal) {
     const reason = this.#gap;
     if (!reason) return;
-    const changes = await this.#list(signal);
+    const changes = await this.#list({ signal, isReserved: true });
     this.#gap = undefined;
     this.logger.warn(`the ${this.name} was read again, because ${GAPS[reason]}; callbacks get only the differences`);
     this.#publish({ revision: this.revision, changes, reason });

@@ -1,6 +1,8 @@
 export class Admission {
     /** @param {() => number} limit can change at any time */
     constructor(limit: () => number);
+    /** Why the last attempt of a call has failed; empty if a member has answered it. */
+    trouble: string;
     /** Takes a slot if one is free and no call waits. */
     tryEnter(): boolean;
     /**

@@ -47,19 +47,15 @@ export class Lease {
     #private;
 }
 /**
+ * Sends a write whose key gets a new lease without renewal. If the key is certainly not written, the
+ * lease is revoked, because it would count towards the tenant's limit until it expires.
  * @param {Session} session
+ * @param {'kv/put' | 'kv/txn'} method
+ * @param {object} request
+ * @param {object} put the part of the request that gets the lease
  * @param {number} ttl
- * @param {AbortSignal} [signal]
  */
-export function grantLease(session: Session, ttl: number, signal?: AbortSignal): Promise<{
-    id: string;
-    ttl: number;
+export function writeExpiring(session: Session, method: "kv/put" | "kv/txn", request: object, put: object, ttl: number): Promise<{
+    revision: number;
+    json: any;
 }>;
-/**
- * Also works while the session closes.
- * @param {Session} session
- * @param {string} id
- */
-export function revokeLease(session: Session, id: string, { isReserved }?: {
-    isReserved?: boolean | undefined;
-}): Promise<void>;

@@ -80,9 +80,13 @@ export function putOf(key: Bytes, value: Bytes, lease?: LeaseOrId): {
 };
 /**
  * @param {Transaction} transaction
- * @returns {object}
+ * @returns {{ compare: object[], success: object[], failure: object[] }}
  */
-export function requestOf(transaction: Transaction): object;
+export function requestOf(transaction: Transaction): {
+    compare: object[];
+    success: object[];
+    failure: object[];
+};
 /**
  * @param {any} json
  * @param {Transaction} transaction

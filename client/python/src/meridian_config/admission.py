@@ -40,6 +40,8 @@ class Admission:
         self._waiting_threads: OrderedDict[_Waiter, None] = OrderedDict()
         self._waiting_tasks: OrderedDict[_Waiter, None] = OrderedDict()
         self._is_closed = False
+        # Why the last attempt of a call has failed; empty if a member has answered it.
+        self.trouble = ""
 
     def enter(self, timeout: float) -> float:
         """Takes a slot, and returns the seconds in the queue."""
@@ -97,6 +99,9 @@ class Admission:
     def limit(self) -> str:
         """The end of the message for ``CLIENT_OVERLOADED``."""
         limit = f"this client has a limit of {self._calls_max} calls in flight, and {self._tasks_max} for asyncio"
+        if trouble := self.trouble:
+            # During an outage the queue is only a symptom.
+            return f"{limit}, and the members are failing them: {trouble}"
         return f"{limit}; make fewer calls at once, or raise the timeout"
 
     def _try_enter(self, *, is_task: bool) -> bool:

@@ -35,7 +35,7 @@ _ANSWER_SECONDS, _ONLY_ANSWER_SECONDS = 2.0, 5.0
 _SHORTEST_ATTEMPT_SECONDS = 0.5
 # Each call in flight needs a connection. These limits leave room for probes and some streams within
 # 64 connections.
-_CALLS_MAX, _TASKS_MAX, _RESERVED_CALLS_MAX = 48, 40, 8
+_CALLS_MAX, _TASKS_MAX, _RENEWALS_MAX, _RESERVED_CALLS_MAX = 48, 40, 8, 6
 # The time between two looks at an empty retry budget, and at `close` during a task's pause.
 _POLL_SECONDS = 0.1
 _PROBE = Request("GET", "/version", headers={"Meridian-Probe": "true"}, is_reserved=True)
@@ -86,8 +86,12 @@ class Members:
         self.pool.abandon()
         self.pool = Pool(self._settings)
         self._calls = Admission(_CALLS_MAX, _TASKS_MAX)
+        # Other reserved calls keep their slots while members ask for a pause, which renewals ignore.
+        self._renewals = Admission(_RENEWALS_MAX, _RENEWALS_MAX)
         self._reserved_calls = Admission(_RESERVED_CALLS_MAX, _RESERVED_CALLS_MAX)
         self._retries = RetryBudget()
+        # The start of the first attempt that has timed out since the member's last answer.
+        self._silent_since: dict[Endpoint, float] = {}
         self._lock = threading.Lock()
         self._closed = threading.Event()
         self._probes = Worker("meridian-probes", 2 * len(self))
@@ -101,8 +105,8 @@ class Members:
         """Ends all connections, and the requests that use them."""
         self._closed.set()
         self._probes.close()
-        self._calls.close()
-        self._reserved_calls.close()
+        for admission in (self._calls, self._renewals, self._reserved_calls):
+            admission.close()
         self.pool.close()
         self._probes.join(time.monotonic() + _PROBE_END_SECONDS)
 
@@ -172,7 +176,9 @@ class Members:
             admission.leave(is_task=True)
 
     def _admission(self, request: Request) -> Admission:
-        return self._reserved_calls if request.is_reserved else self._calls
+        if not request.is_reserved:
+            return self._calls
+        return self._renewals if request.is_urgent else self._reserved_calls
 
     def _repeat(self, request: Request, timeout: float, queued: float) -> Steps[Answer]:
         deadline = time.monotonic() + timeout - queued
@@ -206,12 +212,13 @@ class Members:
             fair = self._attempt_seconds(request, failures, left + queued)
             seconds = min(fair, max(left, 0.05))
             try:
-                return (yield from self._attempt(endpoint, request, seconds, seconds < fair, is_retry))
+                return (yield from self._attempt(endpoint, request, seconds, fair, is_retry))
             except TimeoutError:
                 was_cut_short = True
                 break
             except Unavailable as error:
                 last = error
+                self._admission(request).trouble = str(error)
             except MeridianError as error:
                 if error.status != 401 or has_new_token:
                     raise
@@ -255,7 +262,8 @@ class Members:
         problem = f"the call waited {queued:.3g} s for its turn, and then had too little time"
         message = f"{problem}: {self._admission(request).limit()}"
         if request.is_write and was_sent:
-            return OutcomeUnknown(f"{_UNKNOWN}: {message}", code="CLIENT_OVERLOADED")
+            # Callers may repeat a write after `CLIENT_OVERLOADED`.
+            return OutcomeUnknown(f"{_UNKNOWN}: {message}", code="UNAVAILABLE")
         return Unavailable(message, code="CLIENT_OVERLOADED")
 
     def _final_error(self, request: Request, timeout: float, last: MeridianError, failures: int) -> MeridianError:
@@ -270,24 +278,31 @@ class Members:
         return Unavailable(message, code="UNAVAILABLE")
 
     def _attempt(
-        self, endpoint: Endpoint, request: Request, seconds: float, is_shortened: bool, is_retry: bool
+        self, endpoint: Endpoint, request: Request, seconds: float, fair: float, is_retry: bool
     ) -> Steps[Answer]:
         """Raises `TimeoutError` only if the queue has shortened the time, which is no failure of the member."""
         self.ranking.use(endpoint)
+        began = time.monotonic()
         try:
             answer = yield from self._send(endpoint, request, request.content(), seconds)
         except BROKEN as broken:
-            if is_shortened and isinstance(broken, TimeoutError):
-                raise
+            if isinstance(broken, TimeoutError):
+                # Behind a long queue all attempts are short. Together they still reveal a frozen member.
+                silence = time.monotonic() - self._silent_since.setdefault(endpoint, began)
+                if seconds < fair and silence < fair:
+                    raise
             self.leave(endpoint)
             if len(self) > 1:
                 # Without heartbeats, a stream would notice much later that its member is gone.
                 self.pool.end_unmonitored(endpoint)
             raise Unavailable(f"{endpoint}: {type(broken).__name__}: {broken}", code="UNAVAILABLE") from None
 
+        self._silent_since.pop(endpoint, None)
         is_meridians = answer.is_meridians(request.expects)
-        if is_retry and is_meridians and answer.status < 500 and answer.status != 429:
-            self._retries.note_successful_retry()
+        if is_meridians and answer.status < 500 and answer.status != 429:
+            self._admission(request).trouble = ""
+            if is_retry:
+                self._retries.note_successful_retry()
         self.check(endpoint, answer, is_meridians, request.accept)
         return answer
 

@@ -202,12 +202,14 @@ class Pages:
         *,
         revision: int = 0,
         allows_stale: bool = False,
+        is_reserved: bool = False,
     ) -> None:
         self.revision = revision
         self._gateway = gateway
         self._unread: Range | None = keys
         self._size = size
         self._timeout = timeout
+        self._is_reserved = is_reserved
         self._headers = _PAGE_BYTES | (ALLOW_STALE if allows_stale else {})
         self._history: tuple[int, int] | None = None
 
@@ -220,7 +222,8 @@ class Pages:
         if (keys := self._unread) is None:
             return None
         body = keys.message() | {"limit": self._size} | ({"revision": self.revision} if self.revision else {})
-        answer = yield from self._gateway.read(body, None if self._history else self._timeout, headers=self._headers)
+        timeout = None if self._history else self._timeout
+        answer = yield from self._gateway.read(body, timeout, headers=self._headers, is_reserved=self._is_reserved)
 
         fields = answer.json()
         history = history_of(answer.headers, fields)

@@ -11,16 +11,17 @@ import secrets
 import threading
 import time
 from collections.abc import Callable
-from typing import Self
+from typing import Self, TypeVar
 
 from .. import fork
 from ..awaiting import Signal, in_thread
 from ..callback import Callback
-from ..errors import InvalidArgument, MeridianError, closed
+from ..errors import InvalidArgument, MeridianError, Unavailable, closed
 from ..request import Request
 from ..steps import Steps, complete
 from .gateway import Gateway
 
+T = TypeVar("T")
 log = logging.getLogger("meridian")
 
 _RETRY_SECONDS = 0.5
@@ -43,15 +44,37 @@ def new_id() -> int:
     return secrets.randbits(63) or 1
 
 
-def lease_for_write(gateway: Gateway, lease: "Lease | int", ttl: float | None) -> Steps[int]:
-    """The id of the given lease, or of a new one that expires after ``ttl``."""
+def write_with_lease(
+    gateway: Gateway, lease: "Lease | int", ttl: float | None, write: Callable[[int], Steps[T]]
+) -> Steps[T]:
+    """Runs a write with the id of the given lease, or of a new one that expires after ``ttl``.
+
+    ``write`` has a false result if its condition fails. If the key is certainly not written, a new
+    lease is revoked, because it would count towards the tenant's limit until it expires.
+    """
     if ttl is None:
-        return id_of(lease)
+        return (yield from write(id_of(lease)))
     if id_of(lease):
         raise InvalidArgument("a write takes either a lease or a ttl")
     expiring = new_id()
     yield from gateway.grant(expiring, whole_seconds(ttl), is_expiring=True)
-    return expiring
+
+    def discard() -> Steps[None]:
+        with contextlib.suppress(MeridianError):
+            yield from gateway.write("lease/revoke", {"ID": str(expiring)})
+
+    try:
+        result = yield from write(expiring)
+    except (InvalidArgument, TypeError):
+        yield from discard()
+        raise
+    except MeridianError as error:
+        if 400 <= error.status < 500 and not isinstance(error, Unavailable) and error.code != "ALREADY_APPLIED":
+            yield from discard()
+        raise
+    if not result:
+        yield from discard()
+    return result
 
 
 class Closing:

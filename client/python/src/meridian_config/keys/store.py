@@ -1,6 +1,5 @@
 """The operations on keys."""
 
-import contextlib
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
@@ -24,7 +23,7 @@ from .gateway import (
 )
 from .history import KeyHistory
 from .key_watch import BatchQueue, KeyWatch
-from .lease import Lease, lease_for_write
+from .lease import Lease, write_with_lease
 from .live import LiveKeys
 from .lock import Lock
 from .map import Subscription
@@ -135,7 +134,7 @@ class Keys:
 
         With ``ttl`` instead, it expires after these seconds, whether or not the client still runs.
         """
-        return (yield from self._gateway.put(key, value, (yield from lease_for_write(self._gateway, lease, ttl))))
+        return write_with_lease(self._gateway, lease, ttl, lambda number: self._gateway.put(key, value, number))
 
     put_async = awaitable(put)
 
@@ -169,20 +168,16 @@ class Keys:
     ) -> Steps[Swap]:
         """Writes a key only if its last change has this revision. Zero means that the key must not exist."""
         unchanged = Compare.revision(key, "==", expected_revision)
-        lease = yield from lease_for_write(self._gateway, lease, ttl)
+
+        def swap(number: int) -> Steps[TransactionResult]:
+            return self._transaction([unchanged], [Put(key, value, number), Get(key)], [])
+
         try:
-            result = yield from self._transaction([unchanged], [Put(key, value, lease), Get(key)], [])
+            result = yield from write_with_lease(self._gateway, lease, ttl, swap)
         except MeridianError as error:
             # The answer to a failed comparison is empty and always kept. So the lost one was that of a success.
             return Swap(True, (yield from self._get(key, applied_at(error))))
-        if result.succeeded:
-            return Swap(True, result.entries[0])
-
-        if ttl is not None:
-            # Unused leases would count towards the tenant's limit until they expire, which is also the fallback.
-            with contextlib.suppress(MeridianError):
-                yield from self._gateway.write("lease/revoke", {"ID": str(lease)})
-        return Swap(False, (yield from self._get(key, None)))
+        return Swap(result.succeeded, result.entries[0] if result else (yield from self._get(key, None)))
 
     compare_and_swap_async = awaitable(compare_and_swap)
 

@@ -84,7 +84,8 @@ class Watch(KeyStream):
     def load(self, reason: str, timeout: float | None = None) -> None:
         """Replaces the map by the present keys."""
         entries: dict[bytes, Entry] = {}
-        for page in Pages(self._gateway, self.keys, timeout=timeout, allows_stale=not self.map.revision):
+        is_reload, allows_stale = reason != ResetReason.INITIAL, not self.map.revision
+        for page in Pages(self._gateway, self.keys, timeout=timeout, allows_stale=allows_stale, is_reserved=is_reload):
             self._check_size(len(entries) + max(page.remaining, len(page.entries)))
             entries |= {entry.key: entry for entry in page.entries}
         if page.origin.is_cut_off() and self._cache is not None:
