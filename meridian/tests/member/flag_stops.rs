@@ -237,7 +237,8 @@ async fn an_export_has_the_same_flags_off_in_a_copy_and_changes_nothing_in_its_o
 
     run_all(&secured, &[export]).await;
     assert!(!folder.path().join("kill-switches.yaml").exists());
-    run_all(&copy, &[apply]).await;
+    let (is_ok, refreshed) = run(&copy, &copy.root, apply).await;
+    assert!(is_ok && !refreshed.contains("outdated"), "{refreshed}");
     assert_eq!(flags(&copy).await, [true; 4]);
     secured.member.stop().await;
     copy.member.stop().await;

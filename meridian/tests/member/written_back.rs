@@ -426,7 +426,7 @@ async fn an_edit_of_a_file_does_not_undo_the_rollback_of_its_new_layer() {
     shop.refuse(root, &apply("{max: 7, min: 2}"), "in change c-").await;
     for values in ["{max: 7}", "{max: 7, wait: 3}"] {
         let output = shop.succeed(root, &apply(values)).await;
-        assert!(output.contains("/max stays as it is"), "{values}: {output}");
+        assert!(output.contains("stays deleted"), "{values}: {output}");
         assert_eq!(shop.succeed(root, read).await, "5\n", "{values}");
     }
     assert_eq!(shop.succeed(root, &read.replace("max", "wait")).await, "3\n");
@@ -434,6 +434,48 @@ async fn an_edit_of_a_file_does_not_undo_the_rollback_of_its_new_layer() {
     // A file without any of the deleted values is new.
     shop.succeed(root, &format!("m config rollback --to dark; {}", apply("{max: 8}"))).await;
     assert_eq!(shop.succeed(root, read).await, "8\n");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_relaunch_from_files_is_refused_or_complete() {
+    let shop = Shop::start().await;
+    let root = &*shop.secured.root;
+    let write =
+        |file: &str, values: &str| format!("echo '{values}' > conf/documents/shop/{file}.yaml");
+    let launch = [
+        "m config set shop/route /gateway old; m export conf; m apply -f conf; m label set dark"
+            .into(),
+        "mkdir -p conf/documents/shop/psp/environment conf/documents/shop/limits/environment"
+            .into(),
+        write("route/defaults", "{gateway: new}"),
+        write("psp/defaults", "{url: sandbox, api: v1}"),
+        write("psp/environment/prod", "{url: live}"),
+        write("limits/environment/prod", "{pay: {retries: 9}}"),
+        "m apply -f conf; m config rollback --to dark -o json > rollback.json".into(),
+    ];
+    shop.succeed(root, &launch.join("\n")).await;
+    let apply = |file, values| format!("{}; m apply -f conf", write(file, values));
+    let read =
+        async |what: &str| shop.run(root, &format!("m config get shop/{what} --env prod")).await;
+
+    // The override of another team is applied alone, but a part of a document is not.
+    shop.succeed(root, &apply("limits/environment/prod", "{pay: {retries: 9, wait: 1}}")).await;
+    assert_eq!(read("limits /pay").await, (true, "wait: 1\n".into()));
+    for values in ["{url: sandbox, api: v1, key: 1}", "{url: sandbox, api: v2}"] {
+        shop.refuse(root, &apply("psp/defaults", values), "(deleted by user:root").await;
+    }
+
+    let settle = "grep -o 'c-[0-9a-f]\\{12\\}' rollback.json | head -1 > conf/.meridian-overwrite";
+    shop.succeed(root, &format!("{settle}; m apply -f conf")).await;
+    for (what, value) in [
+        ("psp /url", "live"),
+        ("psp /api", "v2"),
+        ("route /gateway", "new"),
+        ("limits /pay/retries", "9"),
+    ] {
+        assert_eq!(read(what).await, (true, format!("{value}\n")), "{what}");
+    }
+    assert!(shop.succeed(root, "m apply -f conf").await.contains("no differences"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

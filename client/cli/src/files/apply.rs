@@ -96,7 +96,12 @@ impl Files {
         let is_settled = |commit: &String| self.overwrite || comparison.settled.contains(commit);
         let missing = checkout.as_ref().and_then(|it| it.missing.clone());
         let (is_behind, missing) = (missing.is_some(), missing.filter(|it| !is_settled(it)));
-        let reverted = comparison.back_at_export();
+
+        // The export of another tenant says nothing about earlier states of this one.
+        let mut reverted = comparison.back_at_export();
+        if !reverted.is_empty() && comparison.exported.revision(client).await == 0 {
+            reverted.clear();
+        }
 
         let mut found = comparison.outcome(client, self.prune, self.overwrite).await?;
         let secrets = self.secrets.edits()?;

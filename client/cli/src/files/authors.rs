@@ -25,12 +25,14 @@ const CHANGES_MAX: u32 = 100;
 pub(super) struct Authors(BTreeMap<LayerKey, Vec<(Pointer, api::ConfigStamp)>>);
 
 impl Authors {
-    /// Sends requests only for layers that differ both from their base and from their file.
+    /// Sends requests only for layers that differ both from their base and from their file. With
+    /// `has_settled`, it also finds out who has deleted the layers of unchanged files.
     pub(super) async fn find(
         client: &Client,
         files: &Tree,
         store: &Tree,
         bases: &BTreeMap<ConfigObject, Base>,
+        has_settled: bool,
     ) -> Result<Self, Failure> {
         let (in_files, mut found) = (files.digests(), BTreeMap::new());
         for (object, stored) in store.digests() {
@@ -59,7 +61,9 @@ impl Authors {
         for (object, base) in bases {
             if let ConfigObject::Document(key) = object
                 && !store.documents.contains_key(key)
-                && in_files.get(object).is_some_and(|it| !it.has_values_of(&base.digest))
+                && in_files
+                    .get(object)
+                    .is_some_and(|it| has_settled || !it.has_values_of(&base.digest))
                 && let Some(file) = files.documents.get(key).and_then(|json| values(json))
             {
                 let paths = file.leaves().into_iter().map(|(at, _)| at).collect();

@@ -153,7 +153,7 @@ impl Export {
             }
             for file in &outdated.kept {
                 out.line(format!(
-                    "kept {file}: it was deleted in the cluster, but edited here; `meridian apply` adds its edits"
+                    "kept {file}: it was deleted in the cluster, but edited here; `meridian plan` shows what applying it does"
                 ))?;
             }
             for file in &files.without_comments {

@@ -1,5 +1,6 @@
 //! The edits that apply a directory: it is merged with what others have done since its [base](super::base), and then compared.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use meridian_client::Client;
@@ -7,6 +8,7 @@ use meridian_client::config::api;
 use meridian_domain::change::diff::diff;
 use meridian_domain::change::sensitive::masked_path;
 use meridian_domain::config::format::json;
+use meridian_domain::config::layer::Place;
 use meridian_domain::config::pointer::Pointer;
 use meridian_domain::config::value::Value;
 use meridian_domain::flags::DOCUMENT as FLAGS;
@@ -29,6 +31,9 @@ struct Reconciliation<'r> {
     states: &'r Comparison<'r>,
     authors: &'r Authors,
     options: CompareOptions<'r>,
+    /// The [settled](super::settled) changes that have had a conflict. The files win against all
+    /// their edits, because half of a rollback is a state that nobody has written.
+    overruled: RefCell<BTreeSet<String>>,
 }
 
 /// What applying a directory would do.
@@ -66,9 +71,16 @@ impl Comparison<'_> {
 
         let options = CompareOptions { owner: &self.prefix, prune, overwrite };
         let found = if self.current.keeps_files {
+            let (store, has_settled) = (&self.current.tree, !self.settled.is_empty());
             let authors =
-                &Authors::find(client, self.files, &self.current.tree, &self.bases).await?;
-            Reconciliation { states: &self, authors, options }.outcome()
+                &Authors::find(client, self.files, store, &self.bases, has_settled).await?;
+            let merge =
+                Reconciliation { states: &self, authors, options, overruled: RefCell::default() };
+
+            // A conflict in a later object also decides about earlier ones.
+            let first = merge.outcome();
+            let is_final = merge.overruled.borrow().is_empty();
+            if is_final { first } else { merge.outcome() }
         } else {
             // Without a base, an edit of the store cannot be told from one of a file.
             let difference = compare(self.files, &self.current, options);
@@ -99,11 +111,11 @@ impl Reconciliation<'_> {
                 (ConfigObject::Document(key), Some(_)) => {
                     self.merge_layer(key, &digest, &mut wanted, &mut outcome);
                 }
+                (ConfigObject::Document(key), None) if self.states.bases.contains_key(&object) => {
+                    self.merge_deleted_layer(key, &digest, &mut wanted, &mut outcome);
+                }
                 (_, None) if self.stays_deleted(&object, &digest) => {
                     outcome.kept.push(format!("{object} stays deleted"));
-                }
-                (ConfigObject::Document(key), None) if self.states.bases.contains_key(&object) => {
-                    self.merge_layer(key, &digest, &mut wanted, &mut outcome);
                 }
                 (_, Some(found)) if !self.replaces(&object, &digest, found, &mut outcome) => {}
                 _ => wanted.copy(&object, self.states.files),
@@ -172,6 +184,17 @@ impl Reconciliation<'_> {
         write.is_some_and(|stamp| self.states.settled.contains(&stamp.change))
     }
 
+    /// Like [`Self::is_settled`], and records that the files have won a conflict with its change.
+    fn settles(&self, write: Option<&api::ConfigStamp>) -> bool {
+        let settled = write.filter(|_| self.is_settled(write));
+        self.overruled.borrow_mut().extend(settled.map(|stamp| stamp.change.clone()));
+        settled.is_some()
+    }
+
+    fn is_overruled(&self, write: Option<&api::ConfigStamp>) -> bool {
+        write.is_some_and(|stamp| self.overruled.borrow().contains(&stamp.change))
+    }
+
     /// Whether an object is not written, because another directory owns it.
     fn leaves_to_owner(
         &self,
@@ -220,13 +243,14 @@ impl Reconciliation<'_> {
         outcome: &mut Outcome,
     ) -> bool {
         let base = self.base(object);
-        if self.options.overwrite || file == stored || base == *stored {
+        let write = self.states.current.stamps.get(object);
+        if self.options.overwrite || file == stored || base == *stored || self.is_overruled(write) {
             return true;
         }
         let text = format!("{object} ({})", self.last_write(object));
         if base == *file {
             outcome.kept.push(format!("{text} stays as it is"));
-        } else if self.is_settled(self.states.current.stamps.get(object)) {
+        } else if self.settles(write) {
             return true;
         } else {
             outcome.difference.conflicts.push(text);
@@ -234,8 +258,7 @@ impl Reconciliation<'_> {
         false
     }
 
-    /// Adds the merged content of a layer to `wanted`, unless the store's stays as it is. A deleted
-    /// layer counts as an empty one.
+    /// Adds the merged content of a layer that both have to `wanted`, unless the store's stays as it is.
     fn merge_layer(
         &self,
         key: &LayerKey,
@@ -244,17 +267,20 @@ impl Reconciliation<'_> {
         outcome: &mut Outcome,
     ) {
         let object = ConfigObject::Document(key.clone());
-        let of = |tree: &Tree| match tree.documents.get(key) {
-            Some(json) => values(json).unwrap_or_default(),
-            None => Value::empty(),
-        };
+        let of =
+            |tree: &Tree| tree.documents.get(key).and_then(|json| values(json)).unwrap_or_default();
         let (base, file, store) =
             (self.base(&object), of(self.states.files), of(&self.states.current.tree));
-        let mut merged = file.clone();
+        let (mut merged, mut has_won) = (file.clone(), false);
         if !self.options.overwrite {
             let mut store = without_ended(key, &base, &merged, &store);
             let conflicts = merge::three_way(&base, &file, &store).err().unwrap_or_default();
-            for at in conflicts.iter().filter(|at| self.is_settled(self.authors.of(key, at))) {
+            let mut won = conflicts;
+            won.retain(|at| self.settles(self.authors.of(key, at)));
+            let differing = diff(Some(&file), Some(&store)).into_iter().map(|it| it.pointer);
+            won.extend(differing.filter(|at| self.is_overruled(self.authors.of(key, at))));
+            has_won = !won.is_empty();
+            for at in &won {
                 match file.at(at) {
                     Some(value) => store.set_at(at, value.clone()),
                     None => store.remove_at(at),
@@ -276,16 +302,53 @@ impl Reconciliation<'_> {
             outcome.kept.push(format!("{object}{paths} stays as it is (last edited {by})"));
         }
         // An unchanged file also leaves the comments and the order of the store alone.
-        if base == *digest && !self.options.overwrite {
-            return;
-        }
-        if merged == Value::empty() && !self.states.current.tree.documents.contains_key(key) {
+        if base == *digest && !self.options.overwrite && !has_won {
             return;
         }
         wanted.copy(&object, self.states.files);
         if merged != file {
             wanted.set_values(key, &merged);
         }
+    }
+
+    /// Adds the new values of a file whose layer somebody has deleted. Its old values stay deleted.
+    fn merge_deleted_layer(
+        &self,
+        key: &LayerKey,
+        digest: &Digest,
+        wanted: &mut Tree,
+        outcome: &mut Outcome,
+    ) {
+        let object = ConfigObject::Document(key.clone());
+        let (base, deletion) = (self.base(&object), self.authors.of(key, &Pointer::root()));
+        let file =
+            self.states.files.documents.get(key).and_then(|it| values(it)).unwrap_or_default();
+        let (old, edited): (Vec<_>, Vec<_>) =
+            file.leaves().into_iter().partition(|(at, _)| digest.at(at) == base.at(at));
+
+        // New values alone would be an override, but in the defaults they would be half a document.
+        let is_defaults = key.2 == Place::Defaults.to_string();
+        let conflicts = edited.iter().filter(|(at, _)| is_defaults || base.at(at).is_some());
+        let conflicts: Vec<_> = conflicts.map(|(at, _)| masked_path(at).to_string()).collect();
+        if !conflicts.is_empty() && !self.settles(deletion) {
+            let (paths, by) = (listed(conflicts.into_iter()), written(deletion));
+            return outcome.difference.conflicts.push(format!("{object}{paths} (deleted {by})"));
+        }
+        if self.is_overruled(deletion) {
+            return wanted.copy(&object, self.states.files);
+        }
+        if edited.is_empty() {
+            return outcome.kept.push(format!("{object} stays deleted"));
+        }
+
+        let paths = listed(old.iter().map(|(at, _)| masked_path(at).to_string()));
+        outcome.kept.push(format!("{object}{paths} stays deleted ({})", written(deletion)));
+        let mut added = Value::empty();
+        for (at, value) in edited {
+            added.set_at(&at, value.clone());
+        }
+        wanted.copy(&object, self.states.files);
+        wanted.set_values(key, &added);
     }
 
     /// Names the layers without a file that override a document of the directory and stay. Those in
