@@ -4,7 +4,7 @@
 //!   c-5d1e0a77b2c4    # the emergency of 3 May
 //! ```
 //!
-//! It is `--overwrite` for one edit, in a form that a pull request can contain. An entry needs no
+//! It is `--overwrite` for one change, in a form that a pull request can contain. An entry needs no
 //! removal: a later edit of the same value is another change.
 
 use std::collections::BTreeSet;
