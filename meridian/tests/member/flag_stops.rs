@@ -278,6 +278,8 @@ async fn the_answers_after_a_failed_launch_name_what_can_release_it_again() {
         "label set dark",
         "flag create shop/pay",
         "flag rollout shop/pay 100 --env prod",
+        "config set shop/prices /markup 7 --propose=markup",
+        "change apply markup",
         "label set live",
         "config set shop/prices /surge 3 --env prod --not-before 2077-01-01T00:00:00Z --propose=night",
         "config set shop/prices /surge 3 --env staging --not-before 2077-01-01T00:00:00Z --propose=test",
@@ -288,6 +290,9 @@ async fn the_answers_after_a_failed_launch_name_what_can_release_it_again() {
 
     let enabled = answer("flag on shop/pay --everywhere --dry-run").await;
     assert!(enabled.contains("in prod") && !enabled.contains("but everybody still"), "{enabled}");
+
+    let reverted = answer("change revert markup").await;
+    assert!(reverted.contains("pinned to a later label: live;"), "{reverted}");
 
     // The second rollback changes nothing.
     for is_first in [true, false] {

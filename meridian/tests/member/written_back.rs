@@ -461,6 +461,8 @@ async fn a_relaunch_from_files_is_refused_or_complete() {
     // The override of another team is applied alone, but a part of a document is not.
     shop.succeed(root, &apply("limits/environment/prod", "{pay: {retries: 9, wait: 1}}")).await;
     assert_eq!(read("limits /pay").await, (true, "wait: 1\n".into()));
+    shop.refuse(root, &apply("psp/environment/prod", "{url: other}"), "(deleted by").await;
+    shop.succeed(root, &apply("psp/environment/prod", "{url: live}")).await;
     for values in ["{url: sandbox, api: v1, key: 1}", "{url: sandbox, api: v2}"] {
         shop.refuse(root, &apply("psp/defaults", values), "(deleted by user:root").await;
     }

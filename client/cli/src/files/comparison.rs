@@ -18,7 +18,7 @@ use super::digest::Digest;
 use super::export_record::ExportRecord;
 use super::settled;
 use super::state::{ClusterState, ConfigObject};
-use super::tree::{LayerKey, Tree};
+use super::tree::{LayerKey, Tree, defaults_of};
 use crate::failure::Failure;
 
 /// The start of the names of all directories' changes.
@@ -77,17 +77,32 @@ impl<'f> Comparison<'f> {
             return vec![];
         }
 
-        let files = self.files.documents.iter();
-        let deleted = files.filter(|(key, _)| !self.current.tree.documents.contains_key(*key));
-        let with_base = deleted.filter_map(|(key, json)| {
+        let base_of = |key: &LayerKey| {
             let object = ConfigObject::Document(key.clone());
-            let (base, _) = self.recorded.of(&object).filter(|_| !self.lacks_parent(&object))?;
-            let file = values(json)?;
-            let own = Digest::of(&file);
-            let has_old_value = file.leaves().iter().any(|(at, _)| own.at(at) == base.at(at));
-            has_old_value.then(|| (object, Base { digest: base.clone(), is_recorded: true }))
-        });
-        with_base.collect()
+            let is_deleted = !self.current.tree.documents.contains_key(key);
+            Some(
+                &self.recorded.of(&object).filter(|_| is_deleted && !self.lacks_parent(&object))?.0,
+            )
+        };
+        let has_old_value = |key: &LayerKey| {
+            let base_and_file = base_of(key).zip(self.files.documents.get(key));
+            base_and_file.is_some_and(|(base, json)| {
+                let file = values(json).unwrap_or_default();
+                let own = Digest::of(&file);
+                file.leaves().iter().any(|(at, _)| own.at(at) == base.at(at))
+            })
+        };
+
+        let mut found = vec![];
+        for key in self.files.documents.keys() {
+            if let Some(base) = base_of(key)
+                && (has_old_value(key) || has_old_value(&defaults_of(key)))
+            {
+                let base = Base { digest: base.clone(), is_recorded: true };
+                found.push((ConfigObject::Document(key.clone()), base));
+            }
+        }
+        found
     }
 
     /// Whether this is a layer whose application or environment is not in the store.

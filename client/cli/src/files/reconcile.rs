@@ -8,7 +8,6 @@ use meridian_client::config::api;
 use meridian_domain::change::diff::diff;
 use meridian_domain::change::sensitive::masked_path;
 use meridian_domain::config::format::json;
-use meridian_domain::config::layer::Place;
 use meridian_domain::config::pointer::Pointer;
 use meridian_domain::config::value::Value;
 use meridian_domain::flags::DOCUMENT as FLAGS;
@@ -19,7 +18,7 @@ use super::comparison::Comparison;
 use super::digest::{Digest, hash};
 use super::merge;
 use super::state::ConfigObject;
-use super::tree::{LayerKey, Tree};
+use super::tree::{LayerKey, Tree, defaults_of};
 use crate::failure::Failure;
 use crate::out::plain;
 
@@ -326,9 +325,11 @@ impl Reconciliation<'_> {
         let (old, edited): (Vec<_>, Vec<_>) =
             file.leaves().into_iter().partition(|(at, _)| digest.at(at) == base.at(at));
 
-        // New values alone would be an override, but in the defaults they would be half a document.
-        let is_defaults = key.2 == Place::Defaults.to_string();
-        let conflicts = edited.iter().filter(|(at, _)| is_defaults || base.at(at).is_some());
+        // New values alone are an override. Without the defaults, they would be half a document.
+        let defaults = defaults_of(key);
+        let lacks_defaults = !self.states.current.tree.documents.contains_key(&defaults)
+            && self.states.bases.contains_key(&ConfigObject::Document(defaults));
+        let conflicts = edited.iter().filter(|(at, _)| lacks_defaults || base.at(at).is_some());
         let conflicts: Vec<_> = conflicts.map(|(at, _)| masked_path(at).to_string()).collect();
         if !conflicts.is_empty() && !self.settles(deletion) {
             let (paths, by) = (listed(conflicts.into_iter()), written(deletion));

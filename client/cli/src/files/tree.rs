@@ -77,6 +77,11 @@ pub(crate) struct Tree {
 /// A layer: application (empty: all applications), document and place.
 pub(crate) type LayerKey = (String, String, String);
 
+/// The lowest layer of the same document.
+pub(super) fn defaults_of((application, document, _): &LayerKey) -> LayerKey {
+    (application.clone(), document.clone(), "defaults".into())
+}
+
 /// An environment in `environments.yaml`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]

@@ -106,8 +106,8 @@ fn of_revert(
     visibility: Visibility<'_>,
     change: &ChangeId,
 ) -> Result<Vec<Hint>, Rejection> {
-    let mut kept = vec![];
-    for item in history::find_unloaded(present, change)?.record.items {
+    let (mut kept, reverted) = (vec![], history::find_unloaded(present, change)?);
+    for item in reverted.record.items {
         if let Some(ref key @ Key::Secret(ref name)) = Key::decode(&item.key)
             && visibility.allows_row(Verb::ReadMeta, key)
             && selection.rows.iter().all(|(reverted, ..)| reverted != key)
@@ -116,7 +116,30 @@ fn of_revert(
         }
     }
     let why = format!("the secrets of {change} keep their values, because one was replaced later");
-    Ok(secrets_stay(&why, &kept).into_iter().collect())
+    let mut found = Vec::from_iter(secrets_stay(&why, &kept));
+
+    if selection.rows.iter().any(|(key, ..)| matches!(key, Key::Content(_))) {
+        found.extend(later_labels(present.view(), visibility, reverted.revision)?);
+    }
+    Ok(found)
+}
+
+/// Services on the labels from a revision on keep what is undone for all others.
+fn later_labels(
+    view: &dyn View,
+    visibility: Visibility<'_>,
+    since: Revision,
+) -> Result<Option<Hint>, Rejection> {
+    let mut names: Vec<_> = labels(view)?.split_off(&since).into_values().rev().flatten().collect();
+    names.retain(|name| visibility.allows_row(Verb::List, &Key::Label(name.clone())));
+
+    Ok((!names.is_empty()).then(|| {
+        let text = format!(
+            "this does not reach services that are pinned to a later label: {}; `meridian label set` moves a label",
+            listed(&names)
+        );
+        Hint { kind: HintKind::PinnedPrograms, text, command: String::new() }
+    }))
 }
 
 fn secrets_stay(why: &str, names: &[SecretName]) -> Option<Hint> {
@@ -178,7 +201,7 @@ fn of_rollback(
     found.extend(outcome.secrets()?);
     found.extend(outcome.documents()?);
     if !selection.rows.is_empty() {
-        found.extend(outcome.later_labels()?);
+        found.extend(later_labels(present.view(), visibility, selected.revision + 1)?);
     }
     Ok(found)
 }
@@ -257,21 +280,6 @@ impl Outcome<'_> {
                 && self.inherits(environment_of(layer))?)
         };
         rollouts::hints(self.present, self.visibility, is_other, is_concerned)
-    }
-
-    /// Pinned services keep what the rollback undoes for all others.
-    fn later_labels(&self) -> Result<Option<Hint>, Rejection> {
-        let later = labels(self.present.view())?.split_off(&(self.selected.revision + 1));
-        let mut names: Vec<_> = later.into_values().rev().flatten().collect();
-        names.retain(|name| self.visibility.allows_row(Verb::List, &Key::Label(name.clone())));
-
-        Ok((!names.is_empty()).then(|| {
-            let text = format!(
-                "this does not reach services that are pinned to a later label: {}; `meridian label set` moves a label",
-                listed(&names)
-            );
-            Hint { kind: HintKind::PinnedPrograms, text, command: String::new() }
-        }))
     }
 
     /// An old host can meet a new password. Programs also read the secrets of their application
