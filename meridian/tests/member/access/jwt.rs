@@ -245,11 +245,15 @@ async fn a_jwt_is_only_valid_in_tenants_that_trust_its_issuer() {
     let error = kv.range(with_under(&ann, "other", get("a"))).await;
     assert_refused(&error.unwrap_err(), Code::Unauthenticated, BAD_TOKEN);
     kv.range(with(&ann, get("a"))).await.unwrap();
-    // Two tokens in the same header are ambiguous and rejected.
-    let mut twice = bearer(&ann, get("a"));
-    let again = format!("Bearer {ann}").parse().unwrap();
-    twice.metadata_mut().append("authorization", again);
-    assert_refused(&kv.range(twice).await.unwrap_err(), Code::Unauthenticated, BAD_TOKEN);
+    // Two different tokens in the same header are ambiguous and rejected.
+    let beside = |second: &str| {
+        let mut twice = bearer(&ann, get("a"));
+        twice.metadata_mut().append("authorization", format!("Bearer {second}").parse().unwrap());
+        twice
+    };
+    kv.range(beside(&ann)).await.unwrap();
+    let ambiguous = kv.range(beside(&secured.root)).await.unwrap_err();
+    assert_refused(&ambiguous, Code::Unauthenticated, BAD_TOKEN);
     let none = pb::AuthenticateRequest { name: "ann".into(), password: ann.replace('.', ".x") };
     assert!(secured.auth().await.authenticate(none).await.is_err());
 }
