@@ -161,16 +161,15 @@ impl Shared {
         let entries = std::mem::take(&mut plan.entries);
         let bytes =
             |(key, value): (&Bytes, &Option<Bytes>)| run::entry_bytes(key, value.as_deref());
-        let mut size: usize = entries.iter().map(bytes).sum();
+        let kept = run::kept_count(&plan.runs, entries.iter().map(bytes).sum());
+
         let mut writer = run::RunWriter::new(run::next_id(&plan.runs));
         let mut older = Vec::new();
-        while let Some(run) = plan.runs.pop_if(|run| run.bytes <= size * 2) {
-            size += run.bytes;
+        for run in plan.runs.split_off(kept) {
             let chunks = 0..run.chunks.len() as u32;
             plan.edits.extend(chunks.map(|chunk| (envelope::run_key(run.id, chunk), None)));
             older.push(run::Reader::new(backend.as_ref(), self.path(), run));
         }
-        older.reverse();
         run::merge(older, entries, plan.runs.is_empty(), &mut writer)?;
         if let Some((run, rows)) = writer.finish() {
             plan.runs.push(run);

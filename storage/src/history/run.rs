@@ -1,12 +1,12 @@
 //! Runs: sorted batches of facts and tombstones, merged like the files of an LSM tree.
 //!
 //! There are many small facts: each request id, and each counter of every batch. One value in the backend for each would need
-//! much memory. Therefore the facts of each batch are written as one sorted *run*, and runs are merged: in a merge, the newer
-//! run wins, and a new run absorbs the previous one unless that is more than twice as large. So there are never more than about
-//! twenty runs, and a fact is rewritten a logarithmic number of times.
+//! much memory. Therefore the facts of each batch are written as one sorted *run*, and runs are merged. In a merge, the newer
+//! run wins. Runs are only read at the start and by merges, so they may pile up: a run is merged when the newer ones together
+//! are several times as large ([`kept_count`]). So there are a few dozen runs at most, and a fact is rewritten only a few times.
 //!
 //! ```text
-//!   run 3 (large) | run 7 | run 9 | run 10 (newest)      run 10 >= half of run 9: both merged into run 11
+//!   run 3 (large) | run 7 | run 8 | ... | run 12 (newest)      runs 8 to 12 >= 5 times run 7: all six become run 12
 //! ```
 //!
 //! A run is split into chunks, one value each. A chunk contains entries, ascending by key: `key length, key, 0`
@@ -35,6 +35,9 @@ const FACT: u8 = 0;
 const DROPPED: u8 = 1;
 const REMOVED: u8 = 2;
 
+/// A run is merged when the newer runs together are this many times as large.
+const MERGE_RATIO: usize = 5;
+
 /// Entries by key; `None` removes the key.
 pub type Entries = BTreeMap<Bytes, Option<Bytes>>;
 
@@ -52,6 +55,21 @@ pub struct Run {
 /// The number of the next run.
 pub fn next_id(runs: &[Run]) -> u64 {
     runs.last().map_or(1, |run| run.id.saturating_add(1))
+}
+
+/// How many of the oldest runs stay as they are when `new_bytes` of entries are written. The others
+/// are merged with these entries.
+pub fn kept_count(runs: &[Run], new_bytes: usize) -> usize {
+    let (mut kept, mut newer_bytes) = (runs.len(), new_bytes);
+    for (position, run) in runs.iter().enumerate().rev() {
+        // Only a merge with the oldest run frees the space of removed facts, so it must not wait as long.
+        let ratio = if position == 0 { 1 } else { MERGE_RATIO };
+        if newer_bytes >= run.bytes.saturating_mul(ratio) {
+            kept = position;
+        }
+        newer_bytes = newer_bytes.saturating_add(run.bytes);
+    }
+    kept
 }
 
 /// The entry key of a fact.
@@ -324,6 +342,23 @@ mod tests {
             wanted.retain(|_, value| value.is_some() || !bottom);
             assert_eq!(found, wanted);
         }
+    }
+
+    #[test]
+    fn runs_stay_few_and_are_seldom_rewritten() {
+        const BATCHES: usize = 10_000;
+        let (mut runs, mut written, mut most) = (Vec::<Run>::new(), 0, 0);
+        for _ in 0..BATCHES {
+            let merged = runs.split_off(kept_count(&runs, 1));
+            let bytes = 1 + merged.iter().map(|run| run.bytes).sum::<usize>();
+            runs.push(Run { id: next_id(&runs), chunks: Vec::new(), bytes });
+            (written, most) = (written + bytes, most.max(runs.len()));
+
+            let newer: usize = runs.iter().skip(1).map(|run| run.bytes).sum();
+            assert!(newer < runs.first().unwrap().bytes);
+        }
+        assert!(most <= 40, "{most} runs");
+        assert!(written <= 8 * BATCHES, "each entry was written {} times", written / BATCHES);
     }
 
     #[test]
