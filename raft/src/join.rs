@@ -167,8 +167,8 @@ impl ExistingCluster {
 pub fn retirement_notice(host: &Host) -> String {
     let name = if host.name.is_empty() { "NAME" } else { &host.name };
     format!(
-        "this host was retired with `meridian member remove`. Stop it, and delete its keys. Only if it should be a member again, \
-         run `meridian member add {name} --peer-urls {}`, with its --region and role",
+        "this host was retired, by `meridian member remove` or by a recovery. Stop it, and delete its keys unless you need its \
+         data. Only if it should be a member again, run `meridian member add {name} --peer-urls {}`, with its --region and role",
         host.peer_urls.join(",")
     )
 }

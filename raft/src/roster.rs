@@ -15,6 +15,7 @@ use meridian_storage::store::Store;
 
 use crate::location::{Location, LocationMismatch};
 use crate::replacement;
+use crate::settings::Provenance;
 use crate::status::Peer;
 use crate::type_config::{StoredMembership, to_domain};
 
@@ -260,8 +261,13 @@ impl Roster {
     }
 
     /// The message to a member of any other cluster.
-    pub fn proof_of_data(&self) -> Option<Replacement> {
-        replacement::prove_data(&self.store, self.identity.cluster_id)
+    pub fn proof_of_data(&self, provenance: &Provenance, cluster: u64) -> Option<Replacement> {
+        replacement::prove_data(&self.store, provenance, self.identity.cluster_id, cluster)
+    }
+
+    /// Whether the muted `cluster` has answered in the place of a member, and is meant to replace this one.
+    pub fn must_wait(&self, member: u64, url: &str, cluster: u64, proof: &Replacement) -> bool {
+        self.is_listed_at(member, url) && replacement::must_wait(&self.store, cluster, proof)
     }
 
     /// Whether this cluster is muted, and must stop because `cluster` has answered in the place of a member.

@@ -81,6 +81,8 @@ pub struct Provenance {
     pub has_own_authority: bool,
     /// The cluster from which it was restored, and the index of the last restored entry.
     pub restored_from: Option<(u64, u64)>,
+    /// Whether it was restored on other hosts, to run beside that cluster.
+    pub is_copy: bool,
 }
 
 /// The id and addresses of a member, such as an initial member of a new cluster.

@@ -88,8 +88,8 @@ pub struct InPlace {
     /// Do not end the archive, and use it although another recovery has ended it
     #[arg(long)]
     pub leave_archive_open: bool,
-    /// Deliver no audit records, apply no scheduled changes, write no backups, expire no leases and stop no old members until
-    /// `meridian recover activate`
+    /// Deliver no audit records, apply no scheduled changes, write no backups and expire no leases until
+    /// `meridian recover activate`. Until then, old members keep their data, and do not join
     #[arg(long)]
     pub muted: bool,
     /// Show the plan, and change nothing

@@ -52,11 +52,13 @@ pub fn read(settings: &Settings, directory: &Directory) -> Result<StartIdentity,
     let known = directory.identity()?.ok_or_else(damaged)?;
     let ids = known.ids().ok_or_else(damaged)?;
     check_owner(settings, directory, &known, &members)?;
+    let origin = Origin::read(directory.path());
     let provenance = Provenance {
         created_unix_ms: known.created_unix_ms,
         founded_on: if known.is_founder { known.peer_urls.clone() } else { vec![] },
         has_own_authority: settings.is_from_init(),
-        restored_from: Origin::read(directory.path()).map(|it| (it.cluster, it.last.index)),
+        restored_from: origin.as_ref().map(|it| (it.cluster, it.last.index)),
+        is_copy: origin.is_some_and(|it| it.is_copy),
     };
 
     // If the cluster does not exist yet, this member may only create the one to which it belongs. The settings may name other

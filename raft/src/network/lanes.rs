@@ -686,10 +686,12 @@ impl Peers {
             hello.peer_urls = self.own_urls();
         }
         let dialled = self.dial_via(via, url, &hello).await;
-        if let Err(DialError::Refused { cluster, same_data: Some(proof), .. }) = &dialled
-            && self.roster.gives_way(to, url, *cluster, proof)
-        {
-            self.expel(replaced_by(*cluster, proof));
+        if let Err(DialError::Refused { cluster, same_data: Some(proof), .. }) = &dialled {
+            if self.roster.gives_way(to, url, *cluster, proof) {
+                self.expel(replaced_by(*cluster, proof));
+            } else if self.roster.must_wait(to, url, *cluster, proof) {
+                self.expel(Expelled::MutedSuccessor { cluster: *cluster });
+            }
         }
         if let Err(DialError::Refused {
             refusal,

@@ -236,7 +236,7 @@ async fn handshake(
     let identity = roster.identity();
     let rejection = examine(core, &hello, certificate.as_ref()).await;
 
-    let recency = core.peers.recency();
+    let (recency, provenance) = (core.peers.recency(), core.peers.seniority().provenance());
     let (refusal, reason) = rejection.clone().unwrap_or((HelloRefusal::Unspecified, String::new()));
     let is_stranger = refusal == HelloRefusal::WrongCluster;
     let with_kept = |proof| with_last_index(core, hello.cluster_id, proof);
@@ -255,11 +255,14 @@ async fn handshake(
             .then(|| roster.replacement_of(hello.cluster_id))
             .flatten()
             .map(with_kept),
-        same_data: is_stranger.then(|| roster.proof_of_data()).flatten().map(with_kept),
+        same_data: is_stranger
+            .then(|| roster.proof_of_data(provenance, hello.cluster_id))
+            .flatten()
+            .map(with_kept),
         process: core.peers.process(),
         known_index: recency.index_of(hello.member_id),
         is_rolled_back: recency.is_rolled_back(),
-        created_unix_ms: core.peers.seniority().provenance().created_unix_ms,
+        created_unix_ms: provenance.created_unix_ms,
         is_relaying: rejection.is_none() && tunnel::is_granted(&core.peers, &hello),
     };
     writer.write_all(&frame::encode(&reply)?).await?;

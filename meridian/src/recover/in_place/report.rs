@@ -193,6 +193,8 @@ impl Outcome<'_> {
         }
         steps.push(if self.settings.cluster.join.is_empty() {
             "start the other members with empty data directories, and with the peer URLs of all members in `join`".into()
+        } else if self.args.muted {
+            "start the other members: those with old data join only after the activation".into()
         } else {
             "start the other members: they join by themselves".into()
         });

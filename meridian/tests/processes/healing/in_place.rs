@@ -137,6 +137,41 @@ async fn a_member_gets_the_later_writes_of_the_archive_and_is_recovered_a_second
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn old_members_serve_nothing_beside_a_muted_recovery_and_keep_their_data() {
+    let (mut cluster, _) = start(3);
+    cluster.put(0, "k", "old").await;
+    archived(&cluster, 0).await;
+    (0..3).for_each(|at| cluster.kill(at));
+    recover(&cluster, 0, &["--yes", "--muted"], 0, "only after the activation");
+    let stop_at_once = |cluster: &mut Processes, reason: &str| {
+        (1..3).for_each(|at| cluster.spawn(at));
+        for at in 1..3 {
+            let code = cluster.ended(at).code();
+            let log = cluster.log_text(at);
+            assert!(code == Some(1) && log.contains(reason), "{log}");
+            assert_eq!(kept(cluster, at), 0);
+        }
+    };
+
+    cluster.start_member(0);
+    stop_at_once(&mut cluster, "which is muted");
+
+    // Without the muted cluster, the old one continues.
+    cluster.kill(0);
+    (1..3).for_each(|at| cluster.spawn(at));
+    cluster.ready(1);
+    assert_eq!(cluster.get(1, "k", 0).await.unwrap().unwrap(), "old");
+    (1..3).for_each(|at| cluster.kill(at));
+
+    cluster.start_member(0);
+    cluster.put(0, "k", "new").await;
+    cluster.meridian(0, &["recover", "activate"]);
+    stop_at_once(&mut cluster, "was lost and replaced");
+    cluster.start_member(1);
+    assert_eq!(cluster.get(1, "k", 0).await.unwrap().unwrap(), "new");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_copy_of_a_snapshot_harms_neither_its_running_cluster_nor_other_files() {
     let (cluster, _) = start(1);
     archived(&cluster, 0).await;
