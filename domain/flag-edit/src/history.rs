@@ -281,11 +281,7 @@ impl EditedLayer {
         if before == after {
             return vec![];
         }
-        let placed = |leaf: Difference| {
-            let steps = leaf.pointer.steps().iter();
-            let pointer = steps.fold(at.clone(), |pointer, step| pointer.shared_child(step));
-            Difference { pointer, ..leaf }
-        };
+        let placed = |leaf: Difference| Difference { pointer: at.join(&leaf.pointer), ..leaf };
         diff::diff(before, after).into_iter().map(placed).collect()
     }
 }

@@ -48,6 +48,12 @@ impl Pointer {
         Self(steps)
     }
 
+    /// The pointer to a value inside this one.
+    #[must_use]
+    pub fn join(&self, inner: &Self) -> Self {
+        Self([self.steps(), inner.steps()].concat())
+    }
+
     /// The pointer to the value that is reached after this number of steps; the pointer itself if it has fewer.
     #[must_use]
     pub fn first_steps(&self, count: usize) -> Self {

@@ -1,5 +1,6 @@
 //! The pending work that concerns a write or an explained document, as far as the caller may see it.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use meridian_access::principal::Caller;
@@ -9,6 +10,7 @@ use meridian_configuration::change::impact::Effect;
 use meridian_configuration::change::impact::obstacles::{Obstacle, WrittenLayers, overriding_path};
 use meridian_configuration::change::impact::touched::{Touched, TouchedValue};
 use meridian_configuration::change::permissions::program_tokens::excluding_programs;
+use meridian_configuration::change::waiting::problems::Blocker;
 use meridian_configuration::layer::{Layer, Place};
 use meridian_configuration::name::ChangeId;
 use meridian_configuration::outcome::Outcome;
@@ -31,6 +33,8 @@ const HINTS_MAX: usize = 20;
 const PATHS_MAX: usize = 100;
 /// The maximum number of values that a sentence names.
 const NAMED_MAX: usize = 3;
+/// The maximum number of schedules that are planned to find out whether a write has blocked them.
+const CHECKED_MAX: usize = 10;
 
 /// Finds the hints about the pending work on what a write touches.
 #[derive(Clone, Debug, Default)]
@@ -39,6 +43,8 @@ pub struct WorkNearWrite {
     pub change: Option<ChangeId>,
     /// Whether it has a time. The author of a schedule knows its other steps.
     pub is_scheduled: bool,
+    /// Whether it has taken effect, so that its consequences for schedules are known.
+    pub is_applied: bool,
     pub touched: Touched,
     /// Its effective documents of flags that the caller may read.
     pub flags: Vec<Effect>,
@@ -79,6 +85,8 @@ impl Read for WorkNearWrite {
     fn answer(&self, call: Call<'_>) -> Result<Vec<Hint>, Rejection> {
         let reader = RowReader::of(call.view);
         let resolver = Resolver::new(&reader);
+        let written = LazyCell::new(|| WrittenLayers::of(&self.touched));
+        let mut checks = self.check_count();
         let (mut found, mut is_complete) = (vec![], true);
 
         for kind in Kind::ALL {
@@ -87,7 +95,11 @@ impl Read for WorkNearWrite {
                 // Most edits of its flag do not disturb an experiment, and only the effect tells which do.
                 Kind::Experiment => SpoiledExperiments(self.flags.clone()).answer(call),
                 _ => visible(call, kind, &self.touched).map(|all| {
-                    all.iter().flat_map(|piece| self.hints(&resolver, piece, call.now_ms)).collect()
+                    let each = all.iter().flat_map(|piece| {
+                        let written = (kind == Kind::Schedule).then(|| &*written);
+                        self.hints(call, &resolver, written, piece, &mut checks)
+                    });
+                    each.collect()
                 }),
             };
             is_complete &= hints.is_ok();
@@ -108,8 +120,23 @@ impl Read for WorkNearWrite {
 }
 
 impl WorkNearWrite {
+    /// How many schedules may be planned. The answer to a kill switch waits for none.
+    fn check_count(&self) -> usize {
+        let has_switch = self.touched.values.iter().any(TouchedValue::is_switch);
+        if self.is_applied && !has_switch { CHECKED_MAX } else { 0 }
+    }
+
     /// One hint for each flag that the write switches, and one for all other values of a piece.
-    fn hints(&self, resolver: &Resolver<'_>, piece: &Piece, now_ms: u64) -> Vec<Hint> {
+    /// `checks` is the number of schedules that may still be planned.
+    fn hints(
+        &self,
+        call: Call<'_>,
+        resolver: &Resolver<'_>,
+        written: Option<&WrittenLayers<'_>>,
+        piece: &Piece,
+        checks: &mut usize,
+    ) -> Vec<Hint> {
+        let now_ms = call.now_ms;
         if self.change.as_ref().is_some_and(|change| piece.makes(change)) {
             return vec![];
         }
@@ -117,7 +144,7 @@ impl WorkNearWrite {
         // For each flag: whether the piece enables it, and whether that is against this write.
         let mut switched: BTreeMap<String, (bool, bool)> = BTreeMap::new();
         let mut others = BTreeSet::new();
-        let (hindered, free) = self.hindered(resolver, piece);
+        let (hindered, free) = hindered(resolver, written, piece);
         for own in &self.touched.values {
             for value in free.iter().filter(|it| own.overlaps(resolver, it)) {
                 if own.is_switch() {
@@ -147,51 +174,78 @@ impl WorkNearWrite {
             hint
         });
         let rest = (!others.is_empty()).then(|| {
-            let mut hint = hint(piece, "change", &listed(&others), now_ms);
-            hint.text.push_str(condition);
+            let objects = listed(&others);
+            let mut hint = hint(piece, "change", &objects, now_ms);
+            let may_check = is_applied && hindered.is_empty() && *checks > 0;
+            *checks -= usize::from(may_check);
+            match may_check.then(|| schedule::blocker(call, piece)) {
+                Some(Ok(Some(blocker))) => return blocked(piece, blocker, &objects),
+                Some(Ok(None)) => {}
+                Some(Err(_)) | None => hint.text.push_str(condition),
+            }
             hint
         });
         hindered.into_iter().chain(each).chain(rest).collect()
     }
+}
 
-    /// The hints about the edits of a schedule that this write hinders, and all other values of a piece.
-    fn hindered<'p>(
-        &self,
-        resolver: &Resolver<'_>,
-        piece: &'p Piece,
-    ) -> (Vec<Hint>, Vec<&'p TouchedValue>) {
-        let written = (piece.kind == Kind::Schedule).then(|| WrittenLayers::of(&self.touched));
-        let (mut hindered, mut free) = (BTreeMap::<_, BTreeSet<String>>::new(), vec![]);
-        for value in &piece.touched.values {
-            match written.as_ref().and_then(|it| it.obstacle(resolver, value)) {
-                Some(obstacle) => hindered.entry(obstacle).or_default().extend([object(value)]),
-                None => free.push(value),
-            }
-        }
-
-        let each = hindered.into_iter().map(|(obstacle, objects)| {
-            let (title, objects) = (piece.title(), listed(&objects));
-            let (text, command) = match obstacle {
-                Obstacle::Moved => (
-                    format!(
-                        "{title} will not be applied until it is rebased: it edits {objects}, and \
-                         this write moves or removes that element"
-                    ),
-                    format!("meridian change rebase {}", piece.name),
-                ),
-                Obstacle::Overridden { layer, path } => (
-                    format!(
-                        "{title} will not change {objects} for {}, which has its own {path} after \
-                         this write; to keep them equal, schedule the same edit there",
-                        layer.place
-                    ),
-                    piece.command.clone(),
-                ),
-            };
-            Hint { kind: HintKind::Scheduled, text, command }
-        });
-        (each.collect(), free)
+/// The sentence about a schedule that will not change some objects by itself.
+fn blocked(piece: &Piece, blocker: Blocker, objects: &str) -> Hint {
+    let (reason, command) = match blocker {
+        Blocker::Author => ("its author may no longer apply it", "apply"),
+        Blocker::Conflict => ("it has a conflict", "rebase"),
+        Blocker::Approvals => ("it needs a new approval", "plan"),
+    };
+    Hint {
+        kind: HintKind::Scheduled,
+        text: format!("{} will not change {objects}, because {reason}", piece.title()),
+        command: format!("meridian change {command} {}", piece.name),
     }
+}
+
+/// The hints about the edits of a schedule that a write hinders, and all other values of a piece.
+fn hindered<'p>(
+    resolver: &Resolver<'_>,
+    written: Option<&WrittenLayers<'_>>,
+    piece: &'p Piece,
+) -> (Vec<Hint>, Vec<&'p TouchedValue>) {
+    let (mut hindered, mut free) = (BTreeMap::<_, BTreeSet<String>>::new(), vec![]);
+    for value in &piece.touched.values {
+        match written.and_then(|it| it.obstacle(resolver, value)) {
+            Some(obstacle) => hindered.entry(obstacle).or_default().extend([object(value)]),
+            None => free.push(value),
+        }
+    }
+
+    let each = hindered.into_iter().map(|(obstacle, objects)| {
+        let (title, objects) = (piece.title(), listed(&objects));
+        let (text, command) = match obstacle {
+            Obstacle::Moved => (
+                format!(
+                    "{title} will not be applied until it is rebased: it edits {objects}, and \
+                         this write moves that element"
+                ),
+                format!("meridian change rebase {}", piece.name),
+            ),
+            Obstacle::Lost => (
+                format!(
+                    "{title} will not be applied: it edits {objects}, and this write removes or \
+                         replaces that element"
+                ),
+                format!("meridian change withdraw {}", piece.name),
+            ),
+            Obstacle::Overridden { layer, path } => (
+                format!(
+                    "{title} will not change {objects} for {}, which has its own {path} after \
+                         this write; to keep them equal, schedule the same edit there",
+                    layer.place
+                ),
+                piece.command.clone(),
+            ),
+        };
+        Hint { kind: HintKind::Scheduled, text, command }
+    });
+    (each.collect(), free)
 }
 
 impl Read for WorkOnDocument {

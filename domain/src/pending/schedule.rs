@@ -5,7 +5,7 @@ use meridian_configuration::change::impact::touched::Touched;
 use meridian_configuration::change::permissions::reauthorization::of_approvers;
 use meridian_configuration::change::plan::read_waiting;
 use meridian_configuration::change::set::ChangeSet;
-use meridian_configuration::change::waiting::problems;
+use meridian_configuration::change::waiting::problems::{self, Blocker};
 use meridian_configuration::change::waiting::review::blocking_objection;
 use meridian_configuration::change::{ChangeOperation, ConfigIntent, WaitingChange};
 use meridian_configuration::key::{Key, RowKind};
@@ -23,6 +23,8 @@ use super::{Alert, Due, Kind, Piece, Scope, Trouble, experiment};
 const DECODED_MAX: usize = 200;
 /// The maximum number of changes that are planned to find out whether they take effect.
 pub(super) const PLANNED_MAX: usize = 50;
+/// The maximum number of affected values of a change that is planned for the hints of a write.
+const HINT_VALUES_MAX: usize = 10_000;
 /// The time in which the leader applies a due change that nothing rejects.
 const DELAY_MS_MAX: u64 = MINUTE_MS;
 
@@ -68,12 +70,17 @@ pub(super) fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rej
     Ok(found)
 }
 
-/// Whether a change will not take effect by itself. That needs its plan, which is too much work
-/// for the hints of a write.
+/// Whether a change will not take effect by itself.
 pub(super) fn needs_person(call: Call<'_>, piece: &Piece) -> Result<bool, Rejection> {
     let (call, id) = (call.by_system(), ChangeId::new(&piece.name)?);
     let waiting = read_waiting(&RowReader::of(call.view), &id)?;
-    Ok(ReadHalts.answer(call)?.has_missed(&waiting) || problems::is_blocked(call, &id)?)
+    Ok(ReadHalts.answer(call)?.has_missed(&waiting)
+        || problems::blocker(call, &id, problems::TALLIED_VALUES_MAX)?.is_some())
+}
+
+/// What blocks a change. Fails if its plan is too much work for the hints of a write.
+pub(super) fn blocker(call: Call<'_>, piece: &Piece) -> Result<Option<Blocker>, Rejection> {
+    problems::blocker(call.by_system(), &ChangeId::new(&piece.name)?, HINT_VALUES_MAX)
 }
 
 /// Whether the leader would try to apply a change now, and does not only wait for its approvals.

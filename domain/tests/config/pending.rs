@@ -72,7 +72,7 @@ impl ConfigFixture {
             change: Some(change.clone()),
             is_scheduled: planned.set.scheduled_ms().is_some(),
             touched: planned.description.touched,
-            flags: vec![],
+            ..WorkNearWrite::default()
         };
         self.read(&near).unwrap().into_iter().map(|hint| hint.text).collect()
     }

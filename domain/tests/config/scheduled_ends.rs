@@ -43,6 +43,7 @@ fn an_end_names_its_approvals_before_the_start_and_keeps_them() {
         let end = end.map_or_else(|| unset(layer, at), |value| path(layer, at, value));
         (vec![path(layer, at, start)], vec![end])
     };
+    let file = |max: u32| vec![content(PROD, &format!(r#"{{"max":{max}}}"#))];
     for (start, end) in [
         of_values(PROD, "/max", "500", Some("100")),
         of_values(DEFAULTS, "/retry/times", "9", Some("3")),
@@ -50,8 +51,11 @@ fn an_end_names_its_approvals_before_the_start_and_keeps_them() {
         of_values(PROD, "/retry/times", "9", None),
         of_values("shop/limits@environment/prod-eu", "/offer/text", r#""a""#, None),
         (rules(&[("a", 1), ("sale", 90)]), present_share()),
+        (file(500), file(100)),
+        (vec![path(PROD, "/max", "500")], file(100)),
     ] {
         let (mut fixture, case) = (with_flag(), format!("{end:?}"));
+        fixture.commit("ann", file(100)).unwrap();
         fixture.protect(1);
         let read = |it: &ConfigFixture| (it.get("shop/limits", "prod-eu").unwrap(), it.shares());
         let before = read(&fixture);
@@ -178,26 +182,53 @@ fn an_element_is_followed_into_a_list_that_was_removed_and_written_again() {
     assert!(fixture.get("shop/limits", "prod").unwrap().contains(r#"[{"n":"b","p":0},"#));
 }
 
+/// The rates of a hotel, with the price of its second room.
+fn rates(price: u32) -> Vec<Edit> {
+    let rooms = format!(r#"[{{"n":"a","p":1}},{{"n":"b","p":{price}}}]"#);
+    vec![content(PROD, &format!(r#"{{"fee":1,"rooms":{rooms}}}"#))]
+}
+
 #[test]
 fn a_file_ends_its_sale_but_erases_no_other_edit() {
-    let file = |price: u32| vec![content(PROD, &format!(r#"{{"price":{price},"fee":1}}"#))];
-    for (is_edited, outcome, values) in [
-        (false, "accepted", [r#""price":9"#, r#""fee":1"#]),
-        (true, "CONFIG_MOVED", [r#""price":5"#, r#""fee":2"#]),
+    for (edited, outcome, values) in [
+        (None, "accepted", [r#""b","p":9"#, r#""fee":1"#]),
+        (Some("/fee"), "accepted", [r#""b","p":9"#, r#""fee":2"#]),
+        (Some("/rooms/0/p"), "accepted", [r#""b","p":9"#, r#""a","p":2"#]),
+        (Some("/rooms/1/beds"), "accepted", [r#""p":9"#, r#""beds":2"#]),
+        (Some("/rooms/1/p"), "CONFIG_MOVED", [r#""b","p":2"#, r#""fee":1"#]),
     ] {
         let mut fixture = ConfigFixture::with_newest_level();
-        fixture.commit("ann", file(9)).unwrap();
-        fixture.schedule_in(1, "start", file(5));
-        fixture.schedule_in(2, "end", file(9));
+        fixture.commit("ann", rates(9)).unwrap();
+        fixture.schedule_in(1, "start", rates(5));
+        fixture.schedule_in(2, "end", rates(9));
         assert_eq!(fixture.apply_an_hour_later("start"), "accepted");
-        if is_edited {
-            fixture.commit("eve", vec![path(PROD, "/fee", "2")]).unwrap();
+        if let Some(at) = edited {
+            fixture.commit("eve", vec![path(PROD, at, "2")]).unwrap();
         }
 
-        assert_eq!(fixture.apply_an_hour_later("end"), outcome);
+        assert_eq!(fixture.apply_an_hour_later("end"), outcome, "{edited:?}");
         let limits = fixture.get("shop/limits", "prod").unwrap();
         assert!(values.iter().all(|value| limits.contains(value)), "{limits}");
     }
+}
+
+#[test]
+fn a_file_still_ends_its_sale_after_an_earlier_edit_and_after_a_rebase() {
+    let mut fixture = ConfigFixture::with_newest_level();
+    fixture.commit("ann", rates(9)).unwrap();
+    fixture.schedule_in(1, "start", rates(5));
+    fixture.schedule_in(2, "end", rates(9));
+    fixture.commit("eve", vec![path(PROD, "/fee", "2")]).unwrap();
+    assert_eq!(fixture.plan(&change_id("end")).conflicts, [""; 0]);
+
+    assert_eq!(fixture.apply_an_hour_later("start"), "accepted");
+    fixture.commit("eve", vec![path(PROD, "/rooms/1/p", "7")]).unwrap();
+    assert_eq!(fixture.apply_an_hour_later("end"), "CONFIG_MOVED");
+
+    fixture.operation("sam", ChangeOperation::Rebase { change: change_id("end") }).unwrap();
+    assert_eq!(fixture.apply_an_hour_later("end"), "accepted");
+    let limits = fixture.get("shop/limits", "prod").unwrap();
+    assert!(limits.contains(r#""b","p":9"#) && limits.contains(r#""fee":2"#), "{limits}");
 }
 
 #[test]

@@ -1,10 +1,10 @@
-//! A sale that is over before its start can take effect.
+//! Sales that are scheduled with the command line, and what other writes do to them.
 
 use std::time::Duration;
 
 use crate::access::SecuredMember;
 use crate::access::configuration::{run, run_all};
-use crate::access::team::expect;
+use crate::access::team::{expect, join};
 
 const FREEZE: &str = "freeze set holidays --env prod --for 1h";
 
@@ -89,6 +89,79 @@ async fn ends_that_restore_the_present_state_can_be_scheduled() {
         (root, "change plan price-end", needs),
         (root, "change plan share-end", needs),
         (root, "change plan price-end", "ok restores the present values"),
+    ];
+    expect(&secured, &steps).await;
+    secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_says_whether_it_has_blocked_a_schedule() {
+    let secured = SecuredMember::start().await;
+    let approver = &*join(&secured, "ap", &["meridian:approver"]).await;
+    let lines = [
+        "env create prod",
+        "app create shop",
+        "config set shop/prices /rate 100",
+        "config set shop/prices /fee 1",
+        "config set shop/prices /rate 80 --env prod",
+        "config set shop/prices /fee 2 --env prod",
+        "env change prod --approvals 1",
+        "config unset shop/prices /rate --env prod --not-before 1h --propose=rate-end",
+        "config set shop/prices /fee 3 --not-before 1h --propose=fee-rise",
+    ];
+    run_all(&secured, &lines).await;
+
+    let root = &*secured.root;
+    let steps = [
+        (approver, "change approve rate-end", "ok"),
+        (
+            root,
+            "config set shop/prices /rate 90",
+            "ok rate-end will not change shop/prices /rate, because it needs a new approval",
+        ),
+        (root, "config set shop/prices /rate 100", "ok rate-end is scheduled to change"),
+        (
+            root,
+            "config set shop/prices /fee 5",
+            "ok because it has a conflict; run `meridian change rebase fee-rise`",
+        ),
+    ];
+    expect(&secured, &steps).await;
+    secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_import_ends_a_sale_and_the_next_one_starts_it_again() {
+    let (secured, folder) = (SecuredMember::start().await, tempfile::tempdir().unwrap());
+    let [regular, sale] = [("regular", "100.50"), ("sale", "80")].map(|(name, rate)| {
+        let path = folder.path().join(format!("{name}.yaml"));
+        std::fs::write(&path, format!("# {name}\nrate: {rate}\nfee: 1\n")).unwrap();
+        format!("import shop/prices --file {}", path.display())
+    });
+    run_all(&secured, &["app create shop", &regular]).await;
+
+    let root = &*secured.root;
+    let (start, end) = (
+        format!("{sale} --not-before 1h --propose=sale-start"),
+        format!("{regular} --not-before 2h --propose=sale-end"),
+    );
+    let steps =
+        [(root, &*end, "ok nothing changed"), (root, &start, "ok"), (root, &end, "ok waiting")];
+    expect(&secured, &steps).await;
+    run_all(&secured, &["change withdraw sale-end", "change withdraw sale-start"]).await;
+
+    // The end must be proposed before the start is due, also on a slow machine.
+    let (start, end) = (start.replace(" 1h", " 6s"), end.replace(" 2h", " 8s"));
+    let (start, end) = (start.replace("sale-start", "sale-a"), end.replace("sale-end", "sale-b"));
+    run_all(&secured, &[&start, &end, "config set shop/prices /fee 2"]).await;
+    wait_for_the_end(&secured).await;
+
+    let get = "config get shop/prices";
+    let steps = [
+        (root, get, "ok rate: 100.50"),
+        (root, get, "ok fee: 2"),
+        (root, &sale, "ok"),
+        (root, get, "ok rate: 80"),
     ];
     expect(&secured, &steps).await;
     secured.member.stop().await;

@@ -82,8 +82,9 @@ fn compute(
         }
         Written::Secret(..) => None,
     };
-    let near =
-        WorkNearWrite { change, is_scheduled: false, touched: take(&mut described.touched), flags };
+    let (touched, is_applied) =
+        (take(&mut described.touched), !matches!(written, Written::Proposed(_)));
+    let near = WorkNearWrite { change, is_scheduled: false, is_applied, touched, flags };
     Some(with_work(pipeline, ctx, description::write(described), &near))
 }
 

@@ -225,6 +225,11 @@ impl ChangeOptions {
         self.not_before.is_some()
     }
 
+    /// The time of `--not-before`.
+    pub(crate) fn scheduled_ms(&self) -> Option<u64> {
+        self.not_before
+    }
+
     /// The name from `--propose=NAME`.
     pub(crate) fn proposal_name(&self) -> Option<&str> {
         self.propose.as_deref().filter(|name| !name.is_empty())

@@ -71,6 +71,23 @@ pub(crate) fn is_of_document(item: &api::ChangeItem, application: &str, document
     })
 }
 
+/// Whether a change that is scheduled for an earlier time than `at_ms` edits a layer.
+pub(crate) async fn is_edited_before(
+    client: &Client,
+    layer: &api::ConfigLayer,
+    at_ms: u64,
+) -> Result<bool, Failure> {
+    let all = client.change_waiting(api::ListWaitingRequest {}).await?.changes;
+    for change in all.iter().filter(|change| (1..at_ms).contains(&change.not_before_unix_ms)) {
+        // A change that the caller may not see, or that fits the layers no more, starts nothing.
+        let Ok(plan) = waiting_plan(client, &change.id).await else { continue };
+        if plan.items.iter().any(|item| item.layer.as_ref() == Some(layer)) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 /// Lists the rollouts and schedules that edit certain rows, on standard error. A member does so in
 /// the answer to a write; this is for a command that has found nothing to send.
 ///

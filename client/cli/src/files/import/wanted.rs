@@ -11,7 +11,8 @@ use meridian_domain::config::format::json;
 use meridian_domain::config::source::Source;
 
 use crate::config::{
-    ChangeMode, ChangeOptions, Sources, layer_file, parse_document, pending, plan, submit_files,
+    ChangeMode, ChangeOptions, Sources, layer_file, parse_document, pending, plan, set_content,
+    set_json_content, submit_files,
 };
 use crate::failure::Failure;
 use crate::files::applied::Owner;
@@ -101,11 +102,13 @@ impl LayerImport<'_> {
             Err(failure) => return Err(failure),
         };
 
-        let (mode, edits, digests) = (self.options.mode(), found.difference.edits, found.files);
+        let (mode, mut edits, mut digests) =
+            (self.options.mode(), found.difference.edits, found.files);
         if edits.is_empty() {
-            if let api::Edit::SetContent(set) | api::Edit::SetFlatContent(set) = &self.edit
-                && let Some(api::ConfigLayer { application, document, .. }) = &set.layer
-            {
+            edits.extend(self.end_of_sale(client, &owner, &mut digests).await?);
+        }
+        if edits.is_empty() {
+            if let Some(api::ConfigLayer { application, document, .. }) = self.layer() {
                 pending::report(client, |item| {
                     pending::is_of_document(item, application, document)
                 })
@@ -123,6 +126,51 @@ impl LayerImport<'_> {
         let name = self.options.proposal_name().map_or_else(|| owner.generated_name(), Into::into);
         let change = owner.change(self.options, &name, edits, &digests);
         submit_files(client, out, mode, change, "", self.sources).await
+    }
+
+    /// The edit that returns the layer to its present content, if this import is scheduled after
+    /// another change of the layer. Its digest must return, too, so it is added to `digests`.
+    async fn end_of_sale(
+        &self,
+        client: &Client,
+        owner: &Owner,
+        digests: &mut Vec<api::AppliedFile>,
+    ) -> Result<Option<api::Edit>, Failure> {
+        let (Some(due_ms), Some(layer)) = (self.options.scheduled_ms(), self.layer()) else {
+            return Ok(None);
+        };
+        if !pending::is_edited_before(client, layer, due_ms).await? {
+            return Ok(None);
+        }
+
+        if digests.is_empty() {
+            let recorded = Recorded::fetch(client, &owner.name).await?;
+            let object = ConfigObject::Document(layer_key(layer));
+            let known = recorded.of(&object).zip(object.key());
+            digests.extend(known.map(|((digest, _), key)| digest.of_object(key)));
+        }
+
+        // Unlike the file, the layer has the edits of colleagues, and references for its passwords.
+        let content = layer_file::content(&layer_file::request(client, layer).await?)?;
+        Ok(Some(if let Some(file) = content.source {
+            let format = format!(".{}", file.extension());
+            set_content(layer.clone(), file.bytes().to_vec(), format, None)
+        } else {
+            let has_flat_names = matches!(self.edit, api::Edit::SetFlatContent(_));
+            set_json_content(
+                layer.clone(),
+                json::write_in_order(&content.value),
+                has_flat_names,
+                None,
+            )
+        }))
+    }
+
+    fn layer(&self) -> Option<&api::ConfigLayer> {
+        match &self.edit {
+            api::Edit::SetContent(set) | api::Edit::SetFlatContent(set) => set.layer.as_ref(),
+            _ => None,
+        }
     }
 
     /// The outcome without a comparison.

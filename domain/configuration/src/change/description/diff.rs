@@ -31,6 +31,21 @@ pub fn diff(before: Option<&Value>, after: Option<&Value>) -> Vec<Difference> {
     found
 }
 
+/// The changed values in the elements of a list that keeps its length; otherwise the difference itself.
+pub(crate) fn by_element(whole: Difference) -> Vec<Difference> {
+    match (&whole.before, &whole.after) {
+        (Some(Value::List(old)), Some(Value::List(new))) if old.len() == new.len() => {
+            let mut found = vec![];
+            for (index, (old, new)) in old.iter().zip(new).enumerate() {
+                let element = whole.pointer.child(&index.to_string());
+                add_differences(&element, Some(old), Some(new), &mut found);
+            }
+            found.into_iter().flat_map(by_element).collect()
+        }
+        _ => vec![whole],
+    }
+}
+
 /// Descends only into members that differ: most leaves of a document stay as they are, and need no pointer.
 fn add_differences(
     at: &Pointer,
@@ -42,9 +57,7 @@ fn add_differences(
         [before, after].map(|side| side?.as_object().filter(|object| !object.is_empty()))
     else {
         for leaf in different_leaves(before, after) {
-            let steps = leaf.pointer.steps().iter();
-            let pointer = steps.fold(at.clone(), |pointer, step| pointer.shared_child(step));
-            found.push(Difference { pointer, ..leaf });
+            found.push(Difference { pointer: at.join(&leaf.pointer), ..leaf });
         }
         return;
     };

@@ -104,8 +104,7 @@ pub(super) fn differences(at: &Pointer, sides: Sides<'_>, detail: &Detail) -> Ve
         {
             continue;
         }
-        let pointer =
-            leaf.pointer.steps().iter().fold(at.clone(), |at, step| at.shared_child(step));
+        let pointer = at.join(&leaf.pointer);
         match only_edited_element(&leaf).filter(|_| detail.is_complete()) {
             Some((index, sides)) => {
                 found.extend(differences(&pointer.child(&index.to_string()), sides, detail));

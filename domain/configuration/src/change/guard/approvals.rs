@@ -20,13 +20,13 @@ use sha2::{Digest as _, Sha256};
 
 use super::flag_digest::{self, Results};
 use super::rights::Scope;
-use crate::change::description::diff::{Difference, diff};
+use crate::change::description::diff::{Difference, by_element};
 use crate::change::guard::protection::{Restrictions, lineage, restrictions, stored_environments};
 use crate::change::impact::{AFFECTED_VALUES_MAX, Effect, Impact, impact_within};
 use crate::change::permissions::reauthorization;
 use crate::change::set::{ChangeSet, Edit};
 use crate::change::waiting::reapply::SamePath;
-use crate::change::waiting::{self, scheduled_end};
+use crate::change::waiting::{self, file_end, scheduled_end};
 use crate::change::{Approval, WaitingChange};
 use crate::format::json;
 use crate::layer::{Labels, Target};
@@ -98,7 +98,7 @@ pub(in crate::change) fn seen_by(
             return Err(modified(of(own, present)).into());
         }
 
-        SeenEffect::of(&draft, &impact, set, principal, approver)?
+        SeenEffect::of(&draft, &impact, waiting, principal, approver)?
     } else if is_of_edits {
         // The change does not fit the configuration, and has no plan.
         vec![SeenEffect { approver: approver.into(), environments: BTreeMap::new() }]
@@ -156,7 +156,7 @@ impl SeenEffect {
     fn of(
         draft: &Draft<'_, '_>,
         impact: &Impact,
-        set: &ChangeSet,
+        waiting: &WaitingChange,
         principal: &Principal,
         approver: &str,
     ) -> Result<Vec<Self>, Rejection> {
@@ -169,12 +169,14 @@ impl SeenEffect {
         let after = Resolver::new(draft);
         let has_results = draft.stored().view().cluster().level() >= level::FLAG_RESULTS;
         let has_elements = draft.stored().view().cluster().level() >= level::APPROVED_ELEMENTS;
-        let lists = if has_elements { Lists::ByElement } else { Lists::Whole };
+        let (set, with_paths) = (&waiting.set, file_end::as_paths(draft.stored(), waiting)?);
+        let (stated, lists) =
+            if has_elements { (&*with_paths, Lists::ByElement) } else { (set, Lists::Whole) };
         let (mut complete, mut values) = (BTreeMap::new(), BTreeMap::new());
         for name in names {
             let is_permitted = may_approve(draft, impact, principal, &name)?;
             let of_values = is_permitted
-                .then(|| digest(impact, &impact.anticipated, set, &name, lists, &|_| true));
+                .then(|| digest(impact, &impact.anticipated, stated, &name, lists, &|_| true));
             let results =
                 (is_permitted && has_results).then(|| approved_results(&after, impact, set, &name));
             complete.insert(name.clone(), of_values.map(|it| with_results(it, results.flatten())));
@@ -227,16 +229,18 @@ impl Tally {
             scheduled_end::anticipate(&mut ahead, &reader, set, &before, AFFECTED_VALUES_MAX).ok();
         }
 
+        // Approvals from before level 8 have whole lists and files, and those from before level 6 only the values.
+        let with_paths = file_end::as_paths(&RowReader::of(view), waiting)?;
+        let forms = [(&*with_paths, Lists::ByElement), (&waiting.set, Lists::Whole)];
+
         for (environment, _) in &restrictions.approvals {
             let scope = Scope::of(draft, impact, environment)?;
             let results = approved_results(&after, impact, &waiting.set, environment);
-            let of = |anticipated, lists| {
-                digest(impact, anticipated, &waiting.set, environment, lists, &|_| true)
+            let of = |anticipated, (stated, lists)| {
+                digest(impact, anticipated, stated, environment, lists, &|_| true)
             };
-            // Approvals from before level 8 have whole lists, and those from before level 6 only the values.
-            let forms = [Lists::ByElement, Lists::Whole];
-            let of_values = forms.map(|lists| of(&impact.anticipated, lists));
-            let of_sale = forms.map(|lists| of(&ahead.anticipated, lists));
+            let of_values = forms.map(|form| of(&impact.anticipated, form));
+            let of_sale = forms.map(|form| of(&ahead.anticipated, form));
             let complete = [of_values, of_sale]
                 .concat()
                 .into_iter()
@@ -388,25 +392,6 @@ fn digest(
     differences.write(&mut encoded);
     let hash = Sha256::digest(encoded.finish());
     hash.first_chunk().copied().unwrap_or_default()
-}
-
-/// The changed values in the elements of a list that keeps its length; otherwise the difference itself.
-fn by_element(whole: Difference) -> Vec<Difference> {
-    match (&whole.before, &whole.after) {
-        (Some(Value::List(old)), Some(Value::List(new))) if old.len() == new.len() => {
-            let changed = std::iter::zip(old, new).enumerate().filter(|(_, (old, new))| old != new);
-            let each = changed.flat_map(|(at, (old, new))| {
-                let element = whole.pointer.child(&at.to_string());
-                diff(Some(old), Some(new)).into_iter().map(move |inner| {
-                    let steps = inner.pointer.steps().iter();
-                    let pointer = steps.fold(element.clone(), |path, step| path.shared_child(step));
-                    Difference { pointer, ..inner }
-                })
-            });
-            each.flat_map(by_element).collect()
-        }
-        _ => vec![whole],
-    }
 }
 
 /// Which regions and labels get a difference, as those that differ from programs without any. So a new layer for other values does not

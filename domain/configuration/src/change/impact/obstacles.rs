@@ -1,6 +1,6 @@
 //! What keeps a scheduled edit from reaching its readers.
 //!
-//! Both obstacles are easy to create unawares. A list is one value, so an environment that needs
+//! These obstacles are easy to create unawares. A list is one value, so an environment that needs
 //! one other element takes a copy of all of them, with the price of a running sale.
 
 use crate::change::impact::touched::{Touched, TouchedValue};
@@ -15,8 +15,10 @@ use crate::value::Value;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Obstacle {
-    /// The element of a list that the edit means has moved, or was removed.
+    /// The element of a list that the edit means has another index.
     Moved,
+    /// That element was removed, or cannot be told from others.
+    Lost,
     /// A higher layer replaces the value, or the list that contains it.
     Overridden { layer: Layer, path: Pointer },
 }
@@ -36,8 +38,10 @@ impl<'t> WrittenLayers<'t> {
     pub fn obstacle(&self, resolver: &Resolver<'_>, edit: &TouchedValue) -> Option<Obstacle> {
         self.0.iter().find_map(|(layer, [before, after])| {
             if **layer == edit.layer {
-                let followed = moved_elements::follow(&edit.path, before.as_ref(), after.as_ref());
-                return (followed.as_ref() != Some(&edit.path)).then_some(Obstacle::Moved);
+                return match moved_elements::follow(&edit.path, before.as_ref(), after.as_ref()) {
+                    Some(followed) => (followed != edit.path).then_some(Obstacle::Moved),
+                    None => Some(Obstacle::Lost),
+                };
             }
 
             let path = overriding_path(resolver, layer, after.as_ref()?, edit)?;

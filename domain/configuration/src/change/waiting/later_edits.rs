@@ -9,7 +9,7 @@ use meridian_core::revision::Revision;
 use meridian_core::view::View;
 
 use crate::change::WaitingChange;
-use crate::change::description::diff::{Difference, diff};
+use crate::change::description::diff::{Difference, by_element, diff};
 use crate::change::history::layer_states;
 use crate::change::history::row_history::RowHistory;
 use crate::change::impact::flag_excerpt::edited_parts;
@@ -146,6 +146,27 @@ impl<'v> LaterEdits<'v> {
         let reader = RowReader::of(self.view);
         !steps.iter().any(is_followed)
             && scheduled_end::has_other_start(&reader, end, &written, first.revision) == Ok(false)
+    }
+
+    /// The paths of a layer that the starts of an end, and its author's further steps, have changed.
+    pub fn paths_of_starts(
+        &self,
+        end: &WaitingChange,
+        layer: &Layer,
+    ) -> Result<Vec<Pointer>, Rejection> {
+        let edits = self.edits.get(&Key::Content(layer.clone()).encode()).into_iter().flatten();
+        let is_start = |edit: &&LaterEdit| {
+            !edit.change.is_of_forecast()
+                && (edit.yields_to(end) || end.follows.contains(&edit.change))
+        };
+
+        let mut paths = vec![];
+        for start in edits.filter(is_start) {
+            let [before, after] = self.contents(start)?;
+            let differences = diff(before.as_ref(), after.as_ref()).into_iter();
+            paths.extend(differences.flat_map(by_element).map(|it| it.pointer));
+        }
+        Ok(paths)
     }
 
     /// Where these edits have [moved](moved_elements) a path of a layer, and the conflict with the

@@ -15,11 +15,13 @@
 //! | `named_list`, `rule_intention` | the same for single rules of flags |
 //! | `moved_elements`, `copied_lists` | paths into a list whose elements have moved; copies of a list that has changed |
 //! | `later_switch`, [`guardrail_stops`] | the conflicts with a later kill switch, and with a variant that a guardrail has stopped |
-//! | `overdue_steps`, `scheduled_end` | scheduled steps of one value that are due together; the end of a temporary change |
+//! | `overdue_steps` | scheduled steps of one value that are due together |
+//! | `scheduled_end`, `file_end` | the end of a temporary change; the same as a whole file |
 //! | [`review`] | comments, and reasons for declining a change |
 //! | [`problems`] | why a change cannot take effect |
 
 mod copied_lists;
+pub(super) mod file_end;
 pub mod guardrail_stops;
 pub(super) mod later_edits;
 pub(super) mod later_switch;
@@ -216,8 +218,10 @@ pub(super) fn rebased(
             *base = Some(present.as_ref().map_or(0, |held| held.revision));
         }
         let row = moved.rows.get(&key.encode());
-        if let (Edit::SetContent { content, source, .. }, Some(MovedRow { was: Some(was), .. })) =
-            (edit, row)
+        if let (
+            Edit::SetContent { layer, content, source, .. },
+            Some(MovedRow { was: Some(was), .. }),
+        ) = (edit, row)
         {
             let was = content_of(was.as_ref())?;
             let held = was.as_ref().and_then(|was| was.source.as_ref());
@@ -226,8 +230,14 @@ pub(super) fn rebased(
                 Content { value: content.clone(), source: written.or_else(|| held.cloned()) };
             let present = content_of(present.as_ref().map(|held| &held.row.state))?;
             let sides = [was.as_ref(), Some(&after), present.as_ref()];
+            let mut named = vec![];
+            if file_end::is_end(waiting, layer, [was.as_ref(), Some(&after)]) {
+                named = file_end::restored_paths(reader, &moved.later, waiting, layer, 0)?;
+            }
+
             // A parent that is no object any more: the change replaces the whole layer, as its plan shows.
-            if let Ok(Some(merged)) = reapply_content(sides, &[], &|_| false, SamePath::IsReplaced)
+            if let Ok(Some(merged)) =
+                reapply_content(sides, &named, &|_| false, SamePath::IsReplaced)
             {
                 let merged = merged.fitted();
                 (*content, *source) = (merged.value, merged.source);
@@ -435,16 +445,17 @@ impl<'m, 's, 'v> Repetition<'m, 's, 'v> {
                 let named = self.edits.iter().filter_map(|edit| named_path(edit, layer));
                 let (before, after) = (content_of(was)?, content_of(wanted.as_ref())?);
 
-                // A file that the layer had already is the end of a sale, and so are its values if
-                // a start was waiting. Any other file is merged.
-                let values = [&before, &after].map(|side| side.as_ref().map(|it| &it.value));
-                let is_end = wanted.as_ref() == was
-                    || values.first() == values.last() && !self.waiting.follows.is_empty();
                 let scheduled = scheduled_paths(&self.waiting.set)
-                    .filter(|(of, path, _)| *of == layer && (is_end || !path.steps().is_empty()));
-                let scheduled: Vec<Pointer> = scheduled.map(|(_, path, _)| path).collect();
+                    .filter(|(of, path, _)| *of == layer && !path.steps().is_empty());
+                let mut scheduled: Vec<Pointer> = scheduled.map(|(_, path, _)| path).collect();
                 let mut named: Vec<Pointer> = named.chain(rules.iter().cloned()).collect();
-                named.extend(scheduled.iter().filter(|path| path.steps().is_empty()).cloned());
+                if file_end::is_end(self.waiting, layer, [before.as_ref(), after.as_ref()]) {
+                    let (reader, later) = (draft.stored(), &self.moved.later);
+                    let paths =
+                        file_end::restored_paths(reader, later, self.waiting, layer, now.at_ms)?;
+                    named.extend(paths.iter().cloned());
+                    scheduled.extend(paths);
+                }
                 for path in named.iter().filter(|_| !is_replaced) {
                     if let Some((_, conflict)) = self.moved.later.follow(layer, path, base)? {
                         return Err(conflict.into());

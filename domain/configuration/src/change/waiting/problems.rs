@@ -20,7 +20,7 @@ use crate::reader::RowReader;
 use crate::rejection::ConfigRejection;
 
 /// The maximum number of affected values of a change whose approvals are counted for a note.
-const TALLIED_VALUES_MAX: usize = 100_000;
+pub const TALLIED_VALUES_MAX: usize = 100_000;
 
 /// The problems of a waiting change, as sentences. Values that the caller may not see are hidden. `is_visible`: the caller may see
 /// all rows of the change, so that reasons can name them.
@@ -105,25 +105,39 @@ pub fn lacks_approvals(call: Call<'_>, set: &ChangeSet) -> Result<bool, Rejectio
     Ok(restrictions.approvals.iter().any(|(name, needed)| tally.count(name) < *needed))
 }
 
-/// Whether a scheduled change cannot take effect because of its author, a conflict, or approvals
-/// that have lapsed or are overdue.
-pub fn is_blocked(call: Call<'_>, change: &ChangeId) -> Result<bool, Rejection> {
+/// What keeps a scheduled change from taking effect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Blocker {
+    /// Its author has left, or has lost a permission.
+    Author,
+    Conflict,
+    /// Approvals have lapsed, or are overdue.
+    Approvals,
+}
+
+/// Finds the blocker of a scheduled change. Fails if its approvals must be counted, and it affects
+/// more than `values_max` values.
+pub fn blocker(
+    call: Call<'_>,
+    change: &ChangeId,
+    values_max: usize,
+) -> Result<Option<Blocker>, Rejection> {
     let Call { view, now_ms, .. } = call;
     let reader = RowReader::of(view);
     let (held, waiting) = read_waiting_row(&reader, change)?;
-    if reauthorization::of_author(view, &held, &waiting, now_ms)?.is_some()
-        || !waiting::conflicts(&reader, &waiting)?.is_empty()
-    {
-        return Ok(true);
+    if reauthorization::of_author(view, &held, &waiting, now_ms)?.is_some() {
+        return Ok(Some(Blocker::Author));
+    }
+    if !waiting::conflicts(&reader, &waiting)?.is_empty() {
+        return Ok(Some(Blocker::Conflict));
     }
 
     // Until then, it is normal that approvals are still missing.
-    let Some(due_ms) = waiting.set.scheduled_ms() else { return Ok(false) };
+    let Some(due_ms) = waiting.set.scheduled_ms() else { return Ok(None) };
     let is_approval_expected = due_ms <= now_ms
         || !reauthorization::of_approvers(view, &held, &waiting, now_ms)?.1.is_empty()
-        || !waiting.approvals.is_empty()
-            && !of_approvals(call, change, TALLIED_VALUES_MAX)?.is_empty();
-    Ok(is_approval_expected && lacks_approvals(call, &waiting.set)?)
+        || !waiting.approvals.is_empty() && !of_approvals(call, change, values_max)?.is_empty();
+    Ok((is_approval_expected && lacks_approvals(call, &waiting.set)?).then_some(Blocker::Approvals))
 }
 
 fn tally(
