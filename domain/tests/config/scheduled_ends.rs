@@ -213,6 +213,33 @@ fn a_file_ends_its_sale_but_erases_no_other_edit() {
 }
 
 #[test]
+fn a_file_with_other_news_ends_a_sale_and_keeps_its_approval() {
+    let rooms = |first: u32| format!(r#"[{{"n":"a","p":{first}}},{{"n":"b","p":9}}]"#);
+    for (fee, first, is_edited) in [(3, 1, false), (3, 1, true), (1, 4, false), (1, 4, true)] {
+        let mut fixture = ConfigFixture::with_newest_level();
+        fixture.commit("ann", rates(9)).unwrap();
+        fixture.protect(1);
+        fixture.schedule_in(1, "start", rates(5));
+        let regular = format!(r#"{{"fee":{fee},"rooms":{}}}"#, rooms(first));
+        fixture.schedule_in(2, "end", vec![content(PROD, &regular)]);
+        for id in ["start", "end"] {
+            fixture.approve_plan("bob", id);
+        }
+
+        assert_eq!(fixture.apply_an_hour_later("start"), "accepted");
+        if is_edited {
+            fixture.break_glass("eve", vec![path(PROD, "/tax", "7")]).unwrap();
+        }
+        assert_eq!(fixture.apply_an_hour_later("end"), "accepted", "{regular} {is_edited}");
+
+        let limits = fixture.get("shop/limits", "prod").unwrap();
+        let has_file =
+            limits.contains(&rooms(first)) && limits.contains(&format!(r#""fee":{fee}"#));
+        assert!(has_file && limits.contains(r#""tax":7"#) == is_edited, "{limits}");
+    }
+}
+
+#[test]
 fn a_file_still_ends_its_sale_after_an_earlier_edit_and_after_a_rebase() {
     let mut fixture = ConfigFixture::with_newest_level();
     fixture.commit("ann", rates(9)).unwrap();

@@ -132,27 +132,27 @@ async fn a_write_says_whether_it_has_blocked_a_schedule() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_ends_a_sale_and_the_next_one_starts_it_again() {
+    tokio::join!(import_sale("1"), import_sale("3"));
+}
+
+/// `final_tax` is the value of the file that ends the sale. Before that, it is 1.
+async fn import_sale(final_tax: &str) {
     let (secured, folder) = (SecuredMember::start().await, tempfile::tempdir().unwrap());
-    let [regular, sale] = [("regular", "100.50"), ("sale", "80")].map(|(name, rate)| {
+    let files = [("regular", "100.50", "1"), ("sale", "80", "1"), ("final", "100.50", final_tax)];
+    let [regular, sale, last] = files.map(|(name, rate, tax)| {
         let path = folder.path().join(format!("{name}.yaml"));
-        std::fs::write(&path, format!("# {name}\nrate: {rate}\nfee: 1\n")).unwrap();
+        std::fs::write(&path, format!("rate: {rate}\nfee: 1\ntax: {tax}\n")).unwrap();
         format!("import shop/prices --file {}", path.display())
     });
     run_all(&secured, &["app create shop", &regular]).await;
 
     let root = &*secured.root;
-    let (start, end) = (
-        format!("{sale} --not-before 1h --propose=sale-start"),
-        format!("{regular} --not-before 2h --propose=sale-end"),
-    );
-    let steps =
-        [(root, &*end, "ok nothing changed"), (root, &start, "ok"), (root, &end, "ok waiting")];
-    expect(&secured, &steps).await;
-    run_all(&secured, &["change withdraw sale-end", "change withdraw sale-start"]).await;
+    let alone = format!("{regular} --not-before 2h");
+    expect(&secured, &[(root, &alone, "ok nothing changed")]).await;
 
     // The end must be proposed before the start is due, also on a slow machine.
-    let (start, end) = (start.replace(" 1h", " 6s"), end.replace(" 2h", " 8s"));
-    let (start, end) = (start.replace("sale-start", "sale-a"), end.replace("sale-end", "sale-b"));
+    let start = format!("{sale} --not-before 6s --propose=sale-start");
+    let end = format!("{last} --not-before 8s --propose=sale-end");
     run_all(&secured, &[&start, &end, "config set shop/prices /fee 2"]).await;
     wait_for_the_end(&secured).await;
 
@@ -160,6 +160,7 @@ async fn an_import_ends_a_sale_and_the_next_one_starts_it_again() {
     let steps = [
         (root, get, "ok rate: 100.50"),
         (root, get, "ok fee: 2"),
+        (root, get, &format!("ok tax: {final_tax}")),
         (root, &sale, "ok"),
         (root, get, "ok rate: 80"),
     ];

@@ -104,8 +104,18 @@ impl LayerImport<'_> {
 
         let (mode, mut edits, mut digests) =
             (self.options.mode(), found.difference.edits, found.files);
-        if edits.is_empty() {
-            edits.extend(self.end_of_sale(client, &owner, &mut digests).await?);
+        if let (Some(due_ms), Some(layer)) = (self.options.scheduled_ms(), self.layer())
+            && pending::is_edited_before(client, layer, due_ms).await?
+        {
+            if edits.is_empty() {
+                edits.push(self.present_content(client, &owner, layer, &mut digests).await?);
+            }
+            // Without a base, the content also restores what the earlier steps will change.
+            for edit in &mut edits {
+                if let api::Edit::SetContent(set) | api::Edit::SetFlatContent(set) = edit {
+                    set.base = None;
+                }
+            }
         }
         if edits.is_empty() {
             if let Some(api::ConfigLayer { application, document, .. }) = self.layer() {
@@ -128,21 +138,15 @@ impl LayerImport<'_> {
         submit_files(client, out, mode, change, "", self.sources).await
     }
 
-    /// The edit that returns the layer to its present content, if this import is scheduled after
-    /// another change of the layer. Its digest must return, too, so it is added to `digests`.
-    async fn end_of_sale(
+    /// The edit that returns a layer to its present content. Its digest must return, too, so it is
+    /// added to `digests`.
+    async fn present_content(
         &self,
         client: &Client,
         owner: &Owner,
+        layer: &api::ConfigLayer,
         digests: &mut Vec<api::AppliedFile>,
-    ) -> Result<Option<api::Edit>, Failure> {
-        let (Some(due_ms), Some(layer)) = (self.options.scheduled_ms(), self.layer()) else {
-            return Ok(None);
-        };
-        if !pending::is_edited_before(client, layer, due_ms).await? {
-            return Ok(None);
-        }
-
+    ) -> Result<api::Edit, Failure> {
         if digests.is_empty() {
             let recorded = Recorded::fetch(client, &owner.name).await?;
             let object = ConfigObject::Document(layer_key(layer));
@@ -152,7 +156,7 @@ impl LayerImport<'_> {
 
         // Unlike the file, the layer has the edits of colleagues, and references for its passwords.
         let content = layer_file::content(&layer_file::request(client, layer).await?)?;
-        Ok(Some(if let Some(file) = content.source {
+        Ok(if let Some(file) = content.source {
             let format = format!(".{}", file.extension());
             set_content(layer.clone(), file.bytes().to_vec(), format, None)
         } else {
@@ -163,7 +167,7 @@ impl LayerImport<'_> {
                 has_flat_names,
                 None,
             )
-        }))
+        })
     }
 
     fn layer(&self) -> Option<&api::ConfigLayer> {

@@ -26,7 +26,7 @@ use crate::change::impact::{AFFECTED_VALUES_MAX, Effect, Impact, impact_within};
 use crate::change::permissions::reauthorization;
 use crate::change::set::{ChangeSet, Edit};
 use crate::change::waiting::reapply::SamePath;
-use crate::change::waiting::{self, file_end, scheduled_end};
+use crate::change::waiting::{self, scheduled_end, scheduled_file};
 use crate::change::{Approval, WaitingChange};
 use crate::format::json;
 use crate::layer::{Labels, Target};
@@ -169,7 +169,7 @@ impl SeenEffect {
         let after = Resolver::new(draft);
         let has_results = draft.stored().view().cluster().level() >= level::FLAG_RESULTS;
         let has_elements = draft.stored().view().cluster().level() >= level::APPROVED_ELEMENTS;
-        let (set, with_paths) = (&waiting.set, file_end::as_paths(draft.stored(), waiting)?);
+        let (set, with_paths) = (&waiting.set, scheduled_file::as_paths(draft.stored(), waiting)?);
         let (stated, lists) =
             if has_elements { (&*with_paths, Lists::ByElement) } else { (set, Lists::Whole) };
         let (mut complete, mut values) = (BTreeMap::new(), BTreeMap::new());
@@ -230,7 +230,7 @@ impl Tally {
         }
 
         // Approvals from before level 8 have whole lists and files, and those from before level 6 only the values.
-        let with_paths = file_end::as_paths(&RowReader::of(view), waiting)?;
+        let with_paths = scheduled_file::as_paths(&RowReader::of(view), waiting)?;
         let forms = [(&*with_paths, Lists::ByElement), (&waiting.set, Lists::Whole)];
 
         for (environment, _) in &restrictions.approvals {

@@ -49,6 +49,11 @@ struct LaterEdit {
 }
 
 impl LaterEdit {
+    fn is_step_of(&self, waiting: &WaitingChange) -> bool {
+        !self.change.is_of_forecast()
+            && (self.yields_to(waiting) || waiting.follows.contains(&self.change))
+    }
+
     fn yields_to(&self, waiting: &WaitingChange) -> bool {
         let is_known = Actor::parse(&self.author).person == Actor::parse(&waiting.author).person
             || waiting.follows.contains(&self.change);
@@ -148,21 +153,22 @@ impl<'v> LaterEdits<'v> {
             && scheduled_end::has_other_start(&reader, end, &written, first.revision) == Ok(false)
     }
 
-    /// The paths of a layer that the starts of an end, and its author's further steps, have changed.
-    pub fn paths_of_starts(
+    /// Whether a layer has edits, and all are earlier steps of a change.
+    pub fn are_all_steps(&self, change: &WaitingChange, layer: &Layer) -> bool {
+        let edits = self.edits.get(&Key::Content(layer.clone()).encode());
+        edits.is_some_and(|all| all.iter().all(|edit| edit.is_step_of(change)))
+    }
+
+    /// The paths of a layer that the earlier steps of a change have edited.
+    pub fn paths_of_steps(
         &self,
-        end: &WaitingChange,
+        change: &WaitingChange,
         layer: &Layer,
     ) -> Result<Vec<Pointer>, Rejection> {
         let edits = self.edits.get(&Key::Content(layer.clone()).encode()).into_iter().flatten();
-        let is_start = |edit: &&LaterEdit| {
-            !edit.change.is_of_forecast()
-                && (edit.yields_to(end) || end.follows.contains(&edit.change))
-        };
-
         let mut paths = vec![];
-        for start in edits.filter(is_start) {
-            let [before, after] = self.contents(start)?;
+        for step in edits.filter(|edit| edit.is_step_of(change)) {
+            let [before, after] = self.contents(step)?;
             let differences = diff(before.as_ref(), after.as_ref()).into_iter();
             paths.extend(differences.flat_map(by_element).map(|it| it.pointer));
         }

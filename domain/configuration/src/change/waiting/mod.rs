@@ -16,12 +16,11 @@
 //! | `moved_elements`, `copied_lists` | paths into a list whose elements have moved; copies of a list that has changed |
 //! | `later_switch`, [`guardrail_stops`] | the conflicts with a later kill switch, and with a variant that a guardrail has stopped |
 //! | `overdue_steps` | scheduled steps of one value that are due together |
-//! | `scheduled_end`, `file_end` | the end of a temporary change; the same as a whole file |
+//! | `scheduled_end`, `scheduled_file` | the end of a temporary change; a scheduled file, which can be such an end |
 //! | [`review`] | comments, and reasons for declining a change |
 //! | [`problems`] | why a change cannot take effect |
 
 mod copied_lists;
-pub(super) mod file_end;
 pub mod guardrail_stops;
 pub(super) mod later_edits;
 pub(super) mod later_switch;
@@ -34,6 +33,7 @@ pub(super) mod reapply;
 pub mod review;
 pub(super) mod rule_intention;
 pub(super) mod scheduled_end;
+pub(super) mod scheduled_file;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -230,10 +230,9 @@ pub(super) fn rebased(
                 Content { value: content.clone(), source: written.or_else(|| held.cloned()) };
             let present = content_of(present.as_ref().map(|held| &held.row.state))?;
             let sides = [was.as_ref(), Some(&after), present.as_ref()];
-            let mut named = vec![];
-            if file_end::is_end(waiting, layer, [was.as_ref(), Some(&after)]) {
-                named = file_end::restored_paths(reader, &moved.later, waiting, layer, 0)?;
-            }
+            let file = [was.as_ref(), Some(&after)];
+            let named =
+                scheduled_file::restated_paths(reader, &moved.later, waiting, layer, file, 0)?;
 
             // A parent that is no object any more: the change replaces the whole layer, as its plan shows.
             if let Ok(Some(merged)) =
@@ -449,13 +448,18 @@ impl<'m, 's, 'v> Repetition<'m, 's, 'v> {
                     .filter(|(of, path, _)| *of == layer && !path.steps().is_empty());
                 let mut scheduled: Vec<Pointer> = scheduled.map(|(_, path, _)| path).collect();
                 let mut named: Vec<Pointer> = named.chain(rules.iter().cloned()).collect();
-                if file_end::is_end(self.waiting, layer, [before.as_ref(), after.as_ref()]) {
-                    let (reader, later) = (draft.stored(), &self.moved.later);
-                    let paths =
-                        file_end::restored_paths(reader, later, self.waiting, layer, now.at_ms)?;
-                    named.extend(paths.iter().cloned());
-                    scheduled.extend(paths);
-                }
+                let (reader, later) = (draft.stored(), &self.moved.later);
+                let file = [before.as_ref(), after.as_ref()];
+                let restated = scheduled_file::restated_paths(
+                    reader,
+                    later,
+                    self.waiting,
+                    layer,
+                    file,
+                    now.at_ms,
+                )?;
+                named.extend(restated.iter().cloned());
+                scheduled.extend(restated);
                 for path in named.iter().filter(|_| !is_replaced) {
                     if let Some((_, conflict)) = self.moved.later.follow(layer, path, base)? {
                         return Err(conflict.into());

@@ -17,8 +17,8 @@ use crate::change::draft::set_path;
 use crate::change::impact::touched::{Touched, TouchedValue};
 use crate::change::impact::{Effect, Impact, impact_within};
 use crate::change::set::ChangeSet;
-use crate::change::waiting::file_end;
 use crate::change::waiting::named_list::Layered;
+use crate::change::waiting::scheduled_file;
 use crate::change::{WaitingChange, history, waiting};
 use crate::key::{Key, RowKind};
 use crate::layer::Layer;
@@ -121,23 +121,22 @@ pub(crate) fn anticipate(
 
     let mut started = Draft::over(reader);
     for (layer, path, wanted) in waiting::scheduled_paths(set) {
-        let own = stored(reader, layer, &path)?;
-        if own.as_ref() != wanted && !(own.is_none() && inherits(reader, layer, &path, wanted)) {
-            continue;
-        }
         let paths = match wanted {
             Some(file) if path.steps().is_empty() => {
-                file_end::future_paths(reader, set, layer, file)?
+                let paths = scheduled_file::future_paths(reader, set, layer, file)?;
+                paths.into_iter().map(|path| (file.at(&path), path)).collect()
             }
-            _ => vec![path],
+            _ => vec![(wanted, path)],
         };
-
-        // Only the difference matters, and not whether the value is valid.
-        let other = Value::text(&format!("the value until {}", set.id));
-        for path in paths.iter().filter(|path| !path.steps().is_empty()) {
-            // A path may have no place for a text before the start, such as one below a number.
-            // The guard demands its approvals at the time of the change.
-            set_path(&mut started, layer, path, &other, now).ok();
+        for (wanted, path) in paths.into_iter().filter(|(_, path)| !path.steps().is_empty()) {
+            let own = stored(reader, layer, &path)?;
+            if own.as_ref() == wanted || own.is_none() && inherits(reader, layer, &path, wanted) {
+                // Only the difference matters, and not whether the value is valid.
+                let other = Value::text(&format!("the value until {}", set.id));
+                // A path may have no place for a text before the start, such as one below a number.
+                // The guard demands its approvals at the time of the change.
+                set_path(&mut started, layer, &path, &other, now).ok();
+            }
         }
     }
 

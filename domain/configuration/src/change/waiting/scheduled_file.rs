@@ -1,0 +1,111 @@
+//! A scheduled change that replaces a layer with a file.
+//!
+//! The file is merged like an edit of its differences, so later edits of others stay. But the
+//! [end of a sale](super::scheduled_end) has no difference where its start will change the layer.
+//! A file therefore also stands for the paths that its earlier steps change.
+
+use std::borrow::Cow;
+
+use meridian_core::rejection::Rejection;
+
+use super::later_edits::LaterEdits;
+use super::scheduled_end::all_waiting;
+use super::{MovedRows, content_at_proposal, scheduled_paths};
+use crate::change::WaitingChange;
+use crate::change::impact::touched::Touched;
+use crate::change::set::{ChangeSet, Edit};
+use crate::key::Key;
+use crate::layer::Layer;
+use crate::pointer::Pointer;
+use crate::reader::RowReader;
+use crate::source::Content;
+use crate::value::Value;
+
+/// The paths of a layer that a file sets besides its differences; none if the change has no file
+/// for the layer. `sides` are the content at the proposal, and that of the file.
+pub(super) fn restated_paths(
+    reader: &RowReader<'_>,
+    later: &LaterEdits<'_>,
+    change: &WaitingChange,
+    layer: &Layer,
+    sides: [Option<&Content>; 2],
+    now_ms: u64,
+) -> Result<Vec<Pointer>, Rejection> {
+    if files(&change.set).all(|(of, _)| of != layer) {
+        return Ok(vec![]);
+    }
+    let is_only_end = matches!(sides, [Some(before), Some(after)] if before.value == after.value
+        && (before.source == after.source || !change.follows.is_empty()));
+
+    // If nobody else has edited the layer, the comments and the order of the file count, too.
+    let root = Pointer::root();
+    if later.are_all_steps(change, layer)
+        || is_only_end && later.may_be_undone(change, layer, &root)
+    {
+        return Ok(vec![root]);
+    }
+
+    let paths = later.paths_of_steps(change, layer)?;
+    if !is_only_end || !paths.is_empty() {
+        return Ok(paths);
+    }
+
+    // Without a start, nothing tells the sale from other edits, so they are all a conflict.
+    let is_start_ahead = now_ms < change.set.not_before_ms
+        && all_waiting(reader)?.iter().any(|other| change.follows.contains(&other.set.id));
+    Ok(if is_start_ahead { vec![] } else { vec![root] })
+}
+
+/// The paths of a layer that the waiting changes for an earlier time will edit. The caller decides
+/// which of them the file restores.
+pub(super) fn future_paths(
+    reader: &RowReader<'_>,
+    end: &ChangeSet,
+    layer: &Layer,
+    file: &Value,
+) -> Result<Vec<Pointer>, Rejection> {
+    let mut starts = all_waiting(reader)?;
+    starts.retain(|other| other.set.id != end.id && other.set.not_before_ms < end.not_before_ms);
+
+    let reader = RowReader::of(reader.view());
+    let values =
+        starts.iter().flat_map(|start| Touched::of_edits(&reader, &start.set.edits).values);
+    let paths: Vec<Pointer> = values.filter(|it| it.layer == *layer).map(|it| it.path).collect();
+
+    // A start with very many values is only known to touch the layer.
+    if paths.iter().any(|path| path.steps().is_empty()) {
+        return Ok(file.leaves().into_iter().map(|(path, _)| path).collect());
+    }
+    Ok(paths)
+}
+
+/// The edits of a change, with an edit for each path to which a file gives its earlier value again.
+/// An approval then covers these values, like those of any other scheduled path.
+pub(crate) fn as_paths<'c>(
+    reader: &RowReader<'_>,
+    change: &'c WaitingChange,
+) -> Result<Cow<'c, ChangeSet>, Rejection> {
+    let mut set = Cow::Borrowed(&change.set);
+    for (layer, file) in files(&change.set) {
+        let before = content_at_proposal(reader, change, &Key::Content(layer.clone()))?;
+        let mut paths = vec![Pointer::root()];
+        paths.extend(future_paths(reader, &change.set, layer, file)?);
+        paths.extend(MovedRows::of(reader, change)?.later.paths_of_steps(change, layer)?);
+        paths.retain(|path| before.as_ref().and_then(|it| it.at(path)) == file.at(path));
+
+        for pointer in paths {
+            let layer = layer.clone();
+            set.to_mut().edits.push(match file.at(&pointer).cloned() {
+                Some(value) => Edit::SetPath { layer, pointer, value },
+                None => Edit::UnsetPath { layer, pointer },
+            });
+        }
+    }
+    Ok(set)
+}
+
+/// The layers that a scheduled change replaces, with their values.
+fn files(set: &ChangeSet) -> impl Iterator<Item = (&Layer, &Value)> {
+    let whole = scheduled_paths(set).filter(|(_, path, _)| path.steps().is_empty());
+    whole.filter_map(|(layer, _, value)| Some((layer, value?)))
+}
