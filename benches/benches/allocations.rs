@@ -25,6 +25,7 @@ use bytes::Bytes;
 use hot_paths::store;
 use meridian_domain::access::Principal;
 use meridian_domain::answer::answer;
+use meridian_domain::checks::CHECKS;
 use meridian_domain::intent::Intent;
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::kv::{Order, Range, RevisionBounds, Target};
@@ -32,7 +33,6 @@ use meridian_domain::plan::plan;
 use meridian_domain::query;
 use meridian_domain::query::Call;
 use meridian_proto::record::proposal;
-
 use store::{BATCH, Store};
 
 fn print(name: &str, counted: AllocationInfo, operations: u64) {
@@ -52,7 +52,8 @@ fn main() {
             (0..operations).map(|_| Intent::Txn(store::put(store.pick(), compared))).collect();
         let counted = measure(|| {
             for intent in intents {
-                let plan = plan(Call::new(&view, &Principal::Anonymous, 1), intent).unwrap();
+                let plan =
+                    plan(&CHECKS, Call::new(&view, &Principal::Anonymous, 1), intent).unwrap();
                 drop(proposal::encode(&store::proposal(plan.command)));
             }
         });

@@ -29,12 +29,12 @@ AREAS = {
     "staging": [
         f"{CHANGE}/draft/{{swap,restored_rows}}.rs",
         "domain/subject/src/unfinished.rs",
-        "node/src/service/swap/{mod,effect}.rs",
+        "node/src/tenant_transfer/swap/{mod,effect}.rs",
         "storage/src/machine/swap.rs",
     ],
     "streams": [
         "client/src/config/live/{shared_stream,set,cached_set,cached_values,cache_state}.rs",
-        "node/data-plane/src/service/audience/group.rs",
+        "node/delivery/src/service/audience/group.rs",
     ],
     "writing-back": [f"{CHANGE}/draft/masks.rs", "client/cli/src/files/{compare,comparison,merge,reconcile}.rs"],
     "automation": [

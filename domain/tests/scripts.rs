@@ -32,6 +32,7 @@ use std::vec::IntoIter;
 use bytes::Bytes;
 use meridian_domain::access::Principal;
 use meridian_domain::answer::answer;
+use meridian_domain::checks::CHECKS;
 use meridian_domain::command::{AdminCommand, AlarmKind, Command};
 use meridian_domain::intent::Intent;
 use meridian_domain::key::{KeyRange, RangeEnd, Space};
@@ -42,7 +43,6 @@ use meridian_domain::query;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::tenant::{Quota, Retention};
 use meridian_domain::txn::{Compare, Op, Operand, Relation, Txn};
-
 use test_tenant::TestTenant;
 
 type Failure = Box<dyn Error>;
@@ -54,7 +54,7 @@ struct ScriptRunner(TestTenant);
 
 impl ScriptRunner {
     fn plan(&self, intent: Intent) -> String {
-        match plan(self.0.call(&Principal::Anonymous), intent) {
+        match plan(&CHECKS, self.0.call(&Principal::Anonymous), intent) {
             Ok(plan) => format_command(&plan.command),
             Err(rejection) => format_rejection(&rejection),
         }

@@ -14,6 +14,7 @@ mod source_settings;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
+use std::sync::Arc;
 
 use clap::{ArgMatches, Command};
 use meridian_cli::failure::Failure;
@@ -21,7 +22,8 @@ use meridian_cli::out::Out;
 use meridian_cli::snapshot::Offline;
 use meridian_member::settings::etcd::arguments;
 use meridian_member::version;
-use meridian_node::{dev, run};
+use meridian_node::dev;
+use meridian_server::run;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -57,7 +59,7 @@ fn main() -> ExitCode {
     match matches.subcommand() {
         Some(("server", matches)) => {
             dev::end_with_parent(matches);
-            run::server(matches)
+            run::server(matches, meridian_node::features(Arc::default()))
         }
         Some(("dev", matches)) => dev::run(matches, run_demo),
         _ => meridian_cli::run(&matches, command, run_offline),

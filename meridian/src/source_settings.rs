@@ -13,7 +13,7 @@ use meridian_domain::key::Space;
 use meridian_domain::name::TenantId;
 use meridian_domain::revision::LogId;
 use meridian_member::keyring::key_file::KeyFile;
-use meridian_node::backup::secrets::NeededKeys;
+use meridian_server::backup::secrets::NeededKeys;
 use meridian_storage::fault::Fault;
 use meridian_storage::machine::Machine;
 use meridian_storage::row::{Rows, Version};

@@ -16,6 +16,7 @@ use meridian_domain::access::role::Assignment;
 use meridian_domain::access::scope::Scope;
 use meridian_domain::access::verb::{Verb, Verbs};
 use meridian_domain::access::{Action, Caller, Identity, Principal, authorize};
+use meridian_domain::checks::CHECKS;
 use meridian_domain::intent::Intent;
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::kv::Range;
@@ -46,7 +47,8 @@ fn changes(store: &mut Store, changes: impl IntoIterator<Item = AccessChange>) {
     let view = tenant.view();
     let planned = changes.into_iter().map(|change| {
         let planned =
-            plan(Call::new(&view, &Principal::Anonymous, 1), Intent::Access(change)).unwrap();
+            plan(&CHECKS, Call::new(&view, &Principal::Anonymous, 1), Intent::Access(change))
+                .unwrap();
         proposal::encode(&store::proposal(planned.command))
     });
     store.apply(&planned.collect::<Vec<_>>());

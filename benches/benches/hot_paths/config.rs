@@ -10,6 +10,7 @@ use meridian_domain::access::Principal;
 use meridian_domain::answer::answer;
 use meridian_domain::change::set::{ChangeSet, Edit};
 use meridian_domain::change::{ChangeOperation, ConfigIntent};
+use meridian_domain::checks::CHECKS;
 use meridian_domain::config::format::json;
 use meridian_domain::config::layer::{Layer, Place, Target};
 use meridian_domain::config::merge::{Strategies, merge};
@@ -59,7 +60,8 @@ fn commit(id: &str, edits: Vec<Edit>) -> Intent {
 /// Plans and applies a change.
 fn change(store: &mut Store, id: &str, edits: Vec<Edit>) {
     let view = store.machine.store().tenant_named("default").unwrap().view();
-    let plan = plan(Call::new(&view, &Principal::Anonymous, 1), commit(id, edits)).unwrap();
+    let plan =
+        plan(&CHECKS, Call::new(&view, &Principal::Anonymous, 1), commit(id, edits)).unwrap();
     drop(view);
     store.apply(&[proposal::encode(&store::proposal(plan.command))]);
 }
@@ -183,7 +185,7 @@ pub fn planning(criterion: &mut Criterion) {
                 let more = layer_content("defaults", |leaf| leaf < 21);
                 commit("c2", vec![content(None, "defaults", more)])
             },
-            |intent| plan(Call::new(&view, &Principal::Anonymous, 1), intent).unwrap(),
+            |intent| plan(&CHECKS, Call::new(&view, &Principal::Anonymous, 1), intent).unwrap(),
             BatchSize::SmallInput,
         );
     });

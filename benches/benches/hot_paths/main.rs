@@ -39,6 +39,7 @@ use bytes::Bytes;
 use criterion::{BatchSize, Criterion, Throughput, criterion_group, criterion_main};
 use meridian_domain::access::Principal;
 use meridian_domain::answer::answer;
+use meridian_domain::checks::CHECKS;
 use meridian_domain::command::Command;
 use meridian_domain::intent::Intent;
 use meridian_domain::key::{KeyRange, Space};
@@ -51,7 +52,6 @@ use meridian_proto::record::proposal;
 use meridian_storage::disk::OsDisk;
 use meridian_storage::seal::Plain;
 use meridian_storage::wal::{self, Entry, Kind, Wal};
-
 use store::{BATCH, Store};
 
 /// The allocator of the production binary.
@@ -67,7 +67,8 @@ fn planning(criterion: &mut Criterion) {
             bencher.iter_batched(
                 || Intent::Txn(store::put(77, compared)),
                 |intent| {
-                    let plan = plan(Call::new(&view, &Principal::Anonymous, 1), intent).unwrap();
+                    let plan =
+                        plan(&CHECKS, Call::new(&view, &Principal::Anonymous, 1), intent).unwrap();
                     proposal::encode(&store::proposal(plan.command))
                 },
                 BatchSize::SmallInput,

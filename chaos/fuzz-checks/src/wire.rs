@@ -7,14 +7,14 @@ use std::sync::LazyLock;
 
 use bytes::Bytes;
 use meridian_domain::access::Principal;
+use meridian_domain::checks::CHECKS;
 use meridian_domain::command::{Command, Proposal};
 use meridian_domain::intent::Intent;
 use meridian_domain::key::Space;
 use meridian_domain::kv::Put;
 use meridian_domain::name::TenantId;
 use meridian_domain::plan::{Plan, plan};
-use meridian_domain::query::Call;
-use meridian_domain::query::{self, Read};
+use meridian_domain::query::{self, Call, Read};
 use meridian_domain::revision::LogId;
 use meridian_domain::stamp::Stamp;
 use meridian_domain::txn::{Op, Txn};
@@ -62,7 +62,8 @@ fn proposal_of(plan: Plan) -> Proposal {
 
 fn write(intent: Intent) {
     let tenant = STATE.tenant(TenantId::DEFAULT).expect("it is always there");
-    let Ok(plan) = plan(Call::new(&tenant.view(), &Principal::Anonymous, 1), intent) else {
+    let Ok(plan) = plan(&CHECKS, Call::new(&tenant.view(), &Principal::Anonymous, 1), intent)
+    else {
         return;
     };
     let proposal = proposal_of(plan);

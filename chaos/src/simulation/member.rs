@@ -2,7 +2,7 @@
 //! lasts from a start to the next kill.
 //!
 //! A member runs production code: the log with its recovery, history, the state machine, snapshots and replication. The
-//! parts are started in the same order as in `node/src/run/boot.rs`.
+//! parts are started in the same order as in `node/server/src/run/boot.rs`.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use meridian_domain::access::Principal;
 use meridian_domain::answer::answer;
 use meridian_domain::audit::record::Origin;
+use meridian_domain::checks::CHECKS;
 use meridian_domain::command::{Applied, Receipt};
 use meridian_domain::intent::Intent;
 use meridian_domain::key::{KeyRange, Space};
@@ -113,7 +114,7 @@ impl Write for Request<'_> {
     ) -> Result<Result<Plan, Rejection>, RequestError> {
         let intent = self.intent.clone();
         let now_ms = self.member.clock.unix_ms();
-        Ok(plan(Call::new(&tenant.view(), &Principal::Anonymous, now_ms), intent))
+        Ok(plan(&CHECKS, Call::new(&tenant.view(), &Principal::Anonymous, now_ms), intent))
     }
 
     async fn propose(&mut self, tenant: &Arc<Tenant>, plan: Plan) -> Result<Receipt, RequestError> {

@@ -21,6 +21,7 @@ use meridian_domain::access::grant::AccessContext;
 use meridian_domain::access::{Action, Caller, Identity, Principal, authorize};
 use meridian_domain::change::WaitingChange;
 use meridian_domain::change::set::ChangeSet;
+use meridian_domain::checks::CHECKS;
 use meridian_domain::command::{AlarmKind, Command, MemberRecord};
 use meridian_domain::config::key::Key;
 use meridian_domain::config::reader::{RowReader, Rows as _};
@@ -141,7 +142,7 @@ impl TestTenant {
         let claimed = user.strip_prefix("as:");
         let principal = self.principal(claimed.map_or(user, |_| "anonymous"))?;
         let call = Call { claimed_name: claimed.unwrap_or_default(), ..self.call(&principal) };
-        let plan = plan(call, intent)?;
+        let plan = plan(&CHECKS, call, intent)?;
         assert_eq!(plan.guards.rules_revision, Some(self.rules_revision));
         match &plan.command {
             Command::Txn(txn) => Ok(self.apply(txn)),

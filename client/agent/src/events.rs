@@ -23,9 +23,8 @@ use meridian_client::config::api::WatchDocumentsResponse;
 use meridian_client::config::group::{DocumentSource, GroupState, GroupedDocument};
 use meridian_client::relay::{AGENT_CACHE, AGENT_CREDENTIAL};
 use meridian_document_http::event_id::EventId;
-use meridian_document_http::events::{self, HEARTBEAT, HEARTBEAT_INTERVAL};
-use meridian_document_http::response::with_media_type;
-use meridian_http::Body;
+use meridian_document_http::events::{self, HEARTBEAT};
+use meridian_http::{Body, HEARTBEAT_INTERVAL, with_media_type};
 use serde_json::json;
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio::time::Instant;
@@ -152,7 +151,7 @@ fn explained(event: Arc<WatchDocumentsResponse>) -> Arc<WatchDocumentsResponse> 
 pub fn as_stream(mut response: Response<Body>, heartbeat: Option<Duration>) -> Response<Body> {
     let headers = response.headers_mut();
     headers.insert("x-accel-buffering", HeaderValue::from_static("no"));
-    events::confirm_heartbeat(headers, heartbeat);
+    meridian_http::confirm_heartbeat(headers, heartbeat);
     response
 }
 

@@ -5,8 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use http::{Response, StatusCode};
 use meridian_client::config::group::GroupState;
-use meridian_document_http::response::with_media_type;
-use meridian_http::Body;
+use meridian_http::{Body, with_media_type};
 
 use crate::applications::{entry_of, has_value};
 use crate::documents::source;

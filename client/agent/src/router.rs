@@ -15,10 +15,9 @@ use meridian_client::config::api::{self, WatchConfigResponse, WatchDocumentsResp
 use meridian_client::config::group::GroupTarget;
 use meridian_client::config::live::FEEDS_MAX;
 use meridian_document_http::event_id::EventId;
-use meridian_document_http::events::requested_heartbeat;
 use meridian_document_http::sdk::{MANIFESTS, SECRETS};
 use meridian_domain::drift::InstanceName;
-use meridian_http::Body;
+use meridian_http::{Body, requested_heartbeat};
 use serde::Deserialize;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 

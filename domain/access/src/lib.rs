@@ -52,6 +52,7 @@ pub mod filter;
 pub mod principal;
 
 pub mod change;
+pub mod check;
 pub mod departure;
 pub mod description;
 pub mod permissions;

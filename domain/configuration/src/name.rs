@@ -16,24 +16,12 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use meridian_core::hex::hex;
+use meridian_core::name::{is_name, is_part_of_secret};
 use meridian_core::text::excerpt;
 use meridian_core::{level, limits, text_encoding};
 use sha2::{Digest as _, Sha256};
 
 use crate::rejection::ConfigRejection;
-
-fn is_name(text: &str) -> bool {
-    text.starts_with(|c: char| c.is_ascii_alphanumeric()) && is_part_of_secret(text)
-}
-
-/// Never `.` or `..`, which have a meaning in paths.
-fn is_part_of_secret(text: &str) -> bool {
-    let bytes = text.as_bytes();
-    !text.starts_with('-')
-        && bytes.iter().any(|b| *b != b'.')
-        && bytes.len() <= limits::CONFIG_NAME_BYTES_MAX
-        && bytes.iter().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.'))
-}
 
 /// Declares a name type.
 macro_rules! names {

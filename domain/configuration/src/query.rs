@@ -413,10 +413,6 @@ pub enum Written<'w> {
     Secret(&'w SecretName, Revision),
 }
 
-/// Lists the holders of permissions, with those who may reveal the same secrets where they are inherited.
-#[derive(Clone, Debug)]
-pub struct HoldersWithHeirs(pub meridian_access::query::Holders);
-
 /// Lists everything that has reached environments, newest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Timeline {

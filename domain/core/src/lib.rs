@@ -25,6 +25,7 @@ pub mod caller;
 pub mod name;
 pub mod stamp;
 pub mod tenant;
+pub mod tenant_keys;
 pub mod verb;
 
 pub mod key;

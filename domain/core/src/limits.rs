@@ -335,3 +335,6 @@ pub const KEYS_CHECKED_MAX: usize = 10_000;
 
 /// The number of compiled schemas that a process caches. One takes some ten kilobytes.
 pub const COMPILED_SCHEMAS_MAX: usize = 512;
+
+/// The longest name of a rotation target, in bytes.
+pub const TARGET_NAME_BYTES_MAX: usize = 63;

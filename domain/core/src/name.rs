@@ -71,6 +71,26 @@ impl std::fmt::Display for TenantName {
     }
 }
 
+/// Whether a text can be the name of an application, an environment or another object of a tenant.
+pub fn is_name(text: &str) -> bool {
+    text.starts_with(|c: char| c.is_ascii_alphanumeric()) && is_part_of_secret(text)
+}
+
+/// Whether a text can be a part of the name of a secret. Never `.` or `..`, which have a meaning in paths.
+pub fn is_part_of_secret(text: &str) -> bool {
+    let bytes = text.as_bytes();
+    !text.starts_with('-')
+        && bytes.iter().any(|b| *b != b'.')
+        && bytes.len() <= crate::limits::CONFIG_NAME_BYTES_MAX
+        && bytes.iter().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.'))
+}
+
+/// Whether a text can be the name of a rotation target in the settings.
+pub fn is_target_name(name: &str) -> bool {
+    let is_valid = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b"-_.".contains(&b);
+    (1..=crate::limits::TARGET_NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_valid)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

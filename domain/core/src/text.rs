@@ -36,6 +36,14 @@ pub fn excerpt(text: &str) -> &str {
     first_chars(text, EXCERPT_CHARS_MAX)
 }
 
+/// A key as text, with escapes if it is binary.
+pub fn readable_key(key: &[u8]) -> String {
+    match std::str::from_utf8(key) {
+        Ok(text) if !text.chars().any(char::is_control) => text.to_owned(),
+        _ => key.escape_ascii().to_string(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -22,9 +22,7 @@
 pub mod money;
 pub mod month;
 
-pub mod usage;
-
-pub mod batch;
+pub use meridian_store::usage::{self, batch};
 
 pub mod prices;
 

@@ -36,10 +36,6 @@ rejections! {
         #[error("meridian: the costs of {month} are not known: no bill is stored for it, and usage before {day} has expired")]
         Expired { month: String, day: String } => Precondition "COST_MONTH_EXPIRED",
             "use an earlier export; bills are kept for 24 months, and stored since the upgrade to version 0.2.0";
-        /// The rate limit of a tenant that has used up its budget.
-        #[error("meridian: {tenant} has used up its budget, so each member accepts {rate} of its requests per second")]
-        BudgetUsed { tenant: String, rate: u64 } => LimitReached Request "COST_BUDGET_USED",
-            "raise the budget in `meridian/tenant-cost-allocation` of the tenant `default`, or wait for the next month";
         /// A row was written by a newer version, or is damaged.
         #[error("meridian: this version cannot read the stored usage")]
         Unreadable => Unreadable "COST_UNREADABLE",

@@ -7,10 +7,6 @@ rejections! {
         /// A part of the request, or of the document that it refers to, is not valid.
         #[error("meridian: {what}")]
         Invalid { what: String } => Invalid State "INCIDENT_INVALID";
-        /// Automation is halted.
-        #[error("meridian: {author} has halted automation: {reason}")]
-        Halted { author: String, reason: String } => Precondition "HALTED",
-            "`meridian resume` continues";
         /// There is no halt to end.
         #[error("meridian: automation of the {scope} is not halted")]
         NotHalted { scope: &'static str } => Precondition "NOT_HALTED",

@@ -1,6 +1,7 @@
 //! The rotation policy of a secret: the target that gets new credentials, the schedule, and the grace period of the old
 //! credential.
 
+use meridian_core::name::is_target_name;
 use meridian_core::time::{DAY_MS, MINUTE_MS};
 
 use crate::rejection::RotationRejection;
@@ -11,8 +12,6 @@ pub const INTERVAL_SECONDS_MIN: u32 = 5;
 pub const INTERVAL_SECONDS_MAX: u32 = 10 * 366 * 24 * 60 * 60;
 /// The maximum length of a random value.
 pub const RANDOM_LENGTH_MAX: u32 = 4_096;
-/// The maximum length of the name of a target, in bytes.
-pub const TARGET_BYTES_MAX: usize = 63;
 /// The maximum number of names in a certificate.
 pub const CERTIFICATE_NAMES_MAX: usize = 100;
 /// The maximum length of a DNS name, in bytes.
@@ -181,12 +180,6 @@ impl Policy {
 
 fn invalid(what: &str) -> Result<(), RotationRejection> {
     Err(RotationRejection::Invalid { what: what.into() })
-}
-
-/// Whether a text can be the name of a target.
-pub fn is_target_name(name: &str) -> bool {
-    let is_valid = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b"-_.".contains(&b);
-    (1..=TARGET_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_valid)
 }
 
 /// Whether a text is a DNS name, possibly with a wildcard as its first label.

@@ -1,6 +1,6 @@
 //! Why a request about stored keys is rejected.
 
-use meridian_core::rejection::{Basis, Category, FeatureRejection};
+use meridian_core::rejection::{Basis, Category, CauseOf, FeatureRejection};
 use meridian_flags::StoredKeys;
 use meridian_flags::hashed_keys::KeysError;
 
@@ -18,6 +18,8 @@ pub enum SegmentRejection {
     #[error("meridian: a tenant can have at most {limit} sets of stored keys")]
     TooMany { limit: usize },
 }
+
+impl<E> CauseOf<E> for SegmentRejection {}
 
 impl FeatureRejection for SegmentRejection {
     fn code(&self) -> &'static str {

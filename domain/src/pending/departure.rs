@@ -1,11 +1,10 @@
 //! What happens to the pending work of a person who is disabled or deleted.
 
 use meridian_access::amend::plan_change;
-use meridian_access::change::{AccessChange, Preview};
+use meridian_access::change::Preview;
 use meridian_access::person;
-use meridian_access::principal::Caller;
 use meridian_access::query::PreviewChange;
-use meridian_access::request::{Call, Read, Required};
+use meridian_access::request::{Call, Read};
 use meridian_configuration::visibility::Visibility;
 use meridian_core::after::After;
 use meridian_core::limits;
@@ -16,28 +15,13 @@ use meridian_core::view::View;
 use super::{Kind, Piece, Scope, list, schedule};
 
 /// The preview of a change of the rules. That of a departure also has the person's work.
-#[derive(Clone, Debug)]
-pub struct PreviewWithWork(pub AccessChange);
-
-impl Read for PreviewWithWork {
-    type Answer = Preview;
-
-    fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
-        PreviewChange(self.0.clone()).required_permissions(view, caller)
+pub fn preview_with_work(call: Call<'_>, change: &PreviewChange) -> Result<Preview, Rejection> {
+    let mut preview = change.answer(call)?;
+    if let Some(departure) = &mut preview.departure {
+        let txn = plan_change(call.view, call.principal.caller(), &change.0)?;
+        departure.work = abandoned(call, &After::new(call.view, &txn.success))?;
     }
-
-    fn answer(&self, call: Call<'_>) -> Result<Preview, Rejection> {
-        let mut preview = PreviewChange(self.0.clone()).answer(call)?;
-        if let Some(departure) = &mut preview.departure {
-            let txn = plan_change(call.view, call.principal.caller(), &self.0)?;
-            departure.work = abandoned(call, &After::new(call.view, &txn.success))?;
-        }
-        Ok(preview)
-    }
-
-    fn takes_turn(&self, view: &dyn View) -> bool {
-        PreviewChange(self.0.clone()).takes_turn(view)
-    }
+    Ok(preview)
 }
 
 /// A sentence for each piece whose owner or needed approver counts now, but not in the state `after`.

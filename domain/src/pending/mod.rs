@@ -33,9 +33,9 @@ use meridian_core::rejection::Rejection;
 use meridian_core::verb::Verb;
 use meridian_forecast::ForecastName;
 
-pub use self::departure::PreviewWithWork;
+pub use self::departure::preview_with_work;
 pub use self::hints::{ExplainedWork, WorkNearWrite, WorkOnDocument};
-pub use self::overdue::{FindOverdue, HoldOverdue, Overdue};
+pub use self::overdue::find_overdue;
 pub(crate) use self::precedence::overrule;
 pub use self::schedule::awaits_people;
 

@@ -7,6 +7,7 @@ use meridian_domain::access::grant::AuthMethod;
 use meridian_domain::access::token::Token;
 use meridian_domain::change::set::Edit;
 use meridian_domain::change::{ChangeOperation, ConfigIntent};
+use meridian_domain::checks::CHECKS;
 use meridian_domain::command::Command;
 use meridian_domain::config::format::json;
 use meridian_domain::config::layer::{Layer, Place};
@@ -34,7 +35,7 @@ fn issue(id: &str, role: &str, expires_ms: u64) -> Intent {
 
 fn write_with(shop: &mut Shop, id: &str, intent: Intent) {
     let caller = shop.tenant.caller(identity(IdentityKind::Token, id, AuthMethod::Token)).unwrap();
-    let planned = plan(shop.tenant.call(&caller), intent).unwrap();
+    let planned = plan(&CHECKS, shop.tenant.call(&caller), intent).unwrap();
     assert!(matches!(&planned.command, Command::Txn(txn) if shop.tenant.apply(txn)));
 }
 

@@ -7,17 +7,18 @@ use meridian_domain::answer::answer;
 use meridian_domain::change::guard::external_review::ExternalReview;
 use meridian_domain::change::set::{ChangeSet, Edit};
 use meridian_domain::change::{ChangeOperation, ConfigIntent};
+use meridian_domain::checks::CHECKS;
 use meridian_domain::config::name::Environment;
 use meridian_domain::config::query::Waiting;
 use meridian_domain::config::row::{EnvironmentState, RefusalState};
 use meridian_domain::level;
 use meridian_domain::plan::plan;
+use test_tenant::NOW_MS;
 
 use super::approvers::content;
 use super::identity::{identity, token};
 use super::standing::Shop;
 use super::*;
-use test_tenant::NOW_MS;
 
 #[test]
 fn a_plan_says_whether_the_caller_may_approve() {
@@ -57,7 +58,7 @@ fn only_the_environment_that_demands_approvals_can_accept_the_reviews_of_a_progr
         let review = ExternalReview::new("0a1b2c3", "https://git.example/pull/7").ok();
         let set = ChangeSet { review, ..shop.set(vec![content("prod-eu", "1")], 0) };
         let commit = Intent::feature(ConfigIntent { operation: ChangeOperation::Commit(set) });
-        let planned = plan(shop.tenant.call(&program), commit);
+        let planned = plan(&CHECKS, shop.tenant.call(&program), commit);
         assert_eq!(planned.map(drop).map_err(|why| why.code()), expected, "{accepting}");
     }
 }

@@ -2,6 +2,7 @@
 
 use meridian_domain::change::ChangeOperation;
 use meridian_domain::change::set::Edit;
+use meridian_domain::checks::CHECKS;
 use meridian_domain::command::Command;
 use meridian_domain::config::format::json;
 use meridian_domain::config::key::RowKind;
@@ -175,7 +176,9 @@ fn the_rollback_of_an_emergency_change_fails_without_its_record() {
         let ann = shop.tenant.principal("ann").unwrap();
         let mut call = shop.tenant.call(&ann);
         (call.guard.break_glass, call.guard.reason) = (true, "outage");
-        let Command::Txn(txn) = plan(call, start).unwrap().command else { panic!("a transaction") };
+        let Command::Txn(txn) = plan(&CHECKS, call, start).unwrap().command else {
+            panic!("a transaction")
+        };
         assert!(shop.tenant.apply(&txn));
         assert_eq!(shop.lead(), None);
 

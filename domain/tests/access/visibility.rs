@@ -7,6 +7,7 @@ use meridian_domain::answer::answer;
 use meridian_domain::change::set::schema::SchemaEdit;
 use meridian_domain::change::set::{ChangeSet, Edit, Scope as ChangeScope};
 use meridian_domain::change::{ChangeOperation, ConfigIntent};
+use meridian_domain::checks::CHECKS;
 use meridian_domain::command::Command;
 use meridian_domain::config::binding::rows::{KeySelector, SchemaRef};
 use meridian_domain::config::format::{Format, json};
@@ -356,7 +357,7 @@ fn a_token_approves_as_its_holder() {
             },
         });
         let principal = fixture.tenant.caller(identity).unwrap();
-        let plan = plan(fixture.tenant.call(&principal), intent)?;
+        let plan = plan(&CHECKS, fixture.tenant.call(&principal), intent)?;
         match plan.command {
             Command::Txn(txn) => assert!(fixture.tenant.apply(&txn)),
             other => panic!("{other:?}"),

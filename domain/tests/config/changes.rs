@@ -4,6 +4,7 @@ use meridian_domain::change::impact::affected_instances::AffectedInstances;
 use meridian_domain::change::permissions::{self, ApplyPermissions};
 use meridian_domain::change::set::schema::SchemaEdit;
 use meridian_domain::change::waiting::review::{AddRemark, REMARKS_MAX};
+use meridian_domain::checks::CHECKS;
 use meridian_domain::command::AlarmKind;
 use meridian_domain::config::key::Key;
 use meridian_domain::config::layer::Labels;
@@ -432,8 +433,12 @@ fn a_plan_is_guarded_by_the_rows_that_it_read() {
     let plan = |fixture: &mut ConfigFixture, edit: Edit| {
         let set = fixture.set(vec![edit]);
         let intent = Intent::feature(ConfigIntent { operation: ChangeOperation::Commit(set) });
-        let plan = meridian_domain::plan::plan(fixture.tenant.call(&Principal::Anonymous), intent)
-            .unwrap();
+        let plan = meridian_domain::plan::plan(
+            &CHECKS,
+            fixture.tenant.call(&Principal::Anonymous),
+            intent,
+        )
+        .unwrap();
         match plan.command {
             meridian_domain::command::Command::Txn(txn) => txn,
             other => panic!("{other:?}"),

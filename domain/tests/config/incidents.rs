@@ -6,6 +6,7 @@ use meridian_domain::access::principal::Caller;
 use meridian_domain::access::reach::Reach;
 use meridian_domain::access::required::{Requirement, Requirements, Target};
 use meridian_domain::access::verb::Verb;
+use meridian_domain::checks::CHECKS;
 use meridian_domain::command::Command;
 use meridian_domain::incident::freeze::EmergencyFreeze;
 use meridian_domain::incident::halt::{ReadHalts, Resume, Scope as HaltScope, SetHalt};
@@ -18,16 +19,14 @@ use meridian_domain::incident::run::request::{
 use meridian_domain::incident::run::{Answer, Kind, Next, Phase, Transition, judge, next};
 use meridian_domain::incident::state::{Severity, Status};
 use meridian_domain::incident::timeline::{EventSource, ReadTimeline};
-use meridian_domain::intent::Description;
-use meridian_domain::intent::FeatureWrite;
+use meridian_domain::intent::{Description, FeatureWrite};
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::kv::{Put, Range, compare};
-use meridian_domain::level;
-use meridian_domain::pending;
 use meridian_domain::plan::plan;
 use meridian_domain::query::Call;
 use meridian_domain::txn::{Op, Txn};
 use meridian_domain::view::View;
+use meridian_domain::{level, pending};
 
 use super::*;
 
@@ -74,7 +73,7 @@ pub(super) fn planned(
     tenant: &TestTenant,
     write: impl FeatureWrite + 'static,
 ) -> Result<Txn, Rejection> {
-    match plan(tenant.call(&Principal::System), Intent::feature(write))?.command {
+    match plan(&CHECKS, tenant.call(&Principal::System), Intent::feature(write))?.command {
         Command::Txn(txn) => Ok(txn),
         other => panic!("{other:?}"),
     }
@@ -330,14 +329,16 @@ fn a_name_taken_while_a_run_starts_makes_the_start_stale() {
         let mut fixture = ConfigFixture::with_document("recovery", &ten_steps());
         let intent = || Intent::feature(start.clone());
         let planned_start =
-            match plan(fixture.tenant.call(&Principal::Anonymous), intent()).unwrap() {
+            match plan(&CHECKS, fixture.tenant.call(&Principal::Anonymous), intent()).unwrap() {
                 meridian_domain::plan::Plan { command: Command::Txn(txn), .. } => txn,
                 other => panic!("{other:?}"),
             };
         let edits = vec![path("shop/limits@defaults", "/other", "1")];
         let set = ChangeSet::new(change_id("run-1-1"), edits);
         let taking = Intent::feature(ConfigIntent { operation: operation(set) });
-        let taken = match plan(fixture.tenant.call(&Principal::Anonymous), taking).unwrap().command
+        let taken = match plan(&CHECKS, fixture.tenant.call(&Principal::Anonymous), taking)
+            .unwrap()
+            .command
         {
             Command::Txn(txn) => txn,
             other => panic!("{other:?}"),

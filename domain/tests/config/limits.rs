@@ -1,6 +1,7 @@
 //! The limits of configuration in `docs/limits.md`: each can be reached, and not exceeded.
 
 use meridian_domain::change::set::schema::SchemaEdit;
+use meridian_domain::checks::CHECKS;
 use meridian_domain::command::Command;
 use meridian_domain::config::binding::rows::{KeySelector, SchemaRef};
 use meridian_domain::config::format::Format;
@@ -39,7 +40,8 @@ impl ConfigFixture {
         self.tenant.now_ms += 1_000;
         let intent = ConfigIntent { operation: ChangeOperation::Commit(self.set(edits)) };
         let call = self.tenant.call(&Principal::Anonymous);
-        let Command::Txn(txn) = meridian_domain::plan::plan(call, Intent::feature(intent))?.command
+        let Command::Txn(txn) =
+            meridian_domain::plan::plan(&CHECKS, call, Intent::feature(intent))?.command
         else {
             panic!("no transaction");
         };

@@ -2,6 +2,7 @@
 
 use meridian_domain::config::name::FreezeName;
 use meridian_domain::incident::halt::{Scope as HaltScope, SetHalt};
+use meridian_domain::overdue::FindOverdue;
 use meridian_domain::pending::{self, Alert, Kind, Piece, WorkNearWrite, WorkOnDocument};
 use meridian_domain::time::HOUR_MS;
 
@@ -427,7 +428,8 @@ fn each_stuck_schedule_belongs_to_its_application() {
 fn only_work_that_the_leader_would_do_at_once_is_overdue() {
     let mut fixture = ConfigFixture::with_newest_level();
     let overdue = |fixture: &ConfigFixture| -> Vec<String> {
-        let found = pending::FindOverdue.answer(fixture.tenant.call(&Principal::System));
+        let found =
+            FindOverdue(pending::find_overdue).answer(fixture.tenant.call(&Principal::System));
         found.unwrap().into_iter().map(|work| work.name).collect()
     };
     fixture.schedule_in(1, "sale", vec![path(PROD, "/max", "1")]);

@@ -3,6 +3,7 @@
 use meridian_domain::access::Principal;
 use meridian_domain::change::set::Edit;
 use meridian_domain::change::set::schema::SchemaEdit;
+use meridian_domain::checks::CHECKS;
 use meridian_domain::config::binding::rows::{KeySelector, SchemaRef};
 use meridian_domain::config::format::Format;
 use meridian_domain::intent::Intent;
@@ -59,8 +60,11 @@ fn raw_keys_are_validated_with_their_schema() {
     assert!(all[0].rule.contains("line 1"), "{}", all[0].rule);
     // Both branches of a transaction are checked.
     let inside = Txn { compares: vec![], success: vec![], failure: vec![raw("conf/c", "[]]")] };
-    let plan =
-        plan(fixture.tenant.call(&Principal::Anonymous), Intent::Txn(Txn::single(Op::Txn(inside))));
+    let plan = plan(
+        &CHECKS,
+        fixture.tenant.call(&Principal::Anonymous),
+        Intent::Txn(Txn::single(Op::Txn(inside))),
+    );
     assert_eq!(code(plan), "CONFIG_INVALID");
 
     // A new schema version is checked against the stored keys and increments the rules revision.

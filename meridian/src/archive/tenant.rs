@@ -8,7 +8,7 @@ use meridian_cli::snapshot::spinner;
 use meridian_cli::tenant::{ReadTenant, RestoreTenant};
 use meridian_domain::secret::rows::tenant_keys;
 use meridian_domain::view::View;
-use meridian_node::backup::secrets::StoredSecrets;
+use meridian_server::backup::secrets::StoredSecrets;
 use meridian_storage::store::Store;
 use zeroize::Zeroizing;
 

@@ -19,6 +19,7 @@ mod report;
 use std::path::PathBuf;
 use std::time::Instant;
 
+use content::TenantContent;
 use meridian_cli::drill::Drill;
 use meridian_cli::failure::Failure;
 use meridian_cli::init::RecoveryFile;
@@ -26,20 +27,19 @@ use meridian_cli::out::Out;
 use meridian_cli::snapshot::spinner;
 use meridian_domain::epoch::Epoch;
 use meridian_member::directory::Directory;
-use meridian_node::backup::secrets::StoredSecrets;
+use meridian_server::backup::secrets::StoredSecrets;
 use meridian_storage::disk::OsDisk;
 use meridian_storage::fault::Fault;
 use meridian_storage::history::{self, History};
 use meridian_storage::machine::{self, Machine, Raise};
 use meridian_storage::snapshot;
 use meridian_storage::store::Store;
+use report::{Files, Report, Restored, Secrets};
 
 use crate::archive::{ArchiveOptions, Scratch, Target, replay};
 use crate::audit_parts::NewParts;
 use crate::new_cluster::{NewCluster, bump, seal};
 use crate::partial::remove;
-use content::TenantContent;
-use report::{Files, Report, Restored, Secrets};
 
 pub(super) fn run(args: &Drill, out: &mut Out) -> Result<(), Failure> {
     let files = Files::new(args)?;

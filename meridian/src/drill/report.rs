@@ -18,8 +18,8 @@ use meridian_cli::failure::Failure;
 use meridian_cli::recover::time;
 use meridian_domain::hex::hex;
 use meridian_member::version;
-use meridian_node::audit::key::sign_file;
 use meridian_runtime::clock::unix_ms;
+use meridian_server::audit::key::sign_file;
 use serde_json::{Value, json};
 
 use super::content::TenantContent;

@@ -19,10 +19,10 @@ use meridian_cli::snapshot::spinner;
 use meridian_domain::epoch::Epoch;
 use meridian_member::directory::{Directory, Identity, Ids};
 use meridian_member::settings::Settings;
-use meridian_node::run::identity;
 use meridian_private_file::flush_folder_of;
 use meridian_raft::encoding::initial_membership;
 use meridian_raft::{MemberAddress, offline};
+use meridian_server::run::identity;
 use meridian_storage::machine::Raise;
 use serde_json::json;
 

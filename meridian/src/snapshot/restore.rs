@@ -22,10 +22,9 @@
 //!
 //! An interrupted restore is never mistaken for a member: see [`crate::partial`].
 
-use std::fs;
-use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::{fs, io};
 
 use bytes::Bytes;
 use meridian_archive::{Lineage, Origin};
@@ -37,10 +36,10 @@ use meridian_domain::epoch::Epoch;
 use meridian_domain::shell;
 use meridian_member::directory::{Directory, Ids};
 use meridian_member::settings::{Settings, check};
-use meridian_node::background::overdue;
-use meridian_node::run::{administrator, identity};
 use meridian_raft::encoding::{initial_membership, initial_vote};
 use meridian_raft::offline;
+use meridian_server::background::overdue;
+use meridian_server::run::{administrator, identity};
 use meridian_storage::disk::OsDisk;
 use meridian_storage::fault::Fault;
 use meridian_storage::import::{self, Checksum};

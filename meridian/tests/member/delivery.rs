@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use meridian_client::config::group::GroupTarget;
 use meridian_client::{Client, Options};
+use meridian_delivery::Programs;
 use meridian_proto::api::v1::config_service_client::ConfigServiceClient;
 use meridian_proto::api::v1::{ConfigTarget, WatchConfigRequest, WatchConfigResponse};
 use prost::Message as _;
@@ -32,7 +33,12 @@ async fn put(member: &TestMember, document: &str, place: &str, content: Value) {
 }
 
 async fn start() -> TestMember {
-    let member = TestMember::with(&[("encryption", "true")]).await;
+    start_with(Arc::default()).await
+}
+
+async fn start_with(programs: Arc<Programs>) -> TestMember {
+    let features = meridian_node::features(programs);
+    let member = TestMember::with_features(features, &[("encryption", "true")]).await;
     let edits = json!([
         {"set_application": {"name": "shop", "state": {}}},
         {"set_application": {"name": "pay", "state": {}}},
@@ -196,7 +202,8 @@ async fn a_client_gets_whole_documents_after_a_damaged_difference() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_write_wakes_only_the_streams_that_it_concerns() {
     for count in [4, 40] {
-        let member = start().await;
+        let programs = Arc::<Programs>::default();
+        let member = start_with(Arc::clone(&programs)).await;
         put(&member, "shop/limits", "defaults", json!({"max": 1})).await;
         let mut streams = vec![];
         for number in 0..count {
@@ -210,7 +217,7 @@ async fn a_write_wakes_only_the_streams_that_it_concerns() {
         // Writes are routed in order, so all of them are done when this one arrives.
         put(&member, "shop/other", "defaults", json!({"max": 2})).await;
         next(&mut other).await;
-        assert_eq!(member.server().pipeline.audience.wakeups.count(), 1);
+        assert_eq!(programs.audience.wakeups.count(), 1);
 
         // A new parent changes which writes concern the streams.
         let edit = json!({"set_environment": {"name": "prod", "state": {"parent": "dev"}}});

@@ -37,20 +37,18 @@ mod hints;
 mod http;
 mod incidents;
 mod instances;
-mod invalid_input;
 mod key_pages;
 mod key_puts;
 mod key_versions;
-mod kv;
 mod large_directories;
 mod layer_files;
 mod limits;
 mod live_values;
 mod local_reads;
 mod mistakes;
-mod overload;
-mod own_files;
 mod repeated_writes;
+#[allow(dead_code, reason = "these tests need only a part")]
+#[path = "../../../node/server/tests/store/requests.rs"]
 mod requests;
 mod rest;
 mod rollouts;
@@ -67,9 +65,14 @@ mod space;
 mod steady_state;
 mod swaps;
 mod tenants;
+#[path = "../../../node/server/tests/store/test_member.rs"]
 mod test_member;
 mod tls;
 mod transfers;
 mod unread;
 mod vault;
 mod written_back;
+
+fn features() -> meridian_server::feature::Features {
+    meridian_node::features(std::sync::Arc::default())
+}

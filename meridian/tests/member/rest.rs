@@ -5,7 +5,7 @@
 use std::collections::HashMap;
 
 use jsonschema::Validator;
-use meridian_data_plane::service::rest::table::ROUTES;
+use meridian_rest::table::ROUTES;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;

@@ -7,6 +7,7 @@
     reason = "a test fails by panicking"
 )]
 
+mod store;
 mod versions;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,7 +45,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("domain/flag-edit", &["core", "access", "configuration", "flags"]),
     ("domain/flag-usage", &["core", "access", "configuration"]),
     ("domain/rotation", &["core", "access", "configuration", "secret"]),
-    ("domain/cost", &["core", "access", "configuration"]),
+    ("domain/cost", &["core", "access", "configuration", "store"]),
     ("domain/drift", &["core", "access", "configuration", "instance"]),
     ("domain/instance", &["core"]),
     ("domain/experiment", &["core", "access", "configuration", "flags"]),
@@ -57,14 +58,16 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         &["core", "schema", "access", "alert-rules", "configuration", "instance"],
     ),
     ("domain/forecast", &["core", "access", "configuration"]),
-    ("domain/incident", &["core", "schema", "access", "audit", "configuration"]),
+    ("domain/incident", &["core", "schema", "access", "audit", "configuration", "store"]),
     ("domain/secret", &["core", "access", "configuration", "secret-value"]),
     ("domain/secret-value", &["core"]),
     ("domain/segment", &["core", "access", "configuration", "flags"]),
     ("domain/subject", &["core", "access", "audit", "configuration", "secret", "experiment"]),
+    ("domain/store", &["core", "access", "audit", "backup", "encryption", "placement"]),
+    ("proto/store", &["store", "api"]),
     ("proto/record", &["core", "access", "audit"]),
     ("proto/api", &["core", "access", "audit", "placement", "record"]),
-    ("proto", &["domain", "api"]),
+    ("proto", &["domain", "api", "store-proto"]),
     // The log, Raft and backups know no feature, so a change of one does not compile them again.
     ("storage", &["core", "access", "audit", "record"]),
     ("storage/archive", &["core", "audit", "storage", "private-file", "outbound"]),
@@ -99,24 +102,24 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("client/openfeature", &["client"]),
     ("proto/private-file", &[]),
     ("proto/outbound", &[]),
-    ("node/notifier", &["runtime", "domain", "outbound"]),
+    ("node/notifier", &["runtime", "core", "outbound"]),
     ("node/http", &[]),
-    ("node/document-http", &["domain", "proto"]),
-    ("node/tasks", &["domain", "proto", "storage", "raft", "private-file"]),
-    ("node/write", &["domain", "proto", "storage", "raft"]),
+    ("node/document-http", &["domain", "proto", "http"]),
+    ("node/tasks", &["store", "store-proto", "storage", "raft", "private-file"]),
+    ("node/write", &["store", "store-proto", "storage"]),
     (
         "node/member",
         &[
             "runtime",
-            "domain",
-            "proto",
+            "store",
+            "format",
+            "store-proto",
             "storage",
             "keyring",
             "raft",
             "tasks",
             "write",
             "http",
-            "rotator",
             "notifier",
             "outbound",
             "private-file",
@@ -126,19 +129,56 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         "node/data-plane",
         &[
             "runtime",
-            "domain",
-            "proto",
+            "store",
+            "store-proto",
             "storage",
             "raft",
             "tasks",
             "member",
             "http",
+            "macros",
+        ],
+    ),
+    (
+        "node/server",
+        &[
+            "runtime",
+            "store",
+            "store-proto",
+            "storage",
+            "archive",
+            "keyring",
+            "raft",
+            "tasks",
+            "member",
+            "data-plane",
+            "http",
+            "macros",
+            "notifier",
+            "private-file",
+        ],
+    ),
+    ("node/documents", &["domain", "proto", "storage", "keyring", "member", "rotator"]),
+    ("node/rest", &["domain", "proto", "member", "data-plane", "http", "document-http", "report"]),
+    (
+        "node/delivery",
+        &[
+            "runtime",
+            "domain",
+            "proto",
+            "storage",
+            "raft",
+            "member",
+            "data-plane",
+            "documents",
+            "rest",
+            "http",
             "document-http",
             "macros",
             "flagd",
-            "report",
         ],
     ),
+    ("node/receivers", &["domain", "notifier"]),
     ("node/rotator", &["runtime", "domain", "notifier"]),
     ("node/flagd", &["runtime", "domain", "proto"]),
     (
@@ -154,6 +194,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "archive",
             "raft",
             "member",
+            "server",
             "node",
             "cli",
             "private-file",
@@ -168,8 +209,8 @@ const EXCLUSIVE_DEPENDENCIES: &[(&str, &str)] = &[
     ("openraft", "raft"),
     ("sled", "storage"),
     ("object_store", "storage/archive"),
-    ("axum", "node node/data-plane node/http"),
-    ("prost-reflect", "proto node/data-plane"),
+    ("axum", "node node/server node/data-plane node/delivery node/rest node/http"),
+    ("prost-reflect", "proto/store node/data-plane node/rest"),
     ("jsonschema", "domain/schema"),
     ("cel", "domain/schema"),
 ];
@@ -409,13 +450,6 @@ fn the_sdk_is_complete_without_default_features() {
         }
     }
     check(&faults);
-}
-
-#[test]
-fn the_tests_of_raft_compile_no_feature() {
-    let crates = crates_of("meridian-raft", &["--edges", "dev"]);
-    let has = |name| crates.iter().any(|known| known.starts_with(name));
-    assert!(has("meridian-test-support ") && !has("meridian-configuration "), "{crates:?}");
 }
 
 #[test]

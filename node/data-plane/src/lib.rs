@@ -1,4 +1,4 @@
-//! The part of the server that runs for every request of a program: connections, keys, leases, watches, documents and flags.
+//! The part of the server that runs for every request of a program: connections, keys, leases and watches.
 //!
 //! ```text
 //!   socket --> connection --> service::dispatch --> a service --> pipeline (write, read, watch)

@@ -1,38 +1,30 @@
-//! The gRPC services and HTTP paths of the data plane, to which `meridian-node` adds its own.
+//! The gRPC services and HTTP paths of the data plane, to which the server and its features add their own.
 
 use std::sync::Arc;
 
 use axum::Router;
 use axum::middleware::from_fn;
-use meridian_flagd::evaluation::Evaluation;
-use meridian_flagd::sync::FlagSync;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::status::problem::HttpError;
-use meridian_proto::api::v1::config_service_server::ConfigServiceServer;
-use meridian_proto::api::v1::event_service_server::EventServiceServer;
-use meridian_proto::api::v1::instance_service_server::InstanceServiceServer;
-use meridian_proto::api::v1::key_service_server::KeyServiceServer;
-use meridian_proto::etcdserverpb::auth_server::AuthServer;
-use meridian_proto::etcdserverpb::cluster_server::ClusterServer;
-use meridian_proto::etcdserverpb::kv_server::KvServer;
-use meridian_proto::etcdserverpb::lease_server::LeaseServer;
-use meridian_proto::etcdserverpb::maintenance_server::MaintenanceServer;
-use meridian_proto::flagd::sync::flag_sync_service_server::FlagSyncServiceServer;
-use meridian_proto::flagd::{evaluation_v1, evaluation_v2};
-use meridian_proto::v3electionpb::election_server::ElectionServer;
-use meridian_proto::v3lockpb::lock_server::LockServer;
+use meridian_store_proto::etcdserverpb::auth_server::AuthServer;
+use meridian_store_proto::etcdserverpb::cluster_server::ClusterServer;
+use meridian_store_proto::etcdserverpb::kv_server::KvServer;
+use meridian_store_proto::etcdserverpb::lease_server::LeaseServer;
+use meridian_store_proto::etcdserverpb::maintenance_server::MaintenanceServer;
+use meridian_store_proto::v3electionpb::election_server::ElectionServer;
+use meridian_store_proto::v3lockpb::lock_server::LockServer;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tonic::service::Routes;
 
 use crate::leases::Lessor;
 use crate::service::caller::HttpCallers;
-use crate::service::dispatch::{Grpc, Http};
+use crate::service::dispatch::{Grpc, Http, Shortcut};
 use crate::service::etcd::lock_queue::LockQueue;
 use crate::service::etcd::watch::{self, Watches};
 use crate::service::leader::Leader;
 use crate::service::logins::SessionCache;
-use crate::service::{config, etcd, events, flags, gateway, gzip, instances, keys, rest, spring};
+use crate::service::{etcd, gateway, gzip, plain_http};
 
 /// Sets the message limits of a generated server. Requests may be compressed; the limit applies to the decompressed size.
 #[macro_export]
@@ -53,12 +45,29 @@ macro_rules! bounded_routes {
     };
 }
 
+/// The HTTP paths that are added to those of the data plane.
+#[derive(Default)]
+pub struct HttpPaths {
+    /// The responses of these paths are compressed.
+    pub apis: Router,
+    pub others: Router,
+    pub shortcut: Option<Arc<dyn Shortcut>>,
+    /// These get the finished router, for example to serve paths that no route matches.
+    pub wrappers: Vec<Box<dyn FnOnce(Router) -> Router>>,
+}
+
+impl HttpPaths {
+    /// Adds paths whose responses are compressed.
+    pub fn add_api(&mut self, paths: Router) {
+        self.apis = std::mem::take(&mut self.apis).merge(paths);
+    }
+}
+
 /// What the services of the data plane share.
 pub struct DataPlane {
     pipeline: Arc<Pipeline>,
     lessor: Arc<Lessor>,
     lock_queue: LockQueue,
-    flags: flags::Shared,
     logins: Arc<SessionCache>,
 }
 
@@ -75,20 +84,13 @@ impl DataPlane {
             watches: Watches::new(Arc::clone(pipeline), settings),
             stop: stop.clone(),
         };
-        Self {
-            pipeline: Arc::clone(pipeline),
-            lessor,
-            flags: flags::Shared::new(lock_queue.clone()),
-            lock_queue,
-            logins: Arc::default(),
-        }
+        Self { pipeline: Arc::clone(pipeline), lessor, lock_queue, logins: Arc::default() }
     }
 
     /// The gRPC services except `KV`, which [`DataPlane::grpc`] adds.
     pub fn routes(&self) -> Routes {
         let (pipeline, queue) = (|| Arc::clone(&self.pipeline), || self.lock_queue.clone());
         let lease = etcd::lease::Lease::new(pipeline(), Arc::clone(&self.lessor));
-        let evaluation = Evaluation::new(self.flags.source());
         bounded_routes!(
             self.pipeline,
             Routes::new(self.lock_queue.watches.clone()),
@@ -98,13 +100,6 @@ impl DataPlane {
             AuthServer::new(etcd::auth::Auth::new(pipeline())),
             LockServer::new(etcd::lock::Lock::new(queue())),
             ElectionServer::new(etcd::election::Election::new(queue())),
-            ConfigServiceServer::new(config::Configuration::new(queue())),
-            EventServiceServer::new(events::Events::new(queue())),
-            InstanceServiceServer::new(instances::Instances::new(pipeline())),
-            KeyServiceServer::new(keys::Keys::new(pipeline())),
-            evaluation_v1::service_server::ServiceServer::new(evaluation.clone()),
-            evaluation_v2::service_server::ServiceServer::new(evaluation),
-            FlagSyncServiceServer::new(FlagSync::new(self.flags.source())),
         )
     }
 
@@ -122,22 +117,22 @@ impl DataPlane {
         HttpCallers::new(Arc::clone(&self.pipeline), grpc, Arc::clone(&self.logins))
     }
 
-    /// All HTTP paths of the client port. The responses of `apis` are compressed, those of `others` are not. `tasks` tracks WebSockets.
-    pub fn http(&self, grpc: Grpc, apis: Router, others: Router, tasks: &TaskTracker) -> Http {
-        let pipeline = || Arc::clone(&self.pipeline);
-        let sockets =
-            gateway::socket::Sockets::new(pipeline(), self.lock_queue.stop.clone(), tasks.clone());
-        let rest = rest::RestState { grpc: grpc.clone(), logins: Arc::clone(&self.logins) };
-        let callers = self.http_callers(grpc.clone());
-        let evaluations = Arc::new(flags::Evaluations::new(self.flags.clone(), callers.clone()));
-        let apis = gateway::router(grpc.clone(), sockets)
-            .merge(rest::router(&rest))
-            .merge(spring::router(spring::Spring::new(pipeline(), callers.clone())))
-            .merge(flags::router(Arc::clone(&evaluations), callers, grpc))
-            .merge(apis)
-            .layer(from_fn(gzip::compress_response));
-        let no_such_path = async || rest::answer::rejection(HttpError::NoSuchPath);
-        Http { router: others.merge(apis).fallback(no_such_path), evaluations: Some(evaluations) }
+    /// It has the dispatchers of watches, which the streams of features share.
+    pub fn lock_queue(&self) -> &LockQueue {
+        &self.lock_queue
+    }
+
+    /// All HTTP paths of the client port: the JSON gateway and `added`. `tasks` tracks WebSockets.
+    pub fn http(&self, grpc: Grpc, added: HttpPaths, tasks: &TaskTracker) -> Http {
+        let (pipeline, stop) = (Arc::clone(&self.pipeline), self.lock_queue.stop.clone());
+        let sockets = gateway::socket::Sockets::new(pipeline, stop, tasks.clone());
+        let apis = gateway::router(grpc, sockets).merge(added.apis);
+        let apis = apis.layer(from_fn(gzip::compress_response));
+
+        let no_such_path = async || plain_http::rejection(HttpError::NoSuchPath);
+        let router = added.others.merge(apis).fallback(no_such_path);
+        let router = added.wrappers.into_iter().fold(router, |router, wrap| wrap(router));
+        Http { router, shortcut: added.shortcut }
     }
 
     /// Ends the watch streams, which otherwise never end.

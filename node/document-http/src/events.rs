@@ -15,12 +15,9 @@
 //!
 //! For a client that asks for it, `difference` can replace the text of the document.
 
-use std::time::Duration;
-
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use http::{HeaderMap, HeaderValue};
 use meridian_proto::api::v1::{
     ConfigDifference, ConfigRollout, WatchConfigResponse, WatchDocumentsResponse,
 };
@@ -29,28 +26,8 @@ use serde_json::{Value, json};
 
 use crate::event_id::EventId;
 
-/// Proxies commonly close connections that are idle for a minute, some after 30 seconds.
-pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
 /// An empty comment, which clients ignore.
 pub const HEARTBEAT: Bytes = Bytes::from_static(b":\n\n");
-
-/// Asks for a shorter interval of heartbeats, in milliseconds. The response has the interval in use.
-pub const HEARTBEAT_HEADER: &str = "meridian-heartbeat-ms";
-/// Each heartbeat costs a packet for each stream.
-const HEARTBEAT_INTERVAL_MIN: Duration = Duration::from_secs(1);
-
-/// The interval of heartbeats that a request asks for, within the limits.
-pub fn requested_heartbeat(headers: &HeaderMap) -> Option<Duration> {
-    let ms = headers.get(HEARTBEAT_HEADER)?.to_str().ok()?.parse().ok()?;
-    Some(Duration::from_millis(ms).clamp(HEARTBEAT_INTERVAL_MIN, HEARTBEAT_INTERVAL))
-}
-
-/// Tells the client after how much silence it can give up its stream.
-pub fn confirm_heartbeat(headers: &mut HeaderMap, requested: Option<Duration>) {
-    if let Some(interval) = requested {
-        headers.insert(HEARTBEAT_HEADER, HeaderValue::from(interval.as_millis() as u64));
-    }
-}
 
 /// A document or the reason why there is none. `changed` is the JSON of the changed values with their origin. Fails if the document
 /// is no text.
@@ -218,19 +195,6 @@ mod tests {
         let (name, data) = parse(&of_several(&several).unwrap());
         assert_eq!((&*name, &data["content"]), ("document", &json!({"max": 3})));
         assert_eq!((&data["document"], &data["id"]), (&json!("limits"), &json!("42-00000007")));
-    }
-
-    #[test]
-    fn heartbeats_are_as_frequent_as_requested_within_limits() {
-        for (requested, confirmed) in
-            [("2000", Some("2000")), ("1", Some("1000")), ("99999", Some("15000")), ("soon", None)]
-        {
-            let (mut request, mut response) = (HeaderMap::new(), HeaderMap::new());
-            request.insert(HEARTBEAT_HEADER, HeaderValue::from_static(requested));
-            confirm_heartbeat(&mut response, requested_heartbeat(&request));
-            let found = response.get(HEARTBEAT_HEADER).map(|value| value.to_str().unwrap());
-            assert_eq!(found, confirmed, "{requested}");
-        }
     }
 
     #[test]

@@ -15,6 +15,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode, header};
 use meridian_domain::config::format::{Format, env_readers};
+use meridian_http::with_media_type;
 use sha2::{Digest as _, Sha256};
 
 use crate::media;
@@ -48,19 +49,6 @@ pub struct Document {
     pub masked: usize,
     /// The JSON pointers of binary secrets.
     pub binary: Vec<String>,
-}
-
-/// A response with a media type.
-pub fn with_media_type<B>(status: StatusCode, kind: &'static str, body: B) -> Response<B> {
-    let mut response = Response::new(body);
-    *response.status_mut() = status;
-    let headers = response.headers_mut();
-    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(kind));
-    // Documents have arbitrary content, so browsers must not interpret them as HTML.
-    let exact = HeaderValue::from_static("nosniff");
-    headers.insert(header::X_CONTENT_TYPE_OPTIONS, exact);
-    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
-    response
 }
 
 /// The tag of a document. It is a hash, because the newest revision does not change when a layer is removed.

@@ -6,7 +6,9 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use meridian_proto::api::v1::{ActivityEvent, ActivityInterval, ActivityKind, ClusterActivity};
+use meridian_store_proto::api::v1::{
+    ActivityEvent, ActivityInterval, ActivityKind, ClusterActivity,
+};
 use parking_lot::Mutex;
 
 /// The length of an interval, in milliseconds. Intervals begin at its multiples on all members.

@@ -4,11 +4,11 @@
 use std::sync::Arc;
 
 use futures::future::join_all;
-use meridian_domain::incident::halt::{self, CopyHalt, PastHalt, Scope};
-use meridian_domain::intent::Intent;
-use meridian_domain::name::TenantId;
-use meridian_domain::rejection::Rejection;
 use meridian_storage::store::Tenant;
+use meridian_store::halt::{self, CopyHalt, PastHalt, Scope};
+use meridian_store::intent::Intent;
+use meridian_store::name::TenantId;
+use meridian_store::rejection::Rejection;
 
 use crate::pipeline::Pipeline;
 use crate::status::RequestError;

@@ -17,8 +17,8 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use http::{HeaderMap, HeaderName, HeaderValue};
-use meridian_domain::view::ClusterView;
 use meridian_raft::log_limit::LogLimit;
+use meridian_store::view::ClusterView;
 
 use crate::pipeline::Pipeline;
 use crate::status::EtcdError;

@@ -6,8 +6,8 @@
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
 
-use meridian_domain::name::TenantId;
 use meridian_storage::audit::Trail;
+use meridian_store::name::TenantId;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 

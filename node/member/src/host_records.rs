@@ -6,14 +6,14 @@
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use meridian_domain::command::AdminCommand;
-use meridian_domain::host::{Host, HostState, Hosts};
-use meridian_domain::intent::Intent;
-use meridian_domain::level;
-use meridian_domain::name::TenantName;
-use meridian_domain::placement::{HostKind, follow_members, keep_vote_if_voters_changed};
-use meridian_domain::view::ClusterView as _;
 use meridian_raft::{Delay, Peer, Unavailable};
+use meridian_store::command::AdminCommand;
+use meridian_store::host::{Host, HostState, Hosts};
+use meridian_store::intent::Intent;
+use meridian_store::level;
+use meridian_store::name::TenantName;
+use meridian_store::placement::{HostKind, follow_members, keep_vote_if_voters_changed};
+use meridian_store::view::ClusterView as _;
 use tokio::time::Instant;
 
 use crate::jobs::Job;

@@ -12,12 +12,12 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use meridian_domain::command::AdminCommand;
-use meridian_domain::intent::Intent;
-use meridian_domain::name::TenantName;
-use meridian_domain::view::ClusterView as _;
 use meridian_raft::{MembershipError, Unavailable};
 use meridian_storage::audit_log::AuditLog;
+use meridian_store::command::AdminCommand;
+use meridian_store::intent::Intent;
+use meridian_store::name::TenantName;
+use meridian_store::view::ClusterView as _;
 use prost::Message as _;
 use tokio::time::{Instant, sleep, timeout_at};
 

@@ -8,8 +8,8 @@
 //!                                     +-- journal (audit records without a log entry)
 //! ```
 //!
-//! [`changes`], [`secrets`], [`logins`] and [`host_records`] each have a type that borrows the
-//! pipeline and adds the operations of a feature: `Secrets::new(&pipeline).read_secret(..)`.
+//! [`logins`] and [`host_records`] each have a type that borrows the pipeline and adds operations to it.
+//! Features do the same in their own crates, on which this one does not depend.
 //!
 //! Start reading at [`pipeline`]. Only [`status`] knows status codes. Settings are read once, in [`settings`], and passed.
 //!
@@ -31,22 +31,16 @@ pub mod stale;
 pub mod status;
 pub mod writability;
 
-pub mod changes;
 pub mod cluster_halt;
 pub mod host_records;
 pub mod journal_closing;
 pub mod logins;
 pub mod people;
-pub mod secrets;
 mod tasks;
 
 pub mod activity;
-pub mod audience;
-pub mod flag_usage;
 pub mod growth;
-pub mod instances;
 pub mod metering;
-pub mod request_counts;
 pub mod survey;
 
 pub mod directory;

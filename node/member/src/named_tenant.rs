@@ -7,7 +7,7 @@
 use std::cell::Cell;
 
 use http::{HeaderMap, HeaderValue};
-use meridian_domain::name::TenantName;
+use meridian_store::name::TenantName;
 
 use crate::context::TENANT_KEY;
 

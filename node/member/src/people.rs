@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use meridian_domain::intent::Intent;
-use meridian_domain::name::TenantName;
+use meridian_store::intent::Intent;
+use meridian_store::name::TenantName;
 
 use crate::jobs::Job;
 use crate::pipeline::Pipeline;

@@ -2,19 +2,15 @@
 
 use std::time::Duration;
 
-use meridian_domain::access::Principal;
-use meridian_domain::access::reach::GuardOptions;
-use meridian_domain::audit::record::{TEXT_BYTES_MAX, truncate};
-use meridian_domain::change::set::ChangeSet;
-use meridian_domain::config::name::ChangeId;
-use meridian_domain::hex::hex;
-use meridian_domain::limits::REASON_BYTES_MAX;
-use meridian_domain::name::TenantName;
-use meridian_domain::query::Call;
-use meridian_domain::stamp::RequestId;
-use meridian_domain::view::View;
 use meridian_raft::unavailable::Unavailable;
-use sha2::{Digest as _, Sha256};
+use meridian_store::access::Principal;
+use meridian_store::access::reach::GuardOptions;
+use meridian_store::audit::record::{TEXT_BYTES_MAX, truncate};
+use meridian_store::limits::REASON_BYTES_MAX;
+use meridian_store::name::TenantName;
+use meridian_store::query::Call;
+use meridian_store::stamp::RequestId;
+use meridian_store::view::View;
 use tokio::time::Instant;
 
 use crate::authn::{Requester, unix_ms};
@@ -75,16 +71,6 @@ impl RequestContext {
         Self { fixed_ms: Some(now_ms), ..self }
     }
 
-    /// Takes reason and ticket for the audit trail from a change, unless the metadata of the request has them.
-    #[must_use]
-    pub fn for_change(mut self, set: &ChangeSet) -> Self {
-        if self.ticket.is_empty() {
-            self.ticket.clone_from(&set.ticket);
-            truncate(&mut self.ticket, TEXT_BYTES_MAX);
-        }
-        self.with_reason(&set.reason)
-    }
-
     /// The context for a write that every attempt of the request must make anew: one of several writes, or one with random content
     /// that the response shows.
     #[must_use]
@@ -114,20 +100,6 @@ impl RequestContext {
             truncate(&mut self.reason, TEXT_BYTES_MAX);
         }
         self
-    }
-
-    /// Generates an id for a change without one. It is derived from the request id, so that a repeated request creates the
-    /// same change; without a request id it is random.
-    pub fn generated_change_id(&self) -> Result<ChangeId, RequestError> {
-        let name = match &self.request_id {
-            Some(id) => {
-                let mut digits = hex(Sha256::digest(id.as_bytes()));
-                digits.truncate(12);
-                format!("c-{digits}")
-            }
-            None => format!("c-{:012x}", rand::random::<u64>() >> 16),
-        };
-        Ok(ChangeId::new(&name)?)
     }
 
     /// Whether the deadline is the caller's, and not the request timeout of this member.

@@ -13,13 +13,12 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_domain::name::TenantId;
-use meridian_domain::revision::Revision;
-use meridian_domain::secret::SecretRejection;
-use meridian_keyring::error::{KeyringError, OpenError};
+use meridian_keyring::error::KeyringError;
 use meridian_keyring::slot::Slot;
 use meridian_keyring::tenant::{TenantCipher, TenantKeys};
 use meridian_keyring::{Key, Keyring};
+use meridian_store::name::TenantId;
+use meridian_store::revision::Revision;
 use parking_lot::Mutex;
 
 use crate::keyring::KeyringHandle;
@@ -45,13 +44,13 @@ struct OpenKeys {
 }
 
 impl TenantCiphers {
-    /// Opens the keys in a row.
+    /// Opens the keys in a row. The outer error is that of the keyring, and the inner one that of these keys.
     pub fn open(
         &self,
         keyring: &KeyringHandle,
         tenant: TenantId,
         row: &(Bytes, Revision),
-    ) -> Result<Arc<TenantCipher>, RequestError> {
+    ) -> Result<Result<Arc<TenantCipher>, KeyringError>, RequestError> {
         let change = *keyring.changes().borrow();
         let known = self.open.lock().get(&tenant).and_then(|open| {
             let is_current = (open.row, open.keyring) == (row.1, change);
@@ -60,14 +59,22 @@ impl TenantCiphers {
         if let Some(cipher) = known {
             // A locked keyring must not serve secrets, even if the keys of the tenant are known.
             keyring.with(|_| ())?;
-            return Ok(cipher);
+            return Ok(Ok(cipher));
         }
-        let keys = TenantKeys::decode(&row.0).map_err(|error| keys_rejection(&error))?;
-        let locks = self.locks.lock();
-        let known = locks.get(&tenant).map(Vec::as_slice).unwrap_or_default();
-        let cipher = keyring.with(|keyring| open_with_any(&keys, keyring, known))?;
-        drop(locks);
-        let cipher = Arc::new(cipher.map_err(|error| keys_rejection(&error))?);
+
+        let opened = match TenantKeys::decode(&row.0) {
+            Ok(keys) => {
+                let locks = self.locks.lock();
+                let known = locks.get(&tenant).map(Vec::as_slice).unwrap_or_default();
+                keyring.with(|keyring| open_with_any(&keys, keyring, known))?
+            }
+            Err(error) => Err(error),
+        };
+        let cipher = match opened {
+            Ok(cipher) => Arc::new(cipher),
+            Err(error) => return Ok(Err(error)),
+        };
+
         let mut open = self.open.lock();
         // An older view must not replace the keys of a newer one.
         let is_newer = open.get(&tenant).is_none_or(|open| open.row <= row.1);
@@ -75,7 +82,7 @@ impl TenantCiphers {
             let cipher = Arc::clone(&cipher);
             open.insert(tenant, OpenKeys { row: row.1, keyring: change, cipher });
         }
-        Ok(cipher)
+        Ok(Ok(cipher))
     }
 
     /// Remembers a key with which a tenant locked its secrets, and forgets others.
@@ -129,27 +136,6 @@ fn open_with_any(
     opened
 }
 
-/// The error for keys of a tenant that cannot be used.
-pub fn keys_rejection(error: &KeyringError) -> RequestError {
-    let unreadable = |why: String| SecretRejection::Unreadable {
-        name: "keys of the tenant".into(),
-        why: why.into(),
-    };
-    let rejection = match error {
-        KeyringError::TenantLocked | KeyringError::NoSlotOfKey { .. } => {
-            SecretRejection::TenantLocked
-        }
-        // Keys of another cluster look like damaged keys, or like keys whose root key is missing.
-        KeyringError::Key(OpenError::Altered | OpenError::UnknownKey(_)) => unreadable(format!(
-            "{error}. First check the root key with `meridian keys status`, and try another \
-             member. Only as a last resort for a tenant that was moved from another cluster: \
-             `meridian secret key destroy` gives up all its secrets, and each must be stored again"
-        )),
-        other => unreadable(other.to_string()),
-    };
-    rejection.into()
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
@@ -158,18 +144,6 @@ mod tests {
 
     use super::*;
     use crate::directory::{Directory, Ids};
-
-    #[test]
-    fn the_destruction_of_unreadable_keys_is_only_the_last_resort() {
-        let message = |error| keys_rejection(&KeyringError::Key(error)).to_string();
-        let foreign = message(OpenError::Altered);
-        let (safe, destructive) = foreign.split_once("Only as a last resort").unwrap();
-        assert!(safe.contains("keys status") && !safe.contains("destroy"), "{foreign}");
-        assert!(destructive.contains("moved from another cluster"), "{foreign}");
-
-        let damaged = message(OpenError::Truncated);
-        assert!(damaged.contains("backup") && !damaged.contains("destroy"), "{damaged}");
-    }
 
     #[test]
     fn a_tenant_needs_its_old_key_until_the_new_lock_is_applied() {
@@ -190,7 +164,7 @@ mod tests {
         let (ciphers, tenant) = (TenantCiphers::default(), TenantId(1));
         let opens = |keys: &TenantKeys, revision| {
             let row = (Bytes::from(keys.encode()), revision);
-            ciphers.open(&handle, tenant, &row).is_ok()
+            ciphers.open(&handle, tenant, &row).unwrap().is_ok()
         };
         assert!(!opens(&old, 1));
         ciphers.unlock(tenant, key(1));

@@ -7,12 +7,12 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Bound::Unbounded;
 
-use meridian_domain::key::Space;
-use meridian_domain::limits::PUT_OVERHEAD_BYTES;
-use meridian_domain::name::{TenantId, TenantName};
 use meridian_storage::mvcc::Keyspace;
 use meridian_storage::mvcc::tree::Filter;
 use meridian_storage::store::{Store, Tenant};
+use meridian_store::key::Space;
+use meridian_store::limits::PUT_OVERHEAD_BYTES;
+use meridian_store::name::{TenantId, TenantName};
 
 use crate::admission::quota::{TenantSpace, exceeded_share, reserve};
 use crate::admission::refusals::Refusals;

@@ -20,9 +20,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use http::StatusCode;
-use meridian_domain::rejection::Rejection;
 use meridian_raft::unavailable::Unavailable;
 use meridian_storage::fault::Fault;
+use meridian_store::rejection::Rejection;
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::{Code, Status};
 
@@ -261,7 +261,7 @@ pub enum EtcdError {
     },
     /// Break-glass shares that are malformed, too few, or of different sets.
     #[error("meridian: {0}")]
-    InvalidShares(meridian_domain::access::shares::InvalidShares),
+    InvalidShares(meridian_store::access::shares::InvalidShares),
     /// The reason for break-glass access is missing or too long.
     #[error("meridian: break-glass access needs a reason of 1 to 1024 bytes")]
     ReasonMissing,

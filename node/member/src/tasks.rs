@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use meridian_domain::access::verb::Verb;
-use meridian_domain::answer::Answer;
-use meridian_domain::audit::record::AuditAction;
-use meridian_domain::command::Applied;
-use meridian_domain::host::HostState;
-use meridian_domain::intent::Intent;
-use meridian_domain::query::Read;
-use meridian_domain::rejection::Rejection;
 use meridian_raft::Replica;
 use meridian_storage::store::Store;
+use meridian_store::access::verb::Verb;
+use meridian_store::answer::Answer;
+use meridian_store::audit::record::AuditAction;
+use meridian_store::command::Applied;
+use meridian_store::host::HostState;
+use meridian_store::intent::Intent;
+use meridian_store::query::Read;
+use meridian_store::rejection::Rejection;
 use meridian_tasks::jobs::{Job, Jobs};
 use meridian_tasks::{Context, LocalMember};
 

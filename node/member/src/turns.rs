@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use meridian_domain::limits::TENANTS_MAX;
-use meridian_domain::name::TenantId;
+use meridian_store::limits::TENANTS_MAX;
+use meridian_store::name::TenantId;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 

@@ -18,10 +18,10 @@
 
 use std::time::Duration;
 
-use meridian_domain::command::AlarmKind;
-use meridian_domain::view::ClusterView as _;
-use meridian_proto::api::v1::WriteProblem;
 use meridian_raft::{Cause, Obstacle, Stall, Status, Unavailable};
+use meridian_store::command::AlarmKind;
+use meridian_store::view::ClusterView as _;
+use meridian_store_proto::api::v1::WriteProblem;
 
 use crate::pipeline::Pipeline;
 use crate::shortage::Limit;

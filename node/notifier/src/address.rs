@@ -38,7 +38,7 @@ impl Address {
             .map_err(|_| Failure::Setting(format!("{self}: not a host name for TLS")))
     }
 
-    pub(crate) fn unreachable(&self, error: &dyn std::fmt::Display) -> Failure {
+    pub fn unreachable(&self, error: &dyn std::fmt::Display) -> Failure {
         Failure::Unreachable { address: self.to_string(), what: error.to_string() }
     }
 }

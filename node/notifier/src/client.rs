@@ -10,7 +10,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use bytes::{Bytes, BytesMut};
 use chrono::DateTime;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
-use meridian_domain::text::first_chars;
+use meridian_core::text::first_chars;
 use meridian_outbound::Outbound;
 use parking_lot::Mutex;
 use rustls::RootCertStore;

@@ -1,12 +1,11 @@
-//! Services outside of the cluster: requests to Prometheus, webhooks and services that notify people, and what these report.
+//! Services outside of the cluster: where they are, and requests to them.
 //!
 //! ```text
 //!   settings     [[endpoints]]: where requests may go. A document names an endpoint, and never contains a URL
+//!   targets      the systems whose credentials may be rotated
 //!   client       one request over HTTP, without redirects, with limits for time and size
 //!   prometheus   the result of an instant query, and when it is no answer
 //!   webhook      signed requests (Standard Webhooks)
-//!   receiver     notifications in the formats of PagerDuty, Slack and others
-//!   inbound      acknowledgements that were made at these services
 //! ```
 //!
 //! Only operators of the members decide where requests go. Otherwise a tenant could reach hosts that only the cluster can
@@ -16,20 +15,15 @@
 
 pub mod address;
 pub mod client;
-pub mod inbound;
 pub mod prometheus;
-pub mod receiver;
 pub mod secret_file;
 pub mod settings;
+pub mod targets;
 pub mod tls;
 pub mod url;
 pub mod webhook;
 
 mod failure;
-mod smtp;
-
-#[cfg(test)]
-mod tests;
 
 pub use self::client::Client;
 pub use self::failure::Failure;

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use http::{HeaderMap, HeaderName, HeaderValue, header};
-use meridian_domain::name::TenantName;
+use meridian_core::name::TenantName;
 use serde::{Deserialize, Serialize};
 
 use crate::address::Address;

@@ -106,7 +106,7 @@ fn standard(line: &str) -> Option<Key> {
 }
 
 /// What is wrong with the keys of an endpoint, if libraries of Standard Webhooks cannot use them.
-pub(crate) fn unusual_key(endpoint: &Endpoint) -> Option<String> {
+pub fn unusual_key(endpoint: &Endpoint) -> Option<String> {
     let text = secret_file::read_text(&endpoint.secret_file).ok()?;
     let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
     lines.any(|line| standard(line).is_none()).then(|| {

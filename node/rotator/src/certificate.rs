@@ -5,6 +5,7 @@
 
 use meridian_domain::rotation::Cause;
 use meridian_notifier::secret_file;
+use meridian_notifier::targets::CertificateAuthority;
 use meridian_runtime::clock::unix_s;
 use rcgen::{
     CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
@@ -17,7 +18,6 @@ use x509_parser::certificate::X509Certificate;
 use x509_parser::prelude::FromDer as _;
 use zeroize::Zeroizing;
 
-use crate::settings::CertificateAuthority;
 use crate::{Failure, Prepared};
 
 /// Clocks of clients may be behind by this many seconds.

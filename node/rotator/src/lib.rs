@@ -13,8 +13,6 @@
 //!
 //! Deliberately absent: the state of rotations, the storage of values, and retries.
 
-pub mod settings;
-
 mod failure;
 mod form;
 mod random;
@@ -26,12 +24,12 @@ mod webhook;
 use std::time::{Duration, SystemTime};
 
 use meridian_domain::rotation::{Cause, Rotator as Policy};
+use meridian_notifier::targets::{Kind, Target};
 use zeroize::Zeroizing;
 
 use self::certificate::Certificate;
 pub use self::failure::Failure;
 use self::postgresql::PostgreSql;
-use self::settings::{Kind, Target};
 use self::webhook::Webhook;
 
 /// The time limit of a call. A leader that dies during a call delays the rotation by this time at most.

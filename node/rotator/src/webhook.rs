@@ -28,13 +28,13 @@ use hmac::{Hmac, Mac as _};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use meridian_domain::hex::hex;
 use meridian_domain::rotation::Cause;
+use meridian_notifier::targets::Webhook as Settings;
 use meridian_notifier::url::Url;
 use meridian_notifier::{Client, secret_file};
 use meridian_runtime::clock::unix_time;
 use serde_json::json;
 use sha2::Sha256;
 
-use crate::settings::Webhook as Settings;
 use crate::{CALL_TIMEOUT, Call, Failure, Prepared, random};
 
 pub struct Webhook {

@@ -12,13 +12,13 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
 use meridian_domain::rotation::{Cause, Rotator as Policy};
-use meridian_rotator::settings::{Kind, PostgreSql, Target, ValueFormat, Webhook};
+use meridian_notifier::targets::{Kind, PostgreSql, Target, ValueFormat, Webhook};
 use meridian_rotator::{Accounts, Call, Rotator};
+use test_support::postgres::{self, Server};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
 use self::pooler::Pooler;
-use test_support::postgres::{self, Server};
 
 fn call(fence: u64) -> Call {
     let (tenant, secret) = ("shop".into(), "orders/db".into());

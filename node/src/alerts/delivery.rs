@@ -9,6 +9,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use meridian_documents::secrets::Secrets;
 use meridian_domain::alert::documents::credential::Credential;
 use meridian_domain::alert::step::complete;
 use meridian_domain::alert::{Attempt, Documents, Id, Notification, Tables, queue};
@@ -18,16 +19,15 @@ use meridian_domain::secret::{Label, Selector};
 use meridian_keyring::tenant::SecretBytes;
 use meridian_member::authn::unix_ms;
 use meridian_member::jobs::Job;
-use meridian_member::secrets::Secrets;
 use meridian_notifier::Endpoint;
-use meridian_notifier::receiver::Sending;
 use meridian_notifier::settings::{Kind, find};
+use meridian_receivers::receiver::Sending;
+use meridian_server::leader;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use tokio_util::task::JoinMap;
 
 use super::{CALL_TIMEOUT, Shared, advertised_host, console_page, metrics};
-use crate::leader;
 
 const JOB: Job = Job::new(
     "notifications",

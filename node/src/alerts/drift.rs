@@ -10,7 +10,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use meridian_data_plane::service::instances::collect::{self, PAGE_MAX};
+use meridian_delivery::service::instances::collect::{self, PAGE_MAX};
 use meridian_domain::alert::alert::{ActiveCondition, Alert};
 use meridian_domain::alert::{FiringAlerts, Id, Scope};
 use meridian_domain::drift::DocumentState;

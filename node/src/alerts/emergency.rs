@@ -25,9 +25,9 @@ use meridian_domain::view::ClusterView as _;
 use meridian_member::authn::unix_ms;
 use meridian_member::jobs::Job;
 use meridian_notifier::Endpoint;
-use meridian_notifier::receiver::Sending;
 use meridian_notifier::settings::Kind;
 use meridian_raft::tick::sleep_about;
+use meridian_receivers::receiver::Sending;
 use tokio::time::Instant;
 
 use super::{Shared, advertised_host, console_page};

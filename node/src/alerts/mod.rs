@@ -11,8 +11,10 @@
 //! knows is stored before it has an effect. A new leader therefore continues within a second: notifications that were not
 //! confirmed are sent again with the same id. Only what a full store does not accept is lost with the leader.
 //!
-//! In a muted cluster nothing is sent ([`crate::leader`]), because the original may still report the same alerts.
+//! In a muted cluster nothing is sent ([`meridian_server::leader`]), because the original may still report the same alerts.
 
+mod acknowledgements;
+mod alertmanager;
 mod budget;
 mod changes;
 mod control;
@@ -23,6 +25,7 @@ mod evaluation;
 mod metrics;
 mod ownership;
 mod pending;
+mod service;
 mod service_level;
 mod signal;
 mod tenant;
@@ -40,7 +43,12 @@ use meridian_member::pipeline::Pipeline;
 use meridian_member::settings::Settings;
 use meridian_notifier::Client;
 use meridian_notifier::url::Url;
+use meridian_proto::api::v1::alert_service_server::AlertServiceServer;
 use meridian_runtime::task;
+use meridian_server::add_service;
+use meridian_server::feature::Setup;
+use meridian_server::leader::{self, LeaderWork};
+use meridian_server::service::cluster::LocalStatus;
 use meridian_storage::store::Tenant;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
@@ -49,8 +57,6 @@ use tokio_util::task::{AbortOnDropHandle, JoinMap};
 use self::delivery::Pace;
 use self::signal::Signals;
 use self::tenant::TenantAlerts;
-use crate::leader::{self, LeaderWork};
-use crate::service::cluster::LocalStatus;
 
 /// Interval of the checks of all tenants.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -59,6 +65,17 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(15);
 /// The maximum number of queries and deliveries of the cluster at the same time. Many tenants with slow services do not reach
 /// it.
 const CALLS_MAX: usize = 512;
+
+pub fn install(member: &mut Setup) {
+    add_service!(member, AlertServiceServer::new(service::Alerts::new(member.pipeline())));
+    member.spawn(run(member.pipeline(), Arc::clone(&member.status)));
+
+    let pipeline = member.pipeline();
+    member.add_http(|callers, paths| {
+        let receiver = alertmanager::Receiver::new(Arc::clone(&pipeline), callers.clone());
+        paths.add_api(alertmanager::router(receiver).merge(acknowledgements::router(pipeline)));
+    });
+}
 
 /// What the tasks of all tenants share.
 struct Shared {

@@ -37,13 +37,13 @@ use meridian_member::pipeline::Pipeline;
 use meridian_member::shortage::{Limit, STORE_PERCENT, Shortage, TENANT_PERCENT};
 use meridian_member::writability::{self, Problem};
 use meridian_proto::api::v1::{ClusterOverviewRequest, MemberOverview};
+use meridian_server::background::growth;
+use meridian_server::service::cluster::LocalStatus;
+use meridian_server::service::overview;
 use prometheus::proto::MetricFamily;
 
 use super::evaluation::UNANSWERED;
 use super::{Shared, budget, control, drift, ownership, pending, service_level};
-use crate::background::growth;
-use crate::service::cluster::LocalStatus;
-use crate::service::overview;
 
 /// A new leader first waits, because members and instances need time to connect to it.
 const START_DELAY: Duration = Duration::from_secs(20);

@@ -30,12 +30,12 @@ use meridian_member::pipeline::Pipeline;
 use meridian_member::status::RequestError;
 use meridian_raft::Unavailable;
 use meridian_runtime::task;
+use meridian_server::leader::{self, LeaderWork};
 use meridian_storage::store::Tenant;
 use tokio::time::Instant;
 
 use super::Collector;
 use super::members::ASK_MEMBER_STATE;
-use crate::leader::{self, LeaderWork};
 
 const JOB: Job = Job::new(
     "compliance",

@@ -16,10 +16,12 @@
 pub mod evaluation;
 pub mod members;
 mod outside;
+mod service;
 mod trail;
 pub mod turns;
 mod versions;
 
+use std::future::ready;
 use std::sync::Arc;
 
 use meridian_domain::compliance::facts::Facts;
@@ -29,11 +31,26 @@ use meridian_domain::view::View as _;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::status::RequestError;
 use meridian_member::threads::at_low_priority;
+use meridian_proto::api::v1::compliance_service_server::ComplianceServiceServer;
 use meridian_runtime::task;
+use meridian_server::add_service;
+use meridian_server::audit::trees::earlier_tree;
+use meridian_server::backup::Backups;
+use meridian_server::feature::Setup;
 use meridian_storage::store::Tenant;
 
-use crate::audit::trees::earlier_tree;
-use crate::backup::Backups;
+pub fn install(member: &mut Setup) {
+    let collector = Collector { pipeline: member.pipeline(), backups: Arc::clone(&member.backups) };
+    add_service!(member, ComplianceServiceServer::new(service::Compliance::new(collector.clone())));
+    member.spawn(evaluation::run(collector.clone()));
+
+    let own = collector.clone();
+    member.add_member_method(members::ASK_MEMBER_STATE, move |_, _| ready(Ok(own.member_state())));
+    member.add_member_method(evaluation::ASK_CONTROLS, move |body, _| {
+        let collector = collector.clone();
+        async move { collector.answer(&body).await }
+    });
+}
 
 /// What the collection of facts needs.
 #[derive(Clone)]

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use meridian_documents::secrets::Secrets;
+use meridian_documents::secrets::keys::stored_tenant_keys;
 use meridian_domain::access::{Principal, document};
 use meridian_domain::alert::alert::{Alert, Source};
 use meridian_domain::alert::documents::{CLUSTER_APPLICATION, Documents};
@@ -16,8 +18,7 @@ use meridian_domain::compliance::facts::{
 };
 use meridian_domain::incident::request::ListIncidents;
 use meridian_domain::name::TenantId;
-use meridian_domain::query::Call;
-use meridian_domain::query::Read as _;
+use meridian_domain::query::{Call, Read as _};
 use meridian_domain::rejection::Rejection;
 use meridian_domain::rotation::rows::read_all;
 use meridian_domain::subject::Erased;
@@ -31,15 +32,13 @@ use meridian_member::authn::unix_ms;
 use meridian_member::host::Host;
 use meridian_member::logins::Logins;
 use meridian_member::pipeline::Pipeline;
-use meridian_member::secrets::Secrets;
-use meridian_member::secrets::keys::stored_tenant_keys;
 use meridian_member::settings::audit::Kind;
 use meridian_member::status::RequestError;
 use meridian_proto::record::audit::decode;
+use meridian_server::background::encryption::shared_keyring;
 use meridian_storage::store::Tenant;
 
 use super::Collector;
-use crate::background::encryption::shared_keyring;
 
 /// How long a receiver may lack a record, in milliseconds.
 const SINK_LAG_MS: u64 = 5 * 60 * 1_000;
@@ -99,7 +98,7 @@ pub(super) fn add(
         .audit
         .keep_bodies()
         .map(|kept| u32::try_from(kept.as_secs() / 86_400).unwrap_or(u32::MAX));
-    outside.lost_journals = crate::audit::journals::lost(pipeline).len();
+    outside.lost_journals = meridian_server::audit::journals::lost(pipeline).len();
     Ok(())
 }
 

@@ -25,11 +25,10 @@ use meridian_member::status::RequestError;
 use meridian_member::threads::at_low_priority;
 use meridian_proto::peer;
 use meridian_raft::Unavailable;
+use meridian_server::leader;
 use prost::Message as _;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
-
-use crate::leader;
 
 const JOB: Job = Job::new(
     "costs",

@@ -8,16 +8,23 @@
 //! Everything that the leader knows is in rows ([`meridian_domain::cost`]), so a new leader continues.
 
 mod collect;
+mod names;
+mod service;
 
 use std::collections::BTreeMap;
+use std::future::ready;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use meridian_domain::cost::BudgetState;
 use meridian_domain::name::TenantId;
+use meridian_member::metering::ASK_TENANT_USAGE;
 use meridian_member::pipeline::Pipeline;
+use meridian_proto::api::v1::cost_service_server::CostServiceServer;
 use meridian_raft::tick::{TICK, next_tick};
 use meridian_runtime::task;
+use meridian_server::add_service;
+use meridian_server::feature::Setup;
 
 pub use self::collect::{ASK_STORE, Collector};
 
@@ -30,6 +37,23 @@ const IDLE_INTERVAL: Duration = TICK;
 const SAVE_SHARE: u32 = 50;
 /// How often the open watches are counted.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
+
+pub fn install(member: &mut Setup) {
+    add_service!(member, CostServiceServer::new(service::Costs::new(member.pipeline())));
+    member.hooks.tenants.push(Arc::new(names::Names { pipeline: member.pipeline() }));
+
+    let metering = Arc::clone(&member.pipeline.metering);
+    metering.open(&member.pipeline.settings.data_dir());
+    member.spawn(keep(member.pipeline()));
+    member.add_member_method(ASK_TENANT_USAGE, move |body, _| ready(metering.answer(body)));
+
+    let collector = Arc::new(Collector::new(member.pipeline()));
+    member.spawn(Arc::clone(&collector).run());
+    member.add_member_method(ASK_STORE, move |_, _| {
+        let collector = Arc::clone(&collector);
+        async move { collector.answer().await }
+    });
+}
 
 /// Saves the usage of this member until the task is aborted.
 pub async fn keep(pipeline: Arc<Pipeline>) {

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use futures::future::{pending, select_all};
 use meridian_raft::join::{self, PeerAnswer};
+use meridian_server::run::Failure;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::dev::control::{Answer, Request};
 use crate::dev::member::Member;
 use crate::dev::network::{Network, REGIONS, Region};
 use crate::dev::ports::PlannedMember;
-use crate::run::Failure;
 
 /// How long a request waits for an election, or for a member that starts.
 const WAIT_MAX: Duration = Duration::from_secs(20);

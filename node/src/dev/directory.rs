@@ -11,10 +11,10 @@ use std::process::{Command, Stdio};
 
 use meridian_keyring::slot::file as key_file;
 use meridian_member::directory::has_identity;
+use meridian_server::run::{self, Failure};
 use zeroize::Zeroizing;
 
 use crate::dev::ports::PlannedMember;
-use crate::run::{self, Failure};
 
 /// A temporary one is removed when this is dropped.
 pub struct Directory {

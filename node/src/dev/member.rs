@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use clap::ArgMatches;
 use meridian_runtime::task;
+use meridian_server::run::{END_WITH_PARENT, Failure, READY_LINE};
 use parking_lot::Mutex;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::{AsyncBufReadExt, BufReader};
@@ -16,7 +17,6 @@ use tokio::sync::watch;
 
 use crate::dev::network::{Network, Relay};
 use crate::dev::ports::PlannedMember;
-use crate::run::{END_WITH_PARENT, Failure, READY_LINE};
 
 /// Time for a member to stop, before it is killed.
 const STOP_WITHIN: Duration = Duration::from_secs(15);

@@ -36,6 +36,7 @@ use std::time::Duration;
 use clap::ArgMatches;
 use futures::future::pending;
 use meridian_member::settings::etcd::arguments::normalize_server;
+use meridian_server::run::{self, Failure};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::Notify;
 use tokio::time::timeout;
@@ -48,7 +49,6 @@ use self::directory::Directory;
 pub use self::member::end_with_parent;
 use self::ports::PlannedMember;
 use self::show::Banner;
-use crate::run::{self, Failure};
 
 /// Time limit for the start of all members.
 const READY_WITHIN: Duration = Duration::from_mins(1);
@@ -142,7 +142,7 @@ fn run_single(
         let members = vec![(&member, std::process::id())];
         Banner { members, leader: None, has_console, steps }.print();
     };
-    run::until_stopped(loaded, |_| {
+    run::until_stopped(loaded, crate::features(Arc::default()), |_| {
         if arguments.has_demo {
             start_demo(demo, run_demo, print_banner);
         } else {

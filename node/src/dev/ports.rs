@@ -4,9 +4,9 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 
 use meridian_member::settings::mode::DEV_CLUSTER_TOKEN;
+use meridian_server::run::Failure;
 
 use crate::dev::network::{REGIONS, Region};
-use crate::run::Failure;
 
 /// With this client port, the members use the ports of etcd's local example cluster.
 pub const DEFAULT_PORT: u16 = 2379;

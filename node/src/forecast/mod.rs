@@ -7,6 +7,8 @@
 //!
 //! [`meridian_domain::forecast`] decides about each value. If the metric cannot be read, the last plan continues to its end.
 
+mod service;
+
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,10 +30,12 @@ use meridian_member::threads::block_in_place;
 use meridian_notifier::prometheus::{NoAnswer, range};
 use meridian_notifier::settings::find_prometheus;
 use meridian_notifier::{Client, Endpoint};
+use meridian_proto::api::v1::forecast_service_server::ForecastServiceServer;
+use meridian_server::add_service;
+use meridian_server::feature::Setup;
+use meridian_server::leader::{self, LeaderWork};
 use tokio::sync::Semaphore;
 use tokio_util::task::JoinMap;
-
-use crate::leader::{self, LeaderWork};
 
 const JOB: Job = Job::new(
     "forecasts",
@@ -56,6 +60,11 @@ const READS_MAX: usize = 64;
 const TENANT_READS_MAX: usize = 16;
 /// Days in addition to the history of the document, whose forecasts are compared with the values.
 const COMPARED_DAYS: u64 = 28;
+
+pub fn install(member: &mut Setup) {
+    add_service!(member, ForecastServiceServer::new(service::Forecasts::new(member.pipeline())));
+    member.spawn(run(member.pipeline()));
+}
 
 /// Runs until the task is aborted.
 pub async fn run(pipeline: Arc<Pipeline>) {

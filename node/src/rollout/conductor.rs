@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use meridian_domain::config::name::ChangeId;
-use meridian_domain::incident::IncidentRejection;
+use meridian_domain::halt::HaltRejection;
 use meridian_domain::intent::Intent;
 use meridian_domain::name::TenantName;
 use meridian_domain::rejection::Rejection;
@@ -20,7 +20,7 @@ use meridian_member::status::RequestError;
 use tokio::time::Instant;
 
 use super::analysis::{Analyses, measurable_ms};
-use crate::service::rollout::reports;
+use crate::rollout::service::reports;
 
 const JOB: Job = Job::new(
     "rollouts",
@@ -143,7 +143,7 @@ impl Conductor {
         let (status, stage) = (next.status.clone(), next.stage);
         let written = match self.write(stored.revision, next.clone()).await {
             Err(RequestError::Rejection(rejection))
-                if matches!(rejection.feature(), Some(IncidentRejection::Halted { .. })) =>
+                if matches!(rejection.feature(), Some(HaltRejection::Halted { .. })) =>
             {
                 // It continues after the halt.
                 return Ok(true);

@@ -5,11 +5,12 @@
 //! ```
 //!
 //! [`meridian_domain::rollout`] decides about each step. What this member knows from its observations is lost with
-//! the leadership ([`crate::leader`]).
+//! the leadership ([`meridian_server::leader`]).
 
 mod analysis;
 mod conductor;
 mod metrics;
+pub mod service;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,18 +21,21 @@ use meridian_domain::name::TenantName;
 use meridian_domain::rollout::Status;
 use meridian_domain::rollout::request::ActiveRollouts;
 use meridian_member::pipeline::Pipeline;
+use meridian_proto::api::v1::rollout_service_server::RolloutServiceServer;
+use meridian_server::add_service;
+use meridian_server::feature::Setup;
+use meridian_server::leader::{self, IdleTenants, LeaderWork};
 use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
-use tokio_util::task::{JoinMap, TaskTracker};
+use tokio_util::task::JoinMap;
 
 use self::conductor::Conductor;
-use crate::leader::{self, IdleTenants, LeaderWork};
 
 /// Interval of the checks of all tenants for new rollouts.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Starts the task that advances rollouts. It ends when `stop` is cancelled.
-pub fn start(pipeline: &Arc<Pipeline>, stop: &CancellationToken, tasks: &TaskTracker) {
+pub fn install(member: &mut Setup) {
+    add_service!(member, RolloutServiceServer::new(service::Rollouts::new(member.pipeline())));
+
     metrics::report(0, 0);
     let begin = |pipeline: &Arc<Pipeline>| Conductors {
         pipeline: Arc::clone(pipeline),
@@ -39,8 +43,7 @@ pub fn start(pipeline: &Arc<Pipeline>, stop: &CancellationToken, tasks: &TaskTra
         running: JoinMap::new(),
         idle: IdleTenants::default(),
     };
-    let task = pipeline.jobs.supervised(leader::work(Arc::clone(pipeline), begin).boxed());
-    tasks.spawn(stop.clone().run_until_cancelled_owned(task));
+    member.spawn(leader::work(member.pipeline(), begin));
 }
 
 /// The tasks of a leader, by tenant and change.

@@ -1,5 +1,6 @@
 //! Opens the values that rotations need.
 
+use meridian_documents::secrets::Secrets;
 use meridian_domain::config::name::Application;
 use meridian_domain::name::TenantName;
 use meridian_domain::rotation::Cause;
@@ -9,7 +10,6 @@ use meridian_domain::secret::resolve::AppliedSecret;
 use meridian_domain::secret::{Label, SecretName, SecretRejection, Selector, rows};
 use meridian_keyring::tenant::SecretBytes;
 use meridian_member::pipeline::{Consistency, Pipeline};
-use meridian_member::secrets::Secrets;
 use meridian_member::status::RequestError;
 use meridian_rotator::Failure;
 

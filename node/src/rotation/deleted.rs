@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use meridian_documents::secrets::Secrets;
 use meridian_domain::intent::Intent;
 use meridian_domain::name::TenantName;
 use meridian_domain::secret::destroyed_keys::{PurgeKeys, ReadDestroyedKeys};
@@ -11,7 +12,6 @@ use meridian_member::authn::unix_ms;
 use meridian_member::jobs::Job;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::request::RequestContext;
-use meridian_member::secrets::Secrets;
 use meridian_member::status::RequestError;
 
 const JOB: Job = Job::new(

@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use meridian_data_plane::service::instances::collect::{self, Instance, PAGE_MAX};
+use meridian_delivery::service::instances::collect::{self, Instance, PAGE_MAX};
 use meridian_domain::drift::instances::{ComparedDocument, InstanceStates};
 use meridian_domain::drift::report::EXITED_PLACE;
 use meridian_domain::drift::{DocumentState, ReportedDocument};

@@ -7,11 +7,12 @@
 //! ```
 //!
 //! [`meridian_domain::rotation`] decides about each step and [`meridian_rotator`] makes the calls. What this member knows
-//! from its calls is lost with the leadership ([`crate::leader`]). While automation is halted, no rotation begins; one whose target
+//! from its calls is lost with the leadership ([`meridian_server::leader`]). While automation is halted, no rotation begins; one whose target
 //! may accept the new credential already is finished.
 
 pub mod policy;
 pub mod replacement;
+mod service;
 
 mod account;
 mod current;
@@ -34,11 +35,14 @@ use meridian_domain::secret::SecretName;
 use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::status::RequestError;
+use meridian_proto::api::v1::rotation_service_server::RotationServiceServer;
+use meridian_server::add_service;
+use meridian_server::feature::Setup;
+use meridian_server::leader::{self, LeaderWork};
 use tokio_util::task::JoinMap;
 
 use self::restored::TargetCheck;
 use self::run::Run;
-use crate::leader::{self, LeaderWork};
 
 /// Interval of the checks of all tenants.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -46,6 +50,11 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const RUNNING_MAX: usize = 64;
 /// The maximum number of rotations of one tenant that run at the same time: its slow targets must not delay the other tenants.
 const RUNNING_PER_TENANT_MAX: usize = 8;
+
+pub fn install(member: &mut Setup) {
+    add_service!(member, RotationServiceServer::new(service::Rotations::new(member.pipeline())));
+    member.spawn(rotate(member.pipeline()));
+}
 
 /// What a task does.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

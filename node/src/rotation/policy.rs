@@ -3,13 +3,13 @@
 //! Every run checks again. So a value that this member cannot open now, or a target that does not
 //! answer, is no reason to reject.
 
+use meridian_documents::secrets::revoked::deadline_for_target;
 use meridian_domain::name::TenantName;
 use meridian_domain::rotation::{Cause, Policy, RotationRejection, rows};
 use meridian_domain::secret::SecretName;
 use meridian_keyring::tenant::SecretBytes;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::request::RequestContext;
-use meridian_member::secrets::revoked::deadline_for_target;
 use meridian_member::status::RequestError;
 use meridian_rotator::{Call, Change, Failure, Rotator};
 use tokio::time::timeout_at;

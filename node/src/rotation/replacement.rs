@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use meridian_documents::secrets::Secrets;
+use meridian_documents::secrets::revoked::{deadline_for_target, has_moved};
 use meridian_domain::access::Action;
 use meridian_domain::answer::Answer;
 use meridian_domain::intent::Intent;
@@ -14,8 +16,6 @@ use meridian_domain::secret::write::{SecretOperation, SecretWrite, required_to_s
 use meridian_keyring::tenant::SecretBytes;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::request::RequestContext;
-use meridian_member::secrets::Secrets;
-use meridian_member::secrets::revoked::{deadline_for_target, has_moved};
 use meridian_member::status::RequestError;
 use meridian_rotator::Rotator;
 use tokio::time::Instant;

@@ -13,9 +13,9 @@ use meridian_domain::name::TenantName;
 use meridian_domain::rotation::{ListRotations, Step, StoredRotation};
 use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
+use meridian_server::leader::{self, LeaderWork};
 
 use super::run::Run;
-use crate::leader::{self, LeaderWork};
 
 const INTERVAL: Duration = Duration::from_secs(15);
 

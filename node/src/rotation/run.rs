@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use meridian_documents::secrets::revoked::describe_call;
+use meridian_documents::secrets::{Secrets, is_other_keys};
 use meridian_domain::intent::Intent;
 use meridian_domain::level;
 use meridian_domain::name::TenantName;
@@ -18,8 +20,6 @@ use meridian_member::authn::unix_ms;
 use meridian_member::jobs::Job;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::request::RequestContext;
-use meridian_member::secrets::revoked::describe_call;
-use meridian_member::secrets::{Secrets, is_other_keys};
 use meridian_member::status::RequestError;
 use meridian_rotator::{Call, Change, Failure, Rotator};
 

@@ -15,13 +15,17 @@ mod counters;
 pub mod figures;
 pub mod preview;
 mod queries;
+mod service;
 
 use std::collections::{HashMap, HashSet};
+use std::future::ready;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use meridian_data_plane::members::ask_members;
+use meridian_delivery::Programs;
+use meridian_delivery::request_counts::ASK_REQUESTS;
 use meridian_domain::codec::StoredRow as _;
 use meridian_domain::intent::Intent;
 use meridian_domain::level;
@@ -33,14 +37,16 @@ use meridian_domain::service_level::{AdvanceServiceLevels, Batch, Counts, IsDue,
 use meridian_domain::view::View as _;
 use meridian_member::jobs::Job;
 use meridian_member::pipeline::{Consistency, Pipeline};
-use meridian_member::request_counts::ASK_REQUESTS;
 use meridian_member::status::RequestError;
+use meridian_proto::api::v1::service_level_service_server::ServiceLevelServiceServer;
 use meridian_proto::peer;
+use meridian_server::add_service;
+use meridian_server::feature::Setup;
+use meridian_server::leader::{self, LeaderWork};
 use meridian_storage::store::Tenant;
 
 use self::archive::Archive;
 use self::queries::Queries;
-use crate::leader::{self, LeaderWork};
 
 const JOB: Job = Job::new(
     "service-levels",
@@ -60,6 +66,20 @@ const PAUSE_FACTOR: u32 = 4;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// The maximum number of tenants that are written at the same time.
 const WRITES_MAX: usize = 16;
+
+pub fn install(member: &mut Setup, programs: &Arc<Programs>) {
+    add_service!(
+        member,
+        ServiceLevelServiceServer::new(service::ServiceLevels::new(
+            member.pipeline(),
+            Arc::clone(&programs.request_counts)
+        ))
+    );
+    member.spawn(run(member.pipeline()));
+
+    let (counts, id) = (Arc::clone(&programs.request_counts), member.pipeline.ids.member);
+    member.add_member_method(ASK_REQUESTS, move |body, _| ready(counts.answer(id, body)));
+}
 
 /// Runs until the task is aborted.
 pub async fn run(pipeline: Arc<Pipeline>) {

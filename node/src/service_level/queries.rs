@@ -20,11 +20,11 @@ use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::Pipeline;
 use meridian_notifier::Client;
 use meridian_notifier::prometheus::Pieces;
+use meridian_server::leader;
 use tokio::sync::Semaphore;
 use tokio_util::task::JoinMap;
 
 use super::counters::Counters;
-use crate::leader;
 
 /// The time between two queries for an objective.
 const INTERVAL: Duration = Duration::from_secs(15);

@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use meridian_domain::kv::LeaseId;
-use meridian_domain::name::TenantId;
+use meridian_store::kv::LeaseId;
+use meridian_store::name::TenantId;
 use tokio::time::Instant;
 
 /// Identifies a lease: lease ids are unique only within a tenant.

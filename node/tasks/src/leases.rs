@@ -16,7 +16,7 @@
 //!   renewals of the old leader. The first renewal after a checkpoint clears the checkpoint through the log before it
 //!   is answered.
 //! - A sweep finds new leases, so a lease may expire late by at most one sweep.
-//! - While the cluster is muted ([`meridian_domain::epoch`]), no lease expires. When it is activated, all leases get new
+//! - While the cluster is muted ([`meridian_store::epoch`]), no lease expires. When it is activated, all leases get new
 //!   deadlines, as from a new leader.
 //! - A deadline belongs to one grant ([`Grant`]). A lease that is revoked and granted again with the same id gets a new
 //!   deadline, whether or not a sweep ran in between.
@@ -30,15 +30,15 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::future::{join_all, try_join_all};
-use meridian_domain::intent::Intent;
-use meridian_domain::kv::LeaseId;
-use meridian_domain::name::TenantId;
-use meridian_domain::view::ClusterView;
 use meridian_raft::runtime::watch;
 use meridian_raft::{Delay, Unavailable};
 use meridian_storage::mutant;
 use meridian_storage::mvcc::lease::Lease;
 use meridian_storage::store::Tenant;
+use meridian_store::intent::Intent;
+use meridian_store::kv::LeaseId;
+use meridian_store::name::TenantId;
+use meridian_store::view::ClusterView;
 use parking_lot::Mutex;
 use prometheus::{IntCounter, register_int_counter};
 use tokio::sync::RwLock;
@@ -570,7 +570,7 @@ mod tests {
 
     #[test]
     fn the_longest_time_to_live_does_not_overflow() {
-        let longest = meridian_domain::limits::LEASE_TTL_SECONDS_MAX;
+        let longest = meridian_store::limits::LEASE_TTL_SECONDS_MAX;
         assert!(Instant::now().checked_add(seconds(longest)).is_some());
     }
 }

@@ -1,18 +1,18 @@
 //! Raises the level of the record formats.
 //!
 //! A new cluster has the first level, and gets the highest one that all its members support as soon as they have started. Every later
-//! rise ends an upgrade: see `node/src/background/upgrade.rs`.
+//! rise ends an upgrade: see `node/server/src/background/upgrade.rs`.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use meridian_domain::command::{AdminCommand, MemberRecord};
-use meridian_domain::intent::Intent;
-use meridian_domain::level;
-use meridian_domain::view::ClusterView;
 use meridian_raft::status::Peer;
 use meridian_storage::random;
 use meridian_storage::store::new_secret;
+use meridian_store::command::{AdminCommand, MemberRecord};
+use meridian_store::intent::Intent;
+use meridian_store::level;
+use meridian_store::view::ClusterView;
 
 use crate::jobs::Job;
 use crate::member::{Context, LocalMember};

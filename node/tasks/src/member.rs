@@ -4,14 +4,14 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use meridian_domain::answer::Answer;
-use meridian_domain::command::Applied;
-use meridian_domain::host::HostState;
-use meridian_domain::intent::Intent;
-use meridian_domain::name::{InvalidTenantName, TenantName};
-use meridian_domain::query::Read;
 use meridian_raft::{MembershipError, Replica, Unavailable};
 use meridian_storage::store::Store;
+use meridian_store::answer::Answer;
+use meridian_store::command::Applied;
+use meridian_store::host::HostState;
+use meridian_store::intent::Intent;
+use meridian_store::name::{InvalidTenantName, TenantName};
+use meridian_store::query::Read;
 use tokio::time::Instant;
 
 use crate::jobs::{Job, Jobs};

@@ -1,14 +1,14 @@
 //! The placement controller: moves votes and leadership as the placement policy requires.
 //!
 //! ```text
-//!   policy, members, their state  --next_step-->  one step and its reason     pure: `meridian_domain::placement`
+//!   policy, members, their state  --next_step-->  one step and its reason     pure: `meridian_store::placement`
 //!   step  --audit record-->  joint change of the voters, or transfer of leadership  --> recorded in the cluster
 //! ```
 //!
 //! Only the leader executes steps. What it knows about the connections to other members begins with its election, so a
 //! new leader waits for the calm period of the policy before it moves anything. The number of steps in an hour continues
 //! across leaders, because the steps are recorded in the cluster. While the cluster is halted
-//! ([`meridian_domain::incident::halt`]), the controller is paused.
+//! ([`meridian_store::halt`]), the controller is paused.
 //!
 //! Without a policy, its only task is to take back the vote that a learner got from a recovery.
 
@@ -17,17 +17,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use meridian_domain::host::{HostState, Hosts};
-use meridian_domain::intent::Intent;
-use meridian_domain::placement::{
-    Contacts, CurrentPlacement, Decision, Limits, Member, Placement, PlacementSteps, Policy,
-    Reason, RecordStep, Situation, Step, StepHistory, StepRecord, next_step, return_vote, spares,
-};
-use meridian_proto::api::placement as wire;
-use meridian_proto::api::v1::PlacementProgress;
 use meridian_raft::tick::sleep_about;
 use meridian_raft::{MemberProgress, MembershipError, Peer, VoteChange, VoteChangeError};
 use meridian_storage::mutant;
+use meridian_store::host::{HostState, Hosts};
+use meridian_store::intent::Intent;
+use meridian_store::placement::{
+    Contacts, CurrentPlacement, Decision, Limits, Member, Placement, PlacementSteps, Policy,
+    Reason, RecordStep, Situation, Step, StepHistory, StepRecord, next_step, return_vote, spares,
+};
+use meridian_store_proto::api::placement as wire;
+use meridian_store_proto::api::v1::PlacementProgress;
 use parking_lot::Mutex;
 use prost::Message as _;
 use tokio::time::Instant;

@@ -17,16 +17,15 @@
 
 mod record;
 
-pub use record::{Author, record};
-
 use std::sync::Arc;
 
-use meridian_domain::command::{Applied, Receipt, Verdict};
-use meridian_domain::intent::Intent;
-use meridian_domain::name::TenantId;
-use meridian_domain::rejection::{Basis, Rejection};
-use meridian_domain::txn::is_conflict;
 use meridian_storage::store::Tenant;
+use meridian_store::command::{Applied, Receipt, Verdict};
+use meridian_store::intent::Intent;
+use meridian_store::name::TenantId;
+use meridian_store::rejection::{Basis, Rejection};
+use meridian_store::txn::is_conflict;
+pub use record::{Author, record};
 
 /// How often a write is planned before it fails because what it depends on keeps changing. Each time, another write has
 /// succeeded: this is the number of clients that can write the same secret or document at the same time.

@@ -1,13 +1,13 @@
 //! The log record of a plan.
 
 use bytes::Bytes;
-use meridian_domain::audit::record::Origin;
-use meridian_domain::command::Proposal;
-use meridian_domain::name::TenantId;
-use meridian_domain::plan::Plan;
-use meridian_domain::stamp::{RequestId, Stamp};
-use meridian_proto::record::proposal;
 use meridian_storage::store::{Store, Tenant};
+use meridian_store::audit::record::Origin;
+use meridian_store::command::Proposal;
+use meridian_store::name::TenantId;
+use meridian_store::plan::Plan;
+use meridian_store::stamp::{RequestId, Stamp};
+use meridian_store_proto::record::proposal;
 
 /// The author and the time of a proposal.
 #[derive(Clone, Debug)]

@@ -2,7 +2,7 @@
 
 use meridian_domain::actor;
 use meridian_domain::config::name::Environment;
-use meridian_domain::incident::halt::{Halt, Halts, PastHalt, Scope};
+use meridian_domain::incident::halt::{Halts, PastHalt, Scope};
 use meridian_domain::incident::request::{IncidentChanges, StoredIncident};
 use meridian_domain::incident::state::{Action, Role, Severity, Status};
 use meridian_domain::incident::timeline::Timeline;
@@ -10,20 +10,12 @@ use meridian_domain::incident::{IncidentRejection, Source};
 use meridian_domain::rejection::Rejection;
 
 use super::change::optional;
+use super::halt::halt;
 use super::v1;
 
 /// What a request applies to.
 pub fn scope(cluster: bool) -> Scope {
     if cluster { Scope::Cluster } else { Scope::Tenant }
-}
-
-/// Converts a halt to its message.
-pub fn halt(halt: &Halt) -> v1::Halt {
-    v1::Halt {
-        author: actor::credential(&halt.author),
-        reason: halt.reason.to_string(),
-        since_unix_ms: halt.since_ms,
-    }
 }
 
 fn past_halt(past: &PastHalt) -> v1::PastHalt {

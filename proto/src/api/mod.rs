@@ -1,10 +1,8 @@
 //! Meridian's own API, for everything that etcd's API does not cover.
 
-pub use meridian_api::{access, export, placement, v1};
+pub use meridian_store_proto::api::*;
 
 pub mod alert;
-pub mod audit;
-pub mod backup;
 pub mod change;
 pub mod compliance;
 pub mod config;
@@ -27,5 +25,5 @@ pub mod secret;
 pub mod segment;
 pub mod service_level;
 pub mod subject;
-pub mod tenant;
+pub mod tenant_transfer;
 pub mod transfer;

@@ -9,13 +9,13 @@ use meridian_domain::actor;
 use meridian_domain::audit::record::{Outcome, Record};
 use meridian_domain::audit::search::OutcomeKind;
 use meridian_domain::audit::tree::leaf_hash;
+use meridian_domain::details::feature_row_name;
+use meridian_domain::hex::hex;
 use meridian_domain::key::Space;
-use meridian_proto::api::audit::feature_row_name;
+use meridian_domain::time::rfc3339_millis;
 use serde_json::{Map, Value, json};
 
 use crate::out::Out;
-use meridian_domain::hex::hex;
-use meridian_domain::time::rfc3339_millis;
 
 /// The columns of a table of records.
 pub(super) const HEADER: [&str; 8] =

@@ -15,7 +15,7 @@ mod layers;
 mod lists;
 mod schemas;
 mod search;
-mod secret_heirs;
+pub mod secret_heirs;
 mod stops;
 pub mod swaps;
 mod timeline;

@@ -6,9 +6,8 @@
 use std::sync::Arc;
 
 use meridian_access::change::HolderList;
-use meridian_access::principal::Caller;
 use meridian_access::query::Holders;
-use meridian_access::request::{Call, Read, Required};
+use meridian_access::request::{Call, Read};
 use meridian_core::key::{KeyRange, RangeEnd, Space};
 use meridian_core::rejection::Rejection;
 use meridian_core::requirement::Target;
@@ -19,7 +18,6 @@ use crate::change::history::past_state::PastState;
 use crate::layer;
 use crate::name::{Environment, SecretName};
 use crate::paths::secret_of_path;
-use crate::query::HoldersWithHeirs;
 use crate::reader::RowReader;
 use crate::resolve::Resolver;
 use crate::secret::resolve::{AppliedSecret, Candidate, DocumentSecrets, candidates, nearest};
@@ -70,28 +68,15 @@ pub(super) fn secrets_at(
     Ok(Some(Arc::new(marked)))
 }
 
-impl Read for HoldersWithHeirs {
-    type Answer = HolderList;
-
-    fn required_permissions(&self, view: &dyn View, caller: Option<&Caller>) -> Required {
-        self.0.required_permissions(view, caller)
-    }
-
-    fn answer(&self, call: Call<'_>) -> Result<HolderList, Rejection> {
-        let revealed_at = match &self.0.on {
-            Target::Keys { space: Space::CONFIG, range }
-                if self.0.verbs.contains(&Verb::Reveal) =>
-            {
-                in_heirs(call.view, range)?
-            }
-            _ => vec![],
-        };
-        Holders { revealed_at, ..self.0.clone() }.answer(call)
-    }
-
-    fn takes_turn(&self, _: &dyn View) -> bool {
-        true
-    }
+/// Lists the holders of permissions, with those who may reveal the same secrets where they are inherited.
+pub fn holders_with_heirs(call: Call<'_>, holders: &Holders) -> Result<HolderList, Rejection> {
+    let revealed_at = match &holders.on {
+        Target::Keys { space: Space::CONFIG, range } if holders.verbs.contains(&Verb::Reveal) => {
+            in_heirs(call.view, range)?
+        }
+        _ => vec![],
+    };
+    Holders { revealed_at, ..holders.clone() }.answer(call)
 }
 
 /// The paths that some secrets have in the environments that can inherit them.

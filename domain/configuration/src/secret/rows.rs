@@ -18,6 +18,7 @@ use meridian_core::kv::{KeyValue, Range};
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
+pub use meridian_core::tenant_keys::{KEYS, tenant_keys};
 use meridian_core::txn::{Compare, Op, Operand};
 use meridian_core::view::View;
 use meridian_secret_value::{
@@ -30,9 +31,6 @@ use crate::name::ChangeId;
 use crate::reader::{RowReader, Rows as _};
 use crate::rejection::ConfigRejection;
 use crate::row::{Row, RowState, WriteStamp};
-
-/// The key of the row with the keys of the tenant.
-pub const KEYS: &[u8] = &[SecretRowKind::TenantKeys as u8];
 
 impl RowState for Versions {
     const KIND: &'static str = "a secret";
@@ -63,6 +61,9 @@ pub fn value_key(name: &SecretName, number: u32) -> Bytes {
     bytes.into()
 }
 
+// The store knows the key of this row, too.
+const _: () = assert!(matches!(KEYS, [kind] if *kind == SecretRowKind::TenantKeys as u8));
+
 fn single(view: &dyn View, key: Bytes) -> Result<Option<KeyValue>, Rejection> {
     let range = Range::of(Space::SECRET, KeyRange::single(key));
     Ok(view.range(&range)?.kvs.into_iter().next())
@@ -75,12 +76,6 @@ pub fn sealed_value(
     number: u32,
 ) -> Result<Option<Bytes>, Rejection> {
     Ok(single(view, value_key(name, number))?.map(|kv| kv.value))
-}
-
-/// Reads the keys of the tenant with their revision. They are encrypted, and only a keyring can decode them.
-pub fn tenant_keys(view: &dyn View) -> Result<Option<(Bytes, Revision)>, Rejection> {
-    let found = single(view, Bytes::from_static(KEYS))?;
-    Ok(found.map(|kv| (kv.value, kv.mod_revision)))
 }
 
 /// The revisions at which the keys of the tenant were created and last changed. `None` if there are none.

@@ -42,6 +42,8 @@ macro_rules! rejections {
             $variant $({ $($(#[$field_attribute])* $field: $type),+ })?,
         )+}
 
+        impl<E> $crate::rejection::CauseOf<E> for $name {}
+
         impl $crate::rejection::FeatureRejection for $name {
             fn code(&self) -> &'static str {
                 match self {

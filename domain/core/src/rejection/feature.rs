@@ -82,3 +82,9 @@ impl Rejection {
         rejection.downcast_ref()
     }
 }
+
+/// Lets an error type `E` of a higher layer convert the rejections of all features, without a list of them.
+///
+/// `impl<R: FeatureRejection> From<R> for E` could overlap with the conversions of errors from other crates. With `E` as a
+/// parameter of the trait, the compiler knows that it does not. [`rejections!`](crate::rejections) implements it.
+pub trait CauseOf<E>: Into<super::Rejection> {}

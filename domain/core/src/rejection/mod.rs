@@ -12,8 +12,7 @@ mod hint;
 use std::sync::Arc;
 
 pub use self::detail::Detail;
-pub use self::feature::{Category, FeatureRejection};
-
+pub use self::feature::{Category, CauseOf, FeatureRejection};
 use crate::name::{InvalidTenantName, TenantName};
 use crate::requirement::Requirement;
 use crate::revision::Revision;

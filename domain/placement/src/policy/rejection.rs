@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use meridian_core::rejection::{Basis, Category, FeatureRejection};
+use meridian_core::rejection::{Basis, Category, CauseOf, FeatureRejection};
 
 use crate::policy::{MEMBERS_MAX, Policy, REGIONS_MAX, SECONDS_MAX, VOTERS_MAX};
 
@@ -35,6 +35,8 @@ pub enum PlacementRejection {
     #[error("meridian: this version cannot read the placement policy")]
     Unreadable,
 }
+
+impl<E> CauseOf<E> for PlacementRejection {}
 
 impl FeatureRejection for PlacementRejection {
     fn code(&self) -> &'static str {

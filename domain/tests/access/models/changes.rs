@@ -139,7 +139,7 @@ fn a_review_counts_if_each_protected_environment_of_the_lineage_has_declared_the
             for name in names {
                 let review = ExternalReview::new("0a1b2c3", "https://git.example/pull/7").ok();
                 let set = ChangeSet { review, ..set(&tenant, vec![content(name, "1")]) };
-                let planned = plan(tenant.call(&ci), intent(ChangeOperation::Commit(set)));
+                let planned = plan(&CHECKS, tenant.call(&ci), intent(ChangeOperation::Commit(set)));
                 assert_eq!(
                     planned.err().map(|why| why.code()),
                     (!counts).then_some("APPROVAL_NEEDED"),

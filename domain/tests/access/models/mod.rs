@@ -12,6 +12,7 @@ use meridian_domain::access::compile::CompiledRights;
 use meridian_domain::access::decide::is_allowed;
 use meridian_domain::change::set::{ChangeSet, Edit};
 use meridian_domain::change::{ChangeOperation, ConfigIntent};
+use meridian_domain::checks::CHECKS;
 use meridian_domain::config::name::{Application, ChangeId, Environment};
 use meridian_domain::config::row::{ApplicationState, EnvironmentState};
 use meridian_domain::level;

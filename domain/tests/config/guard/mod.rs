@@ -16,6 +16,7 @@ use meridian_domain::access::required::Requirements;
 use meridian_domain::access::{Caller, Principal};
 use meridian_domain::change::guard::{exception_uses, scope};
 use meridian_domain::change::history::{self, HistoryEntry, Record};
+use meridian_domain::checks::CHECKS;
 use meridian_domain::config::key::Key;
 use meridian_domain::config::name::Environment;
 use meridian_domain::intent::{Description, FeatureWrite, Intent};
@@ -26,9 +27,9 @@ use meridian_domain::query::Call;
 use meridian_domain::rejection::Rejection;
 use meridian_domain::txn::{Op, Txn};
 use meridian_domain::view::View;
+use test_tenant::TestTenant;
 
 use crate::{ChangeOperation, ChangeSet, ConfigFixture, Edit, RowReader, change_id};
-use test_tenant::TestTenant;
 
 impl ConfigFixture {
     /// The sample data at the newest level. `prod` needs one approval, and has a tag for compliance reports.
@@ -101,7 +102,7 @@ fn a_write_that_declares_less_than_it_does_is_rejected() {
     let tenant = TestTenant::empty();
     let planned = |reach: &Reach, op: &Op| {
         let write = Intent::feature(Careless(reach.clone(), op.clone()));
-        plan(tenant.call(&Principal::Anonymous), write).map(drop).map_err(|why| why.code())
+        plan(&CHECKS, tenant.call(&Principal::Anonymous), write).map(drop).map_err(|why| why.code())
     };
     let environment =
         Space::CONFIG.delete(Key::Environment(Environment::new("prod").unwrap()).encode());

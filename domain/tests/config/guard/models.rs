@@ -39,7 +39,7 @@ fn only_the_bookkeeping_of_rotations_and_forecasts_passes_without_a_declaration(
                 let expected = if passes { "accepted" } else { "UNDECLARED_EFFECT" };
                 for reach in [Reach::Nothing, Reach::Change] {
                     let write = Intent::feature(Careless(reach, op.clone()));
-                    let planned = plan(tenant.call(&Principal::Anonymous), write);
+                    let planned = plan(&CHECKS, tenant.call(&Principal::Anonymous), write);
                     assert_eq!(code(planned), expected, "{op:?}");
                 }
             }
@@ -159,9 +159,9 @@ fn writes_under_one_name_take_effect_together_after_an_approval_of_all() {
             // Only the author sees and extends a proposal.
             assert_eq!(proposed_state(by("ann")).unwrap().is_some(), !model.is_empty());
             assert!(proposed_state(by("eve")).unwrap().is_none());
-            assert_eq!(plan(by("eve"), write.clone()).is_ok(), model.is_empty());
+            assert_eq!(plan(&CHECKS, by("eve"), write.clone()).is_ok(), model.is_empty());
 
-            let Command::Txn(txn) = plan(by("ann"), write).unwrap().command else {
+            let Command::Txn(txn) = plan(&CHECKS, by("ann"), write).unwrap().command else {
                 panic!("a proposal is a transaction");
             };
             assert!(fixture.tenant.apply(&txn));

@@ -22,12 +22,12 @@ use meridian_member::keyring::key_file::KeyFile;
 use meridian_member::keyring::{KeyringHandle, open};
 use meridian_member::settings::Settings;
 use meridian_member::shared_settings::FormerSettings;
-use meridian_node::backup::secrets::StoredSecrets;
-use meridian_node::run::{administrator, identity};
 use meridian_private_file as private_file;
 use meridian_raft::encoding::initial_membership;
 use meridian_raft::{MemberAddress, offline};
 use meridian_runtime::clock::unix_ms;
+use meridian_server::backup::secrets::StoredSecrets;
+use meridian_server::run::{administrator, identity};
 use meridian_storage::machine::{Machine, Raise};
 use serde_json::Value;
 

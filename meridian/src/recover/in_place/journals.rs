@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use meridian_domain::command::{AdminCommand, Command};
 use meridian_domain::level;
 use meridian_domain::view::ClusterView as _;
-use meridian_node::background::former_journals::UNKNOWN_INCARNATION;
 use meridian_raft::offline;
+use meridian_server::background::former_journals::UNKNOWN_INCARNATION;
 use meridian_storage::machine::Machine;
 
 use super::copies::Comparison;

@@ -15,8 +15,8 @@ use meridian_member::directory::{Directory, DirectoryError, Identity, Ids, has_i
 use meridian_member::keyring::open::{Opened, open};
 use meridian_member::keyring::stopped::unlock;
 use meridian_member::settings::Settings;
-use meridian_node::run;
 use meridian_raft::offline;
+use meridian_server::run;
 use zeroize::Zeroizing;
 
 use crate::archive::block_on;

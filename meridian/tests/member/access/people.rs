@@ -308,7 +308,7 @@ async fn the_status_asks_for_a_second_person_once_there_are_two_administrators()
     let secured = start().await;
     let root = &*secured.root;
     let is_missing = || {
-        let missing = meridian_node::production::missing(&secured.member.server().pipeline);
+        let missing = meridian_server::production::missing(&secured.member.server().pipeline);
         missing.iter().any(|it| it.check == "second-person")
     };
     join(&secured, "ann", &["meridian:tenant-admin"]).await;

@@ -2,8 +2,8 @@
 
 use futures::{SinkExt as _, StreamExt as _};
 use meridian_data_plane::service::gateway::{json, route};
-use meridian_data_plane::service::rest::route::Body;
-use meridian_data_plane::service::rest::table::ROUTES;
+use meridian_rest::route::Body;
+use meridian_rest::table::ROUTES;
 use prost_reflect::MethodDescriptor;
 use serde_json::Value;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

@@ -1,8 +1,8 @@
 //! Converts a gRPC call to a request of the REST API or of etcd's gateway, with the product's tables of routes.
 
 use meridian_data_plane::service::gateway::route as gateway;
-use meridian_data_plane::service::rest::route::{Body, Route};
-use meridian_data_plane::service::rest::table::ROUTES;
+use meridian_rest::route::{Body, Route};
+use meridian_rest::table::ROUTES;
 use serde_json::Value;
 
 use crate::api::{METHODS, short_name, text, with_bytes_as_base64};

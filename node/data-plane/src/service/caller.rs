@@ -22,8 +22,8 @@ use super::pages;
 pub struct HttpCallers {
     pipeline: Arc<Pipeline>,
     /// Exchanges passwords for sessions.
-    grpc: Grpc,
-    logins: Arc<SessionCache>,
+    pub grpc: Grpc,
+    pub logins: Arc<SessionCache>,
 }
 
 /// The password with which a request was authenticated, if any.

@@ -4,7 +4,7 @@
 //!   overloaded?                        -> gate: refused before anything else
 //!   from a web page?                   -> pages: checked here, and again with the permissions of the caller
 //!   content-type: application/grpc...  -> known method? -> in time? -> open calls < limit? -> leader? -> fetch JWT keys -> tonic
-//!   evaluation of a feature flag       -> directly to its service
+//!   path of the shortcut               -> directly to its service
 //!   small key call in JSON             -> directly to the JSON gateway
 //!   anything else                      -> axum: /health /metrics /version ... and the JSON gateway
 //! ```
@@ -32,23 +32,23 @@ use futures::future::BoxFuture;
 use http::{HeaderMap, HeaderValue, Request, Response, StatusCode, Uri, Version, header};
 use http_body::{Frame, SizeHint};
 use hyper::body::Incoming;
-use meridian_domain::limits::CHANGE_MESSAGE_BYTES_MAX;
 use meridian_http::{Respond, find_header, move_to_own_task};
 use meridian_member::authn::credentials::{Peer, PresentedToken, TOKEN_KEY};
 use meridian_member::context::{TENANT_KEY, callers_timeout, needs_leader};
 use meridian_member::epoch::EpochHeaders;
 use meridian_member::metering::Metering;
 use meridian_member::metering::call::{self, Received, Sent};
-use meridian_member::metrics;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::settings::Settings;
 use meridian_member::shares::{Place, Shares};
+use meridian_member::status::problem::Problem;
 use meridian_member::status::{EtcdError, RequestError};
 use meridian_member::telemetry::continue_trace;
-use meridian_member::{named_tenant, stale};
-use meridian_proto::etcdserverpb::kv_server::KvServer;
-use meridian_proto::rpc::{METHODS, MethodKind, MethodName};
+use meridian_member::{metrics, named_tenant, stale};
 use meridian_raft::log_limit::LogLimit;
+use meridian_store::limits::CHANGE_MESSAGE_BYTES_MAX;
+use meridian_store_proto::etcdserverpb::kv_server::KvServer;
+use meridian_store_proto::rpc::{METHODS, MethodKind, MethodName};
 use prometheus::{Histogram, IntCounter};
 use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
@@ -57,12 +57,11 @@ use tower::{Service, ServiceExt};
 use tracing::Instrument;
 
 use crate::service::etcd::kv::Kv;
-use crate::service::flags::port::FlagsPort;
-use crate::service::flags::{Evaluations, ofrep_failure};
+use crate::service::flags_port::FlagsPort;
 use crate::service::gate::{Accepted, Gate, Refused};
 use crate::service::leader::{Leader, end_with};
 use crate::service::pages::{self, PageRules, Sender};
-use crate::service::{cut_off, gateway, gzip, probe, rest};
+use crate::service::{cut_off, gateway, gzip, plain_http, probe};
 
 /// Maximum number of streams on all connections, such as watches. No address can use them up alone.
 const STREAMS_MAX: usize = 262_144;
@@ -96,22 +95,32 @@ pub struct Dispatcher {
 #[derive(Clone)]
 pub struct Http {
     pub router: axum::Router,
-    /// Serves the most frequent requests without the router. None on ports without feature flags.
-    pub evaluations: Option<Arc<Evaluations>>,
+    pub shortcut: Option<Arc<dyn Shortcut>>,
+}
+
+/// Serves the most frequent requests of a feature without the router, such as evaluations of flags.
+pub trait Shortcut: Send + Sync {
+    fn serves(&self, request: &Request<Body>) -> bool;
+
+    /// Gives the same response as the route of the request.
+    fn answer(&self, request: Request<Body>) -> BoxFuture<'_, Response<Body>>;
+
+    /// The response to a refused request, if its path has errors in a format of its own.
+    fn refusal(&self, path: &str, problem: &Problem) -> Option<Response<Body>>;
 }
 
 impl From<axum::Router> for Http {
     fn from(router: axum::Router) -> Self {
-        Self { router, evaluations: None }
+        Self { router, shortcut: None }
     }
 }
 
 impl Http {
     async fn answer(&self, request: Request<Body>) -> Response<Body> {
-        if let Some(evaluations) = &self.evaluations
-            && Evaluations::is_evaluation(&request)
+        if let Some(shortcut) = &self.shortcut
+            && shortcut.serves(&request)
         {
-            return evaluations.answer(request).await;
+            return shortcut.answer(request).await;
         }
         let Ok(response) = self.router.clone().oneshot(request).await;
         response
@@ -399,7 +408,7 @@ impl Dispatcher {
                 Err(Refused) => Some(Box::pin(async move {
                     let body = Body::new(request.into_body());
                     // After an error, the connection is closed.
-                    let _ = rest::read_body_up_to(body, REFUSED_BODY_BYTES_MAX).await;
+                    let _ = plain_http::read_body_up_to(body, REFUSED_BODY_BYTES_MAX).await;
                     Err(Refused)
                 })),
             };
@@ -550,11 +559,9 @@ impl Dispatcher {
         let uri = http.unwrap_or_default();
         let is_etcds = gateway::is_gateway_path(uri.path());
         let refusal = RequestError::from(EtcdError::Overloaded);
-        let mut response = if uri.path().contains("/ofrep/v1/") {
-            ofrep_failure(&refusal.into(), None)
-        } else {
-            reject_http(is_etcds, refusal)
-        };
+        let shortcut = self.http.shortcut.as_ref();
+        let special = shortcut.and_then(|it| it.refusal(uri.path(), &refusal.clone().into()));
+        let mut response = special.unwrap_or_else(|| reject_http(is_etcds, refusal));
         add_retry_after(&mut response);
         self.pages.set_cors_headers(is_etcds, origin, response.headers_mut());
         response
@@ -581,7 +588,7 @@ fn reject_http(is_etcds: bool, refusal: RequestError) -> Response<Body> {
     if is_etcds {
         gateway::response::error_response(&refusal.into_status())
     } else {
-        rest::answer::error_response(&refusal.into())
+        plain_http::error_response(&refusal.into())
     }
 }
 

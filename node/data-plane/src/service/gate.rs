@@ -22,7 +22,6 @@ use axum::body::Body;
 use bytes::Bytes;
 use http::{HeaderMap, Request, Response, StatusCode};
 use http_body::{Frame, SizeHint};
-use meridian_domain::name::TenantId;
 use meridian_http::find_header;
 use meridian_member::admission::overload::{End, Overload, Ticket};
 use meridian_member::authn::Requester;
@@ -32,6 +31,7 @@ use meridian_member::metrics;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::status::{EtcdError, RETRY_AFTER_KEY, RequestError};
 use meridian_raft::log_limit::LogLimit;
+use meridian_store::name::TenantId;
 use tonic::Status;
 
 use crate::service::gateway;

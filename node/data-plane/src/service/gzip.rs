@@ -71,7 +71,7 @@ pub async fn compressed(mut response: Response<Body>, is_accepted: bool) -> Resp
     let (mut head, body) = response.into_parts();
     let Ok(bytes) = axum::body::to_bytes(body, usize::MAX).await else {
         let problem = Problem::from(&Status::internal("the response is incomplete"));
-        return super::rest::answer::error_response(&problem);
+        return super::plain_http::error_response(&problem);
     };
     let work = || compress(&bytes, Compression::fast());
     let packed = if size > LIGHT_BYTES_MAX { at_low_priority(work) } else { work() };

@@ -14,8 +14,7 @@ use std::time::Duration;
 use axum::body::Body;
 use bytes::Bytes;
 use http::Response;
-use meridian_document_http::events::{HEARTBEAT_INTERVAL, confirm_heartbeat};
-use meridian_http::Heartbeat;
+use meridian_http::{HEARTBEAT_INTERVAL, Heartbeat, confirm_heartbeat};
 use meridian_member::metrics;
 
 /// The heartbeats of so many connections need about 0.2 % of a core.

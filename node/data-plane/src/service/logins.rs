@@ -20,14 +20,14 @@ use meridian_member::authn::credentials::{Peer, TOKEN_KEY};
 use meridian_member::authn::{session, token};
 use meridian_member::context::TENANT_KEY;
 use meridian_member::status::CODE_KEY;
-use meridian_proto::etcdserverpb::{AuthenticateRequest, AuthenticateResponse};
+use meridian_store_proto::etcdserverpb::{AuthenticateRequest, AuthenticateResponse};
 use parking_lot::Mutex;
 use prost::Message as _;
 use sha2::{Digest as _, Sha256};
 use tonic::Status;
 
 use crate::service::dispatch::Grpc;
-use crate::service::rest;
+use crate::service::gateway;
 
 /// Maximum number of cached sessions.
 const SESSIONS_MAX: usize = 8192;
@@ -151,7 +151,7 @@ async fn authenticate(
 ) -> Result<HeaderValue, Status> {
     let request = AuthenticateRequest { name, password }.encode_to_vec();
     let path = "/etcdserverpb.Auth/Authenticate";
-    let mut answered = rest::call(grpc.clone(), path, metadata, peer, &request).await;
+    let mut answered = gateway::call(grpc.clone(), path, metadata, peer, &request).await;
     let answer = answered.next().await?.unwrap_or_default();
     let answer = AuthenticateResponse::decode(answer);
     let token = answer.ok().and_then(|answer| HeaderValue::try_from(answer.token).ok());

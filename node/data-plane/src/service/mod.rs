@@ -2,35 +2,28 @@
 //!
 //! [`dispatch`] sends a request to gRPC or HTTP, counts calls, and replaces error texts of the gRPC library by those of etcd.
 //! [`gate`] refuses requests under overload.
-//! [`pages`] decides which web pages may use this member. [`gateway`] and [`rest`] convert JSON requests for all gRPC services.
+//! [`pages`] decides which web pages may use this member. [`gateway`] converts JSON requests for the services of etcd.
 //!
-//! A service converts messages to intents and reads, and results to messages: [`etcd`] for keys, leases and watches, [`config`] and
-//! [`audience`] for documents, [`spring`] for Spring Cloud Config, [`flags`] for OpenFeature and flagd, [`instances`] for reports.
+//! A service converts messages to intents and reads, and results to messages: [`etcd`] has those for keys, leases and watches.
 
 pub mod caller;
 mod cut_off;
 pub mod dispatch;
+pub mod flags_port;
 pub mod gate;
 pub mod gateway;
 pub mod gzip;
-mod heartbeat;
+pub mod heartbeat;
 pub mod leader;
 pub mod logins;
 pub mod pages;
+pub mod plain_http;
 mod probe;
-pub mod rest;
 
-pub mod audience;
-pub mod config;
 pub mod etcd;
-pub mod events;
-pub mod flags;
-pub mod instances;
-pub mod keys;
-pub mod spring;
 
-use meridian_domain::limits;
 use meridian_member::status::Failure;
+use meridian_store::limits;
 use tonic::Response;
 
 /// What a method of a gRPC service returns.

@@ -8,6 +8,7 @@
 //! Most streams of a member are idle. Waking one polls its connection and all layers of its body, whose memory is in no cache. That
 //! costs more than the packet. HTTP/2 has flow control, so only its own task can write.
 
+pub mod interval;
 mod stream;
 mod timer;
 

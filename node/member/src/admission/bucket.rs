@@ -7,8 +7,8 @@ use std::collections::HashMap;
 use std::hash::Hash;
 use std::time::Instant;
 
-use meridian_domain::limits;
-use meridian_domain::name::TenantId;
+use meridian_store::limits;
+use meridian_store::name::TenantId;
 use parking_lot::Mutex;
 
 /// The buckets of all holders with a limit.

@@ -36,12 +36,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwapOption;
-use meridian_domain::access::Principal;
-use meridian_domain::cost::CostRejection;
-use meridian_domain::limits;
-use meridian_domain::name::TenantId;
-use meridian_domain::rejection::Rejection;
-use meridian_domain::tenant::{QuotaKind, TenantRecord};
+use meridian_store::access::Principal;
+use meridian_store::limits;
+use meridian_store::name::TenantId;
+use meridian_store::rejection::Rejection;
+use meridian_store::tenant::{QuotaKind, TenantRecord};
+use meridian_store::usage::UsageRejection;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
@@ -189,7 +189,7 @@ impl Admission {
         }
         metrics::REQUESTS_OVER_RATE.inc();
         if let Some(rate) = budget {
-            return Err(CostRejection::BudgetUsed { tenant: tenant.name.to_string(), rate }.into());
+            return Err(UsageRejection::BudgetUsed { tenant: tenant.name.to_string(), rate }.into());
         }
         Err(Rejection::RateExceeded {
             tenant: tenant.name.clone(),
@@ -198,7 +198,7 @@ impl Admission {
         })
     }
 
-    /// Whether a stop may exceed the rate limit. Each [reserve](meridian_domain::reserve) has a rate
+    /// Whether a stop may exceed the rate limit. Each [reserve](meridian_store::reserve) has a rate
     /// of its own, so that writes that are easy to repeat cannot crowd out more urgent ones.
     pub fn admits_stop(&self, tenant: TenantId, reserve: u64) -> bool {
         self.stop_buckets.take((tenant, reserve), STOPS_PER_SECOND, Instant::now())

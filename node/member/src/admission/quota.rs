@@ -14,14 +14,14 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use meridian_domain::command::Command;
-use meridian_domain::limits::{REQUEST_BYTES_DEFAULT, TENANTS_MAX};
-use meridian_domain::plan::Plan;
-use meridian_domain::reserve::quota_for_row;
-use meridian_domain::tenant::QuotaKind;
-use meridian_domain::txn::Op;
-use meridian_domain::{level, tenant};
 use meridian_storage::mvcc::Keyspace;
+use meridian_store::command::Command;
+use meridian_store::limits::{REQUEST_BYTES_DEFAULT, TENANTS_MAX};
+use meridian_store::plan::Plan;
+use meridian_store::reserve::quota_for_row;
+use meridian_store::tenant::QuotaKind;
+use meridian_store::txn::Op;
+use meridian_store::{level, tenant};
 
 use super::refusals::Refusals;
 use super::stop_reserve::StopReserve;
@@ -84,14 +84,14 @@ impl TenantSpace {
     }
 }
 
-/// Whether a write only adds rows for which a full tenant has a [reserve](meridian_domain::reserve), such as alerts. Old versions do not
+/// Whether a write only adds rows for which a full tenant has a [reserve](meridian_store::reserve), such as alerts. Old versions do not
 /// prevent it.
 pub fn has_reserve(plan: &Plan) -> bool {
     let Command::Txn(txn) = &plan.command else { return false };
     let full = tenant::Quota { bytes: 1, ..tenant::Quota::default() };
     txn.success.iter().chain(&txn.failure).all(|op| match op {
         // The write that makes a guarded transaction fail has no value.
-        Op::Put(put) if put.value.is_none() => put.space != meridian_domain::key::Space::RAW,
+        Op::Put(put) if put.value.is_none() => put.space != meridian_store::key::Space::RAW,
         Op::Put(put) => quota_for_row(full, put.space, &put.key, level::NEWEST) != full,
         Op::Delete(_) | Op::Range(_) => true,
         Op::Txn(_) => false,

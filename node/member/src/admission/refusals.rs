@@ -7,9 +7,9 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use meridian_domain::limits::TENANTS_MAX;
-use meridian_domain::name::TenantId;
-use meridian_domain::revision::Revision;
+use meridian_store::limits::TENANTS_MAX;
+use meridian_store::name::TenantId;
+use meridian_store::revision::Revision;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
-use meridian_domain::name::TenantId;
+use meridian_store::name::TenantId;
 
 #[derive(Debug, Default)]
 pub struct StopReserve {

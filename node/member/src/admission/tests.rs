@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use meridian_domain::name::{TenantId, TenantName};
+use meridian_store::name::{TenantId, TenantName};
 
 use super::*;
 use crate::authn::Requester;

@@ -4,12 +4,12 @@
 //! (`service::console`).
 //!
 //! A sign-in ends [`IDLE_MS`] after the last exchange, [`TOTAL_MS`] after it began, when the rules no longer accept its
-//! holder, or when the user signs out. Signing out is replicated ([`meridian_domain::access::sign_in`]), because others may
+//! holder, or when the user signs out. Signing out is replicated ([`meridian_store::access::sign_in`]), because others may
 //! have a copy of the cookie.
 
-use meridian_domain::access::key::SecretKey;
-use meridian_domain::access::sign_in::SignInId;
-use meridian_domain::name::TenantId;
+use meridian_store::access::key::SecretKey;
+use meridian_store::access::sign_in::SignInId;
+use meridian_store::name::TenantId;
 
 use super::session::{Holder, Session};
 use super::signed;
@@ -106,7 +106,7 @@ mod tests {
             holder: Holder::Jwt {
                 name: "idp|ann".into(),
                 display_name: String::new(),
-                other_names: meridian_domain::actor::OtherNames::default(),
+                other_names: meridian_store::actor::OtherNames::default(),
                 groups: vec!["idp|dev".into(), "idp|ops".into()],
                 until_ms: expires_ms,
             },
@@ -161,7 +161,7 @@ mod tests {
             holder: Holder::Jwt {
                 name: "idp|ann".into(),
                 display_name: String::new(),
-                other_names: meridian_domain::actor::OtherNames::default(),
+                other_names: meridian_store::actor::OtherNames::default(),
                 groups: groups.collect(),
                 until_ms: 9,
             },

@@ -23,10 +23,10 @@ use std::hash::{BuildHasher, Hash, RandomState};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_domain::access::grant::Address;
-use meridian_domain::access::{Caller, Identity, IdentityKind};
-use meridian_domain::name::TenantId;
-use meridian_domain::view::View;
+use meridian_store::access::grant::Address;
+use meridian_store::access::{Caller, Identity, IdentityKind};
+use meridian_store::name::TenantId;
+use meridian_store::view::View;
 use parking_lot::{Mutex, MutexGuard};
 use sha2::{Digest, Sha256};
 
@@ -283,9 +283,9 @@ impl<K: Clone + Eq + Hash, V: Clone> Recent<K, V> {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
-    use meridian_domain::access::grant::{AccessContext, AuthMethod};
     use meridian_storage::history::{self, History};
     use meridian_storage::machine::{self, Machine};
+    use meridian_store::access::grant::{AccessContext, AuthMethod};
 
     use super::*;
     use crate::authn::session::TTL_MS;
@@ -311,7 +311,7 @@ mod tests {
             auth_method: AuthMethod::Jwt,
             groups: vec![],
             display_name: "".into(),
-            other_names: meridian_domain::actor::OtherNames::default(),
+            other_names: meridian_store::actor::OtherNames::default(),
         };
         let held = Arc::new(AuthenticatedCaller {
             identity: Arc::new(identity),

@@ -14,8 +14,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use http::{Extensions, HeaderMap, header};
-use meridian_domain::access::grant::Address;
-use meridian_domain::name::TenantId;
+use meridian_store::access::grant::Address;
+use meridian_store::name::TenantId;
 use tokio_util::sync::CancellationToken;
 
 use super::{Requester, jwt, session, token};

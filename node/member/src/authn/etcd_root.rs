@@ -6,9 +6,9 @@
 
 use std::collections::HashMap;
 
-use meridian_domain::access::user::{ROOT, User};
-use meridian_domain::limits::TENANTS_MAX;
-use meridian_domain::name::TenantId;
+use meridian_store::access::user::{ROOT, User};
+use meridian_store::limits::TENANTS_MAX;
+use meridian_store::name::TenantId;
 use parking_lot::Mutex;
 
 use super::password::{Owner, PasswordError, Passwords};

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use meridian_domain::access::grant::{AccessContext, AuthMethod};
-use meridian_domain::access::policy::Policy;
-use meridian_domain::access::trust::TrustedIssuer;
-use meridian_domain::access::{Identity, document};
-use meridian_domain::rejection::Rejection;
-use meridian_domain::view::View;
+use meridian_store::access::grant::{AccessContext, AuthMethod};
+use meridian_store::access::policy::Policy;
+use meridian_store::access::trust::TrustedIssuer;
+use meridian_store::access::{Identity, document};
+use meridian_store::rejection::Rejection;
+use meridian_store::view::View;
 
 use super::jwt::{BYTES_MAX, GROUPS_MAX, Jwt, JwtError, NAME_BYTES_MAX};
 use super::verify::caller_of_jwt;

@@ -23,8 +23,8 @@ use std::collections::HashMap;
 use std::hash::{BuildHasher, Hash, RandomState};
 use std::time::{Duration, Instant};
 
-use meridian_domain::access::grant::Address;
-use meridian_domain::name::TenantId;
+use meridian_store::access::grant::Address;
+use meridian_store::name::TenantId;
 use parking_lot::Mutex;
 
 /// Maximum number of counted pairs of user and address.

@@ -15,10 +15,10 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use meridian_domain::access::document;
-use meridian_domain::access::trust::{RulesByIssuer, Trust, TrustedIssuer};
-use meridian_domain::name::TenantId;
 use meridian_storage::store::Store;
+use meridian_store::access::document;
+use meridian_store::access::trust::{RulesByIssuer, Trust, TrustedIssuer};
+use meridian_store::name::TenantId;
 use parking_lot::Mutex;
 
 use super::jwt::Jwt;

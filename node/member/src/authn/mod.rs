@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Each member authenticates requests on its own. It verifies sessions and tokens with keys that are part of the
-//! replicated state ([`meridian_domain::access::key`]), and JWTs with keys that are fetched before the request
+//! replicated state ([`meridian_store::access::key`]), and JWTs with keys that are fetched before the request
 //! continues ([`issuers`]). The credentials determine the tenant; the tenant that a request names is not trusted. While
 //! authentication is disabled in a tenant, credentials are ignored. In production mode it is enabled in all tenants.
 //!
@@ -41,22 +41,22 @@ pub mod shares;
 use std::sync::Arc;
 
 use futures::future::join_all;
-use meridian_domain::access::compile::{CompiledRights, compile};
-use meridian_domain::access::decide::is_allowed;
-use meridian_domain::access::grant::{AccessContext, AuthMethod};
-use meridian_domain::access::key::SecretKey;
-use meridian_domain::access::required::{Requirement, Target};
-use meridian_domain::access::sign_in::SignInId;
-use meridian_domain::access::trust::TrustedIssuer;
-use meridian_domain::access::verb::Verb;
-use meridian_domain::access::{Caller, Identity, IdentityKind, Principal, document, trust};
-use meridian_domain::key::Space;
-use meridian_domain::level;
-use meridian_domain::name::TenantId;
-use meridian_domain::rejection::Rejection;
-use meridian_domain::view::View;
 pub use meridian_runtime::clock::unix_ms;
 use meridian_storage::store::Store;
+use meridian_store::access::compile::{CompiledRights, compile};
+use meridian_store::access::decide::is_allowed;
+use meridian_store::access::grant::{AccessContext, AuthMethod};
+use meridian_store::access::key::SecretKey;
+use meridian_store::access::required::{Requirement, Target};
+use meridian_store::access::sign_in::SignInId;
+use meridian_store::access::trust::TrustedIssuer;
+use meridian_store::access::verb::Verb;
+use meridian_store::access::{Caller, Identity, IdentityKind, Principal, document, trust};
+use meridian_store::key::Space;
+use meridian_store::level;
+use meridian_store::name::TenantId;
+use meridian_store::rejection::Rejection;
+use meridian_store::view::View;
 use rand::seq::SliceRandom as _;
 
 use self::cache::{AuthnCache, Rights};

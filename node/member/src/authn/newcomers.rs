@@ -5,10 +5,10 @@
 
 use std::collections::BTreeSet;
 
-use meridian_domain::access::newcomer::Newcomer;
-use meridian_domain::access::{Caller, IdentityKind};
-use meridian_domain::name::TenantName;
-use meridian_domain::view::View;
+use meridian_store::access::newcomer::Newcomer;
+use meridian_store::access::{Caller, IdentityKind};
+use meridian_store::name::TenantName;
+use meridian_store::view::View;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 

@@ -30,7 +30,7 @@ use std::time::{Duration, Instant};
 
 use argon2::password_hash::{PasswordHash, PasswordHasher, PasswordVerifier, SaltString};
 use argon2::{Algorithm, Argon2, Params, Version};
-use meridian_domain::name::TenantId;
+use meridian_store::name::TenantId;
 use parking_lot::{Condvar, Mutex};
 use sha2::{Digest, Sha256};
 use tokio::sync::oneshot;

@@ -21,11 +21,11 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hmac::{Hmac, Mac};
-use meridian_domain::access::key::SecretKey;
-use meridian_domain::access::sign_in::SignInId;
-use meridian_domain::actor::OtherNames;
-use meridian_domain::hex::hex;
-use meridian_domain::name::TenantId;
+use meridian_store::access::key::SecretKey;
+use meridian_store::access::sign_in::SignInId;
+use meridian_store::actor::OtherNames;
+use meridian_store::hex::hex;
+use meridian_store::name::TenantId;
 use sha2::Sha256;
 
 use crate::settings::Settings;

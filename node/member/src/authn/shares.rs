@@ -10,9 +10,9 @@
 //! name the wrong share. The checksum distinguishes a typing error from a share of another set.
 
 use blahaj::{Share, Sharks};
-use meridian_domain::access::shares::{BreakGlassShares, InvalidShares, SHARES_MAX};
-use meridian_domain::hex::hex;
-use meridian_domain::name::TenantId;
+use meridian_store::access::shares::{BreakGlassShares, InvalidShares, SHARES_MAX};
+use meridian_store::hex::hex;
+use meridian_store::name::TenantId;
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 

@@ -15,8 +15,8 @@ use flate2::Compression;
 use flate2::read::DeflateDecoder;
 use flate2::write::DeflateEncoder;
 use hmac::Mac as _;
-use meridian_domain::access::key::SecretKey;
-use meridian_domain::hex::hex;
+use meridian_store::access::key::SecretKey;
+use meridian_store::hex::hex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

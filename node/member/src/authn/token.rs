@@ -10,9 +10,9 @@
 //! people take them for secrets.
 
 use hmac::Mac;
-use meridian_domain::access::key::SecretKey;
-use meridian_domain::hex::hex;
-use meridian_domain::name::TenantId;
+use meridian_store::access::key::SecretKey;
+use meridian_store::hex::hex;
+use meridian_store::name::TenantId;
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 

@@ -13,10 +13,10 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
-use meridian_domain::access::token::Token;
-use meridian_domain::access::{IdentityKind, document};
-use meridian_domain::name::TenantId;
 use meridian_storage::store::Store;
+use meridian_store::access::token::Token;
+use meridian_store::access::{IdentityKind, document};
+use meridian_store::name::TenantId;
 use parking_lot::Mutex;
 
 use super::AuthenticatedCaller;

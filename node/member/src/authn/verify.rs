@@ -12,17 +12,16 @@ use std::net::Ipv6Addr;
 use std::sync::Arc;
 use std::time::Instant;
 
-use meridian_domain::access::grant::{AccessContext, Address, AuthMethod};
-use meridian_domain::access::key;
-use meridian_domain::access::policy::Policy;
-use meridian_domain::access::principal::OMITTED_GROUPS;
-use meridian_domain::access::public::Public;
-use meridian_domain::access::trust::TrustedIssuer;
-use meridian_domain::access::{Identity, IdentityKind, document};
-use meridian_domain::actor::OtherNames;
-use meridian_domain::rejection::Rejection;
-use meridian_domain::view::View;
 use meridian_raft::log_limit::LogLimit;
+use meridian_store::access::grant::{AccessContext, Address, AuthMethod};
+use meridian_store::access::policy::Policy;
+use meridian_store::access::principal::OMITTED_GROUPS;
+use meridian_store::access::public::Public;
+use meridian_store::access::trust::TrustedIssuer;
+use meridian_store::access::{Identity, IdentityKind, document, key};
+use meridian_store::actor::OtherNames;
+use meridian_store::rejection::Rejection;
+use meridian_store::view::View;
 
 use super::credentials::{Credentials, PresentedToken};
 use super::jwt::{Claims, Jwt, JwtError, UserInfo};

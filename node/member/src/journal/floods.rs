@@ -7,8 +7,8 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use meridian_domain::audit::record::{AuditAction, Record};
-use meridian_domain::name::TenantId;
+use meridian_store::audit::record::{AuditAction, Record};
+use meridian_store::name::TenantId;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 

@@ -23,11 +23,11 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use meridian_domain::audit::record::{Outcome, Record};
 use meridian_storage::audit_log::{AppendError, AuditLog, Priority, Settings};
 use meridian_storage::disk::Disk;
 use meridian_storage::fault::Fault;
 use meridian_storage::seal::Seal;
+use meridian_store::audit::record::{Outcome, Record};
 use parking_lot::RwLock;
 use prometheus::{IntCounterVec, register_int_counter_vec};
 use tokio::sync::{Notify, oneshot};

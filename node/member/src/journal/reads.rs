@@ -7,9 +7,9 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use meridian_domain::audit::record::{AuditAction, Record};
-use meridian_domain::key::Space;
-use meridian_domain::name::TenantId;
+use meridian_store::audit::record::{AuditAction, Record};
+use meridian_store::key::Space;
+use meridian_store::name::TenantId;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 

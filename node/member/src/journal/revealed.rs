@@ -10,15 +10,15 @@
 //! This is an upper bound: keys that the caller may have seen are included.
 
 use bytes::Bytes;
-use meridian_domain::access::Action;
-use meridian_domain::access::verb::Verb;
-use meridian_domain::audit::record::{ROWS_LISTED_MAX, Row};
-use meridian_domain::intent::Intent;
-use meridian_domain::key::{KeyRange, Space};
-use meridian_domain::query::{KeyRanges, keys_revealed_by_txn};
-use meridian_domain::rejection::Rejection;
-use meridian_domain::txn::{Op, Txn};
-use meridian_domain::view::View;
+use meridian_store::access::Action;
+use meridian_store::access::verb::Verb;
+use meridian_store::audit::record::{ROWS_LISTED_MAX, Row};
+use meridian_store::intent::Intent;
+use meridian_store::key::{KeyRange, Space};
+use meridian_store::query::{KeyRanges, keys_revealed_by_txn};
+use meridian_store::rejection::Rejection;
+use meridian_store::txn::{Op, Txn};
+use meridian_store::view::View;
 
 /// Maximum length of a key in a record, in bytes. Longer keys are truncated.
 pub const KEY_BYTES_MAX: usize = 1_024;
@@ -104,7 +104,7 @@ pub(crate) fn row(space: Space, key: &Bytes) -> Row {
 
 #[cfg(test)]
 mod tests {
-    use meridian_domain::kv::Put;
+    use meridian_store::kv::Put;
 
     use super::*;
 

@@ -1,8 +1,8 @@
 //! Records for the tests of this folder.
 
-use meridian_domain::audit::record::{AuditAction, Origin, Outcome, Record};
-use meridian_domain::name::TenantId;
-use meridian_domain::stamp::Stamp;
+use meridian_store::audit::record::{AuditAction, Origin, Outcome, Record};
+use meridian_store::name::TenantId;
+use meridian_store::stamp::Stamp;
 
 /// A denial of somebody.
 pub(super) fn denial(actor: &str) -> Record {

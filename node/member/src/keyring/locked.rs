@@ -1,9 +1,6 @@
 //! Why the keys of the cluster are not available on a member.
 
-use meridian_domain::rejection::Rejection;
-use meridian_domain::rejections;
-
-use crate::status::RequestError;
+use meridian_store::rejections;
 
 rejections! {
     pub enum Locked {
@@ -26,11 +23,5 @@ rejections! {
             "open them with `meridian keys unseal` on this member, or start it with the --encryption-key-file or \
              --encryption-kms-socket of the others. A key service must still have the key of the slot: `meridian status` shows its \
              answer. If all keys of the cluster are lost, begin with new ones: `meridian keys reset`";
-    }
-}
-
-impl From<Locked> for RequestError {
-    fn from(locked: Locked) -> Self {
-        Rejection::from(locked).into()
     }
 }

@@ -227,7 +227,7 @@ impl KeyringHandle {
         self.changes.subscribe()
     }
 
-    pub(crate) fn notify(&self) {
+    pub fn notify(&self) {
         self.changes.send_modify(|number| *number += 1);
     }
 

@@ -8,15 +8,15 @@
 
 use std::sync::Arc;
 
-use meridian_domain::access::change::AccessChange;
-use meridian_domain::access::document;
-use meridian_domain::access::grant::{Address, AuthMethod};
-use meridian_domain::access::key::{self, SecretKey};
-use meridian_domain::access::sign_in::SignInId;
-use meridian_domain::audit::record::{TEXT_BYTES_MAX, truncate};
-use meridian_domain::intent::Intent;
-use meridian_domain::name::TenantName;
-use meridian_domain::rejection::Rejection;
+use meridian_store::access::change::AccessChange;
+use meridian_store::access::document;
+use meridian_store::access::grant::{Address, AuthMethod};
+use meridian_store::access::key::{self, SecretKey};
+use meridian_store::access::sign_in::SignInId;
+use meridian_store::audit::record::{TEXT_BYTES_MAX, truncate};
+use meridian_store::intent::Intent;
+use meridian_store::name::TenantName;
+use meridian_store::rejection::Rejection;
 
 use super::{LoggedIn, Logins};
 use crate::authn::browser::{SignIns, TOTAL_MS};

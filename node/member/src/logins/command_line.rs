@@ -9,13 +9,13 @@
 //! Callers without credentials cause no state and no write, and the code reveals nothing with which the session can be fetched. The
 //! session ends with the sign-in of the browser, so it can never be exchanged for one that lasts longer.
 
-use meridian_domain::access::change::AccessChange;
-use meridian_domain::access::document::{self, Location};
-use meridian_domain::access::grant::Address;
-use meridian_domain::access::key::{self, SecretKey};
-use meridian_domain::access::sign_in::{ConfirmedLogin, SignInId};
-use meridian_domain::intent::Intent;
-use meridian_domain::rejection::Rejection;
+use meridian_store::access::change::AccessChange;
+use meridian_store::access::document::{self, Location};
+use meridian_store::access::grant::Address;
+use meridian_store::access::key::{self, SecretKey};
+use meridian_store::access::sign_in::{ConfirmedLogin, SignInId};
+use meridian_store::intent::Intent;
+use meridian_store::rejection::Rejection;
 
 use super::browser::BrowserSession;
 use super::{LoggedIn, Logins};

@@ -18,11 +18,11 @@ mod qualified;
 
 use std::sync::Arc;
 
-use meridian_domain::access::document;
-use meridian_domain::access::grant::{Address, AuthMethod};
-use meridian_domain::audit::record::{AuditAction, Outcome};
-use meridian_domain::rejection::Rejection;
 use meridian_storage::store::Tenant;
+use meridian_store::access::document;
+use meridian_store::access::grant::{Address, AuthMethod};
+use meridian_store::audit::record::{AuditAction, Outcome};
+use meridian_store::rejection::Rejection;
 
 use crate::metrics;
 use crate::pipeline::Pipeline;

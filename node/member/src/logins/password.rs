@@ -11,18 +11,18 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use meridian_domain::access::change::AccessChange;
-use meridian_domain::access::grant::{Address, AuthMethod};
-use meridian_domain::access::policy::Policy;
-use meridian_domain::access::principal::{Subject, omitting_issuer};
-use meridian_domain::access::user::User;
-use meridian_domain::access::{Action, IdentityKind, document, key};
-use meridian_domain::intent::Intent;
-use meridian_domain::name::TenantId;
-use meridian_domain::rejection::Rejection;
-use meridian_domain::view::View;
 use meridian_raft::unavailable::{Delay, Unavailable};
 use meridian_storage::store::Tenant;
+use meridian_store::access::change::AccessChange;
+use meridian_store::access::grant::{Address, AuthMethod};
+use meridian_store::access::policy::Policy;
+use meridian_store::access::principal::{Subject, omitting_issuer};
+use meridian_store::access::user::User;
+use meridian_store::access::{Action, IdentityKind, document, key};
+use meridian_store::intent::Intent;
+use meridian_store::name::TenantId;
+use meridian_store::rejection::Rejection;
+use meridian_store::view::View;
 
 use super::{LoggedIn, Logins, count};
 use crate::authn::failures::{Attempt, Lock};

@@ -4,8 +4,8 @@
 //! it returns the token itself: their requests are then those of an SDK with the same token, and
 //! clients that never log in again keep working for as long as it is valid.
 
-use meridian_domain::access::grant::{Address, AuthMethod};
-use meridian_domain::rejection::Rejection;
+use meridian_store::access::grant::{Address, AuthMethod};
+use meridian_store::rejection::Rejection;
 
 use super::{LoggedIn, Logins, count};
 use crate::request::RequestContext;

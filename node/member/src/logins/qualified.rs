@@ -11,10 +11,10 @@
 //! counted and audited where the name can mean a user. Its error and its work (two hashes) do not
 //! depend on which tenants and users exist.
 
-use meridian_domain::access::document;
-use meridian_domain::access::grant::Address;
-use meridian_domain::name::TenantName;
-use meridian_domain::rejection::Rejection;
+use meridian_store::access::document;
+use meridian_store::access::grant::Address;
+use meridian_store::name::TenantName;
+use meridian_store::rejection::Rejection;
 
 use super::password::NO_TENANT;
 use super::{LoggedIn, Logins};

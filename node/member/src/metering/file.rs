@@ -12,8 +12,8 @@ use std::io;
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
-use meridian_domain::codec::{Encoding as _, Reader, Writer};
-use meridian_domain::cost::Batch;
+use meridian_store::codec::{Encoding as _, Reader, Writer};
+use meridian_store::usage::batch::Batch;
 use sha2::{Digest as _, Sha256};
 
 const NAMES: [&str; 2] = ["usage-0", "usage-1"];

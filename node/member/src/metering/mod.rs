@@ -13,7 +13,7 @@
 //! Counts survive the end of the process: the next one offers the batches of the previous one again, under the same numbers. A
 //! machine that loses power loses a few seconds.
 //!
-//! Deliberately absent: stored data, which the leader knows for all members, and prices (`meridian_domain::cost`).
+//! Deliberately absent: stored data, which the leader knows for all members, and prices.
 
 pub mod call;
 mod file;
@@ -25,15 +25,14 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use meridian_domain::codec::StoredRow;
-use meridian_domain::cost::batch::TenantUsage;
-use meridian_domain::cost::usage::CLUSTER;
-use meridian_domain::cost::{Batch, BatchId, Usage};
-use meridian_domain::name::TenantId;
-use meridian_domain::time::HOUR_MS;
-use meridian_proto::peer;
 use meridian_raft::Unavailable;
 use meridian_storage::store::Store;
+use meridian_store::codec::StoredRow;
+use meridian_store::name::TenantId;
+use meridian_store::time::HOUR_MS;
+use meridian_store::usage::batch::{Batch, BatchId, TenantUsage};
+use meridian_store::usage::{CLUSTER, Usage};
+use meridian_store_proto::peer;
 use parking_lot::{Mutex, RwLock};
 use prost::Message as _;
 use rustix::time::ClockId;

@@ -8,8 +8,8 @@
 pub mod budget;
 pub mod reach;
 
-use meridian_domain::tenant::{Retention, TenantRecord};
 use meridian_storage::store::{Store, Tenant};
+use meridian_store::tenant::{Retention, TenantRecord};
 
 use crate::settings::Settings;
 

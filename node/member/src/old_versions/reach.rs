@@ -2,9 +2,9 @@
 
 use std::collections::HashMap;
 
-use meridian_domain::name::{TenantId, TenantName};
-use meridian_domain::revision::Revision;
 use meridian_storage::store::Store;
+use meridian_store::name::{TenantId, TenantName};
+use meridian_store::revision::Revision;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reach {

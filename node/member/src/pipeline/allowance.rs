@@ -11,17 +11,17 @@
 
 use std::sync::{Arc, OnceLock};
 
-use meridian_domain::kv::{Range, RangeReply};
-use meridian_domain::name::TenantId;
-use meridian_domain::rejection::Rejection;
-use meridian_domain::view::{Overlay, RowCache, View};
 use meridian_http::Caller;
+use meridian_store::kv::{Range, RangeReply};
+use meridian_store::name::TenantId;
+use meridian_store::rejection::Rejection;
+use meridian_store::view::{Overlay, RowCache, View};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::turns::{Turn, Turns};
 
-meridian_domain::rejections! {
+meridian_store::rejections! {
     /// Why a long computation has no result.
     pub enum ComputationRejection {
         /// Callers never get this one.

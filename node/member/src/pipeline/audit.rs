@@ -3,23 +3,22 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use meridian_domain::access::grant::{Address, AuthMethod};
-use meridian_domain::access::policy::{Policy, ReadAuditLevel};
-use meridian_domain::access::verb::Verb;
-use meridian_domain::access::{Action, IdentityKind, Principal, document};
-use meridian_domain::audit::continuation::Continuation;
-use meridian_domain::audit::record::{
+use meridian_storage::store::Tenant;
+use meridian_store::access::grant::{Address, AuthMethod};
+use meridian_store::access::policy::{Policy, ReadAuditLevel};
+use meridian_store::access::verb::Verb;
+use meridian_store::access::{Action, IdentityKind, Principal, document};
+use meridian_store::audit::continuation::Continuation;
+use meridian_store::audit::record::{
     AuditAction, Origin, Outcome, ROWS_LISTED_MAX, Record, TEXT_BYTES_MAX, truncate,
 };
-use meridian_domain::intent::{Description, Intent};
-use meridian_domain::key::{KeyRange, Space};
-use meridian_domain::level;
-use meridian_domain::name::TenantId;
-use meridian_domain::rejection::Rejection;
-use meridian_domain::secret::SecretName;
-use meridian_domain::stamp::Stamp;
-use meridian_domain::view::ClusterView as _;
-use meridian_storage::store::Tenant;
+use meridian_store::intent::{Description, Intent};
+use meridian_store::key::{KeyRange, Space};
+use meridian_store::level;
+use meridian_store::name::TenantId;
+use meridian_store::rejection::Rejection;
+use meridian_store::stamp::Stamp;
+use meridian_store::view::ClusterView as _;
 use tokio::time::Instant;
 
 use crate::authn::credentials::PresentedToken;
@@ -71,7 +70,7 @@ impl Pipeline {
 
     /// Returns the error for a rejected request. If it is a missing permission, the denial is first written to the
     /// journal. If this fails, returns that error instead.
-    pub(crate) async fn denied(
+    pub async fn denied(
         &self,
         tenant: &Arc<Tenant>,
         ctx: &RequestContext,
@@ -201,7 +200,7 @@ impl Pipeline {
         &self,
         tenant: &Arc<Tenant>,
         ctx: &RequestContext,
-        names: &[SecretName],
+        names: &[impl ToString + Sync],
     ) -> Result<(), RequestError> {
         if names.is_empty() || !tenant.is_audited() || matches!(ctx.requester, Requester::Cluster) {
             return Ok(());
@@ -399,10 +398,10 @@ impl Pipeline {
                 let policy = read.filter(|policy| !policy.audited.is_empty());
                 let policy = policy.map(Arc::new);
                 let mut policies = self.policies.write();
-                if policies.len() > meridian_domain::limits::TENANTS_MAX {
+                if policies.len() > meridian_store::limits::TENANTS_MAX {
                     policies.clear();
                 }
-                let rules = meridian_domain::view::View::rules_revision(&view);
+                let rules = meridian_store::view::View::rules_revision(&view);
                 policies.insert(tenant.id(), (rules, policy.clone()));
                 policy
             }

@@ -1,20 +1,30 @@
-//! Counts requests for the service levels of the store.
+//! Tells a feature how long the requests of clients take.
 //!
 //! A rejection is an answer: the store did what it should. Errors of the store and missing answers are failures.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use meridian_domain::rejection::Rejection;
-use meridian_domain::service_level::Signal;
+use meridian_store::name::TenantId;
+use meridian_store::rejection::Rejection;
 
 use super::Pipeline;
 use crate::authn::Requester;
+use crate::metering::RequestKind;
 use crate::request::RequestContext;
 use crate::status::{EtcdError, RequestError};
 
+/// Receives the outcome of the reads and writes of clients that do not report them on their own.
+pub trait RequestObserver: Send + Sync {
+    /// Whether requests are wanted now. If not, a request costs nothing but this call.
+    fn is_active(&self) -> bool;
+
+    /// `latency` is `None` if the request has failed.
+    fn observe(&self, tenant: TenantId, kind: RequestKind, latency: Option<Duration>);
+}
+
 /// A request that is counted when it ends.
 pub(super) struct CountedRequest {
-    signal: Signal,
+    kind: RequestKind,
     began: Instant,
 }
 
@@ -34,12 +44,12 @@ impl Pipeline {
     pub(super) fn begin_counting(
         &self,
         ctx: &RequestContext,
-        signal: Signal,
+        kind: RequestKind,
     ) -> Option<CountedRequest> {
-        let is_wanted = self.request_counts.is_active()
+        let is_wanted = self.extensions.observer.as_ref().is_some_and(|it| it.is_active())
             && !ctx.is_counted_by_client
             && !matches!(ctx.requester, Requester::Cluster);
-        is_wanted.then(|| CountedRequest { signal, began: Instant::now() })
+        is_wanted.then(|| CountedRequest { kind, began: Instant::now() })
     }
 
     pub(super) fn end_counting(
@@ -48,12 +58,14 @@ impl Pipeline {
         counted: Option<&CountedRequest>,
         error: Option<&RequestError>,
     ) {
-        let Some(&CountedRequest { signal, began }) = counted else {
+        let Some(&CountedRequest { kind, began }) = counted else {
             return;
         };
-        if let Some(tenant) = self.store.tenant_named(ctx.tenant.as_str()) {
+        if let Some(observer) = &self.extensions.observer
+            && let Some(tenant) = self.store.tenant_named(ctx.tenant.as_str())
+        {
             let latency = (!error.is_some_and(is_failure)).then(|| began.elapsed());
-            self.request_counts.observe(tenant.id(), signal, latency);
+            observer.observe(tenant.id(), kind, latency);
         }
     }
 }

@@ -9,13 +9,13 @@
 
 use std::sync::Arc;
 
-use meridian_domain::incident::halt::{self, Halt, Scope};
-use meridian_domain::intent::FeatureWrite;
-use meridian_domain::name::TenantId;
-use meridian_domain::rejection::Rejection;
-use meridian_domain::view::View;
 use meridian_storage::store::Tenant;
 use meridian_storage::store::view::TenantView;
+use meridian_store::halt::{self, Halt, Scope};
+use meridian_store::intent::FeatureWrite;
+use meridian_store::name::TenantId;
+use meridian_store::rejection::Rejection;
+use meridian_store::view::View;
 
 use super::Pipeline;
 use crate::authn::Requester;

@@ -1,7 +1,7 @@
 //! The header of etcd's responses: cluster, member, revision and term.
 
-use meridian_domain::view::View as _;
-use meridian_proto::etcdserverpb::ResponseHeader;
+use meridian_store::view::View as _;
+use meridian_store_proto::etcdserverpb::ResponseHeader;
 
 use super::Pipeline;
 use crate::request::RequestContext;

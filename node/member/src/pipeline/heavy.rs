@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use meridian_domain::name::TenantId;
-use meridian_domain::rejection::Rejection;
 use meridian_http::watch_caller;
+use meridian_store::name::TenantId;
+use meridian_store::rejection::Rejection;
 use tokio::time::Instant;
 
 use super::Pipeline;

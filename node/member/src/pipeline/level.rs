@@ -5,9 +5,9 @@
 
 use std::time::Duration;
 
-use meridian_domain::command::MemberRecord;
-use meridian_domain::level;
-use meridian_domain::view::ClusterView as _;
+use meridian_store::command::MemberRecord;
+use meridian_store::level;
+use meridian_store::view::ClusterView as _;
 use tokio::time::Instant;
 
 use super::Pipeline;

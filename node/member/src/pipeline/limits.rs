@@ -4,7 +4,7 @@
 //! other settings must not destroy what the others would keep. After a recovery, the
 //! [former settings](former::FormerSettings) count like those of one more member.
 
-use meridian_domain::command::MemberRecord;
+use meridian_store::command::MemberRecord;
 
 use super::Pipeline;
 use crate::settings::AutoCompaction;

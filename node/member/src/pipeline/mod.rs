@@ -11,8 +11,7 @@
 //! Planning and answering are pure functions that run on the member that receives the request; the log contains plans.
 //!
 //! Deliberately absent: wire types, status codes, the queues of tenants ([`crate::admission`]).
-//! Features such as [`crate::changes`], [`crate::secrets`] and [`crate::logins`] use the pipeline,
-//! which does not know them.
+//! Features use the pipeline, which knows only their [`Extensions`].
 
 mod allowance;
 pub mod assurance;
@@ -34,14 +33,15 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use meridian_domain::name::TenantName;
-use meridian_domain::rejection::Rejection;
-use meridian_domain::view::View as _;
 use meridian_raft::replica::Replica;
 use meridian_raft::status::MemberState;
 use meridian_raft::unavailable::{Delay, Unavailable};
 use meridian_runtime::task;
 use meridian_storage::store::{Store, Tenant};
+use meridian_store::name::TenantName;
+use meridian_store::plan::Checks;
+use meridian_store::rejection::Rejection;
+use meridian_store::view::View as _;
 pub use meridian_tasks::joining::{self, Joining, Phase};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -49,25 +49,22 @@ use tracing::Instrument;
 
 pub use self::assurance::Assurance;
 use self::audit::Policies;
+pub use self::counting::RequestObserver;
 pub use self::heavy::LongWork;
 pub use self::read::{Consistency, DatedAnswer};
 pub use self::space::COMPACTIONS_AT_ONCE;
 use crate::activity::Activity;
 use crate::admission::Admission;
 use crate::admission::quota::Quota;
-use crate::audience::Audience;
 use crate::authn::issuers::fetch::Fetch;
 use crate::authn::{Authn, Requester, unix_ms};
 use crate::directory::Ids;
-use crate::flag_usage::FlagUsage;
 use crate::growth::Growth;
-use crate::instances::Registry;
 use crate::jobs::{Failing, Job, Jobs};
 use crate::journal::Journal;
 use crate::keyring::KeyringHandle;
 use crate::metering::{Metering, RequestKind};
 pub use crate::request::RequestContext;
-use crate::request_counts::RequestCounts;
 use crate::sealing::TenantCiphers;
 use crate::settings::Settings;
 use crate::shared_settings::FormerSettings;
@@ -76,6 +73,12 @@ use crate::survey::Survey;
 
 /// Interval at which a request that waits for space checks whether it was freed.
 const RECLAIM_POLL: Duration = Duration::from_millis(10);
+
+/// What features add to the path of every request.
+pub struct Extensions {
+    pub checks: Checks,
+    pub observer: Option<Arc<dyn RequestObserver>>,
+}
 
 /// The parts of a member that serve requests. Shared as `Arc<Pipeline>`; every method may be called from any task at any
 /// time.
@@ -92,12 +95,6 @@ pub struct Pipeline {
     pub quota: Arc<Quota>,
     /// Authentication of callers.
     pub authn: Arc<Authn>,
-    /// Clients that follow documents through this member.
-    pub audience: Arc<Audience>,
-    /// Instances that report to this member which documents they use.
-    pub instances: Arc<Registry>,
-    /// Evaluations of feature flags.
-    pub flag_usage: Arc<FlagUsage>,
     /// What tenants use on this member.
     pub metering: Arc<Metering>,
     /// The writes, elections and backups of the last minutes.
@@ -108,8 +105,6 @@ pub struct Pipeline {
     pub survey: Survey,
     /// The background jobs that keep failing.
     pub jobs: Arc<Jobs>,
-    /// Requests for the service levels of the store.
-    pub request_counts: Arc<RequestCounts>,
     /// Audit records of events without a log entry, such as denials.
     pub journal: Arc<Journal>,
     pub(crate) policies: Policies,
@@ -126,6 +121,7 @@ pub struct Pipeline {
     /// The settings of a lost cluster that this member lacks, if it was recovered here.
     pub former_settings: FormerSettings,
     keyring: Arc<KeyringHandle>,
+    extensions: Extensions,
 }
 
 impl Pipeline {
@@ -136,6 +132,7 @@ impl Pipeline {
         ids: Ids,
         fetch: Fetch,
         keyring: Arc<KeyringHandle>,
+        extensions: Extensions,
     ) -> Self {
         Self {
             leadership: replica.watch_state(),
@@ -145,15 +142,11 @@ impl Pipeline {
             long_turns: heavy::LongTurns::under(memory_cap::bytes()),
             quota: Arc::default(),
             authn: Arc::new(Authn::new(store.clone(), &settings, fetch)),
-            audience: Arc::default(),
-            instances: Arc::default(),
-            flag_usage: Arc::default(),
             metering: Arc::default(),
             activity: Activity::new(unix_ms()),
             growth: Growth::default(),
             survey: Survey::default(),
             jobs: Arc::default(),
-            request_counts: Arc::default(),
             journal: Arc::default(),
             policies: Policies::default(),
             ciphers: TenantCiphers::default(),
@@ -162,6 +155,7 @@ impl Pipeline {
             has_unchecked_work: AtomicBool::new(false),
             former_settings: FormerSettings::default(),
             keyring,
+            extensions,
             settings,
             store,
         }

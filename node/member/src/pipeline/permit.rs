@@ -2,15 +2,14 @@
 
 use std::sync::Arc;
 
-use meridian_domain::access::change::AccessChange;
-use meridian_domain::access::key::SecretKey;
-use meridian_domain::access::{self, Action, Operation, Principal};
-use meridian_domain::change::plan::author;
-use meridian_domain::intent::Intent;
-use meridian_domain::name::{TenantId, TenantName};
-use meridian_domain::rejection::Rejection;
 use meridian_raft::unavailable::Unavailable;
 use meridian_storage::store::Tenant;
+use meridian_store::access::change::AccessChange;
+use meridian_store::access::key::SecretKey;
+use meridian_store::access::{self, Action, Operation, Principal};
+use meridian_store::intent::Intent;
+use meridian_store::name::{TenantId, TenantName};
+use meridian_store::rejection::Rejection;
 
 use crate::authn::Requester;
 use crate::pipeline::Pipeline;
@@ -71,17 +70,6 @@ impl Pipeline {
         let view = tenant.view();
         let principal = self.authn.principal(&view, requester)?;
         access::authorize(&view, &principal, action).map(drop)
-    }
-
-    /// The name under which others see the caller: the authenticated one, or the claimed one.
-    pub fn author(
-        &self,
-        tenant: &Arc<Tenant>,
-        ctx: &RequestContext,
-    ) -> Result<Box<str>, RequestError> {
-        let view = tenant.view();
-        let principal = self.authn.principal(&view, &ctx.requester)?;
-        Ok(meridian_domain::actor::credential(&author(ctx.call(&view, &principal))?).into())
     }
 
     /// Whether the request counts as activity of the tenant. Not if authentication is required and failed, and not for

@@ -5,19 +5,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use meridian_domain::access::decide::is_allowed;
-use meridian_domain::access::verb::Verb;
-use meridian_domain::access::{Action, Principal};
-use meridian_domain::answer::{Answer, answer};
-use meridian_domain::config::paths::any_key;
-use meridian_domain::query::{Call, Read, ReadRequest};
-use meridian_domain::rejection::Rejection;
-use meridian_domain::service_level::Signal;
-use meridian_domain::view::View;
 use meridian_http::move_to_own_task;
 use meridian_raft::CurrentAt;
 use meridian_raft::unavailable::Unavailable;
 use meridian_storage::store::Tenant;
+use meridian_store::access::decide::is_allowed;
+use meridian_store::access::verb::Verb;
+use meridian_store::access::{Action, Principal};
+use meridian_store::answer::{Answer, answer};
+use meridian_store::key::Space;
+use meridian_store::query::{Call, Read, ReadRequest};
+use meridian_store::rejection::Rejection;
+use meridian_store::requirement::{Requirement, Target};
+use meridian_store::view::View;
 use tokio::time::Instant;
 
 use super::Pipeline;
@@ -98,7 +98,7 @@ impl Pipeline {
         read: &mut dyn Answerable,
         consistency: Consistency,
     ) -> Result<Option<CurrentAt>, RequestError> {
-        let counted = self.begin_counting(ctx, Signal::Reads);
+        let counted = self.begin_counting(ctx, RequestKind::Read);
         let completed = self.complete(ctx, read, consistency).await;
         self.end_counting(ctx, counted.as_ref(), completed.as_ref().err());
         completed
@@ -216,6 +216,7 @@ impl Pipeline {
 
     /// A kill switch reads its flag first. Programs that only read must not use up the rate for that.
     fn admits_urgent_read(&self, tenant: &Arc<Tenant>, ctx: &RequestContext) -> bool {
+        let any_key = |verb| Requirement::new(verb, Target::AnyKey { space: Space::CONFIG });
         let may_switch = match &self.authn.principal(&tenant.view(), &ctx.requester) {
             Ok(Principal::Caller(caller)) => [Verb::Write, Verb::Bypass]
                 .into_iter()

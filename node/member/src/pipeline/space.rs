@@ -17,13 +17,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
-use meridian_domain::intent::Intent;
-use meridian_domain::rejection::Rejection;
-use meridian_domain::revision::Revision;
 use meridian_raft::unavailable::{Delay, Unavailable};
 use meridian_runtime::task;
 use meridian_storage::mvcc::reclaimable::revision_keeping;
 use meridian_storage::store::Tenant;
+use meridian_store::intent::Intent;
+use meridian_store::rejection::Rejection;
+use meridian_store::revision::Revision;
 use prometheus::{IntCounter, register_int_counter};
 use tokio::time::{Instant, timeout_at};
 

@@ -14,11 +14,11 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use meridian_domain::command::{AdminCommand, AlarmKind};
-use meridian_domain::intent::Intent;
-use meridian_domain::name::TenantName;
-use meridian_domain::rejection::Rejection;
-use meridian_domain::view::ClusterView as _;
+use meridian_store::command::{AdminCommand, AlarmKind};
+use meridian_store::intent::Intent;
+use meridian_store::name::TenantName;
+use meridian_store::rejection::Rejection;
+use meridian_store::view::ClusterView as _;
 use tokio::time::Instant;
 
 use super::{Pipeline, RECLAIM_POLL};

@@ -17,17 +17,16 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
-use meridian_domain::access::{Action, Principal};
-use meridian_domain::answer::Answer;
-use meridian_domain::command::{AdminCommand, Applied, Command, Receipt};
-use meridian_domain::intent::{AnsweredWrite, Intent};
-use meridian_domain::limits;
-use meridian_domain::name::TenantId;
-use meridian_domain::plan::{Plan, plan, stop_reserve};
-use meridian_domain::rejection::Rejection;
-use meridian_domain::service_level::Signal;
 use meridian_raft::unavailable::{Delay, Unavailable};
 use meridian_storage::store::Tenant;
+use meridian_store::access::{Action, Principal};
+use meridian_store::answer::Answer;
+use meridian_store::command::{AdminCommand, Applied, Command, Receipt};
+use meridian_store::intent::{AnsweredWrite, Intent};
+use meridian_store::limits;
+use meridian_store::name::TenantId;
+use meridian_store::plan::{Plan, plan, stop_reserve};
+use meridian_store::rejection::Rejection;
 use meridian_write::{Author, View, Write, record, run};
 use tokio::time::Instant;
 use tracing::Instrument;
@@ -88,7 +87,7 @@ impl PlanningTime {
     }
 }
 
-/// Whether a plan [only stops something](meridian_domain::intent::FeatureWrite::is_stop). Without an effect, because it is
+/// Whether a plan [only stops something](meridian_store::intent::FeatureWrite::is_stop). Without an effect, because it is
 /// repeated, it is like any other write.
 fn is_stop(intent: &Intent, plan: &Plan) -> bool {
     let has_effect = matches!(&plan.command, Command::Txn(txn) if !txn.success.is_empty());
@@ -315,7 +314,7 @@ impl Pipeline {
         ctx: &RequestContext,
         intent: Intent,
     ) -> Result<Applied, RequestError> {
-        let counted = self.begin_counting(ctx, Signal::Writes);
+        let counted = self.begin_counting(ctx, RequestKind::Write);
         let began = Instant::now();
         let outcome = self.execute(ctx, intent).await;
         if outcome.is_ok() && !matches!(ctx.requester, Requester::Cluster) {
@@ -388,8 +387,8 @@ impl Pipeline {
             self.check_cluster_halt(ctx, &view, &**write)?;
         }
         let metered = allowance.map(|allowance| allowance.on(&view));
-        let seen = metered.as_ref().map_or(&view as &dyn meridian_domain::view::View, |it| it);
-        let plan = || plan(ctx.call(seen, &principal), intent.clone());
+        let seen = metered.as_ref().map_or(&view as &dyn meridian_store::view::View, |it| it);
+        let plan = || plan(&self.extensions.checks, ctx.call(seen, &principal), intent.clone());
         let plan = if is_heavy(intent) { at_low_priority(plan) } else { plan() }?;
         Ok((plan, principal))
     }

@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use meridian_domain::limits::{AUDIT_SINK_NAME_BYTES_MAX, AUDIT_SINKS_MAX};
-use meridian_domain::name::TenantName;
+use meridian_store::limits::{AUDIT_SINK_NAME_BYTES_MAX, AUDIT_SINKS_MAX};
+use meridian_store::name::TenantName;
 use serde::{Deserialize, Serialize};
 
 use super::SettingsError;

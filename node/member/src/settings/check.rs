@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use meridian_domain::limits;
+use meridian_store::limits;
 
 use super::naming::NameSource;
 use super::{AutoCompaction, Compaction, Raft, Settings, SettingsError, Tls, mode};
@@ -215,7 +215,7 @@ pub fn check(settings: &Settings) -> Result<(), SettingsError> {
     }
     super::audit::check(&settings.audit)?;
     let targets = &settings.rotation.targets;
-    meridian_rotator::settings::check(targets).map_err(SettingsError::Invalid)?;
+    meridian_notifier::targets::check(targets).map_err(SettingsError::Invalid)?;
     let endpoints = &settings.endpoints;
     meridian_notifier::settings::check(endpoints).map_err(SettingsError::Invalid)?;
     check_log_level(&settings.log.level)?;

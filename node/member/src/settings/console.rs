@@ -5,8 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use meridian_domain::access::trust::is_fetchable;
-use meridian_domain::name::TenantName;
+use meridian_store::access::trust::is_fetchable;
+use meridian_store::name::TenantName;
 use serde::{Deserialize, Serialize};
 
 /// Maximum number of identity providers.

@@ -1,7 +1,6 @@
 //! Settings of ports that serve only feature flags, for clients of flagd and OpenFeature.
 
-use meridian_domain::config::name::{Application, Environment};
-use meridian_domain::name::TenantName;
+use meridian_store::name::{TenantName, is_name};
 use serde::{Deserialize, Serialize};
 
 use super::Settings;
@@ -28,8 +27,8 @@ impl Flags {
     /// Validates the settings.
     pub(super) fn check(&self, settings: &Settings) -> Result<(), String> {
         let names = [
-            ("flagd-application", &self.application, Application::new(&self.application).is_ok()),
-            ("flagd-environment", &self.environment, Environment::new(&self.environment).is_ok()),
+            ("flagd-application", &self.application, is_name(&self.application)),
+            ("flagd-environment", &self.environment, is_name(&self.environment)),
             ("flagd-tenant", &self.tenant, TenantName::new(&self.tenant).is_ok()),
         ];
         for (flag, name, is_valid) in names {

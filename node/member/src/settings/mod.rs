@@ -29,10 +29,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Command;
-use meridian_domain::limits;
 use meridian_notifier::Endpoint;
+use meridian_notifier::targets::Target;
 use meridian_raft::Location;
-use meridian_rotator::settings::Target;
+use meridian_store::limits;
 use serde::{Deserialize, Serialize};
 
 use self::console::Console;

@@ -11,7 +11,7 @@
 //!                                                             bootstrap token
 //! ```
 
-use meridian_domain::access::principal::Subject;
+use meridian_store::access::principal::Subject;
 
 use super::check::parse_address;
 use super::naming::SETUP_ID;

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt;
 
-use meridian_domain::command::MemberRecord;
+use meridian_store::command::MemberRecord;
 
 use super::values::DIGEST_MARK;
 

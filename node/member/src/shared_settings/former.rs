@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::{fs, io};
 
-use meridian_domain::command::MemberRecord;
+use meridian_store::command::MemberRecord;
 
 use super::values::{DIGEST_MARK, published};
 use crate::directory::write_durably;

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use meridian_domain::hex::hex;
+use meridian_store::hex::hex;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 

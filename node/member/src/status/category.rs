@@ -1,6 +1,6 @@
 //! The gRPC codes of rejections by features.
 
-use meridian_domain::rejection::Category;
+use meridian_store::rejection::Category;
 use tonic::Code;
 
 /// The gRPC code for a kind of error.

@@ -1,7 +1,9 @@
 //! Lets a service pass on every error with `?`.
 
-use meridian_domain as domain;
 use meridian_raft::unavailable::Unavailable;
+use meridian_store::name::InvalidTenantName;
+use meridian_store::rejection::CauseOf;
+use meridian_store::stamp::InvalidRequestId;
 use tokio::task::JoinError;
 use tonic::Status;
 
@@ -43,37 +45,20 @@ impl From<JoinError> for RequestError {
     }
 }
 
-/// One implementation for all rejections is not allowed: it could overlap with those for the errors of Raft and storage.
-macro_rules! rejections {
-    ($($rejection:ty,)+) => {$(
-        impl From<$rejection> for RequestError {
-            fn from(rejection: $rejection) -> Self {
-                Self::Rejection(rejection.into())
-            }
-        }
-    )+};
+impl<R: CauseOf<Self>> From<R> for RequestError {
+    fn from(rejection: R) -> Self {
+        Self::Rejection(rejection.into())
+    }
 }
 
-rejections! {
-    domain::alert::AlertRejection,
-    domain::backup::BackupRejection,
-    domain::compliance::ComplianceRejection,
-    domain::config::rejection::ConfigRejection,
-    domain::cost::CostRejection,
-    domain::drift::DriftRejection,
-    domain::encryption::EncryptionRejection,
-    domain::experiment::ExperimentRejection,
-    domain::flag_edit::FlagRejection,
-    domain::forecast::ForecastRejection,
-    domain::incident::IncidentRejection,
-    domain::name::InvalidTenantName,
-    domain::placement::PlacementRejection,
-    domain::rollout::RolloutRejection,
-    domain::rotation::RotationRejection,
-    domain::secret::SecretRejection,
-    domain::segment::SegmentRejection,
-    domain::service_level::ServiceLevelRejection,
-    domain::stamp::InvalidRequestId,
-    domain::subject::SubjectRejection,
-    domain::swap::SwapRejection,
+impl From<InvalidTenantName> for RequestError {
+    fn from(rejection: InvalidTenantName) -> Self {
+        Self::Rejection(rejection.into())
+    }
+}
+
+impl From<InvalidRequestId> for RequestError {
+    fn from(rejection: InvalidRequestId) -> Self {
+        Self::Rejection(rejection.into())
+    }
 }

@@ -13,7 +13,7 @@ impl From<MembershipError> for RequestError {
             MembershipError::InvalidUrls => EtcdError::MemberUrlsInvalid,
             MembershipError::TooManyLearners => EtcdError::TooManyLearners,
             MembershipError::TooManyMembers => {
-                let most = meridian_domain::limits::MEMBERS_MAX;
+                let most = meridian_store::limits::MEMBERS_MAX;
                 EtcdError::TooManyRequests {
                     what: format!("the maximum number of members is {most}"),
                 }

@@ -1,7 +1,7 @@
 //! Tests of the codes and texts that clients see.
 
-use meridian_domain::access::required::{Requirement, Target};
-use meridian_domain::access::verb::Verb;
+use meridian_store::access::required::{Requirement, Target};
+use meridian_store::access::verb::Verb;
 
 use super::*;
 

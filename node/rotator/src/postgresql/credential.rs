@@ -5,12 +5,12 @@
 
 use meridian_domain::rotation::Cause;
 use meridian_notifier::address::Address;
+use meridian_notifier::targets::{PostgreSql as Settings, ValueFormat, is_loopback};
 use serde_json::json;
 use zeroize::Zeroizing;
 
 use super::session::Route;
 use super::syntax::{self, Connection, Field, Key, percent_encoded};
-use crate::settings::{PostgreSql as Settings, ValueFormat, is_loopback};
 use crate::{Failure, Value, form};
 
 const DEFAULT_PORT: u16 = 5432;

@@ -25,6 +25,7 @@ use std::time::Duration;
 
 use meridian_domain::rotation::Cause;
 use meridian_notifier::secret_file;
+use meridian_notifier::targets::{PostgreSql as Settings, SendPassword};
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 use postgres_protocol::password::scram_sha_256;
 use tokio_postgres::types::{ToSql, Type};
@@ -32,7 +33,6 @@ use zeroize::Zeroizing;
 
 use self::credential::{Credential, first_value, names_target};
 use self::session::{Login, Route, Session, login};
-use crate::settings::{PostgreSql as Settings, SendPassword};
 use crate::{Call, Failure, Prepared, random};
 
 /// How often, and at which interval, a call looks for sessions that have not ended yet.

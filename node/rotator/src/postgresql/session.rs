@@ -6,6 +6,7 @@
 
 use meridian_domain::rotation::Cause;
 use meridian_notifier::address::Address;
+use meridian_notifier::targets::PostgreSql as Settings;
 use tokio::task::JoinHandle;
 use tokio_postgres::config::SslMode;
 use tokio_postgres::error::SqlState;
@@ -14,7 +15,6 @@ use tokio_postgres::{Client, Config, NoTls, Transaction};
 
 use super::error::is_wrong_password;
 use super::tls::Tls;
-use crate::settings::PostgreSql as Settings;
 use crate::{CALL_TIMEOUT, Failure};
 
 /// An open session.

@@ -8,6 +8,7 @@ use std::task::{Context, Poll};
 
 use meridian_notifier::address::Address;
 use meridian_notifier::secret_file;
+use meridian_notifier::targets::{PostgreSql as Settings, SslMode};
 use meridian_notifier::tls::authorities;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
@@ -24,7 +25,6 @@ use tokio_rustls::{TlsConnector, client};
 use x509_parser::parse_x509_certificate;
 
 use crate::Failure;
-use crate::settings::{PostgreSql as Settings, SslMode};
 
 /// TLS with the certificate of the server checked.
 pub struct Tls {

@@ -1,8 +1,8 @@
 //! The forms in which people keep a credential. `USER` and `SECRET` mark what may change.
 
 use meridian_domain::rotation::{Alphabet, Cause, Rotator as Policy};
+use meridian_notifier::targets::{Kind, PostgreSql, Target};
 use meridian_rotator::Rotator;
-use meridian_rotator::settings::{Kind, PostgreSql, Target};
 use test_support::postgres::Server;
 
 use crate::{call, postgresql, rotator, settings, text};

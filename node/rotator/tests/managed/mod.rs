@@ -3,8 +3,8 @@
 use std::fs;
 use std::time::Duration;
 
+use meridian_notifier::targets::{Kind, PostgreSql, SendPassword, SslMode};
 use meridian_rotator::Call;
-use meridian_rotator::settings::{Kind, PostgreSql, SendPassword, SslMode};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use test_support::postgres::Server;
 use tokio::net::TcpStream;

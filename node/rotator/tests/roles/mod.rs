@@ -1,7 +1,7 @@
 //! Which roles a rotation may change, and which values it would lock out.
 
 use meridian_domain::rotation::Cause;
-use meridian_rotator::settings::{Kind, PostgreSql};
+use meridian_notifier::targets::{Kind, PostgreSql};
 use meridian_rotator::{Call, Change, OtherValue};
 use test_support::postgres::Server;
 

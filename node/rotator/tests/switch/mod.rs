@@ -1,7 +1,7 @@
 //! The comparison before programs switch from one role to the other.
 
 use meridian_domain::rotation::Cause;
-use meridian_rotator::settings::{Kind, PostgreSql};
+use meridian_notifier::targets::{Kind, PostgreSql};
 use test_support::postgres::{PASSWORD, Server};
 
 use crate::pooler::Pooler;

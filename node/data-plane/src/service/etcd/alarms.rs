@@ -1,8 +1,8 @@
 //! The alarms that etcd's clients, health checks and metrics see.
 
-use meridian_domain::command::AlarmKind;
-use meridian_domain::view::ClusterView;
 use meridian_member::pipeline::Pipeline;
+use meridian_store::command::AlarmKind;
+use meridian_store::view::ClusterView;
 
 /// The alarms of the cluster, and `NOSPACE` for each member with a full disk. That one ends by itself.
 pub fn all_alarms(pipeline: &Pipeline) -> Vec<(u64, AlarmKind)> {

@@ -5,15 +5,6 @@
 
 use std::sync::Arc;
 
-use meridian_domain::access::change::AccessChange;
-use meridian_domain::access::grant::{Permission, PermissionKind};
-use meridian_domain::access::role::{Assignment, Role};
-use meridian_domain::access::{principal::Subject, query};
-use meridian_domain::intent::Intent;
-use meridian_domain::key::{KeyRange, RangeEnd};
-use meridian_domain::query::Read;
-use meridian_domain::rejection::Rejection;
-use meridian_domain::revision::Revision;
 use meridian_member::authn::credentials::{TOKEN_KEY, source};
 use meridian_member::authn::{Requester, token};
 use meridian_member::context::TENANT_KEY;
@@ -21,10 +12,19 @@ use meridian_member::logins::{LoggedIn, Logins};
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::request::RequestContext;
 use meridian_member::status::RequestError;
-use meridian_proto::authpb;
-use meridian_proto::authpb::permission::Type;
-use meridian_proto::etcdserverpb as pb;
-use meridian_proto::etcdserverpb::auth_server;
+use meridian_store::access::change::AccessChange;
+use meridian_store::access::grant::{Permission, PermissionKind};
+use meridian_store::access::principal::Subject;
+use meridian_store::access::query;
+use meridian_store::access::role::{Assignment, Role};
+use meridian_store::intent::Intent;
+use meridian_store::key::{KeyRange, RangeEnd};
+use meridian_store::query::Read;
+use meridian_store::rejection::Rejection;
+use meridian_store::revision::Revision;
+use meridian_store_proto::authpb::permission::Type;
+use meridian_store_proto::etcdserverpb::auth_server;
+use meridian_store_proto::{authpb, etcdserverpb as pb};
 use tonic::{Request, Response};
 
 use crate::service::Answer;

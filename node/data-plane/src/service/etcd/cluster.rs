@@ -6,26 +6,25 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use meridian_domain::access::verb::Verb;
-use meridian_domain::access::{Action, Operation};
-use meridian_domain::audit::record::AuditAction;
-use meridian_domain::command::AdminCommand;
-use meridian_domain::host::HostState;
-use meridian_domain::intent::Intent;
-use meridian_domain::level;
-use meridian_domain::view::ClusterView;
 use meridian_member::host_records::HostRecords;
 use meridian_member::journal_closing;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::request::RequestContext;
 use meridian_member::status::{EtcdError, RequestError};
-use meridian_proto::etcdserverpb::cluster_server;
-use meridian_proto::etcdserverpb::{
+use meridian_raft::{Location, MembershipError, NewMember, identity};
+use meridian_store::access::verb::Verb;
+use meridian_store::access::{Action, Operation};
+use meridian_store::audit::record::AuditAction;
+use meridian_store::command::AdminCommand;
+use meridian_store::host::HostState;
+use meridian_store::intent::Intent;
+use meridian_store::level;
+use meridian_store::view::ClusterView;
+use meridian_store_proto::etcdserverpb::{
     Member, MemberAddRequest, MemberAddResponse, MemberListRequest, MemberListResponse,
     MemberPromoteRequest, MemberPromoteResponse, MemberRemoveRequest, MemberRemoveResponse,
-    MemberUpdateRequest, MemberUpdateResponse,
+    MemberUpdateRequest, MemberUpdateResponse, cluster_server,
 };
-use meridian_raft::{Location, MembershipError, NewMember, identity};
 use tonic::{Request, Response};
 
 use crate::service::Answer;

@@ -8,22 +8,21 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::Stream;
-use meridian_domain::access::Action;
-use meridian_domain::key::{KeyRange, Space};
-use meridian_domain::kv::{KeyValue, Put};
-use meridian_domain::revision::Revision;
-use meridian_domain::txn::Op;
 use meridian_member::authn::Requester;
 use meridian_member::status::{EtcdError, Failure, RequestError};
-use meridian_proto::etcdserverpb::ResponseHeader;
-use meridian_proto::mvccpb;
-use meridian_proto::v3electionpb::election_server;
-use meridian_proto::v3electionpb::{
-    CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse, ProclaimRequest,
-    ProclaimResponse, ResignRequest, ResignResponse,
-};
 use meridian_storage::store::Tenant;
 use meridian_storage::watch::Filters;
+use meridian_store::access::Action;
+use meridian_store::key::{KeyRange, Space};
+use meridian_store::kv::{KeyValue, Put};
+use meridian_store::revision::Revision;
+use meridian_store::txn::Op;
+use meridian_store_proto::etcdserverpb::ResponseHeader;
+use meridian_store_proto::mvccpb;
+use meridian_store_proto::v3electionpb::{
+    CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse, ProclaimRequest,
+    ProclaimResponse, ResignRequest, ResignResponse, election_server,
+};
 use tonic::{Request, Response, Status};
 
 use crate::service::Answer;

@@ -5,20 +5,19 @@
 
 use std::sync::Arc;
 
-use meridian_domain::command::Reply;
-use meridian_domain::intent::Intent;
-use meridian_domain::query;
-use meridian_domain::rejection::Rejection;
-use meridian_domain::txn::Txn;
 use meridian_member::context::{add_staleness, consistency, is_filtered, page_bytes};
 use meridian_member::pipeline::{DatedAnswer, Pipeline};
 use meridian_member::status::RequestError;
 use meridian_member::{metrics, named_tenant};
-use meridian_proto::etcd;
-use meridian_proto::etcdserverpb::kv_server;
-use meridian_proto::etcdserverpb::{
+use meridian_store::command::Reply;
+use meridian_store::intent::Intent;
+use meridian_store::query;
+use meridian_store::rejection::Rejection;
+use meridian_store::txn::Txn;
+use meridian_store_proto::etcd;
+use meridian_store_proto::etcdserverpb::{
     CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, PutRequest,
-    PutResponse, RangeRequest, RangeResponse, TxnRequest, TxnResponse,
+    PutResponse, RangeRequest, RangeResponse, TxnRequest, TxnResponse, kv_server,
 };
 use tonic::{Request, Response};
 

@@ -13,26 +13,25 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::try_join_all;
 use futures::{Stream, StreamExt};
-use meridian_domain::access::Action;
-use meridian_domain::intent::Intent;
-use meridian_domain::name::TenantId;
-use meridian_domain::query;
 use meridian_member::authn::{Requester, unix_ms};
 use meridian_member::metering::RequestKind;
 use meridian_member::metrics::metric;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::request::RequestContext;
 use meridian_member::status::RequestError;
-use meridian_proto::etcd::lease as wire;
-use meridian_proto::etcdserverpb::lease_server;
-use meridian_proto::etcdserverpb::{
-    LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse,
-    LeaseLeasesRequest, LeaseLeasesResponse, LeaseRevokeRequest, LeaseRevokeResponse,
-    LeaseTimeToLiveRequest, LeaseTimeToLiveResponse,
-};
-use meridian_proto::peer::{LeaseAnswer, LeaseQuestion};
 use meridian_raft::Unavailable;
 use meridian_storage::store::Tenant;
+use meridian_store::access::Action;
+use meridian_store::intent::Intent;
+use meridian_store::name::TenantId;
+use meridian_store::query;
+use meridian_store_proto::etcd::lease as wire;
+use meridian_store_proto::etcdserverpb::{
+    LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse,
+    LeaseLeasesRequest, LeaseLeasesResponse, LeaseRevokeRequest, LeaseRevokeResponse,
+    LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, lease_server,
+};
+use meridian_store_proto::peer::{LeaseAnswer, LeaseQuestion};
 use prometheus::{IntCounter, register_int_counter};
 use prost::Message;
 use tokio::time::Instant;

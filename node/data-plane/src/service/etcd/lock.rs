@@ -5,8 +5,9 @@
 
 use bytes::Bytes;
 use meridian_member::status::{EtcdError, Failure, RequestError};
-use meridian_proto::v3lockpb::lock_server;
-use meridian_proto::v3lockpb::{LockRequest, LockResponse, UnlockRequest, UnlockResponse};
+use meridian_store_proto::v3lockpb::{
+    LockRequest, LockResponse, UnlockRequest, UnlockResponse, lock_server,
+};
 use tonic::{Request, Response};
 
 use crate::service::Answer;

@@ -7,41 +7,38 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::Stream;
-use meridian_domain::access::verb::Verb;
-use meridian_domain::access::{Action, Operation};
-use meridian_domain::audit::record::AuditAction;
-use meridian_domain::command::{AdminCommand, AlarmKind, Reply};
-use meridian_domain::intent::Intent;
-use meridian_domain::key::{KeyRange, Space};
-use meridian_domain::kv::Range;
-use meridian_domain::limits;
-use meridian_domain::name::TenantId;
-use meridian_domain::query;
-use meridian_domain::rejection::Rejection;
-use meridian_domain::view::ClusterView;
 use meridian_member::epoch::MUTED_NOTICE;
 use meridian_member::pipeline::assurance::Contact;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::request::RequestContext;
-use meridian_member::stale;
 use meridian_member::status::{EtcdError, RequestError};
 use meridian_member::turns::{Turn, Turns};
-use meridian_member::version;
 use meridian_member::writability::{self, Kind};
-use meridian_proto::etcdserverpb as pb;
-use meridian_proto::etcdserverpb::alarm_request::AlarmAction;
-use meridian_proto::etcdserverpb::downgrade_request::DowngradeAction;
-use meridian_proto::etcdserverpb::maintenance_server;
+use meridian_member::{stale, version};
 use meridian_raft::{Agreement, ClockStatus, Unavailable};
 use meridian_runtime::task;
 use meridian_storage::store::Tenant;
+use meridian_store::access::verb::Verb;
+use meridian_store::access::{Action, Operation};
+use meridian_store::audit::record::AuditAction;
+use meridian_store::command::{AdminCommand, AlarmKind, Reply};
+use meridian_store::intent::Intent;
+use meridian_store::key::{KeyRange, Space};
+use meridian_store::kv::Range;
+use meridian_store::name::TenantId;
+use meridian_store::rejection::Rejection;
+use meridian_store::view::ClusterView;
+use meridian_store::{limits, query};
+use meridian_store_proto::etcdserverpb as pb;
+use meridian_store_proto::etcdserverpb::alarm_request::AlarmAction;
+use meridian_store_proto::etcdserverpb::downgrade_request::DowngradeAction;
+use meridian_store_proto::etcdserverpb::maintenance_server;
 use tokio::sync::Semaphore;
 use tonic::{Request, Response, Status};
 
-use crate::service::Answer;
 use crate::service::etcd::alarms::{alarm_name, all_alarms};
 use crate::service::etcd::snapshot::{Format, OutgoingSnapshot};
-use crate::service::probe;
+use crate::service::{Answer, probe};
 
 /// Maximum number of alarms for ids that are not members, so that requests cannot grow the state without limit.
 const FOREIGN_ALARMS_MAX: usize = limits::MEMBERS_MAX;
@@ -338,7 +335,7 @@ pub fn errors(pipeline: &Pipeline, has_leader: bool) -> Vec<String> {
     if let Some(halt) = pipeline.cluster_halt() {
         errors.push(format!(
             "meridian: {} has halted automation: {}",
-            meridian_domain::actor::name(&halt.author),
+            meridian_store::actor::name(&halt.author),
             halt.reason
         ));
     }

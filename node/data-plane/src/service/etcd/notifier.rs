@@ -11,12 +11,12 @@ use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
-use meridian_domain::key::{KeyRange, Space};
-use meridian_domain::rejection::Rejection;
 use meridian_member::authn::{Requester, unix_ms};
 use meridian_member::status::RequestError;
 use meridian_storage::store::Tenant;
 use meridian_storage::watch::{EventOptions, Filters, Session, Step, Watch};
+use meridian_store::key::{KeyRange, Space};
+use meridian_store::rejection::Rejection;
 
 use crate::service::etcd::lock_queue::LockQueue;
 

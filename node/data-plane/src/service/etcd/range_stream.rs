@@ -9,18 +9,18 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use futures::Stream;
-use meridian_domain::key::{KeyRange, RangeEnd};
-use meridian_domain::kv::{KeyValue, Order, Range, RangeReply, Target};
-use meridian_domain::query::Read;
 use meridian_member::pipeline::{Consistency, DatedAnswer, Pipeline};
 use meridian_member::request::RequestContext;
 use meridian_member::status::RequestError;
-use meridian_proto::etcd;
-use meridian_proto::etcdserverpb::{
-    RangeRequest, RangeResponse, RangeStreamResponse, ResponseHeader,
-};
 use meridian_raft::CurrentAt;
 use meridian_storage::store::Tenant;
+use meridian_store::key::{KeyRange, RangeEnd};
+use meridian_store::kv::{KeyValue, Order, Range, RangeReply, Target};
+use meridian_store::query::Read;
+use meridian_store_proto::etcd;
+use meridian_store_proto::etcdserverpb::{
+    RangeRequest, RangeResponse, RangeStreamResponse, ResponseHeader,
+};
 use tonic::{Code, Status};
 
 /// The target size of a message, in bytes of keys and values.

@@ -31,11 +31,10 @@ use axum::routing::any_service;
 use bytes::Bytes;
 use futures::{FutureExt, Stream, StreamExt};
 use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, header};
-use meridian_document_http::events::requested_heartbeat;
-use meridian_http::move_to_own_task;
+use meridian_http::{move_to_own_task, requested_heartbeat};
 use meridian_member::authn::credentials::Peer;
 use meridian_member::status::{EtcdError, RequestError};
-pub use meridian_proto::json;
+pub use meridian_store_proto::json;
 use prost_reflect::{MessageDescriptor, MethodDescriptor};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -272,4 +271,25 @@ impl Lines {
             }
         })
     }
+}
+
+/// Calls a gRPC method, given as `/package.Service/Method`, like a client.
+pub async fn call(
+    grpc: Grpc,
+    path: &str,
+    metadata: HeaderMap,
+    peer: Option<&Arc<Peer>>,
+    message: &[u8],
+) -> Messages {
+    let mut call = Request::new(Body::from(request::framed(message)));
+    *call.method_mut() = Method::POST;
+    *call.version_mut() = http::Version::HTTP_2;
+    *call.headers_mut() = metadata;
+    if let Ok(uri) = path.parse() {
+        *call.uri_mut() = uri;
+    }
+    if let Some(peer) = peer {
+        call.extensions_mut().insert(Arc::clone(peer));
+    }
+    Messages::new(grpc.serve(call).await)
 }

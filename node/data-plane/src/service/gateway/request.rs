@@ -226,7 +226,7 @@ mod tests {
 
     use std::convert::Infallible;
 
-    use meridian_proto::etcdserverpb::LeaseKeepAliveRequest;
+    use meridian_store_proto::etcdserverpb::LeaseKeepAliveRequest;
     use proptest::prelude::*;
     use prost::Message;
     use tonic::Code;
@@ -234,7 +234,7 @@ mod tests {
     use super::*;
 
     fn objects(pieces: Vec<Vec<u8>>) -> Objects {
-        let of = meridian_proto::descriptors()
+        let of = meridian_store_proto::descriptors()
             .get_message_by_name("etcdserverpb.LeaseKeepAliveRequest")
             .unwrap();
         let pieces = pieces.into_iter().map(|piece| Ok::<_, Infallible>(Bytes::from(piece)));

@@ -98,7 +98,7 @@ pub fn all() -> impl Iterator<Item = (String, &'static str, &'static str)> {
 }
 
 static METHODS: LazyLock<HashMap<String, MethodDescriptor>> = LazyLock::new(|| {
-    let pool = meridian_proto::descriptors();
+    let pool = meridian_store_proto::descriptors();
     let find = |service: &str, method: &str| {
         let service = pool.get_service_by_name(service)?;
         service.methods().find(|known| known.name() == method)
@@ -130,7 +130,7 @@ mod tests {
 
     #[test]
     fn every_method_of_etcd_except_range_stream_has_a_path() {
-        for service in meridian_proto::descriptors().services() {
+        for service in meridian_store_proto::descriptors().services() {
             let name = service.full_name();
             let is_other = ["meridian.", "flagd."].iter().any(|other| name.starts_with(other));
             if is_other || service.name() == "Health" {

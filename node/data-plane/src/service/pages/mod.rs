@@ -3,7 +3,7 @@
 //! A browser lets any page send requests to any address that it can reach, including a member on `localhost`, and adds
 //! its own credentials: client certificates and HTTP Basic passwords. Therefore credentials that the browser adds are
 //! ignored for web pages, and a *foreign* page must authenticate with a token. If authentication is disabled it cannot
-//! do so and is rejected ([`Rejection::ForeignPage`](meridian_domain::rejection::Rejection::ForeignPage)).
+//! do so and is rejected ([`Rejection::ForeignPage`](meridian_store::rejection::Rejection::ForeignPage)).
 //!
 //! ```text
 //!   no headers of a browser                               a program: no restrictions

@@ -15,13 +15,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
-use meridian_domain::access::trust::{TrustedIssuer, is_fetchable};
-use meridian_domain::limits::ISSUER_KEYS_BYTES_MAX;
-use meridian_domain::rejection::Rejection;
-use meridian_domain::text::first_chars;
 use meridian_notifier::client::Response;
 use meridian_notifier::url::Url;
 use meridian_notifier::{Client, Failure};
+use meridian_store::access::trust::{TrustedIssuer, is_fetchable};
+use meridian_store::limits::ISSUER_KEYS_BYTES_MAX;
+use meridian_store::rejection::Rejection;
+use meridian_store::text::first_chars;
 use serde_json::{Map, Value};
 
 use super::Source;

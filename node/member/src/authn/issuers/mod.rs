@@ -24,10 +24,10 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use meridian_domain::access::trust::{Algorithm, TrustedIssuer};
-use meridian_domain::hex::hex;
-use meridian_domain::name::TenantId;
 use meridian_runtime::task;
+use meridian_store::access::trust::{Algorithm, TrustedIssuer};
+use meridian_store::hex::hex;
+use meridian_store::name::TenantId;
 use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 use tokio::sync::watch;

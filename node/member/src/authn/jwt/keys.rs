@@ -12,7 +12,7 @@
 use aws_lc_rs::signature::{self, UnparsedPublicKey};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use meridian_domain::access::trust::Algorithm;
+use meridian_store::access::trust::Algorithm;
 use serde_json::{Map, Value};
 
 use super::json;

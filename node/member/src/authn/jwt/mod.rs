@@ -20,13 +20,12 @@ mod user_info;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use meridian_domain::access::trust::{Algorithm, Issuer, IssuerRules, unmet_claim};
-use meridian_domain::actor::OtherNames;
+use meridian_store::access::trust::{Algorithm, Issuer, IssuerRules, unmet_claim};
+use meridian_store::actor::OtherNames;
 use serde_json::{Map, Value};
 
-use self::keys::{KID_BYTES_MAX, Keys};
-
 pub(super) use self::json::object;
+use self::keys::{KID_BYTES_MAX, Keys};
 pub use self::user_info::UserInfo;
 
 /// Prefix of a JWT: `{"` in base64url.

@@ -10,7 +10,7 @@
 //! An issuer that manages all addresses, such as Entra ID, sends no `email_verified`. With the others, people may be able to choose
 //! their login name, and so the address of somebody else.
 
-use meridian_domain::actor::OtherNames;
+use meridian_store::actor::OtherNames;
 
 use super::{Jwt, is_true, name_of};
 

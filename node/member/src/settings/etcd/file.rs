@@ -9,8 +9,8 @@
 //!
 //! As in etcd, unknown keys are ignored, and flags and variables of etcd have no effect with such a file.
 
-use meridian_domain::config::format::yaml;
-use meridian_domain::config::value::{Object, Value};
+use meridian_format::value::{Object, Value};
+use meridian_format::yaml;
 
 use super::{FLAGS, Flag};
 

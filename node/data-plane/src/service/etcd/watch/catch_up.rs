@@ -10,10 +10,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
-use meridian_domain::command::Commit;
-use meridian_domain::revision::Revision;
 use meridian_runtime::task;
 use meridian_storage::fault::Fault;
+use meridian_store::command::Commit;
+use meridian_store::revision::Revision;
 use tokio::task::JoinHandle;
 use tokio::time::Sleep;
 

@@ -1,14 +1,14 @@
 //! Handles the requests of a client: create, cancel and progress.
 
-use meridian_domain::key::{KeyRange, Space};
-use meridian_domain::limits::WATCHES_PER_STREAM_MAX;
-use meridian_domain::rejection::Rejection;
-use meridian_domain::tenant::QuotaKind;
 use meridian_member::status::RequestError;
-use meridian_proto::etcdserverpb::watch_create_request::FilterType;
-use meridian_proto::etcdserverpb::watch_request::RequestUnion;
-use meridian_proto::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse};
 use meridian_storage::watch::{EventOptions, Filters, Watch};
+use meridian_store::key::{KeyRange, Space};
+use meridian_store::limits::WATCHES_PER_STREAM_MAX;
+use meridian_store::rejection::Rejection;
+use meridian_store::tenant::QuotaKind;
+use meridian_store_proto::etcdserverpb::watch_create_request::FilterType;
+use meridian_store_proto::etcdserverpb::watch_request::RequestUnion;
+use meridian_store_proto::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse};
 
 use super::rights::PendingRejection;
 use super::source::Member;

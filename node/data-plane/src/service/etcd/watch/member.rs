@@ -4,12 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http::Extensions;
-use meridian_domain::access::{Action, Principal};
-use meridian_domain::command::Commit;
-use meridian_domain::key::{KeyRange, Space};
-use meridian_domain::name::TenantName;
-use meridian_domain::rejection::Rejection;
-use meridian_domain::revision::Revision;
 use meridian_member::authn::Requester;
 use meridian_member::metering::RequestKind;
 use meridian_member::pipeline::Pipeline;
@@ -19,6 +13,12 @@ use meridian_raft::CurrentAt;
 use meridian_storage::fault::Fault;
 use meridian_storage::store::{Store, Tenant};
 use meridian_storage::watch::Hub;
+use meridian_store::access::{Action, Principal};
+use meridian_store::command::Commit;
+use meridian_store::key::{KeyRange, Space};
+use meridian_store::name::TenantName;
+use meridian_store::rejection::Rejection;
+use meridian_store::revision::Revision;
 use parking_lot::Mutex;
 use tonic::metadata::MetadataMap;
 

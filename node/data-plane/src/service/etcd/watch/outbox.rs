@@ -11,8 +11,8 @@
 use std::collections::VecDeque;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use meridian_proto::etcdserverpb::{ResponseHeader, WatchResponse};
 use meridian_storage::watch::{Batch, Event};
+use meridian_store_proto::etcdserverpb::{ResponseHeader, WatchResponse};
 use prost::Message;
 use prost::encoding::{WireType, encode_key, encode_varint, int64};
 

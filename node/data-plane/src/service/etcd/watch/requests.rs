@@ -16,7 +16,7 @@ use bytes::{Buf, Bytes, BytesMut};
 use flate2::read::GzDecoder;
 use http_body::Body as _;
 use meridian_member::status::{EtcdError, RequestError};
-use meridian_proto::etcdserverpb::WatchRequest;
+use meridian_store_proto::etcdserverpb::WatchRequest;
 use prost::Message;
 use tonic::body::Body;
 
@@ -158,8 +158,8 @@ mod tests {
     use flate2::read::GzEncoder;
     use http_body::Frame;
     use http_body_util::StreamBody;
-    use meridian_proto::etcdserverpb::WatchCancelRequest;
-    use meridian_proto::etcdserverpb::watch_request::RequestUnion;
+    use meridian_store_proto::etcdserverpb::WatchCancelRequest;
+    use meridian_store_proto::etcdserverpb::watch_request::RequestUnion;
 
     use super::*;
 

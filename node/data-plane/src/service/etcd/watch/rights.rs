@@ -21,10 +21,10 @@ use std::sync::Arc;
 use std::task::Context;
 use std::time::Duration;
 
-use meridian_domain::access::verb::Verb;
-use meridian_domain::access::{Caller, Principal, filter};
-use meridian_domain::key::Space;
-use meridian_proto::etcdserverpb::{WatchCreateRequest, WatchResponse};
+use meridian_store::access::verb::Verb;
+use meridian_store::access::{Caller, Principal, filter};
+use meridian_store::key::Space;
+use meridian_store_proto::etcdserverpb::{WatchCreateRequest, WatchResponse};
 
 use super::control::grpc_error_text;
 use super::source::{CaughtUp, Member, Source};

@@ -7,16 +7,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http::Extensions;
-use meridian_domain::access::Principal;
-use meridian_domain::command::Commit;
-use meridian_domain::key::KeyRange;
-use meridian_domain::name::{TenantId, TenantName};
-use meridian_domain::rejection::Rejection;
-use meridian_domain::revision::Revision;
 use meridian_member::status::RequestError;
 use meridian_raft::CurrentAt;
 use meridian_storage::fault::Fault;
 use meridian_storage::watch::Hub;
+use meridian_store::access::Principal;
+use meridian_store::command::Commit;
+use meridian_store::key::KeyRange;
+use meridian_store::name::{TenantId, TenantName};
+use meridian_store::rejection::Rejection;
+use meridian_store::revision::Revision;
 use tonic::metadata::MetadataMap;
 
 /// A member. All methods may be called from any task and do not block.

@@ -1,7 +1,7 @@
 //! Tests of creating and canceling watches: ids, rejections, quotas.
 
-use meridian_domain::command::AdminCommand;
-use meridian_domain::tenant::{Quota, Retention};
+use meridian_store::command::AdminCommand;
+use meridian_store::tenant::{Quota, Retention};
 
 use super::*;
 

@@ -1,7 +1,7 @@
 //! Tests of the end of streams.
 
 use http_body_util::{BodyExt, Full};
-use meridian_domain::command::AdminCommand;
+use meridian_store::command::AdminCommand;
 use tonic::Code;
 use tower::Service;
 
@@ -65,8 +65,8 @@ async fn a_member_that_stops_tells_watchers_of_quiet_keys_how_far_they_are() {
 #[tokio::test]
 async fn a_tenant_that_is_removed_ends_its_streams() {
     let fixture = World::new().await;
-    let (name, quota) = (tenant("gone"), meridian_domain::tenant::Quota::default());
-    let retention = meridian_domain::tenant::Retention::default();
+    let (name, quota) = (tenant("gone"), meridian_store::tenant::Quota::default());
+    let retention = meridian_store::tenant::Retention::default();
     let create =
         Command::Admin(AdminCommand::TenantCreate { name: name.clone(), quota, retention });
     fixture.apply(TenantId::SYSTEM, create);

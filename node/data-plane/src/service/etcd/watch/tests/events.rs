@@ -1,6 +1,6 @@
 //! Tests of the content of events and their distribution to responses.
 
-use meridian_proto::mvccpb::KeyValue;
+use meridian_store_proto::mvccpb::KeyValue;
 
 use super::*;
 

@@ -2,10 +2,10 @@
 
 use std::sync::atomic::AtomicUsize;
 
-use meridian_domain::access::Principal;
-use meridian_domain::command::Commit;
 use meridian_member::status::RequestError;
 use meridian_storage::fault::Fault;
+use meridian_store::access::Principal;
+use meridian_store::command::Commit;
 
 use super::super::source::CaughtUp;
 use super::*;

@@ -14,24 +14,24 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use meridian_domain::command::{Command, Guards, Proposal, Verdict};
-use meridian_domain::key::{KeyRange, Space};
-use meridian_domain::kv::{Delete, Put};
-use meridian_domain::name::{TenantId, TenantName};
-use meridian_domain::rejection::Rejection;
-use meridian_domain::revision::LogId;
-use meridian_domain::stamp::Stamp;
-use meridian_domain::txn::{Op, Txn};
-use meridian_proto::etcdserverpb::watch_client::WatchClient;
-use meridian_proto::etcdserverpb::watch_request::RequestUnion;
-use meridian_proto::etcdserverpb::{
-    WatchCancelRequest, WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
-};
 use meridian_raft::CurrentAt;
 use meridian_storage::history::{self, History};
 use meridian_storage::machine::{self, Machine};
 use meridian_storage::store::Store;
 use meridian_storage::watch;
+use meridian_store::command::{Command, Guards, Proposal, Verdict};
+use meridian_store::key::{KeyRange, Space};
+use meridian_store::kv::{Delete, Put};
+use meridian_store::name::{TenantId, TenantName};
+use meridian_store::rejection::Rejection;
+use meridian_store::revision::LogId;
+use meridian_store::stamp::Stamp;
+use meridian_store::txn::{Op, Txn};
+use meridian_store_proto::etcdserverpb::watch_client::WatchClient;
+use meridian_store_proto::etcdserverpb::watch_request::RequestUnion;
+use meridian_store_proto::etcdserverpb::{
+    WatchCancelRequest, WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
+};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio_stream::StreamExt;
@@ -171,7 +171,7 @@ impl World {
         let mut revision = 0;
         for command in commands {
             *index += 1;
-            let record = meridian_proto::record::proposal::encode(&Proposal {
+            let record = meridian_store_proto::record::proposal::encode(&Proposal {
                 tenant,
                 request_id: None,
                 actor: "test".into(),

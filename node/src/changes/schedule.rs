@@ -1,0 +1,213 @@
+//! Applies scheduled configuration changes.
+//!
+//! When the time of a change has come by the clocks of a majority, the leader applies it like its author would:
+//! approvals, freeze windows, schemas and conflicts are checked as usual, and the author must still have the permissions for
+//! applying it ([`meridian_domain::change::permissions::reauthorization`]). A rejected change is retried later, because an approval may be given or
+//! a freeze may end. In a muted cluster ([`meridian_server::leader`]) changes wait until it is activated. Changes that became due
+//! before the end of a halt ([`meridian_domain::incident::halt`]) wait for a person.
+//!
+//! A change that is applied when approved is always due. It is tried again when somebody has approved it, and until then it is no problem.
+//!
+//! A due change that does not take effect is a problem: it is logged once for each reason, `meridian change list` shows the
+//! reason, and the leader counts these changes in a metric. Each also has an alert ([`meridian_domain::pending`]).
+
+use std::collections::HashMap;
+use std::sync::{Arc, LazyLock};
+use std::time::Duration;
+
+use meridian_domain::change::{ChangeOperation, ConfigIntent, WaitingChange};
+use meridian_domain::config::name::ChangeId;
+use meridian_domain::config::query::AllWaiting;
+use meridian_domain::incident::halt::ReadHalts;
+use meridian_domain::intent::Intent;
+use meridian_domain::limits;
+use meridian_domain::name::TenantName;
+use meridian_domain::pending::awaits_people;
+use meridian_member::jobs::Job;
+use meridian_member::pipeline::{Consistency, Pipeline};
+use meridian_member::status::RequestError;
+use meridian_server::leader::{self, IdleTenants, LeaderWork};
+use prometheus::{IntGauge, register_int_gauge};
+use tokio::time::Instant;
+
+const JOB: Job = Job::new(
+    "scheduled-changes",
+    "a scheduled change cannot be written",
+    "check `meridian status --cluster` for alarms and members that do not answer",
+)
+.of_leader()
+.about_tenants();
+
+/// Interval of the checks of all tenants.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Pause before a rejected change is retried.
+const RETRY_PAUSE: Duration = Duration::from_secs(15);
+/// The same for a change that waits for approvals, which may also become unnecessary.
+const APPROVAL_PAUSE: Duration = Duration::from_mins(5);
+/// The code of changes that became due during a halt.
+const MISSED: &str = "AUTOMATION_HALTED";
+
+#[allow(clippy::expect_used, reason = "the name is registered once, here")]
+static OVERDUE: LazyLock<IntGauge> = LazyLock::new(|| {
+    register_int_gauge!(
+        "meridian_configuration_scheduled_overdue",
+        "Scheduled changes of configuration that are due and cannot take effect; on the leader."
+    )
+    .expect("unique metric name")
+});
+
+/// Why a due change did not take effect, and when it is tried again.
+#[derive(Clone, Copy)]
+struct Refusal {
+    /// The code of the rejection.
+    code: &'static str,
+    retry_at: Instant,
+    /// Whether the change only waits for the people who decide about it.
+    is_expected: bool,
+    /// The [`last_step_ms`] of the change that was rejected.
+    last_step_ms: u64,
+}
+
+/// Differs whenever a change is proposed again or gets an approval.
+fn last_step_ms(waiting: &WaitingChange) -> u64 {
+    waiting.approvals.last().map_or(waiting.at_ms, |last| last.at_ms)
+}
+
+/// The leader applies due changes.
+struct Schedule {
+    pipeline: Arc<Pipeline>,
+    /// Contains only changes that are still waiting.
+    refused: HashMap<(TenantName, ChangeId), Refusal>,
+    /// The tenants without waiting changes.
+    idle: IdleTenants,
+}
+
+impl Drop for Schedule {
+    fn drop(&mut self) {
+        OVERDUE.set(0);
+    }
+}
+
+/// Runs until the task is aborted.
+pub async fn apply(pipeline: Arc<Pipeline>) {
+    OVERDUE.set(0);
+    let begin = |pipeline: &Arc<Pipeline>| Schedule {
+        pipeline: Arc::clone(pipeline),
+        refused: HashMap::new(),
+        idle: IdleTenants::default(),
+    };
+    leader::work(pipeline, begin).await;
+}
+
+impl LeaderWork for Schedule {
+    async fn round(&mut self) -> Duration {
+        // One wrong clock, also that of the leader, must not change production too early.
+        let Some(now_ms) = self.pipeline.replica.cluster_unix_ms() else {
+            return CHECK_INTERVAL;
+        };
+        let mut waiting = HashMap::new();
+        for tenant in self.pipeline.store.tenants() {
+            let mut due = self.idle.due(&self.pipeline, &tenant, &AllWaiting).await;
+            due.retain(|waiting| (1..=now_ms).contains(&waiting.set.not_before_ms));
+            if !due.is_empty() && !self.pipeline.is_halted(&tenant) {
+                waiting.extend(self.apply_due(&tenant.record().name, due, now_ms).await);
+            }
+        }
+        self.refused = waiting;
+        OVERDUE.set(self.refused.values().filter(|refusal| !refusal.is_expected).count() as i64);
+        CHECK_INTERVAL
+    }
+}
+
+impl Schedule {
+    /// Applies the due changes of a tenant. Returns those that are still waiting.
+    async fn apply_due(
+        &self,
+        name: &TenantName,
+        due: Vec<WaitingChange>,
+        now_ms: u64,
+    ) -> Vec<((TenantName, ChangeId), Refusal)> {
+        let mut waiting = vec![];
+        let mut tries = 0;
+        let due = in_order(&self.pipeline, name, due).await;
+        for (change, is_missed) in &due {
+            let (key, last_step_ms) = ((name.clone(), change.set.id.clone()), last_step_ms(change));
+            let known = self.refused.get(&key).copied();
+            // Rejected changes pause, so that they do not delay those behind them.
+            let is_paused = known.is_some_and(|known| {
+                known.retry_at > Instant::now() && known.last_step_ms == last_step_ms
+            });
+            if is_paused || tries >= limits::DUE_CHANGES_TRIED_MAX {
+                waiting.extend(known.map(|known| (key, known)));
+                continue;
+            }
+
+            tries += usize::from(!is_missed);
+            let code = if *is_missed {
+                Some(MISSED)
+            } else {
+                try_apply(&self.pipeline, &key, now_ms).await
+            };
+            let Some(code) = code else {
+                continue;
+            };
+            let is_expected = awaits_people(&change.set, code);
+            if !is_expected && known.is_none_or(|known| known.code != code) {
+                let (tenant, change) = &key;
+                tracing::warn!(
+                    %tenant, %change, code,
+                    "a scheduled change is due and cannot take effect; `meridian change list` shows the reason"
+                );
+            }
+            let retry_at = Instant::now() + if is_expected { APPROVAL_PAUSE } else { RETRY_PAUSE };
+            waiting.push((key, Refusal { code, retry_at, is_expected, last_step_ms }));
+        }
+        waiting
+    }
+}
+
+/// The due changes of a tenant, by scheduled time. The flag is set for those that a halt has delayed: a person applies them.
+async fn in_order(
+    pipeline: &Pipeline,
+    tenant: &TenantName,
+    mut due: Vec<WaitingChange>,
+) -> Vec<(WaitingChange, bool)> {
+    let ctx = pipeline.system_context(tenant.clone());
+    let read = pipeline.read(&ctx, &ReadHalts, Consistency::Serializable);
+    let Ok(halts) = read.await else {
+        return vec![];
+    };
+    let halts = halts.content;
+    due.sort_by_key(|waiting| waiting.set.not_before_ms);
+    let due = due.into_iter().map(|waiting| (halts.has_missed(&waiting), waiting));
+    due.map(|(is_missed, change)| (change, is_missed)).collect()
+}
+
+/// Applies a change. Returns the code of its rejection; `None` if it took effect, or if the cluster could not decide.
+async fn try_apply(
+    pipeline: &Pipeline,
+    (tenant, change): &(TenantName, ChangeId),
+    now_ms: u64,
+) -> Option<&'static str> {
+    let ctx = pipeline.system_context(tenant.clone()).at(now_ms);
+    let intent = Intent::feature(ConfigIntent {
+        operation: ChangeOperation::Apply { change: change.clone() },
+    });
+    let written = pipeline.write(&ctx, intent).await;
+    match &written {
+        // A rejection has the alert `ScheduledChangeStuck`.
+        Ok(_) | Err(RequestError::Rejection(_)) => pipeline.jobs.clear(&JOB, tenant.as_str()),
+        Err(error) => pipeline.jobs.fail(&JOB, tenant.as_str(), error),
+    }
+
+    match written {
+        Ok(receipt) => {
+            let revision = receipt.revision;
+            tracing::info!(%tenant, %change, revision, "a scheduled change took effect");
+            None
+        }
+        Err(refusal @ RequestError::Rejection(_)) => Some(refusal.code()),
+        // The next check tries it again.
+        Err(_) => None,
+    }
+}

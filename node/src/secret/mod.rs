@@ -1,0 +1,16 @@
+//! Secrets: their service, and their keys.
+
+mod key_holder;
+mod service;
+
+use std::sync::Arc;
+
+use meridian_proto::api::v1::secret_service_server::SecretServiceServer;
+use meridian_server::add_service;
+use meridian_server::feature::Setup;
+
+pub fn install(member: &mut Setup) {
+    add_service!(member, SecretServiceServer::new(service::SecretApi::new(member.pipeline())));
+    member.hooks.key_holder =
+        Some(Arc::new(key_holder::TenantKeys { pipeline: member.pipeline() }));
+}
