@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use super::failure::Failure;
 use super::out::{Out, plain};
-use crate::time::rfc3339;
+use crate::terminal::time::rfc3339;
 
 /// Polling interval of `test`.
 const WAIT_INTERVAL: Duration = Duration::from_millis(300);

@@ -8,9 +8,9 @@ use serde_json::json;
 
 use crate::config::pending::waiting_plan;
 use crate::config::{description, effects, hash_of, plan};
-use crate::confirmation::{can_ask, confirm_reading};
 use crate::failure::Failure;
 use crate::out::{Out, plain};
+use crate::terminal::confirmation::{can_ask, confirm_reading};
 
 /// How often, and with which pause, the command looks for a change that its approval applies. The leader does so within a second.
 const LOOKS_MAX: u32 = 25;

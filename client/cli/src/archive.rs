@@ -9,7 +9,7 @@ use meridian_client::audit::VerifierKey;
 
 use crate::audit::trusted_keys;
 use crate::failure::Failure;
-use crate::time::parse_past;
+use crate::terminal::time::parse_past;
 
 // Where an archive is. Options that require `from` accept either of these.
 #[derive(Clone, Debug, Args)]

@@ -17,7 +17,7 @@ use super::failure::Failure;
 use super::global_options::GlobalOptions;
 use super::out::{Out, member_id, size};
 use super::snapshot::{Offline, RunOffline};
-use crate::time::rfc3339;
+use crate::terminal::time::rfc3339;
 
 /// The interval for asking whether a backup is complete.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

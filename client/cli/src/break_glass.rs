@@ -17,7 +17,7 @@ use serde_json::json;
 use super::failure::Failure;
 use super::global_options::GlobalOptions;
 use super::out::Out;
-use crate::time::rfc3339;
+use crate::terminal::time::rfc3339;
 
 /// How long a member has to answer a request in its data directory. It looks for one every second, and then needs its quorum.
 const ANSWER_TIME: Duration = Duration::from_secs(30);

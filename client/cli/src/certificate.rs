@@ -363,7 +363,7 @@ fn read_authority(directory: &Path) -> Result<KeyedCertificate, Failure> {
 }
 
 fn read(path: &Path) -> Result<String, Failure> {
-    crate::input::read_to_string(path).map_err(|error| {
+    crate::terminal::input::read_to_string(path).map_err(|error| {
         let failure = Failure::io(&format!("cannot read {}", path.display()), &error);
         match error.kind() {
             io::ErrorKind::NotFound => failure.hint(

@@ -20,7 +20,8 @@ use super::failure::Failure;
 use super::out::{Out, plain};
 use crate::approval::approve;
 use crate::config::pending::waiting_plan;
-use crate::{exceptions, person};
+use crate::exceptions;
+use crate::terminal::person;
 
 #[derive(Debug, Args)]
 pub(super) struct Change {

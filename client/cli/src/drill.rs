@@ -9,11 +9,11 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::archive::{ArchiveAccess, ArchiveLocation};
-use super::failure::Failure;
-use super::out::Out;
-use super::snapshot::{Offline, RunOffline};
-use super::time::parse_past;
+use crate::archive::{ArchiveAccess, ArchiveLocation};
+use crate::failure::Failure;
+use crate::out::Out;
+use crate::snapshot::{Offline, RunOffline};
+use crate::terminal::time::parse_past;
 
 #[derive(Debug, Args)]
 pub struct Drill {

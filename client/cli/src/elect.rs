@@ -24,7 +24,7 @@ pub(super) struct Elect {
     #[arg(long, conflicts_with = "value")]
     listen: bool,
     /// Seconds until a leader that does not respond loses its leadership
-    #[arg(long, default_value_t = 60, value_parser = crate::time::parse_seconds)]
+    #[arg(long, default_value_t = 60, value_parser = crate::terminal::time::parse_seconds)]
     ttl: u64,
 }
 

@@ -15,12 +15,12 @@ use meridian_domain::hex::hex;
 use meridian_private_file as private_file;
 use serde_json::{Value, json};
 
-use super::failure::Failure;
-use super::global_options::GlobalOptions;
-use super::out::Out;
-use super::password::{prompt, prompt_new};
-use super::status::client_for_members;
-use crate::time::rfc3339;
+use crate::cluster::status::client_for_members;
+use crate::failure::Failure;
+use crate::global_options::GlobalOptions;
+use crate::out::Out;
+use crate::password::{prompt, prompt_new};
+use crate::terminal::time::rfc3339;
 
 /// The size of a key in bytes. A key file contains twice as many hexadecimal digits.
 const KEY_BYTES: usize = 32;
@@ -314,7 +314,7 @@ fn ask(what: &str) -> Result<KeySecret, Failure> {
 /// Reads a key file: 32 bytes, or 64 hexadecimal digits.
 fn read_key(path: &Path) -> Result<Vec<u8>, Failure> {
     let name = path.display();
-    let content = crate::input::read(path, crate::input::FILE_BYTES_MAX)?;
+    let content = crate::terminal::input::read(path, crate::terminal::input::FILE_BYTES_MAX)?;
     // Half of the digits are not a key of 32 bytes: the file was truncated.
     if content.len() == KEY_BYTES && !content.iter().all(u8::is_ascii_hexdigit) {
         return Ok(content);

@@ -9,10 +9,10 @@ use meridian_client::config::api;
 use meridian_client::{Client, Kind};
 use serde_json::json;
 
-use super::config::{ChangeMode, ChangeOptions, description, submit_edits};
-use super::confirmation::{can_ask, confirm_undoable};
-use super::failure::Failure;
-use super::out::Out;
+use crate::config::{ChangeMode, ChangeOptions, description, submit_edits};
+use crate::failure::Failure;
+use crate::out::Out;
+use crate::terminal::confirmation::{can_ask, confirm_undoable};
 
 #[derive(Debug, Args)]
 pub(super) struct Env {

@@ -7,11 +7,11 @@ use meridian_client::{ConnectionProblem, Error, Kind};
 use meridian_domain::rejection::{Detail, Rejection};
 use serde_json::json;
 
-use super::details::Details;
-use super::notes;
-use super::out::{OutputFormat, plain, plain_lines};
+use crate::notes;
+use crate::out::{OutputFormat, plain, plain_lines};
+use crate::terminal::details::Details;
 
-/// An error of a command. The exit codes are documented in [`super::EXIT_CODES`].
+/// An error of a command. The exit codes are documented in [`crate::EXIT_CODES`].
 #[derive(Debug)]
 pub struct Failure {
     code: u8,
@@ -236,7 +236,8 @@ impl Failure {
             return ExitCode::from(self.code);
         }
 
-        let colours = io::stderr().is_terminal() && !super::variables::is_set("NO_COLOR");
+        let colours =
+            io::stderr().is_terminal() && !crate::arguments::variables::is_set("NO_COLOR");
         let text = match form {
             Some(OutputFormat::Json) => format!("{}\n", with_notes(self.to_json(), notes::take())),
             _ => self.to_text(colours),

@@ -12,7 +12,7 @@ use serde_json::json;
 use super::config::{ChangeOptions, description, submit_change, submit_edits, time};
 use super::failure::Failure;
 use super::out::Out;
-use crate::time;
+use crate::terminal::time;
 
 /// Freeze windows.
 #[derive(Debug, Args)]

@@ -14,13 +14,15 @@ use meridian_client::{Client, Locality, Login, Options, Policy, Tls};
 use meridian_runtime::task;
 use serde::{Deserialize, Serialize};
 
-use super::clients::Clients;
-use super::credentials::Credentials;
-use super::failure::{DEFAULT_ENDPOINT, Failure};
-use super::github_actions::Job;
-use super::out::{Out, OutputFormat};
-use super::stored_login::{self, StoredLogin};
-use super::{password, renewal, variables};
+use crate::arguments::variables;
+use crate::connection::clients::Clients;
+use crate::connection::credentials::Credentials;
+use crate::connection::renewal;
+use crate::connection::stored_login::{self, StoredLogin};
+use crate::failure::{DEFAULT_ENDPOINT, Failure};
+use crate::out::{Out, OutputFormat};
+use crate::password;
+use crate::terminal::github_actions::Job;
 
 /// The time limit of a request, unless `--timeout` is given.
 const TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
@@ -435,6 +437,6 @@ fn read_certificates(path: &Path) -> Result<Vec<u8>, Failure> {
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, Failure> {
-    crate::input::read_file(path)
+    crate::terminal::input::read_file(path)
         .map_err(|error| Failure::usage(format!("cannot read {}: {error}", path.display())))
 }

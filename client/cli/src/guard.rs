@@ -7,8 +7,8 @@ use meridian_domain::level;
 use serde_json::json;
 
 use crate::config::description;
+use crate::connection::older_members;
 use crate::failure::Failure;
-use crate::older_members;
 use crate::out::Out;
 
 #[derive(Clone, Debug, Default, Args)]

@@ -22,15 +22,15 @@ use meridian_domain::config::format::{Format, NameTree, Step, json, parse_scalar
 use meridian_domain::config::pointer::Pointer;
 use meridian_domain::config::value::Value;
 
-use super::config::{
+use crate::config::{
     ChangeOptions, DocumentPath, LayerOptions, Sources, interpolation, json_or_text, notes,
     parse_document, read_content, set_content, set_json_content,
 };
-use super::failure::Failure;
-use super::files::{ImportFrom, LayerImport, exported, is_folder};
-use super::global_options::GlobalOptions;
-use super::input;
-use super::out::Out;
+use crate::failure::Failure;
+use crate::files::{ImportFrom, LayerImport, exported, is_folder};
+use crate::global_options::GlobalOptions;
+use crate::out::Out;
+use crate::terminal::input;
 
 /// Imports one layer, or with a subcommand all configuration of another system.
 #[derive(Debug, Args)]

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::config::time;
 use super::failure::Failure;
 use super::out::{Out, plain};
-use crate::time;
+use crate::terminal::time;
 
 #[derive(Debug, Args)]
 pub(super) struct Incidents {

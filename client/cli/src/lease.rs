@@ -58,7 +58,7 @@ enum Verb {
 }
 
 pub(super) fn parse_ttl(text: &str) -> Result<u64, String> {
-    let seconds = crate::time::parse_seconds(text)?;
+    let seconds = crate::terminal::time::parse_seconds(text)?;
     if seconds > LEASE_TTL_SECONDS_MAX as u64 {
         return Err(format!("the maximum is {LEASE_TTL_SECONDS_MAX} seconds"));
     }

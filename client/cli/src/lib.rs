@@ -13,37 +13,16 @@
 pub mod notes;
 
 pub mod archive;
+mod arguments;
 mod child;
-mod clients;
-mod confirmation;
-mod credentials;
-mod details;
-mod download;
+mod connection;
 mod exceptions;
 pub mod failure;
-mod flag_name;
-mod github_actions;
 mod global_options;
 mod guard;
-mod help;
-mod input;
-mod link;
-mod near;
-mod nearest_name;
-mod older_members;
-mod one_cluster;
 pub mod out;
-mod overview;
 pub mod password;
-mod person;
-mod renewal;
-mod sdk_variables;
-mod stored_login;
-mod synonyms;
-mod table;
-mod time;
-mod usage_error;
-mod variables;
+mod terminal;
 
 mod elect;
 mod kv;
@@ -53,7 +32,6 @@ mod txn;
 mod watch;
 
 mod access;
-mod alarm;
 mod alert;
 mod approval;
 mod audit;
@@ -62,25 +40,15 @@ mod backup;
 mod backup_keys;
 mod break_glass;
 mod certificate;
-mod completion;
-mod defrag;
+mod cluster;
 pub mod drill;
 mod encryption;
 mod halt;
-mod hashkv;
-mod history_reach;
-mod host_records;
 pub mod init;
 mod login;
-mod member;
-mod placement;
-mod quorum;
-mod readiness;
 pub mod recover;
 pub mod snapshot;
-mod status;
 pub mod tenant;
-mod upgrade;
 
 mod agent;
 mod change;
@@ -100,7 +68,6 @@ mod incident;
 mod instances;
 mod rollout;
 mod rotation;
-mod rules_age;
 mod run;
 mod runs;
 mod schema;
@@ -111,20 +78,19 @@ mod subject;
 #[cfg(test)]
 mod tests;
 
-pub use self::child::run_if_watchdog;
-pub use self::help::examples;
-pub use self::run::start_if_reporter;
-pub use self::synonyms::complete_error;
-pub use self::usage_error::report_usage;
-
 use std::io::IsTerminal as _;
 use std::process::ExitCode;
 
 use clap::{ArgMatches, Args, Command, FromArgMatches as _, Subcommand};
-
 use failure::Failure;
 use global_options::GlobalOptions;
 use out::Out;
+
+pub use self::arguments::help::examples;
+pub use self::arguments::synonyms::complete_error;
+pub use self::arguments::usage_error::report_usage;
+pub use self::child::run_if_watchdog;
+pub use self::run::start_if_reporter;
 
 /// Exit codes, shown by `meridian help options`.
 pub const EXIT_CODES: &str = "\
@@ -292,15 +258,15 @@ enum Commands {
     BreakGlass(WithGlobalOptions<break_glass::BreakGlass>),
     /// List, add, promote, update and remove members; move leadership
     #[command(subcommand_required = true, arg_required_else_help = true)]
-    Member(WithGlobalOptions<member::Member>),
+    Member(WithGlobalOptions<cluster::member::Member>),
     /// Check whether members can be stopped without losing the quorum
     ///
     /// These commands ask the metrics ports of the members, and need no credentials. The Helm chart runs them in its hooks.
     #[command(subcommand_required = true, arg_required_else_help = true)]
-    Quorum(WithGlobalOptions<quorum::Quorum>),
+    Quorum(WithGlobalOptions<cluster::quorum::Quorum>),
     /// Show and set in which regions members vote, and where the leader should be
     #[command(subcommand_required = true, arg_required_else_help = true)]
-    Placement(WithGlobalOptions<placement::Placement>),
+    Placement(WithGlobalOptions<cluster::placement::Placement>),
     /// Show what tenants use and what it costs
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Cost(WithGlobalOptions<cost::Cost>),
@@ -327,12 +293,12 @@ enum Commands {
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Chaos(WithGlobalOptions<runs::Chaos>),
     /// Show the state of members, and what is missing for production
-    Status(WithGlobalOptions<status::Status>),
+    Status(WithGlobalOptions<cluster::status::Status>),
     /// Show and finish an upgrade of the members
     ///
     /// Until an upgrade is finished, the earlier version can be started again, and features with new record formats wait.
     #[command(subcommand_required = true, arg_required_else_help = true)]
-    Upgrade(WithGlobalOptions<upgrade::Upgrade>),
+    Upgrade(WithGlobalOptions<cluster::upgrade::Upgrade>),
     /// List, acknowledge and silence alerts; show notifications that were not delivered
     ///
     /// Alerts come from the documents alert-thresholds of applications, from the cluster itself, and from Prometheus.
@@ -351,11 +317,11 @@ enum Commands {
     Slo(WithGlobalOptions<slo::Slo>),
     /// List and disarm alarms
     #[command(subcommand_required = true, arg_required_else_help = true)]
-    Alarm(WithGlobalOptions<alarm::Alarm>),
+    Alarm(WithGlobalOptions<cluster::alarm::Alarm>),
     /// Write pending data of members to disk; they return unused space by themselves
-    Defrag(WithGlobalOptions<defrag::Defrag>),
+    Defrag(WithGlobalOptions<cluster::defrag::Defrag>),
     /// Compare the keys of members by a hash
-    Hashkv(WithGlobalOptions<hashkv::HashKv>),
+    Hashkv(WithGlobalOptions<cluster::hashkv::HashKv>),
     /// Configure, watch and verify automatic backups
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Backup(WithGlobalOptions<backup::Backup>),
@@ -400,7 +366,7 @@ enum Commands {
     /// zsh: `meridian completion zsh > "${fpath[1]}/_meridian"`
     ///
     /// fish: `meridian completion fish | source`
-    Completion(completion::Completion),
+    Completion(arguments::completion::Completion),
 }
 
 /// All commands by their heading in `meridian --help` and in the reference.
@@ -473,7 +439,7 @@ pub fn augment(command: Command) -> Command {
     let command = command.bin_name("meridian");
     let before = global_options::add_leading_options(command);
     let whole = Commands::augment_subcommands(before).about(about.unwrap_or_default());
-    variables::ignore_empty(credentials::add_token_file_option(whole))
+    arguments::variables::ignore_empty(connection::credentials::add_token_file_option(whole))
 }
 
 /// Parses the text of a transaction as `meridian txn` does, without sending anything. The error is the message for the
@@ -505,7 +471,7 @@ pub fn run(
     if form == Some(out::OutputFormat::Json) && !std::io::stderr().is_terminal() {
         notes::hold();
     }
-    for ignored in sdk_variables::ignored(matches, whole) {
+    for ignored in connection::sdk_variables::ignored(matches, whole) {
         note!("meridian: {ignored}");
     }
 
@@ -516,7 +482,7 @@ pub fn run(
     let clients = command.global_options().map(|global| global.clients.clone()).unwrap_or_default();
     let outcome =
         runtime.block_on(command.run(whole, offline)).map_err(|failure| match clients.only() {
-            Some(client) => runtime.block_on(nearest_name::complete(failure, &client)),
+            Some(client) => runtime.block_on(arguments::nearest_name::complete(failure, &client)),
             None => failure,
         });
     // Background tasks that still send requests, such as the release of a lock, get a moment to finish.

@@ -21,7 +21,7 @@ pub(super) struct Lock {
     /// Name of the lock
     name: OsString,
     /// Seconds until the lock of a holder that does not respond is released
-    #[arg(long, default_value_t = 60, value_parser = crate::time::parse_seconds)]
+    #[arg(long, default_value_t = 60, value_parser = crate::terminal::time::parse_seconds)]
     ttl: u64,
     /// Fail instead of waiting if the lock is held
     #[arg(long)]

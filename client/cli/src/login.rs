@@ -15,11 +15,11 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
+use crate::connection::stored_login::{self, StoredLogin};
 use crate::failure::Failure;
 use crate::global_options::GlobalOptions;
 use crate::out::{Out, plain};
-use crate::stored_login::{self, StoredLogin};
-use crate::time::rfc3339_ms;
+use crate::terminal::time::rfc3339_ms;
 
 /// How long the command waits for the confirmation.
 const WAIT_MAX: Duration = Duration::from_mins(10);

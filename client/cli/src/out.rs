@@ -18,9 +18,9 @@ use base64::engine::general_purpose::STANDARD;
 use meridian_client::KeyValue;
 use serde_json::{Map, Value, json};
 
-use super::clients::Clients;
-use super::failure::Failure;
-use super::table;
+use crate::connection::clients::Clients;
+use crate::failure::Failure;
+use crate::terminal::table;
 
 /// The colours of [`Out::colour`], without the escape character.
 const COLOURS: [&str; 3] = ["[31m", "[32m", "[0m"];
@@ -86,7 +86,7 @@ impl Out {
     /// Standard output.
     pub(super) fn stdout(form: Option<OutputFormat>, hex: bool, clients: Clients) -> Self {
         let is_terminal = io::stdout().is_terminal();
-        let colours = is_terminal && !super::variables::is_set("NO_COLOR");
+        let colours = is_terminal && !crate::arguments::variables::is_set("NO_COLOR");
         let size = rustix::termios::tcgetwinsize(io::stdout()).ok();
         let width = size.map(|size| size.ws_col).filter(|width| *width > 0);
         Self {

@@ -19,14 +19,14 @@ use futures::future::join_all;
 use meridian_client::{Client, Error, Kind};
 use serde_json::json;
 
-use super::archive::ArchiveAccess;
-use super::confirmation::confirm_final;
-use super::failure::Failure;
-use super::global_options::GlobalOptions;
-use super::member::parse_id;
-use super::out::{Out, member_id};
-use super::snapshot::{Offline, RunOffline};
-use super::time::parse_past;
+use crate::archive::ArchiveAccess;
+use crate::cluster::member::parse_id;
+use crate::failure::Failure;
+use crate::global_options::GlobalOptions;
+use crate::out::{Out, member_id};
+use crate::snapshot::{Offline, RunOffline};
+use crate::terminal::confirmation::confirm_final;
+use crate::terminal::time::parse_past;
 
 #[derive(Debug, Args)]
 pub(super) struct Recover {

@@ -12,7 +12,7 @@ use serde_json::{Map, Value, json};
 use super::failure::Failure;
 use super::guard::DirectOptions;
 use super::out::Out;
-use crate::time::{duration, rfc3339};
+use crate::terminal::time::{duration, rfc3339};
 
 /// Polling interval of `run --wait`.
 const WAIT_INTERVAL: Duration = Duration::from_millis(500);

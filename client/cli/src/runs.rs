@@ -8,11 +8,11 @@ use meridian_client::{Client, GuardOptions};
 use meridian_domain::level;
 use serde_json::{Value, json};
 
-use super::config::time;
-use super::failure::Failure;
-use super::older_members;
-use super::out::Out;
-use super::person;
+use crate::config::time;
+use crate::connection::older_members;
+use crate::failure::Failure;
+use crate::out::Out;
+use crate::terminal::person;
 
 #[derive(Debug, Args)]
 pub(super) struct Runbook {

@@ -9,11 +9,11 @@ use meridian_client::subject::{Erasure, ErasureCertificate, verify};
 use meridian_client::{Client, Kind};
 use serde_json::{Map, Value, json};
 
-use super::audit::trusted_keys;
-use super::confirmation::confirm;
-use super::failure::Failure;
-use super::out::Out;
-use crate::time::rfc3339;
+use crate::audit::trusted_keys;
+use crate::failure::Failure;
+use crate::out::Out;
+use crate::terminal::confirmation::confirm;
+use crate::terminal::time::rfc3339;
 
 /// What the file about a person cannot contain.
 const NOT_COVERED: [&str; 4] = [
@@ -101,7 +101,10 @@ impl Subjects {
             }
             Verb::Verify { file, keys, subject } => {
                 let shown = file.display();
-                let text = crate::input::read_text(file, crate::input::FILE_BYTES_MAX)?;
+                let text = crate::terminal::input::read_text(
+                    file,
+                    crate::terminal::input::FILE_BYTES_MAX,
+                )?;
                 let keys = match trusted_keys(keys)? {
                     keys if keys.is_empty() => keys_of_cluster(client).await?,
                     keys => keys,

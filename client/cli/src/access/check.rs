@@ -13,7 +13,7 @@ use super::{parse_subject, show};
 use crate::failure::Failure;
 use crate::global_options::GlobalOptions;
 use crate::out::Out;
-use crate::time::rfc3339_ms;
+use crate::terminal::time::rfc3339_ms;
 
 /// Explains whether the caller, or the subject in `--as`, has a permission. The exit code is 0 if it does, otherwise 1.
 #[derive(Debug, Args)]

@@ -11,7 +11,7 @@ use super::show;
 use crate::failure::Failure;
 use crate::out::{Out, plain};
 use crate::password::read_file_of;
-use crate::time::rfc3339_ms;
+use crate::terminal::time::rfc3339_ms;
 
 #[derive(Debug, Args)]
 pub(super) struct ExplainToken {

@@ -19,7 +19,7 @@ use super::trust_file::{self, TrustForm};
 use super::{report_change, show};
 use crate::failure::Failure;
 use crate::out::Out;
-use crate::time::duration;
+use crate::terminal::time::duration;
 
 #[derive(Debug, Args)]
 pub(super) struct Policy {

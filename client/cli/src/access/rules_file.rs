@@ -25,7 +25,7 @@ use serde::Deserialize;
 use super::scope::{parse_auth_method, parse_network, parse_time};
 use super::trust_file::TrustForm;
 use crate::failure::Failure;
-use crate::input;
+use crate::terminal::input;
 
 /// A file of rules.
 #[derive(Debug, Default, Deserialize)]
@@ -155,7 +155,8 @@ pub(super) fn parse<T: for<'de> Deserialize<'de>>(text: &str) -> Result<T, Failu
     if text.trim_start().starts_with('{') {
         serde_json::from_str(text).map_err(|error| invalid_file(error.to_string()))
     } else {
-        toml::from_str(text).map_err(|error| invalid_file(crate::input::toml_error(&error)))
+        toml::from_str(text)
+            .map_err(|error| invalid_file(crate::terminal::input::toml_error(&error)))
     }
 }
 

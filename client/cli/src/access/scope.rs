@@ -9,7 +9,7 @@ use meridian_client::access::{AuthMethod, AuthMethods, Conditions, Network, Scop
 use meridian_domain::key::{KeyRange, RangeEnd, Space};
 use meridian_proto::api::access::network_of;
 
-use crate::time;
+use crate::terminal::time;
 
 /// A scope: keys or configuration, the tenant, or the cluster.
 #[derive(Clone, Debug, Default, Args)]

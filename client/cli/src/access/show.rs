@@ -5,7 +5,7 @@ use meridian_proto::api::access as wire;
 use serde_json::{Map, Value, json};
 
 use crate::out::Out;
-use crate::time::rfc3339_ms;
+use crate::terminal::time::rfc3339_ms;
 
 /// A scope as a JSON object in the format of `apply`, for example `{"path": "payments"}`.
 pub(super) fn scope_json(out: &Out, scope: &Scope) -> Value {

@@ -22,7 +22,7 @@ use super::scope::{ScopeArgs, parse_network};
 use super::{hints_json, report_change, report_hints, show};
 use crate::failure::Failure;
 use crate::out::{Out, plain};
-use crate::time::rfc3339_ms;
+use crate::terminal::time::rfc3339_ms;
 
 /// The validity of the token of a program without `--ttl`.
 const PROGRAM_TTL: Duration = Duration::from_hours(30 * 24);

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::failure::Failure;
-use crate::input;
+use crate::terminal::input;
 
 /// The maximum size of a file with certificate authorities, in bytes.
 const CA_BYTES_MAX: u64 = 64 << 10;

@@ -19,7 +19,7 @@ use super::owner;
 use super::replace::Access;
 use crate::config::is_text;
 use crate::config::layer_file::text_extension;
-use crate::sdk_variables;
+use crate::connection::sdk_variables;
 
 /// Maximum number of files of an agent.
 const FILES_MAX: usize = 256;
@@ -154,7 +154,7 @@ mod time {
 
 /// The text of an error. For an unknown key, it ends with the name that was probably meant.
 fn with_suggestion(error: &toml::de::Error, file: &str) -> String {
-    let text = crate::input::toml_error(error);
+    let text = crate::terminal::input::toml_error(error);
     let document = toml::from_str(file).ok();
     let field_error = document.as_ref().and_then(FieldError::of::<AgentConfig>);
     let Some(FieldError::Unknown { name, known }) = field_error else {

@@ -39,11 +39,11 @@ use meridian_domain::config::format::encoding;
 use self::file::AgentConfig;
 use self::group::Group;
 use self::local::LocalFile;
-use super::failure::Failure;
-use super::input;
-use super::lock::interrupted;
-use super::near::NearOptions;
-use super::run::{Follower, open_all, send_last_reports};
+use crate::connection::near::NearOptions;
+use crate::failure::Failure;
+use crate::lock::interrupted;
+use crate::run::{Follower, open_all, send_last_reports};
+use crate::terminal::input;
 
 /// Maximum size of the configuration file, in bytes.
 const FILE_BYTES_MAX: usize = 4 << 20;

@@ -20,7 +20,7 @@ fn id(what: &str, name: &str, file: &Path) -> Result<u32, String> {
     if let Ok(id) = name.parse() {
         return Ok(id);
     }
-    let text = crate::input::read_to_string(file)
+    let text = crate::terminal::input::read_to_string(file)
         .map_err(|error| format!("cannot read {}: {error}", file.display()))?;
     find(&text, name).ok_or_else(|| {
         format!("the {what} {name:?} is not in {}; a number works, too", file.display())

@@ -47,7 +47,7 @@ pub(super) async fn run(item: &FileEntry) -> Result<(), String> {
         };
     }
     if let (Some(name), Some(file)) = (&item.signal, &item.pid_file) {
-        let text = crate::input::read_to_string(file)
+        let text = crate::terminal::input::read_to_string(file)
             .map_err(|error| format!("cannot read {}: {error}", file.display()))?;
         // Zero and negative numbers are process groups, and 1 is the init process.
         let id = text.trim().parse::<i32>().ok().filter(|id| *id > 1).and_then(Pid::from_raw);

@@ -12,9 +12,8 @@ use meridian_domain::config::format::Format;
 use meridian_domain::config::format::env_readers::{self, Reader};
 use meridian_domain::config::format::variables::Naming;
 use meridian_domain::config::value::Value;
-use minijinja::machinery;
 use minijinja::value::{Value as TemplateValue, ValueKind};
-use minijinja::{AutoEscape, Environment, Error, ErrorKind, UndefinedBehavior};
+use minijinja::{AutoEscape, Environment, Error, ErrorKind, UndefinedBehavior, machinery};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::file::FileEntry;
@@ -44,7 +43,7 @@ pub(super) fn file(
     let documents: Vec<(String, Value)> = documents.collect();
     match (&item.template, documents.as_slice()) {
         (Some(template), _) => {
-            let source = crate::input::read_to_string(template)
+            let source = crate::terminal::input::read_to_string(template)
                 .map_err(|error| format!("cannot read {}: {error}", template.display()))?;
             self::template(&source, &documents)
                 .map_err(|reason| format!("{}: {reason}", template.display()))
@@ -190,8 +189,9 @@ fn to_template_value(value: &Value, has_literals: &mut bool) -> TemplateValue {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
-    use super::*;
     use meridian_domain::config::format::json;
+
+    use super::*;
 
     fn made(source: &str) -> Result<String, String> {
         let text = r#"{"port":80,"rate":1.10,"hosts":["a","b"],"tag":"<x>"}"#;

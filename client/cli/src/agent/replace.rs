@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use meridian_private_file::{self as private_file, Unfinished, folder_of};
 
-use crate::link;
+use crate::terminal::link;
 
 /// Who may access a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

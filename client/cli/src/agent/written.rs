@@ -18,7 +18,7 @@ use meridian_domain::drift::ContentDigest;
 
 use super::edits::{OnEdit, Restores};
 use super::replace::{Access, Replacement, beside, remove_leftovers, replace, write_error};
-use crate::link;
+use crate::terminal::link;
 
 /// The result of writing a file.
 #[derive(Debug, PartialEq, Eq)]

@@ -8,10 +8,10 @@ use meridian_domain::shell;
 use meridian_domain::text::counted;
 use serde_json::json;
 
-use crate::download::Download;
 use crate::failure::Failure;
 use crate::global_options::GlobalOptions;
 use crate::out::{Out, size};
+use crate::terminal::download::Download;
 
 /// Downloads records to a temporary file, flushes it and renames it to `path`.
 pub(super) async fn run(

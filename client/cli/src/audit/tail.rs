@@ -7,7 +7,7 @@ use super::{TrailOptions, show};
 use crate::failure::Failure;
 use crate::global_options::GlobalOptions;
 use crate::out::Out;
-use crate::time::parse_past;
+use crate::terminal::time::parse_past;
 
 /// Maximum number of rows in one table; further records begin a new one.
 const ROWS: usize = 500;

@@ -13,13 +13,13 @@ use meridian_domain::audit::checkpoint::Signature;
 use meridian_domain::audit::continuation::Continuation;
 use meridian_domain::audit::record::AuditAction;
 use meridian_domain::audit::verifier_key::signers;
+use meridian_domain::hex::hex;
 use serde_json::json;
 
 use super::{TrailOptions, export, show};
 use crate::failure::Failure;
 use crate::global_options::GlobalOptions;
 use crate::out::Out;
-use meridian_domain::hex::hex;
 
 /// Size of the read buffer, in bytes.
 const BUFFER: usize = 1 << 20;
@@ -515,7 +515,7 @@ pub(crate) fn keys(texts: &[String]) -> Result<Vec<VerifierKey>, Failure> {
 /// Reads the checkpoints of a file: consecutive notes, each of which ends with its signatures.
 fn notes(path: &Path) -> Result<Vec<Note>, Failure> {
     let shown = path.display();
-    let text = crate::input::read_to_string(path)
+    let text = crate::terminal::input::read_to_string(path)
         .map_err(|error| Failure::usage(format!("cannot read {shown}: {error}")))?;
     let mut notes = vec![];
     let mut note = String::new();

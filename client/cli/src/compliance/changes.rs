@@ -10,7 +10,7 @@ use super::run::reference_json;
 use crate::config::time;
 use crate::failure::Failure;
 use crate::out::Out;
-use crate::time::rfc3339_ms;
+use crate::terminal::time::rfc3339_ms;
 
 const HEADER: [&str; 8] =
     ["TIME", "CHANGE", "REACHED", "AUTHOR", "APPROVERS", "TICKET", "EXCEPTION", "EDITED"];

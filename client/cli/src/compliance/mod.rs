@@ -105,7 +105,7 @@ impl Period {
         if self.from.is_empty() && self.until.is_empty() {
             return Ok(());
         }
-        crate::older_members::require::<LEVEL>(client, "--from and --until").await
+        crate::connection::older_members::require::<LEVEL>(client, "--from and --until").await
     }
 
     fn request(&self) -> api::RunControlsRequest {

@@ -11,9 +11,9 @@ use serde_json::{Value, json};
 
 use super::changes::change_json;
 use super::{Destination, Period, ReportFormat};
-use crate::download::Download;
 use crate::failure::Failure;
 use crate::out::Out;
+use crate::terminal::download::Download;
 
 /// The header of results.
 const HEADER: [&str; 5] = ["CONTROL", "CHECKS THAT", "ENVIRONMENT", "RESULT", "FINDING"];

@@ -11,7 +11,7 @@ use super::records::{attestation_json, control_json, exception_json, place};
 use super::run::{result_json, status};
 use crate::failure::Failure;
 use crate::out::Out;
-use crate::time::rfc3339_ms;
+use crate::terminal::time::rfc3339_ms;
 
 pub(super) async fn show(
     client: &Client,

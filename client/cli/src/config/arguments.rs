@@ -6,8 +6,9 @@ use meridian_client::config::api;
 use meridian_domain::change::set::ChangeSet;
 use meridian_proto::timestamp;
 
+use crate::connection::sdk_variables;
 use crate::failure::Failure;
-use crate::{sdk_variables, time};
+use crate::terminal::time;
 
 /// A document: `APPLICATION/DOCUMENT`. The application `*` stands for content for all applications.
 #[derive(Clone, Debug, PartialEq, Eq)]

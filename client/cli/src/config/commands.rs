@@ -19,9 +19,9 @@ use super::show::{self, time};
 use super::submit::submit_edits;
 use super::{layer_file, masks, notes, pending};
 use crate::failure::Failure;
-use crate::input;
 use crate::out::Out;
 use crate::run::CLUSTER_RESTORED;
+use crate::terminal::input;
 
 /// The edit that replaces the content of a layer.
 pub(crate) fn set_content(

@@ -93,7 +93,7 @@ impl SetArgs {
 }
 
 fn empty_input() -> Failure {
-    crate::input::empty("the layer", "add --allow-empty")
+    crate::terminal::input::empty("the layer", "add --allow-empty")
 }
 
 fn missing_value(pointer: &str) -> Failure {

@@ -35,7 +35,7 @@ pub(super) struct HistoryArgs {
     #[arg(long, value_name = "NAME")]
     env: Option<String>,
     /// Show everything since this time, for example 1h for the last hour, also all secrets
-    #[arg(long, value_name = "TIME", value_parser = crate::time::parse_past)]
+    #[arg(long, value_name = "TIME", value_parser = crate::terminal::time::parse_past)]
     since: Option<u64>,
 }
 

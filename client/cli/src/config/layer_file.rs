@@ -11,8 +11,8 @@ use meridian_proto::api::config::SOURCE;
 
 use super::commands::parse_document;
 use super::{ChangeOptions, description};
+use crate::connection::older_members;
 use crate::failure::Failure;
-use crate::older_members;
 
 /// The extensions of files whose document is their text. Any other could be a misspelt format.
 pub(crate) const TEXT_EXTENSIONS: [&str; 36] = [

@@ -8,9 +8,10 @@ use serde_json::{Value, json};
 
 use super::show::{difference_json, differences, items, items_json, time};
 use super::{description, effect, excerpt, on_call};
+use crate::connection::older_members;
 use crate::failure::Failure;
 use crate::out::{Out, plain};
-use crate::{older_members, person};
+use crate::terminal::person;
 
 /// The beginning of the warning of a plan in which some edits are not checked.
 pub(crate) const INCOMPLETE: &str = "this plan is incomplete";

@@ -37,7 +37,7 @@ impl RollbackArgs {
         let submitted = super::submit_edits(client, out, &self.options, vec![edit]).await;
         submitted.map_err(|failure| {
             if is_part {
-                crate::older_members::unknown_edit(
+                crate::connection::older_members::unknown_edit(
                     failure,
                     "a rollback of a document or an environment",
                 )

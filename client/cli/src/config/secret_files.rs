@@ -34,7 +34,7 @@ impl SecretFiles {
             let value = read_value(Some(Path::new(file)))?;
             if value.is_empty() {
                 let remedy = "use `meridian secret put --allow-empty`";
-                return Err(crate::input::empty(&format!("the secret {name}"), remedy));
+                return Err(crate::terminal::input::empty(&format!("the secret {name}"), remedy));
             }
             Ok(api::Edit::SetSecret(api::SetSecret {
                 name: name.into(),

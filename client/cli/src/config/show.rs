@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 use super::description;
 use crate::failure::Failure;
 use crate::out::{Out, plain};
-use crate::person;
-use crate::time::rfc3339_ms;
+use crate::terminal::person;
+use crate::terminal::time::rfc3339_ms;
 
 /// A time in RFC 3339; empty for 0.
 pub(crate) fn time(unix_ms: u64) -> String {

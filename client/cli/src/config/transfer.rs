@@ -6,9 +6,9 @@ use meridian_client::config::api;
 use meridian_domain::level;
 
 use super::{ChangeMode, ChangeOptions, effect, submit_edits};
+use crate::arguments::flag_name::FlagName;
+use crate::connection::older_members;
 use crate::failure::Failure;
-use crate::flag_name::FlagName;
-use crate::older_members;
 use crate::out::{Out, plain};
 
 #[derive(Debug, Args)]

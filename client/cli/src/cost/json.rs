@@ -5,7 +5,7 @@ use meridian_client::cost::api::{
 };
 use serde_json::{Value, json};
 
-use crate::time::rfc3339_ms;
+use crate::terminal::time::rfc3339_ms;
 
 pub(super) fn report(report: &Report) -> Value {
     let optional = |text: &str| (!text.is_empty()).then(|| text.to_owned());

@@ -11,10 +11,10 @@ use meridian_client::cost::api::{
     CorrectCostRequest, CostReportRequest, CostReportResponse as Report, TenantCosts, UsageDay,
 };
 
-use super::download::Download;
-use super::failure::Failure;
-use super::out::{Out, size};
-use crate::time::rfc3339_ms;
+use crate::failure::Failure;
+use crate::out::{Out, size};
+use crate::terminal::download::Download;
+use crate::terminal::time::rfc3339_ms;
 
 #[derive(Debug, Args)]
 pub(super) struct Cost {

@@ -4,10 +4,10 @@ use meridian_client::{Client, LostKeys};
 use serde_json::json;
 
 use super::slot_json;
-use crate::confirmation::confirm;
+use crate::cluster::status::client_for_members;
 use crate::failure::Failure;
 use crate::out::Out;
-use crate::status::client_for_members;
+use crate::terminal::confirmation::confirm;
 
 pub(super) async fn run(client: &Client, yes: bool, out: &mut Out) -> Result<(), Failure> {
     let keys = client.lost_keys().await?;

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::failure::Failure;
 use crate::out::{Out, plain};
-use crate::time::rfc3339_ms;
+use crate::terminal::time::rfc3339_ms;
 
 pub(super) fn print_success(out: &mut Out, text: &str) -> Result<(), Failure> {
     out.done(&json!({"done": text}), text)

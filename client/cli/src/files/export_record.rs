@@ -20,7 +20,7 @@ use meridian_domain::hex::hex;
 use super::digest::{Digest, hash};
 use super::state::ConfigObject;
 use crate::failure::Failure;
-use crate::input;
+use crate::terminal::input;
 
 const NAME: &str = ".meridian-export";
 const PURPOSE: &str = "# The state of the last export, from which Meridian knows what was edited here. Keep it with the files.";

@@ -36,7 +36,7 @@ pub(super) struct SettingsFile {
 
 impl SettingsFile {
     pub(super) fn read(path: &Path) -> Result<Self, Failure> {
-        let body = crate::input::read_document(path)?;
+        let body = crate::terminal::input::read_document(path)?;
         let name = path.file_name().and_then(|name| name.to_str());
         let format = name.and_then(Format::of_file);
         let content = parse_document(&body, format.map_or("", Format::name));

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use crate::failure::Failure;
-use crate::input;
+use crate::terminal::input;
 
 pub(super) const NAME: &str = ".meridian-overwrite";
 

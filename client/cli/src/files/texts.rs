@@ -24,7 +24,7 @@ fn stems(tree: &Tree) -> impl Iterator<Item = String> {
 
 fn encode(file: &Path) -> Option<Bytes> {
     let (extension, text) =
-        (file.extension()?.to_str()?, crate::input::read(file, BYTES_MAX as u64).ok()?);
+        (file.extension()?.to_str()?, crate::terminal::input::read(file, BYTES_MAX as u64).ok()?);
     Some(AppliedFile::state_of_text(extension, &text))
 }
 

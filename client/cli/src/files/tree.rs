@@ -38,7 +38,7 @@ use crate::config::layer_file::{TEXT_EXTENSIONS, is_text_extension, text_extensi
 use crate::config::profiles::reject_profiles;
 use crate::config::{Sources, parse_document};
 use crate::failure::Failure;
-use crate::input;
+use crate::terminal::input;
 
 /// The directory for all applications. Names of applications cannot begin with an underscore.
 const ALL: &str = "_all";

@@ -14,9 +14,9 @@ use meridian_client::Client;
 use meridian_client::config::api;
 use meridian_domain::flags::DOCUMENT;
 
+use crate::cluster::status::client_for_members;
 use crate::failure::Failure;
 use crate::instances::InstanceList;
-use crate::status::client_for_members;
 
 /// Interval of the questions.
 const INTERVAL: Duration = Duration::from_millis(250);

@@ -8,8 +8,8 @@ use meridian_domain::level;
 
 use super::edit::FlagPath;
 use super::rule::share;
+use crate::connection::older_members;
 use crate::failure::Failure;
-use crate::older_members;
 use crate::out::Out;
 
 /// The fields that both commands set.

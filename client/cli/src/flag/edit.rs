@@ -12,9 +12,9 @@ use meridian_domain::flags::DOCUMENT;
 use serde_json::{Value, json};
 
 use super::query::{check_application, find, unknown};
+use crate::arguments::flag_name::FlagName;
 use crate::config::{ChangeOptions, DocumentPath, LayerOptions, Target, set_content, submit_edits};
 use crate::failure::Failure;
-use crate::flag_name::FlagName;
 use crate::out::{Out, plain};
 
 /// A flag in a layer.

@@ -22,8 +22,8 @@ use crate::config::{
 };
 use crate::failure::Failure;
 use crate::files::{DefinitionTexts, MergedDefinitions, Owner};
-use crate::input;
 use crate::out::{self, Out};
+use crate::terminal::input;
 
 /// Members cannot know which programs will read the definitions.
 const NEEDS_RECENT_CLIENTS: &str = "some conditions look into lists, or convert times or numbers. Rust programs before version 0.2 \

@@ -9,7 +9,7 @@ use std::ffi::OsStr;
 use std::path::Path;
 
 use crate::failure::Failure;
-use crate::input;
+use crate::terminal::input;
 
 /// The separators that spreadsheets use.
 const SEPARATORS: [char; 3] = [',', ';', '\t'];

@@ -33,11 +33,11 @@ use self::query::{FlagQuery, read};
 use self::rule::{Rollout, RuleCommand};
 use self::segment::SegmentCommand;
 use self::usage::UsageByFlag;
-use super::config::transfer::{NamedFlag, Operation};
-use super::config::{ChangeOptions, LayerOptions, Target, submit_edits};
-use super::failure::Failure;
-use super::flag_name::FlagName;
-use super::out::Out;
+use crate::arguments::flag_name::FlagName;
+use crate::config::transfer::{NamedFlag, Operation};
+use crate::config::{ChangeOptions, LayerOptions, Target, submit_edits};
+use crate::failure::Failure;
+use crate::out::Out;
 
 #[derive(Debug, Args)]
 pub(super) struct Flag {

@@ -14,10 +14,10 @@ use meridian_domain::flags::{
 use meridian_runtime::clock::unix_s;
 use serde_json::Value;
 
+use crate::arguments::flag_name::FlagName;
+use crate::arguments::nearest_name;
 use crate::config::{Target, api_when, check_when, failure_at, parse_when, pending};
 use crate::failure::Failure;
-use crate::flag_name::FlagName;
-use crate::nearest_name;
 
 /// Stands for all applications.
 pub(super) const ALL: &str = "*";

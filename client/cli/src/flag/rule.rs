@@ -7,8 +7,8 @@ use meridian_domain::flag_edit::typed;
 use meridian_domain::level;
 
 use super::edit::FlagPath;
+use crate::connection::older_members;
 use crate::failure::Failure;
-use crate::older_members;
 use crate::out::Out;
 
 #[derive(Debug, Args)]

@@ -21,11 +21,11 @@ use serde_json::{Value, json};
 use super::edit::{Content, based_on, content, escaped, target_of};
 use super::key_file;
 use super::query::{ALL, compile, read, read_or_empty};
+use crate::arguments::flag_name::{reject_surplus, split_application};
 use crate::config::{
     ChangeMode, ChangeOptions, DocumentPath, LayerOptions, Target, pending, submit_edits,
 };
 use crate::failure::Failure;
-use crate::flag_name::{reject_surplus, split_application};
 use crate::out::Out;
 
 /// How often keys are added or removed again because somebody else has changed the layer meanwhile.

@@ -6,7 +6,7 @@
 
 use meridian_client::forecast::ForecastPoint;
 
-use crate::time::rfc3339;
+use crate::terminal::time::rfc3339;
 
 const HEIGHT: usize = 12;
 /// The chart fits into a terminal of 80 characters with its labels.

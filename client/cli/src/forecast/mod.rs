@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::failure::Failure;
 use super::guard::DirectOptions;
 use super::out::Out;
-use crate::time::rfc3339;
+use crate::terminal::time::rfc3339;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct ForecastCommand {

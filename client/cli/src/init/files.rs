@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 
 use super::RecoveryFile;
 use crate::failure::Failure;
-use crate::input;
+use crate::terminal::input;
 
 pub(super) const RECOVERY: &str = crate::certificate::RECOVERY;
 /// The certificate of the authority. It also marks the directory as that of one cluster.

@@ -23,7 +23,7 @@ use super::{RecoveryFile, SETUP_ID};
 use crate::failure::{DEFAULT_ENDPOINT, Failure};
 use crate::global_options::GlobalOptions;
 use crate::out::Out;
-use crate::time::rfc3339;
+use crate::terminal::time::rfc3339;
 
 const CUSTODIAN: &str = "meridian:cluster-key-custodian";
 /// The time limit of a request, and of each attempt. A member derives keys from the passphrase and the password, and attempts that

@@ -11,7 +11,7 @@ use serde_json::{Map, Value, json};
 use super::key_bytes;
 use crate::failure::Failure;
 use crate::out::Out;
-use crate::time::rfc3339_ms;
+use crate::terminal::time::rfc3339_ms;
 
 #[derive(Debug, Args)]
 pub(super) struct HistoryArgs {

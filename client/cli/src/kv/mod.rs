@@ -145,7 +145,7 @@ impl PutArgs {
         if value.is_empty() && self.value.is_none() && !self.ignore_value {
             let present = client.get(self.key.as_encoded_bytes()).await;
             if !present.is_ok_and(|found| found.is_none_or(|kv| kv.value.is_empty())) {
-                return Err(crate::input::empty(
+                return Err(crate::terminal::input::empty(
                     "the key",
                     "give the value as '' on the command line",
                 ));

@@ -9,9 +9,9 @@ use serde_json::{Map, Value, json};
 
 use super::history::require_versions;
 use super::{diff, key_bytes, parse_revision};
-use crate::confirmation::{can_ask, confirm_reading};
 use crate::failure::Failure;
 use crate::out::Out;
+use crate::terminal::confirmation::{can_ask, confirm_reading};
 
 #[derive(Debug, Args)]
 pub(super) struct RestoreArgs {

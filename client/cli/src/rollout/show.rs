@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::config::time;
 use crate::failure::Failure;
 use crate::out::Out;
-use crate::person;
+use crate::terminal::person;
 
 /// Polling interval of `show --watch`.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);

@@ -122,7 +122,7 @@ impl Start {
 
 /// The name of a document in the cluster, which the member reads, or the plan in a file.
 async fn find_plan(client: &Client, place: &str) -> Result<(String, RolloutPlan), Failure> {
-    match crate::input::read_file(place) {
+    match crate::terminal::input::read_file(place) {
         Ok(bytes) => Ok((String::new(), write_plan(&plan_of_file(place, &bytes)?))),
         Err(error) => {
             let is_missing = error.kind() == std::io::ErrorKind::NotFound;

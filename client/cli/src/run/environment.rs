@@ -13,7 +13,7 @@ use meridian_domain::config::pointer::Pointer;
 use super::holder::HeldSecrets;
 use super::sources::{Manifest, Sources};
 use super::{DocumentPath, Target};
-use crate::sdk_variables::{ENVIRONMENT, REGION};
+use crate::connection::sdk_variables::{ENVIRONMENT, REGION};
 
 #[derive(Debug, Args)]
 pub(super) struct NamingOptions {

@@ -22,24 +22,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
-use meridian_client::{Client, Kind};
-use tokio::time::Instant;
-
 pub(crate) use follow::{
     CLUSTER_RESTORED, DocumentValue, Follower, any_changed, is_left_behind, open_all,
 };
 pub use holder::start_if_reporter;
+use meridian_client::{Client, Kind};
+use tokio::time::Instant;
 
 use self::environment::{Environment, NamingOptions};
 use self::holder::Holder;
 use self::overrides::OverrideOptions;
 use self::restart::Restarter;
 use self::sources::{Source, Sources};
-use super::child::Supervisor;
-use super::config::{DocumentPath, Target};
-use super::failure::Failure;
-use super::global_options::GlobalOptions;
-use super::near::NearOptions;
+use crate::child::Supervisor;
+use crate::config::{DocumentPath, Target};
+use crate::connection::near::NearOptions;
+use crate::failure::Failure;
+use crate::global_options::GlobalOptions;
 
 #[derive(Debug, Args)]
 pub(super) struct Run {

@@ -8,7 +8,7 @@ use meridian_domain::config::format::dotenv;
 use meridian_domain::config::format::variables::{self, Case};
 
 use crate::failure::Failure;
-use crate::input;
+use crate::terminal::input;
 
 const FILE_BYTES_MAX: u64 = 1 << 20;
 

@@ -6,11 +6,11 @@ use serde_json::{Value, json};
 
 use super::Name;
 use crate::config::description;
-use crate::confirmation::{confirm, confirm_undoable};
 use crate::failure::Failure;
 use crate::guard::DirectOptions;
 use crate::out::Out;
-use crate::time::rfc3339;
+use crate::terminal::confirmation::{confirm, confirm_undoable};
+use crate::terminal::time::rfc3339;
 
 impl Name {
     /// The name as arguments of a command.

@@ -11,10 +11,10 @@ use meridian_domain::text::counted;
 use meridian_private_file as private_file;
 use serde_json::{Value, json};
 
-use crate::confirmation::{confirm, confirm_undoable};
 use crate::failure::Failure;
 use crate::out::Out;
-use crate::time::rfc3339;
+use crate::terminal::confirmation::{confirm, confirm_undoable};
+use crate::terminal::time::rfc3339;
 
 /// The size of a key of a tenant, in bytes.
 const KEY_BYTES: usize = 32;

@@ -25,7 +25,7 @@ use crate::config::transfer::{Named, Operation};
 use crate::failure::Failure;
 use crate::guard::DirectOptions;
 use crate::out::Out;
-use crate::time::rfc3339;
+use crate::terminal::time::rfc3339;
 
 #[derive(Debug, Args)]
 pub(super) struct Secrets {
@@ -340,7 +340,7 @@ async fn reject_if_present(client: &Client, name: &str) -> Result<(), Failure> {
                 return Err(error.into());
             }
             _ => {
-                return Err(crate::input::empty(
+                return Err(crate::terminal::input::empty(
                     &format!("the secret {name}"),
                     "add --allow-empty",
                 ));

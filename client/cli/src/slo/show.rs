@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::super::failure::Failure;
 use super::super::out::Out;
 use super::{budget, length, percent, to_json, unmeasured};
-use crate::time::rfc3339;
+use crate::terminal::time::rfc3339;
 
 /// The bars of a chart, from nothing to everything.
 const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];

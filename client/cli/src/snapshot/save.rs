@@ -5,10 +5,10 @@ use std::path::Path;
 use meridian_client::{Client, Kind, Snapshot};
 use serde_json::json;
 
-use crate::download::Download;
 use crate::failure::Failure;
 use crate::global_options::GlobalOptions;
 use crate::out::{Out, size};
+use crate::terminal::download::Download;
 
 /// Which audit records a snapshot must have.
 #[derive(Clone, Copy, PartialEq, Eq)]

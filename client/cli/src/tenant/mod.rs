@@ -14,19 +14,18 @@ use std::time::{Duration, UNIX_EPOCH};
 use clap::{Args, Subcommand};
 use meridian_client::{Client, Quota, Retention, Tenant as Record, TenantSizes};
 use meridian_domain::text::counted;
+pub use restore::{ReadTenant, RestoreTenant};
 use serde_json::{Value, json};
-
-use super::config::{ChangeOptions, submit_edits};
-use super::confirmation::confirm;
-use super::failure::Failure;
-use super::global_options::GlobalOptions;
-use super::out::{Out, size};
-use super::snapshot::RunOffline;
-use crate::time::{duration, rfc3339};
 use shred::ShredTenant;
 use swap::SwapTenants;
 
-pub use restore::{ReadTenant, RestoreTenant};
+use crate::config::{ChangeOptions, submit_edits};
+use crate::failure::Failure;
+use crate::global_options::GlobalOptions;
+use crate::out::{Out, size};
+use crate::snapshot::RunOffline;
+use crate::terminal::confirmation::confirm;
+use crate::terminal::time::{duration, rfc3339};
 
 #[derive(Debug, Args)]
 pub(super) struct Tenant {

@@ -7,12 +7,12 @@ use meridian_client::Client;
 use meridian_client::subject::Shred;
 use serde_json::{Value, json};
 
-use crate::confirmation::confirm;
 use crate::failure::Failure;
 use crate::global_options::GlobalOptions;
 use crate::out::Out;
 use crate::subject::show_certificate;
-use crate::time::{duration, rfc3339};
+use crate::terminal::confirmation::confirm;
+use crate::terminal::time::{duration, rfc3339};
 
 #[derive(Debug, Args)]
 pub(super) struct ShredTenant {

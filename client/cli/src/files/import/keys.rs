@@ -14,6 +14,7 @@ use std::rc::Rc;
 
 use base64::Engine as _;
 use meridian_domain::config::format::Format;
+use meridian_domain::config::format::flat::{self, Properties, flatten_all, flatten_below};
 use meridian_domain::config::name;
 use meridian_domain::config::value::{Number, Value};
 use serde::Deserialize;
@@ -24,8 +25,7 @@ use crate::config::profiles::parse_for_spring;
 use crate::config::{parse_document, read_content};
 use crate::failure::Failure;
 use crate::files::tree::LayerKey;
-use crate::input;
-use meridian_domain::config::format::flat::{self, Properties, flatten_all, flatten_below};
+use crate::terminal::input;
 
 /// The default prefix of Spring Cloud Consul.
 const DEFAULT_PREFIX: &str = "config/";

@@ -23,8 +23,8 @@ use meridian_domain::rejection::Detail;
 use self::order::{Needs, Part, dropped_references};
 use super::state::ConfigObject;
 use super::tree::{Tree, layer_key};
+use crate::connection::older_members;
 use crate::failure::Failure;
-use crate::older_members;
 
 /// With the digests of its files, such a step fits the default limit of a request.
 const STEP_EDITS: usize = 1_000;

@@ -33,8 +33,8 @@ use self::kubernetes::Kubernetes;
 use self::vault::Vault;
 use crate::config::description::report_hints;
 use crate::failure::Failure;
-use crate::input;
 use crate::out::Out;
+use crate::terminal::input;
 
 /// The maximum number of secrets of one import.
 const SECRETS_MAX: usize = 100_000;

@@ -23,7 +23,7 @@ use super::file_name::{ApplicationProfile, Hints};
 use super::{Converted, DOCUMENT, Remark};
 use crate::config::profiles;
 use crate::failure::Failure;
-use crate::input;
+use crate::terminal::input;
 
 /// The format of files that are no properties.
 const TEXT: &str = "text";
