@@ -15,9 +15,8 @@
 //! - The epoch is higher, so an earlier state of the same data proves nothing.
 //! - Restoring or recovering data is not sufficient: an operator must name the cluster that was lost.
 //!
-//! An operator can still abandon a recovered cluster while it is muted. Until then, the old members behind the same
-//! endpoints must not accept writes either. They stop, but keep no trace of it, and ask again at their next start
-//! ([`must_wait`]).
+//! A recovery replaces its source even while it is muted, unless it is a rehearsal on other hosts. Otherwise, clients
+//! would write to two clusters behind the same endpoints.
 //!
 //! A muted cluster needs no such protection, and the next recovery on its hosts may not know it, as after a forgotten
 //! rehearsal. So it also stops when a cluster with the same data answers in the place of one of its own members
@@ -35,14 +34,17 @@ use crate::settings::Provenance;
 const ANY_CLUSTER: u64 = 0;
 
 /// The message of a member of the cluster `own` to a member of the cluster `old`; `None` if it does not replace that one.
-pub fn announce(store: &Store, own: u64, old: u64) -> Option<Replacement> {
+pub fn announce(store: &Store, provenance: &Provenance, own: u64, old: u64) -> Option<Replacement> {
     let cluster = store.cluster();
-    if !cluster.replaces(old) {
+    // Only the member that was recovered knows that its muted cluster is no rehearsal.
+    let is_successor =
+        provenance.restored_from.is_some_and(|(source, _)| source == old) && !provenance.is_copy;
+    if !(cluster.replaces(old) || is_successor && cluster.has_recorded_loss(old)) {
         return None;
     }
     let epoch = cluster.epoch().number;
     let proof = cluster.replacement_proof(old, own, epoch)?;
-    Some(Replacement { epoch, proof: proof.to_vec().into(), ..Replacement::default() })
+    Some(Replacement { epoch, proof: proof.to_vec().into(), last_index: 0 })
 }
 
 /// Whether the cluster `new` has replaced the cluster `own` of this member.
@@ -54,27 +56,12 @@ pub fn is_valid(store: &Store, own: u64, new: u64, replacement: &Replacement) ->
         && expected.is_some_and(|expected| replacement.proof[..] == expected[..])
 }
 
-/// The message of a member of the cluster `own` to a member of any other cluster, `other`.
-pub fn prove_data(
-    store: &Store,
-    provenance: &Provenance,
-    own: u64,
-    other: u64,
-) -> Option<Replacement> {
+/// The message of a member of the cluster `own` to those of any other one.
+pub fn prove_data(store: &Store, own: u64) -> Option<Replacement> {
     let cluster = store.cluster();
     let epoch = cluster.epoch().number;
     let proof = cluster.replacement_proof(ANY_CLUSTER, own, epoch)?;
-
-    // Only the member that was recovered knows that its cluster is no rehearsal.
-    let is_successor =
-        provenance.restored_from.is_some_and(|(source, _)| source == other) && !provenance.is_copy;
-    let awaits_activation = is_successor && cluster.is_muted() && cluster.has_recorded_loss(other);
-    Some(Replacement { epoch, proof: proof.to_vec().into(), last_index: 0, awaits_activation })
-}
-
-/// Whether this cluster must not serve until the muted cluster `new` is activated or abandoned.
-pub fn must_wait(store: &Store, new: u64, same_data: &Replacement) -> bool {
-    same_data.awaits_activation && is_valid(store, ANY_CLUSTER, new, same_data)
+    Some(Replacement { epoch, proof: proof.to_vec().into(), last_index: 0 })
 }
 
 /// Whether this cluster stops because the cluster `new` answers at the peer URL of its `member`.

@@ -251,8 +251,8 @@ impl Roster {
     }
 
     /// The message to a member of another cluster, if this cluster replaces that one.
-    pub fn replacement_of(&self, cluster: u64) -> Option<Replacement> {
-        replacement::announce(&self.store, self.identity.cluster_id, cluster)
+    pub fn replacement_of(&self, provenance: &Provenance, cluster: u64) -> Option<Replacement> {
+        replacement::announce(&self.store, provenance, self.identity.cluster_id, cluster)
     }
 
     /// Whether another cluster has replaced this one.
@@ -261,13 +261,8 @@ impl Roster {
     }
 
     /// The message to a member of any other cluster.
-    pub fn proof_of_data(&self, provenance: &Provenance, cluster: u64) -> Option<Replacement> {
-        replacement::prove_data(&self.store, provenance, self.identity.cluster_id, cluster)
-    }
-
-    /// Whether the muted `cluster` has answered in the place of a member, and is meant to replace this one.
-    pub fn must_wait(&self, member: u64, url: &str, cluster: u64, proof: &Replacement) -> bool {
-        self.is_listed_at(member, url) && replacement::must_wait(&self.store, cluster, proof)
+    pub fn proof_of_data(&self) -> Option<Replacement> {
+        replacement::prove_data(&self.store, self.identity.cluster_id)
     }
 
     /// Whether this cluster is muted, and must stop because `cluster` has answered in the place of a member.

@@ -92,8 +92,6 @@ pub enum Expelled {
         /// The last entry of this cluster that the new one has, if that is known.
         last_index: Option<u64>,
     },
-    /// A recovered cluster will replace its own, but is still muted. This reason is not permanent.
-    MutedSuccessor { cluster: u64 },
     /// Its cluster was founded on the hosts of an earlier one: see [`crate::seniority`].
     SecondCluster { earlier: u64 },
 }

@@ -89,7 +89,7 @@ pub struct InPlace {
     #[arg(long)]
     pub leave_archive_open: bool,
     /// Deliver no audit records, apply no scheduled changes, write no backups and expire no leases until
-    /// `meridian recover activate`. Until then, old members keep their data, and do not join
+    /// `meridian recover activate`
     #[arg(long)]
     pub muted: bool,
     /// Show the plan, and change nothing

@@ -88,7 +88,10 @@ impl LeaderWrite for HoldOverdue {
             let halt = Halt { author, since_ms: call.now_ms, reason: self.reason().into() };
             txn = halt::begin(call.view, halt::Scope::Cluster, &halt)?;
         }
-        txn.success.extend(cluster.epoch().activation().success);
+        // Only a person activates a muted cluster.
+        if !cluster.epoch().begins_muted {
+            txn.success.extend(cluster.epoch().activation().success);
+        }
         Ok(txn)
     }
 

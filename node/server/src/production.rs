@@ -192,8 +192,9 @@ pub fn missing(pipeline: &Pipeline) -> Vec<MissingForProduction> {
 }
 
 fn missing_writes(pipeline: &Pipeline) -> Option<String> {
-    let (folder, description) = exchange::find_missing_writes(&pipeline.settings.data_dir())?;
-    Some(format!("{description}; the old data is in {}", folder.display()))
+    let all = exchange::find_missing_writes(&pipeline.settings.data_dir());
+    let each = all.map(|(folder, note)| format!("{note}; the old data is in {}", folder.display()));
+    each.reduce(|earlier, next| format!("{earlier}. Also, {next}"))
 }
 
 fn is_closed(pipeline: &Pipeline) -> bool {

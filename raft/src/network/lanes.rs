@@ -23,7 +23,8 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use futures::stream::{FuturesUnordered, StreamExt as _};
-use meridian_record::peer::{self, HelloRefusal, Lane, RefusalCode, envelope::Body};
+use meridian_record::peer::envelope::Body;
+use meridian_record::peer::{self, HelloRefusal, Lane, RefusalCode};
 use meridian_storage::mutant;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -686,12 +687,10 @@ impl Peers {
             hello.peer_urls = self.own_urls();
         }
         let dialled = self.dial_via(via, url, &hello).await;
-        if let Err(DialError::Refused { cluster, same_data: Some(proof), .. }) = &dialled {
-            if self.roster.gives_way(to, url, *cluster, proof) {
-                self.expel(replaced_by(*cluster, proof));
-            } else if self.roster.must_wait(to, url, *cluster, proof) {
-                self.expel(Expelled::MutedSuccessor { cluster: *cluster });
-            }
+        if let Err(DialError::Refused { cluster, same_data: Some(proof), .. }) = &dialled
+            && self.roster.gives_way(to, url, *cluster, proof)
+        {
+            self.expel(replaced_by(*cluster, proof));
         }
         if let Err(DialError::Refused {
             refusal,

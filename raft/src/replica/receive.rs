@@ -16,7 +16,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::stream::{FuturesUnordered, StreamExt};
-use meridian_record::peer::{self, HelloRefusal, Lane, RefusalCode, envelope::Body};
+use meridian_record::peer::envelope::Body;
+use meridian_record::peer::{self, HelloRefusal, Lane, RefusalCode};
 use parking_lot::Mutex;
 use prost::Message;
 use rustls_pki_types::CertificateDer;
@@ -36,8 +37,7 @@ use crate::network::tunnel;
 use crate::replica::Core;
 use crate::replica::member_hosts::{HostRefusal, is_for_member};
 use crate::replica::serve::{self, ConnectionState};
-use crate::runtime::{self, HashMap};
-use crate::runtime::{TcpListener, TcpStream};
+use crate::runtime::{self, HashMap, TcpListener, TcpStream};
 
 /// The timeout for the handshake.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
@@ -252,13 +252,10 @@ async fn handshake(
         region: roster.location().region.clone(),
         zone: roster.location().zone.clone(),
         replacement: is_stranger
-            .then(|| roster.replacement_of(hello.cluster_id))
+            .then(|| roster.replacement_of(provenance, hello.cluster_id))
             .flatten()
             .map(with_kept),
-        same_data: is_stranger
-            .then(|| roster.proof_of_data(provenance, hello.cluster_id))
-            .flatten()
-            .map(with_kept),
+        same_data: is_stranger.then(|| roster.proof_of_data()).flatten().map(with_kept),
         process: core.peers.process(),
         known_index: recency.index_of(hello.member_id),
         is_rolled_back: recency.is_rolled_back(),

@@ -36,6 +36,9 @@ pub(super) struct Comparison {
     pub ignored: Option<ClusterCopy>,
     /// The epoch of the member's data, if it could be read although it is to be ignored.
     pub ignored_epoch: Option<u64>,
+    /// Whether the member's data has a history that the new cluster does not continue, such as the
+    /// writes to a muted cluster that is given up. Those to a rehearsal do not count.
+    pub abandons_own_data: bool,
     /// What the operator should know about copies that are missing.
     pub notes: Vec<String>,
 }
@@ -88,7 +91,20 @@ impl Comparison {
             (None, None) => take_most_recent(&mut copies, member)?,
         };
         let (is_earlier, ignored_epoch) = (args.is_earlier(), member.ignored_epoch);
-        Ok(Self { best, others: copies, is_earlier, ignored, ignored_epoch, notes })
+        let is_rehearsal = Origin::read(&member.path).is_some_and(|origin| origin.is_copy);
+        let is_other_history =
+            |copy: &ClusterCopy| copy.member.is_some() && copy.epoch > best.epoch;
+        let abandons_own_data =
+            !is_rehearsal && (ignored_epoch.is_some() || copies.iter().any(is_other_history));
+        Ok(Self {
+            best,
+            others: copies,
+            is_earlier,
+            ignored,
+            ignored_epoch,
+            abandons_own_data,
+            notes,
+        })
     }
 
     /// The copies that count, the best one first.
@@ -116,7 +132,9 @@ impl Comparison {
 
     /// Whether acknowledged writes can be missing in the best copy.
     pub fn may_lose_writes(&self) -> bool {
-        !self.dropped().is_empty() || plan::may_lose_writes(&self.all(), &self.best)
+        self.abandons_own_data
+            || !self.dropped().is_empty()
+            || plan::may_lose_writes(&self.all(), &self.best)
     }
 
     /// Says what is lost.
@@ -134,6 +152,11 @@ impl Comparison {
         if dropped.is_empty() {
             if self.best.etcd.is_some() {
                 return format!("Writes may be lost: {lost}.");
+            }
+            if self.abandons_own_data {
+                return format!(
+                    "Writes may be lost: {lost}. The ignored data of this member may have them."
+                );
             }
             let all = self.all();
             let has_archive = self.ignored.is_some() || all.iter().any(|copy| copy.is_archive());

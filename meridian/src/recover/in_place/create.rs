@@ -15,7 +15,7 @@ use meridian_domain::command::{AdminCommand, Command, Guards, Proposal};
 use meridian_domain::epoch::Epoch;
 use meridian_domain::name::TenantId;
 use meridian_domain::stamp::Stamp;
-use meridian_member::directory::exchange::Exchange;
+use meridian_member::directory::exchange::{Exchange, note_missing_writes};
 use meridian_member::directory::owner::hand_over;
 use meridian_member::directory::{Directory, Identity, Ids};
 use meridian_member::keyring::key_file::KeyFile;
@@ -67,7 +67,7 @@ pub(super) fn replace_member(
     let exchange = exchange.map_err(|error| general(&error))?;
     let kept = exchange.kept(directory.path());
     let mut stage = exchange.stage(directory).map_err(|error| general(&error))?;
-    // A muted cluster replaces no other one yet, so it must not call those hosts.
+    // A muted cluster may be a rehearsal, so it must not call those hosts.
     let latest = comparison.others.iter().filter(|_| comparison.is_earlier);
     let former = latest.chain([&comparison.best]).find(|copy| !copy.membership.is_empty());
     let former = former.and_then(|copy| offline::peer_urls(&copy.membership).ok());
@@ -77,12 +77,19 @@ pub(super) fn replace_member(
     exchange.place_log(directory, &stage).map_err(|error| general(&error))?;
     let task =
         Task { args, settings: &settings, ids, address, encrypts, before, kept: kept.as_deref() };
+    let abandons_own_data = comparison.abandons_own_data;
     let spinner = spinner("recovering");
     let created = task.create(&mut stage, comparison);
     spinner.finish_and_clear();
     match created {
         Ok(report) => {
             exchange.perform(directory, Some(stage)).map_err(|error| general(&error))?;
+            if let Some(kept) = kept.as_deref().filter(|_| abandons_own_data) {
+                let text = "this member had data that the recovery did not use, which may contain acknowledged writes";
+                note_missing_writes(kept, text).map_err(|error| {
+                    Failure::io("cannot write to the folder of the old files", &error)
+                })?;
+            }
             Ok(report)
         }
         Err(failure) => {

@@ -87,7 +87,8 @@ impl Plan<'_> {
     fn steps(&self) -> Vec<String> {
         let settings = &self.member.settings;
         let lost = self.comparison.lost_cluster();
-        let condition = if self.args.muted { " only if you activate it" } else { "" };
+        let is_rehearsal = self.args.muted && self.args.leave_archive_open;
+        let condition = if is_rehearsal { " only if you activate it" } else { "" };
         let lost = lost.map(|id| format!(", which replaces cluster {}{condition}", member_id(id)));
         let mut steps = vec![format!(
             "make {} at {} the only member of a new cluster{}",
@@ -193,8 +194,6 @@ impl Outcome<'_> {
         }
         steps.push(if self.settings.cluster.join.is_empty() {
             "start the other members with empty data directories, and with the peer URLs of all members in `join`".into()
-        } else if self.args.muted {
-            "start the other members: those with old data join only after the activation".into()
         } else {
             "start the other members: they join by themselves".into()
         });
@@ -210,7 +209,7 @@ impl Outcome<'_> {
                 self.settings.data_dir
             )),
         }
-        if self.best.etcd.is_none() && self.best.member.is_none() && !self.args.muted {
+        if self.best.etcd.is_none() && self.best.member.is_none() {
             steps.push("check whether `meridian status` shows overdue work that waits".into());
         }
         if self.best.etcd.is_none() {

@@ -137,38 +137,41 @@ async fn a_member_gets_the_later_writes_of_the_archive_and_is_recovered_a_second
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn old_members_serve_nothing_beside_a_muted_recovery_and_keep_their_data() {
-    let (mut cluster, _) = start(3);
-    cluster.put(0, "k", "old").await;
+async fn a_muted_recovery_replaces_the_old_majority_and_its_writes_are_missed() {
+    let (mut cluster, location) = start(3);
+    cluster.meridian(0, &["app", "create", "shop"]);
+    let edit = ["--set", "shop/limits#/max=5", "--not-before", "8s"];
+    cluster.meridian(0, &[&["change", "create", "due"][..], &edit].concat());
+    let due = tokio::time::Instant::now() + std::time::Duration::from_secs(9);
+    let point = cluster.status(0).await.unwrap().raft_applied_index.to_string();
+    cluster.put(0, "k", "damaged").await;
     archived(&cluster, 0).await;
     (0..3).for_each(|at| cluster.kill(at));
-    recover(&cluster, 0, &["--yes", "--muted"], 0, "only after the activation");
-    let stop_at_once = |cluster: &mut Processes, reason: &str| {
-        (1..3).for_each(|at| cluster.spawn(at));
-        for at in 1..3 {
-            let code = cluster.ended(at).code();
-            let log = cluster.log_text(at);
-            assert!(code == Some(1) && log.contains(reason), "{log}");
-            assert_eq!(kept(cluster, at), 0);
-        }
-    };
+    tokio::time::sleep_until(due).await;
 
+    recover(&cluster, 0, &["--yes", "--muted", "--index", &point], 0, "Recovered");
     cluster.start_member(0);
-    stop_at_once(&mut cluster, "which is muted");
-
-    // Without the muted cluster, the old one continues.
-    cluster.kill(0);
     (1..3).for_each(|at| cluster.spawn(at));
-    cluster.ready(1);
-    assert_eq!(cluster.get(1, "k", 0).await.unwrap().unwrap(), "old");
-    (1..3).for_each(|at| cluster.kill(at));
+    for at in 1..3 {
+        assert_eq!(cluster.ended(at).code(), Some(1), "{}", cluster.log_text(at));
+    }
+    cluster.start_member(1);
+    assert_eq!(cluster.get(1, "k", 0).await.unwrap(), None);
+    assert!(cluster.meridian(0, &["halt", "--status"]).contains("scheduled changes"));
+
+    // The operator gives up, and returns to the newest state.
+    cluster.put(0, "k", "written during the inspection").await;
+    (0..2).for_each(|at| cluster.kill(at));
+    let key = cluster.dir.path().join("identity").display().to_string();
+    fs::write(&key, PRIVATE).unwrap();
+    let back = ["--yes", "--ignore-data-dir", "--leave-archive-open"];
+    let back = [&back[..], &["--from", &location, "--identity", &key]].concat();
+    recover(&cluster, 0, &back, 0, "The ignored data of this member may have them");
 
     cluster.start_member(0);
-    cluster.put(0, "k", "new").await;
-    cluster.meridian(0, &["recover", "activate"]);
-    stop_at_once(&mut cluster, "was lost and replaced");
-    cluster.start_member(1);
-    assert_eq!(cluster.get(1, "k", 0).await.unwrap().unwrap(), "new");
+    assert_eq!(cluster.get(0, "k", 0).await.unwrap().unwrap(), "damaged");
+    let status = cluster.try_meridian(0, &["status", "-o", "json"]).unwrap_or_else(|text| text);
+    assert!(status.contains("missing-writes"), "{status}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -269,9 +269,9 @@ pub fn note_missing_writes(data_dir: &Path, description: &str) -> io::Result<()>
     meridian_private_file::replace(&data_dir.join(MISSING_WRITES), description.as_bytes())
 }
 
-/// Finds a folder with old files and such a note. Returns both.
-pub fn find_missing_writes(data_dir: &Path) -> Option<(PathBuf, String)> {
-    kept_folders(data_dir).into_iter().find_map(|folder| {
+/// The folders with old files that have such a note, each with its note.
+pub fn find_missing_writes(data_dir: &Path) -> impl Iterator<Item = (PathBuf, String)> + use<> {
+    kept_folders(data_dir).into_iter().filter_map(|folder| {
         let note = fs::read_to_string(folder.join(MISSING_WRITES)).ok()?;
         Some((folder, note))
     })

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! The mark is a file, because the state must be equal on all restored members, whenever they are
-//! restored. A muted cluster needs no check: its activation is the confirmation.
+//! restored. In a muted cluster, the write does not activate. The halt then outlasts the activation.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -34,7 +34,7 @@ use tokio::time::{sleep, timeout};
 /// What a restore tells the operator.
 pub const NOTICE: &str = "\
     If scheduled changes, rollouts, rotations or final deletions are overdue at the start, the cluster halts its\n\
-    automation, unless it is muted. `meridian status` then says what waits, and `meridian resume --reason TEXT` confirms it.";
+    automation. `meridian status` then says what waits, and `meridian resume --reason TEXT` confirms it.";
 
 const JOB: Job = Job::new(
     "restored-work",
@@ -63,7 +63,10 @@ pub fn begin(pipeline: &Pipeline, directory: &Path) {
 /// Waits for the check, so that the status of a ready member shows the halt.
 pub async fn wait_until_checked(pipeline: &Pipeline) {
     let checked = async {
-        while pipeline.has_unchecked_work.load(Ordering::Relaxed) {
+        // Followers of a muted cluster cannot see that the check is over.
+        let may_see =
+            || pipeline.leadership.borrow().is_leader || !pipeline.store.cluster().is_muted();
+        while pipeline.has_unchecked_work.load(Ordering::Relaxed) && may_see() {
             sleep(CHECK_INTERVAL).await;
         }
     };
@@ -100,7 +103,7 @@ fn needs_check(pipeline: &Pipeline) -> bool {
         Space::CLUSTER.row(&tenant.view(), Bytes::from_static(ACTIVATED_KEY)).ok()?
     });
     let activated = row.as_ref().map(|row| &row.value[..]);
-    !epoch.begins_muted && Epoch { begins_muted: true, ..epoch }.is_muted(activated)
+    Epoch { begins_muted: true, ..epoch }.is_muted(activated)
 }
 
 async fn check(pipeline: &Pipeline, find: FindOverdue) -> Result<(), RequestError> {

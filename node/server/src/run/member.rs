@@ -320,14 +320,6 @@ impl Member {
                         self.data_dir().display()
                     ));
                 }
-                // After this exit code, systemd starts the member again.
-                Some(Expelled::MutedSuccessor { cluster }) => {
-                    return Failure::Start(format!(
-                        "the cluster of this member was recovered as cluster {cluster:x}, which is muted. This member keeps its \
-                         data, and can join after `meridian recover activate`. To continue the old cluster instead, stop the \
-                         members of the muted one"
-                    ));
-                }
                 Some(Expelled::SecondCluster { earlier }) => {
                     return second_cluster::remember(self.data_dir(), earlier);
                 }
