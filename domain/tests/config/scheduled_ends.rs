@@ -240,6 +240,47 @@ fn a_file_with_other_news_ends_a_sale_and_keeps_its_approval() {
 }
 
 #[test]
+fn the_files_of_a_sale_keep_a_scheduled_rise_of_another_value() {
+    for author in ["sam", "eve"] {
+        let mut fixture = ConfigFixture::with_newest_level();
+        fixture.commit("ann", rates(9)).unwrap();
+        let not_before_ms = fixture.tenant.now_ms + HOUR_MS;
+        let rise = ChangeSet::new(change_id("rise"), vec![path(PROD, "/fee", "2")]);
+        let rise = ChangeOperation::Propose(ChangeSet { not_before_ms, ..rise });
+        fixture.operation(author, rise).unwrap();
+        fixture.schedule_in(2, "start", rates(5));
+        fixture.schedule_in(3, "end", rates(9));
+
+        for (id, price) in [("rise", 9), ("start", 5), ("end", 9)] {
+            assert_eq!(fixture.apply_an_hour_later(id), "accepted", "{author} {id}");
+            let limits = fixture.get("shop/limits", "prod").unwrap();
+            let has_price = limits.contains(&format!(r#""b","p":{price}"#));
+            assert!(has_price && limits.contains(r#""fee":2"#), "{author} {id}: {limits}");
+        }
+    }
+}
+
+#[test]
+fn a_rebased_file_follows_its_elements_through_the_list() {
+    let mut fixture = ConfigFixture::with_newest_level();
+    fixture.commit("ann", rates(9)).unwrap();
+    fixture.schedule_in(1, "start", rates(5));
+    fixture.schedule_in(2, "end", rates(9));
+    fixture.schedule_in(3, "rise", rates(11));
+    assert_eq!(fixture.apply_an_hour_later("start"), "accepted");
+    let rooms =
+        |price| format!(r#"[{{"n":"new","p":3}},{{"n":"a","p":1}},{{"n":"b","p":{price}}}]"#);
+    fixture.commit("eve", vec![path(PROD, "/rooms", &rooms(5))]).unwrap();
+
+    for (id, price) in [("end", 9), ("rise", 11)] {
+        fixture.operation("sam", ChangeOperation::Rebase { change: change_id(id) }).unwrap();
+        assert_eq!(fixture.apply_an_hour_later(id), "accepted", "{id}");
+        let limits = fixture.get("shop/limits", "prod").unwrap();
+        assert!(limits.contains(&rooms(price)), "{id}: {limits}");
+    }
+}
+
+#[test]
 fn a_file_still_ends_its_sale_after_an_earlier_edit_and_after_a_rebase() {
     let mut fixture = ConfigFixture::with_newest_level();
     fixture.commit("ann", rates(9)).unwrap();

@@ -120,6 +120,9 @@ async fn a_write_says_whether_it_has_blocked_a_schedule() {
             "ok rate-end will not change shop/prices /rate, because it needs a new approval",
         ),
         (root, "config set shop/prices /rate 100", "ok rate-end is scheduled to change"),
+        (root, "config set shop/prices /rate 70 --env prod --propose=cut", "ok unless"),
+        (approver, "change approve cut", "ok"),
+        (root, "change apply cut", "ok rate-end will not change shop/prices /rate, because it has"),
         (
             root,
             "config set shop/prices /fee 5",

@@ -49,11 +49,6 @@ struct LaterEdit {
 }
 
 impl LaterEdit {
-    fn is_step_of(&self, waiting: &WaitingChange) -> bool {
-        !self.change.is_of_forecast()
-            && (self.yields_to(waiting) || waiting.follows.contains(&self.change))
-    }
-
     fn yields_to(&self, waiting: &WaitingChange) -> bool {
         let is_known = Actor::parse(&self.author).person == Actor::parse(&waiting.author).person
             || waiting.follows.contains(&self.change);
@@ -153,13 +148,13 @@ impl<'v> LaterEdits<'v> {
             && scheduled_end::has_other_start(&reader, end, &written, first.revision) == Ok(false)
     }
 
-    /// Whether a layer has edits, and all are earlier steps of a change.
+    /// Whether a layer has edits, and a change follows all of them.
     pub fn are_all_steps(&self, change: &WaitingChange, layer: &Layer) -> bool {
         let edits = self.edits.get(&Key::Content(layer.clone()).encode());
-        edits.is_some_and(|all| all.iter().all(|edit| edit.is_step_of(change)))
+        edits.is_some_and(|all| all.iter().all(|edit| change.follows.contains(&edit.change)))
     }
 
-    /// The paths of a layer that the earlier steps of a change have edited.
+    /// The paths of a layer that were edited by the steps which a change follows.
     pub fn paths_of_steps(
         &self,
         change: &WaitingChange,
@@ -167,7 +162,7 @@ impl<'v> LaterEdits<'v> {
     ) -> Result<Vec<Pointer>, Rejection> {
         let edits = self.edits.get(&Key::Content(layer.clone()).encode()).into_iter().flatten();
         let mut paths = vec![];
-        for step in edits.filter(|edit| edit.is_step_of(change)) {
+        for step in edits.filter(|edit| change.follows.contains(&edit.change)) {
             let [before, after] = self.contents(step)?;
             let differences = diff(before.as_ref(), after.as_ref()).into_iter();
             paths.extend(differences.flat_map(by_element).map(|it| it.pointer));

@@ -46,7 +46,7 @@ use self::layer_files::reapply_content;
 use self::named_list::Repeated;
 use self::reapply::SamePath;
 use self::rule_intention::RuleIntention;
-use crate::change::description::diff::diff;
+use crate::change::description::diff::{by_element, diff};
 use crate::change::draft::{
     apply_each, apply_edits, complete, conflict, secret, set, set_layer, set_path,
 };
@@ -229,15 +229,21 @@ pub(super) fn rebased(
             let after =
                 Content { value: content.clone(), source: written.or_else(|| held.cloned()) };
             let present = content_of(present.as_ref().map(|held| &held.row.state))?;
-            let sides = [was.as_ref(), Some(&after), present.as_ref()];
             let file = [was.as_ref(), Some(&after)];
             let named =
                 scheduled_file::restated_paths(reader, &moved.later, waiting, layer, file, 0)?;
 
+            let (mut after, mut named) = (after, named);
+            let followed = moved.follow_file(layer, was.as_ref(), &mut after.value, &mut named)?;
+
             // A parent that is no object any more: the change replaces the whole layer, as its plan shows.
-            if let Ok(Some(merged)) =
+            let sides = [was.as_ref(), Some(&after), present.as_ref()];
+            if let Ok(Some(mut merged)) =
                 reapply_content(sides, &named, &|_| false, SamePath::IsReplaced)
             {
+                for (path, value) in followed {
+                    put(&mut merged.value, &path, value);
+                }
                 let merged = merged.fitted();
                 (*content, *source) = (merged.value, merged.source);
             }
@@ -364,18 +370,54 @@ impl<'v> MovedRows<'v> {
         Ok(Self { rows, later })
     }
 
+    /// The present path of a value, if its element has moved.
+    fn follow(&self, layer: &Layer, path: &Pointer) -> Result<Option<Pointer>, ConfigRejection> {
+        let lost =
+            |_| ConfigRejection::ElementLost { path: path.to_string(), layer: layer.to_string() };
+        Ok(self.later.follow(layer, path, 0).map_err(lost)?.map(|(followed, _)| followed))
+    }
+
     /// Points an edit at the present index of its element.
     fn follow_element(&self, edit: &mut Edit) -> Result<(), ConfigRejection> {
-        if let Edit::SetPath { layer, pointer, .. } | Edit::UnsetPath { layer, pointer } = edit {
-            let followed = self.later.follow(layer, pointer, 0).map_err(|_| {
-                ConfigRejection::ElementLost { path: pointer.to_string(), layer: layer.to_string() }
-            })?;
-            if let Some((followed, _)) = followed {
-                *pointer = followed;
-            }
+        if let Edit::SetPath { layer, pointer, .. } | Edit::UnsetPath { layer, pointer } = edit
+            && let Some(followed) = self.follow(layer, pointer)?
+        {
+            *pointer = followed;
         }
         Ok(())
     }
+
+    /// Takes the values whose elements have moved out of a file and its `named` paths. Returns
+    /// them with their present paths.
+    fn follow_file(
+        &self,
+        layer: &Layer,
+        before: Option<&Content>,
+        file: &mut Value,
+        named: &mut Vec<Pointer>,
+    ) -> Result<Vec<(Pointer, Option<Value>)>, ConfigRejection> {
+        let before = before.map(|it| &it.value);
+        let differences = diff(before, Some(file)).into_iter().flat_map(by_element);
+        let paths: BTreeSet<Pointer> =
+            differences.map(|it| it.pointer).chain(named.clone()).collect();
+
+        let mut followed = vec![];
+        for path in paths {
+            let Some(present) = self.follow(layer, &path)? else { continue };
+            followed.push((present, file.at(&path).cloned()));
+            put(file, &path, before.and_then(|it| it.at(&path)).cloned());
+            named.retain(|other| *other != path);
+        }
+        Ok(followed)
+    }
+}
+
+/// Sets or removes the value at a path.
+fn put(content: &mut Value, path: &Pointer, value: Option<Value>) {
+    match value {
+        Some(value) => content.set_at(path, value),
+        None => content.remove_at(path),
+    };
 }
 
 /// What a change did to the rows for which it was proposed, to be repeated on the present ones.

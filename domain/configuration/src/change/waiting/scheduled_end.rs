@@ -56,23 +56,28 @@ pub(crate) fn followed(
     let own = Touched::of_waiting(&reader, change).values;
     let mut restated = vec![];
     for (layer, path, wanted) in waiting::scheduled_paths(&change.set) {
-        if stored(&reader, layer, &path)?.as_ref() == wanted {
+        if !path.steps().is_empty() && stored(&reader, layer, &path)?.as_ref() == wanted {
             restated.push(TouchedValue::of(layer, &path, wanted));
         }
     }
+    let undone = scheduled_file::undone_steps(&reader, &change.set, &change.author, &all)?;
 
     let is_foreign_step = |other: &WaitingChange| {
         other.set.scheduled_ms().is_some()
             && Actor::parse(&other.author).person != Actor::parse(&change.author).person
     };
-    all.retain(|other| !restated.is_empty() || is_foreign_step(other));
+    all.retain(|other| {
+        !restated.is_empty() || is_foreign_step(other) || undone.contains(&other.set.id)
+    });
     // The author's own steps are no conflict anyway, so the limit leaves them out first.
     all.sort_by_key(|other| !is_foreign_step(other));
     let followed = all.into_iter().filter(|other| {
-        Touched::of_waiting(&reader, other).values.iter().any(|value| {
-            let is_shared = || own.iter().any(|it| it.contains(value) || value.contains(it));
-            is_foreign_step(other) && is_shared() || restated.iter().any(|it| it.contradicts(value))
-        })
+        undone.contains(&other.set.id)
+            || Touched::of_waiting(&reader, other).values.iter().any(|value| {
+                let is_shared = || own.iter().any(|it| it.contains(value) || value.contains(it));
+                is_foreign_step(other) && is_shared()
+                    || restated.iter().any(|it| it.contradicts(value))
+            })
     });
     Ok(followed.take(FOLLOWED_MAX).map(|other| other.set.id).collect())
 }
@@ -184,7 +189,11 @@ pub(crate) fn all_waiting(reader: &RowReader<'_>) -> Result<Vec<WaitingChange>, 
     Ok(rows.iter().filter_map(|(_, held)| held.state().ok()).collect())
 }
 
-fn stored(reader: &RowReader<'_>, layer: &Layer, at: &Pointer) -> Result<Option<Value>, Rejection> {
+pub(super) fn stored(
+    reader: &RowReader<'_>,
+    layer: &Layer,
+    at: &Pointer,
+) -> Result<Option<Value>, Rejection> {
     let held = reader.get(&Key::Content(layer.clone()))?;
     Ok(held.map(|held| held.content()).transpose()?.and_then(|content| content.at(at).cloned()))
 }

@@ -2,24 +2,63 @@
 //!
 //! The file is merged like an edit of its differences, so later edits of others stay. But the
 //! [end of a sale](super::scheduled_end) has no difference where its start will change the layer.
-//! A file therefore also stands for the paths that its earlier steps change.
+//! A file therefore also stands for the paths of the steps that it undoes. These are chosen at its
+//! proposal ([`undone_steps`]), and stored by name.
 
 use std::borrow::Cow;
 
+use meridian_core::actor::Actor;
 use meridian_core::rejection::Rejection;
 
 use super::later_edits::LaterEdits;
-use super::scheduled_end::all_waiting;
+use super::scheduled_end::{all_waiting, stored};
 use super::{MovedRows, content_at_proposal, scheduled_paths};
 use crate::change::WaitingChange;
 use crate::change::impact::touched::Touched;
 use crate::change::set::{ChangeSet, Edit};
 use crate::key::Key;
 use crate::layer::Layer;
+use crate::name::ChangeId;
 use crate::pointer::Pointer;
 use crate::reader::RowReader;
 use crate::source::Content;
 use crate::value::Value;
+
+/// Which of the `earlier` changes the files of a change undo.
+///
+/// A file replaces its author's earlier files. Steps for single values, such as a price rise, are
+/// no part of that plan, unless the file would have no effect at all without them.
+pub(super) fn undone_steps(
+    reader: &RowReader<'_>,
+    set: &ChangeSet,
+    author: &str,
+    earlier: &[WaitingChange],
+) -> Result<Vec<ChangeId>, Rejection> {
+    let is_own =
+        |other: &WaitingChange| Actor::parse(&other.author).person == Actor::parse(author).person;
+    let mut undone = vec![];
+    for (layer, file) in files(set) {
+        let key = Key::Content(layer.clone()).encode();
+        let is_file = |other: &WaitingChange| {
+            let mut edits = other.set.edits.iter();
+            edits.any(|edit| matches!(edit, Edit::SetContent { layer: of, .. } if of == layer))
+        };
+        let has_difference = stored(reader, layer, &Pointer::root())?.as_ref() != Some(file);
+
+        // The first kind of which there are any: own files, own values, files, values.
+        let rank = |other: &&WaitingChange| (!is_own(other), !is_file(other));
+        let mut steps: Vec<_> =
+            earlier.iter().filter(|other| other.bases.iter().any(|(row, _)| *row == key)).collect();
+        if has_difference {
+            steps.retain(|other| {
+                is_own(other) && is_file(other) && other.set.scheduled_ms().is_some()
+            });
+        }
+        let best = steps.iter().map(rank).min();
+        undone.extend(steps.iter().filter(|it| Some(rank(it)) == best).map(|it| it.set.id.clone()));
+    }
+    Ok(undone)
+}
 
 /// The paths of a layer that a file sets besides its differences; none if the change has no file
 /// for the layer. `sides` are the content at the proposal, and that of the file.
@@ -40,7 +79,7 @@ pub(super) fn restated_paths(
     // If nobody else has edited the layer, the comments and the order of the file count, too.
     let root = Pointer::root();
     if later.are_all_steps(change, layer)
-        || is_only_end && later.may_be_undone(change, layer, &root)
+        || is_only_end && change.follows.is_empty() && later.may_be_undone(change, layer, &root)
     {
         return Ok(vec![root]);
     }
