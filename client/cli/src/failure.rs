@@ -7,9 +7,10 @@ use meridian_client::{ConnectionProblem, Error, Kind};
 use meridian_domain::rejection::{Detail, Rejection};
 use serde_json::json;
 
+use crate::details::Details;
 use crate::notes;
-use crate::out::{OutputFormat, plain, plain_lines};
-use crate::terminal::details::Details;
+use crate::output_format::OutputFormat;
+use crate::plain::{plain, plain_lines};
 
 /// An error of a command. The exit codes are documented in [`crate::EXIT_CODES`].
 #[derive(Debug)]
@@ -236,8 +237,7 @@ impl Failure {
             return ExitCode::from(self.code);
         }
 
-        let colours =
-            io::stderr().is_terminal() && !crate::arguments::variables::is_set("NO_COLOR");
+        let colours = io::stderr().is_terminal() && !crate::variables::is_set("NO_COLOR");
         let text = match form {
             Some(OutputFormat::Json) => format!("{}\n", with_notes(self.to_json(), notes::take())),
             _ => self.to_text(colours),

@@ -15,14 +15,21 @@ pub mod notes;
 pub mod archive;
 mod arguments;
 mod child;
+mod clients;
 mod connection;
+mod details;
 mod exceptions;
 pub mod failure;
 mod global_options;
 mod guard;
+mod host_records;
 pub mod out;
+mod output_format;
 pub mod password;
+mod plain;
+mod table;
 mod terminal;
+mod variables;
 
 mod elect;
 mod kv;
@@ -439,7 +446,7 @@ pub fn augment(command: Command) -> Command {
     let command = command.bin_name("meridian");
     let before = global_options::add_leading_options(command);
     let whole = Commands::augment_subcommands(before).about(about.unwrap_or_default());
-    arguments::variables::ignore_empty(connection::credentials::add_token_file_option(whole))
+    variables::ignore_empty(connection::credentials::add_token_file_option(whole))
 }
 
 /// Parses the text of a transaction as `meridian txn` does, without sending anything. The error is the message for the

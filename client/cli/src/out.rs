@@ -18,31 +18,15 @@ use base64::engine::general_purpose::STANDARD;
 use meridian_client::KeyValue;
 use serde_json::{Map, Value, json};
 
-use crate::connection::clients::Clients;
+use crate::clients::Clients;
 use crate::failure::Failure;
-use crate::terminal::table;
+pub use crate::output_format::OutputFormat;
+use crate::plain::without_control;
+pub(crate) use crate::plain::{plain, plain_lines};
+use crate::table;
 
 /// The colours of [`Out::colour`], without the escape character.
 const COLOURS: [&str; 3] = ["[31m", "[32m", "[0m"];
-
-/// Text of people or other programs on one line. Control characters in it could change what a terminal shows.
-pub(crate) fn plain(text: &str) -> String {
-    without_control(text, "")
-}
-
-/// The same for text with several lines.
-pub(crate) fn plain_lines(text: &str) -> String {
-    without_control(text, "\n")
-}
-
-/// Replaces all control characters except `kept`, and those that reverse the order of what follows.
-fn without_control(text: &str, kept: &str) -> String {
-    let is_active = |c: char| {
-        c.is_control() && !kept.contains(c)
-            || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-    };
-    text.chars().map(|c| if is_active(c) { ' ' } else { c }).collect()
-}
 
 /// Text for a terminal: it may have lines, tabulators and [`COLOURS`].
 fn for_terminal(text: &str) -> String {
@@ -54,18 +38,6 @@ fn for_terminal(text: &str) -> String {
         shown += &without_control(part, "\n\t");
     }
     shown
-}
-
-/// A format of standard output.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub enum OutputFormat {
-    /// A table, for people
-    Table,
-    /// JSON, for scripts
-    #[value(alias = "jsonl")]
-    Json,
-    /// Plain lines, as etcdctl prints them
-    Simple,
 }
 
 /// Writes results in the selected format.
@@ -86,7 +58,7 @@ impl Out {
     /// Standard output.
     pub(super) fn stdout(form: Option<OutputFormat>, hex: bool, clients: Clients) -> Self {
         let is_terminal = io::stdout().is_terminal();
-        let colours = is_terminal && !crate::arguments::variables::is_set("NO_COLOR");
+        let colours = is_terminal && !crate::variables::is_set("NO_COLOR");
         let size = rustix::termios::tcgetwinsize(io::stdout()).ok();
         let width = size.map(|size| size.ws_col).filter(|width| *width > 0);
         Self {

@@ -12,7 +12,7 @@ use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 use meridian_core::view::View;
 
-use super::{Kind, Piece, Scope, list, schedule};
+use super::{KINDS, Piece, Scope, list, schedule};
 
 /// The preview of a change of the rules. That of a departure also has the person's work.
 pub fn preview_with_work(call: Call<'_>, change: &PreviewChange) -> Result<Preview, Rejection> {
@@ -27,7 +27,7 @@ pub fn preview_with_work(call: Call<'_>, change: &PreviewChange) -> Result<Previ
 /// A sentence for each piece whose owner or needed approver counts now, but not in the state `after`.
 fn abandoned(call: Call<'_>, after: &dyn View) -> Result<Vec<String>, Rejection> {
     let (mut found, mut unnamed, mut planned) = (vec![], 0_usize, 0_usize);
-    for kind in Kind::ALL {
+    for &kind in KINDS {
         for piece in list(call, kind, Scope::All)? {
             let Some(owner) = &piece.owner else { continue };
             let owner = person::recorded(call.view, owner)?.person;
@@ -37,8 +37,8 @@ fn abandoned(call: Call<'_>, after: &dyn View) -> Result<Vec<String>, Rejection>
                 planned <= schedule::PLANNED_MAX
             };
             let fate = if !has_left(call.view)? && has_left(after)? {
-                without_owner(&piece)
-            } else if kind == Kind::Schedule
+                format!("{} {}", piece.title(), (kind.without_owner)(&piece))
+            } else if piece.is_schedule()
                 && schedule::loses_approval(call, after, &piece, may_plan)?
             {
                 without_approval(&piece)
@@ -68,28 +68,4 @@ fn without_approval(piece: &Piece) -> String {
         piece.title(),
         piece.name
     )
-}
-
-fn without_owner(piece: &Piece) -> String {
-    let Piece { name, command, .. } = piece;
-    let what = match piece.kind {
-        Kind::Schedule => format!(
-            "will not take effect by itself; when it is due, somebody else has to run `meridian \
-             change apply {name}`"
-        ),
-        Kind::Rollout => {
-            format!("pauses until somebody else runs `meridian rollout resume {name}`")
-        }
-        Kind::Experiment => format!(
-            "keeps its guardrails, but needs another owner: `meridian experiment start {name}`"
-        ),
-        Kind::Forecast => format!(
-            "is blocked until somebody else runs `meridian forecast grant`; see `{command}`"
-        ),
-        Kind::Rotation => format!(
-            "continues, but needs another owner, who runs `meridian rotation set`; see `{command}`"
-        ),
-        Kind::Run => format!("cannot make further changes or requests; see `{command}`"),
-    };
-    format!("{} {what}", piece.title())
 }

@@ -8,6 +8,7 @@ use meridian_configuration::resolve::Resolver;
 use meridian_configuration::visibility::Visibility;
 use meridian_core::rejection::Rejection;
 use meridian_core::time::DAY_MS;
+use meridian_core::verb::Verb;
 use meridian_experiment::descendants::left_behind;
 use meridian_experiment::requests::{Violation, judge};
 use meridian_experiment::rows::{self, StoredExperiment};
@@ -15,10 +16,31 @@ use meridian_experiment::{Cause, Experiment, Phase};
 
 use super::{Alert, Kind, Piece, Scope, Trouble};
 
+pub const STOPPED: Alert = Alert::new("ExperimentStopped", b"guardrails......", 0);
+pub const NOT_STOPPED: Alert = Alert::new("ExperimentNotStopped", b"guardrails-stuck", 1);
+
+pub static KIND: Kind = Kind {
+    name: "experiment",
+    alerts: &[STOPPED, NOT_STOPPED],
+    label: Some("experiment"),
+    pieces,
+    title: "the experiment",
+    is_listed: |visibility, _, key| visibility.allows_row(Verb::List, key),
+    secret_verb: Verb::ReadMeta,
+    makes: |_, _| false,
+    effect: Some(|objects| format!("measures a rule of {objects}")),
+    without_owner: |Piece { name, .. }| {
+        format!("keeps its guardrails, but needs another owner: `meridian experiment start {name}`")
+    },
+    // It follows present measurements, so nothing accumulates.
+    overdue: None,
+    restate: None,
+};
+
 /// How long the stop by a guardrail is reported, unless somebody decides or removes the experiment.
 const STOP_REPORTED_MS: u64 = DAY_MS;
 
-pub(super) fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rejection> {
+fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rejection> {
     if let Scope::Near(touched) = scope
         && touched.values.iter().all(|it| it.layer.document.as_str() != meridian_flags::DOCUMENT)
     {
@@ -37,7 +59,7 @@ pub(super) fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rej
         let work = Work::Experiment(&name.application, name.name(), &definition.environment);
         let owner = work.owned_by(call.view)?.filter(|_| definition.has_guardrails());
         let command = format!("meridian experiment status {name}");
-        let piece = Piece::new(Kind::Experiment, name, stored.touched()?, command);
+        let piece = Piece::new(&KIND, name, stored.touched()?, command);
         found.push(Piece { owner, trouble, ..piece });
     }
     Ok(found)
@@ -49,7 +71,7 @@ fn trouble(call: Call<'_>, stored: &StoredExperiment) -> Option<Trouble> {
 
     let not_stopped = |problem: &str, why: String| {
         Some(Trouble::new(
-            Alert::ExperimentNotStopped,
+            NOT_STOPPED,
             format!("The experiment {name} {problem}"),
             format!(
                 "{why}. `meridian experiment decide {name} {control}` with --propose or \
@@ -74,7 +96,7 @@ fn trouble(call: Call<'_>, stored: &StoredExperiment) -> Option<Trouble> {
         let copies = left_behind(call.view, stored, Visibility::of(call.principal));
         let copies = copies.ok().flatten().map(|warning| format!(" {warning}")).unwrap_or_default();
         Trouble::new(
-            Alert::ExperimentStopped,
+            STOPPED,
             format!("A guardrail has stopped the experiment {name}"),
             format!(
                 "{variant} was worse than the control in {metric}, so the users of its rule get \

@@ -25,7 +25,7 @@ use meridian_core::time::rfc3339;
 use meridian_core::view::View;
 use meridian_experiment::requests::SpoiledExperiments;
 
-use super::{Due, Kind, Piece, Scope, list, schedule};
+use super::{Due, KINDS, Kind, Piece, Scope, experiment, list, schedule};
 
 /// The maximum number of hints of a write, and of pieces of each kind for a document.
 const HINTS_MAX: usize = 20;
@@ -62,7 +62,11 @@ pub struct ExplainedWork {
 }
 
 /// The pieces of a kind near some values that the caller may see. Programs see no changes.
-fn visible(call: Call<'_>, kind: Kind, touched: &Touched) -> Result<Vec<Piece>, Rejection> {
+fn visible(
+    call: Call<'_>,
+    kind: &'static Kind,
+    touched: &Touched,
+) -> Result<Vec<Piece>, Rejection> {
     let found = list(call, kind, Scope::Near(touched))?;
     let visibility = Visibility::of(call.principal).in_review();
     if found.is_empty() {
@@ -89,14 +93,16 @@ impl Read for WorkNearWrite {
         let mut checks = self.check_count();
         let (mut found, mut is_complete) = (vec![], true);
 
-        for kind in Kind::ALL {
+        for &kind in KINDS {
             let hints = match kind {
-                Kind::Schedule if self.is_scheduled => continue,
+                _ if *kind == schedule::KIND && self.is_scheduled => continue,
                 // Most edits of its flag do not disturb an experiment, and only the effect tells which do.
-                Kind::Experiment => SpoiledExperiments(self.flags.clone()).answer(call),
+                _ if *kind == experiment::KIND => {
+                    SpoiledExperiments(self.flags.clone()).answer(call)
+                }
                 _ => visible(call, kind, &self.touched).map(|all| {
                     let each = all.iter().flat_map(|piece| {
-                        let written = (kind == Kind::Schedule).then(|| &*written);
+                        let written = piece.is_schedule().then(|| &*written);
                         self.hints(call, &resolver, written, piece, &mut checks)
                     });
                     each.collect()
@@ -137,7 +143,7 @@ impl WorkNearWrite {
         checks: &mut usize,
     ) -> Vec<Hint> {
         let now_ms = call.now_ms;
-        if self.change.as_ref().is_some_and(|change| piece.makes(change)) {
+        if self.change.as_ref().is_some_and(|change| (piece.kind.makes)(&piece.name, change)) {
             return vec![];
         }
 
@@ -161,7 +167,7 @@ impl WorkNearWrite {
         others.extend(secrets.map(|name| format!("secret {name}")));
 
         // This write can be that conflict.
-        let is_applied = piece.kind == Kind::Schedule && piece.due != Due::Held;
+        let is_applied = piece.is_schedule() && piece.due != Due::Held;
         let condition = if is_applied { ", unless it has a conflict" } else { "" };
         let each = switched.into_iter().map(|(flag, (enables, undoes_write))| {
             let mut hint = hint(piece, if enables { "enable" } else { "change" }, &flag, now_ms);
@@ -283,14 +289,14 @@ impl Read for WorkOnDocument {
         own.secrets.extend(secrets.map(|applied| applied.name.clone()));
 
         let mut found = vec![];
-        for kind in Kind::ALL {
+        for &kind in KINDS {
             // The explanation of the values is useful also without damaged or countless work.
             let all = visible(call, kind, &own).unwrap_or_default();
             let each = all.into_iter().filter_map(|mut piece| {
                 let Touched { values, secrets, .. } = &mut piece.touched;
                 values
                     .retain(|it| Scope::Near(&own).includes(&it.layer) && applies(&it.layer.place));
-                values.retain(|it| kind != Kind::Schedule || !is_overridden(it));
+                values.retain(|it| *kind != schedule::KIND || !is_overridden(it));
                 values.truncate(PATHS_MAX);
                 secrets.retain(|name| own.secrets.contains(name));
 
@@ -299,7 +305,7 @@ impl Read for WorkOnDocument {
                 if objects.is_empty() {
                     return None;
                 }
-                if kind == Kind::Schedule && schedule::needs_person(call, &piece).unwrap_or(false) {
+                if piece.is_schedule() && schedule::needs_person(call, &piece).unwrap_or(false) {
                     piece.due = Due::Held;
                 }
                 let hint = hint(&piece, "change", &listed(&objects), call.now_ms);
@@ -332,13 +338,8 @@ fn listed(objects: &BTreeSet<String>) -> String {
 
 /// The sentence about what a piece will do to some objects.
 fn hint(piece: &Piece, verb: &str, objects: &str, now_ms: u64) -> Hint {
-    let predicate = match (piece.kind, piece.due) {
-        (Kind::Rollout, _) => format!("gives some instances another value of {objects}"),
-        (Kind::Experiment, _) => format!("measures a rule of {objects}"),
-        (Kind::Forecast, _) => format!(
-            "steers {objects}; it pauses for two hours after a person's write, and continues from \
-             that value"
-        ),
+    let predicate = match (piece.kind.effect, piece.due) {
+        (Some(effect), _) => effect(objects),
         (_, Due::Held) => format!("would {verb} {objects}, but waits for a person"),
         (_, Due::Ongoing) => format!("will {verb} {objects}"),
         (_, Due::WhenApproved) => {
@@ -352,11 +353,7 @@ fn hint(piece: &Piece, verb: &str, objects: &str, now_ms: u64) -> Hint {
         }
     };
     Hint {
-        kind: if piece.kind == Kind::Schedule {
-            HintKind::Scheduled
-        } else {
-            HintKind::PendingWork
-        },
+        kind: if piece.is_schedule() { HintKind::Scheduled } else { HintKind::PendingWork },
         text: format!("{} {predicate}", piece.title()),
         command: piece.command.clone(),
     }

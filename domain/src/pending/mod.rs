@@ -10,15 +10,16 @@
 //! A [`Scope`] keeps it cheap: a write reads only the work on its own documents, and only alerts and
 //! `explain` ask whether something is stuck.
 
-mod experiment;
-mod forecast;
-mod rollout;
-mod rotation;
-mod run;
-mod schedule;
+pub mod experiment;
+pub mod forecast;
+pub mod rollout;
+pub mod rotation;
+pub mod run;
+pub mod schedule;
 
 mod departure;
 mod hints;
+mod kind;
 mod overdue;
 mod precedence;
 
@@ -26,29 +27,28 @@ use meridian_access::request::Call;
 use meridian_configuration::change::impact::touched::Touched;
 use meridian_configuration::key::Key;
 use meridian_configuration::layer::{Layer, Place};
-use meridian_configuration::name::{Application, ChangeId, Environment};
+use meridian_configuration::name::{Application, Environment};
 use meridian_configuration::paths::everything;
 use meridian_configuration::visibility::{Disclosure, Visibility};
 use meridian_core::rejection::Rejection;
 use meridian_core::verb::Verb;
-use meridian_forecast::ForecastName;
 
 pub use self::departure::preview_with_work;
 pub use self::hints::{ExplainedWork, WorkNearWrite, WorkOnDocument};
+pub use self::kind::{Alert, Kind};
 pub use self::overdue::find_overdue;
 pub(crate) use self::precedence::overrule;
 pub use self::schedule::awaits_people;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
-    Schedule,
-    Rollout,
-    Experiment,
-    Forecast,
-    Rotation,
-    /// A runbook or a chaos experiment.
-    Run,
-}
+/// All kinds, in the order in which their pieces are shown.
+pub const KINDS: &[&Kind] = &[
+    &schedule::KIND,
+    &rollout::KIND,
+    &experiment::KIND,
+    &forecast::KIND,
+    &rotation::KIND,
+    &run::KIND,
+];
 
 /// Which pieces are read.
 #[derive(Clone, Copy, Debug)]
@@ -63,7 +63,7 @@ pub enum Scope<'t> {
 /// One piece of work.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Piece {
-    pub kind: Kind,
+    pub kind: &'static Kind,
     /// As the commands of its kind accept it.
     pub name: String,
     /// The application whose team answers for it, if there is one.
@@ -99,76 +99,15 @@ pub struct Trouble {
     pub description: String,
 }
 
-/// Defines the alerts, whose names are those of the variants.
-macro_rules! alerts {
-    ($($name:ident,)*) => {
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum Alert {
-            $($name,)*
-        }
-
-        impl Alert {
-            pub const ALL: &[Self] = &[$(Self::$name),*];
-
-            pub const fn name(self) -> &'static str {
-                match self {
-                    $(Self::$name => stringify!($name),)*
-                }
-            }
-        }
-    };
-}
-
-alerts! {
-    ScheduledChangeStuck,
-    RolloutPaused,
-    RolloutAborted,
-    ExperimentStopped,
-    ExperimentNotStopped,
-    ForecastBlocked,
-    ForecastDisabled,
-    RotationNeedsOperator,
-    RotationOverdue,
-    RotationPaused,
-    RunBlocked,
-    RunNotUndone,
-}
-
 /// The pieces of one kind, not filtered by the caller's permissions; see [`Piece::visible_to`].
-pub fn list(call: Call<'_>, kind: Kind, scope: Scope<'_>) -> Result<Vec<Piece>, Rejection> {
-    let call = call.by_system();
-    let mut found = match kind {
-        Kind::Schedule => schedule::pieces(call, scope),
-        Kind::Rollout => rollout::pieces(call, scope),
-        Kind::Experiment => experiment::pieces(call, scope),
-        Kind::Forecast => forecast::pieces(call, scope),
-        Kind::Rotation => rotation::pieces(call, scope),
-        Kind::Run => run::pieces(call, scope),
-    }?;
+pub fn list(
+    call: Call<'_>,
+    kind: &'static Kind,
+    scope: Scope<'_>,
+) -> Result<Vec<Piece>, Rejection> {
+    let mut found = (kind.pieces)(call.by_system(), scope)?;
     found.retain(|piece| !scope.is_stuck() || piece.trouble.is_some());
     Ok(found)
-}
-
-impl Kind {
-    pub const ALL: [Self; 6] = [
-        Self::Schedule,
-        Self::Rollout,
-        Self::Experiment,
-        Self::Forecast,
-        Self::Rotation,
-        Self::Run,
-    ];
-
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Schedule => "schedule",
-            Self::Rollout => "rollout",
-            Self::Experiment => "experiment",
-            Self::Forecast => "forecast",
-            Self::Rotation => "rotation",
-            Self::Run => "run",
-        }
-    }
 }
 
 impl Scope<'_> {
@@ -189,7 +128,7 @@ impl Scope<'_> {
 
 impl Piece {
     /// An ongoing piece without an owner. It belongs to the first application that it touches.
-    fn new(kind: Kind, name: &impl ToString, touched: Touched, command: String) -> Self {
+    fn new(kind: &'static Kind, name: &impl ToString, touched: Touched, command: String) -> Self {
         let of_values = touched.values.iter().filter_map(|value| {
             let Layer { application, place, .. } = &value.layer;
             let environment = if let Place::Environment(name) = place { Some(name) } else { None };
@@ -219,45 +158,23 @@ impl Piece {
             return visibility.allows_all(&[everything(Verb::ReadMeta)]).then_some(self);
         }
         let kind = self.kind;
-        let is_listed = |key: &Key| match kind {
-            Kind::Schedule | Kind::Rollout => visibility.allows_row(Verb::ReadMeta, key),
-            Kind::Experiment | Kind::Rotation => visibility.allows_row(Verb::List, key),
-            Kind::Forecast => {
-                self.name.parse::<ForecastName>().is_ok_and(|name| name.is_visible(visibility))
-            }
-            Kind::Run => visibility.allows_path(Verb::ReadMeta, "runbook".into()),
-        };
-
         self.touched.values.retain(|value| {
             let key = Key::Content(value.layer.clone());
-            visibility.row_disclosure(&key) == Disclosure::Full && is_listed(&key)
+            visibility.row_disclosure(&key) == Disclosure::Full
+                && (kind.is_listed)(visibility, &self.name, &key)
         });
-        let verb = if kind == Kind::Rotation { Verb::List } else { Verb::ReadMeta };
+        let verb = kind.secret_verb;
         self.touched.secrets.retain(|name| visibility.allows_row(verb, &Key::Secret(name.clone())));
         (!self.touched.is_empty()).then_some(self)
     }
 
-    /// Whether a change is part of this work.
-    fn makes(&self, change: &ChangeId) -> bool {
-        match self.kind {
-            Kind::Schedule | Kind::Rollout => change.as_str() == self.name,
-            Kind::Forecast => change.is_of_forecast(),
-            Kind::Run => run::makes(&self.name, change),
-            Kind::Experiment | Kind::Rotation => false,
-        }
-    }
-
     /// The subject of a sentence about it.
     fn title(&self) -> String {
-        let name = &self.name;
-        match self.kind {
-            Kind::Schedule => format!("the waiting change {name}"),
-            Kind::Rollout => format!("the rollout of {name}"),
-            Kind::Experiment => format!("the experiment {name}"),
-            Kind::Forecast => format!("the forecast {name}"),
-            Kind::Rotation => format!("the rotation of {name}"),
-            Kind::Run => format!("run {name}"),
-        }
+        format!("{} {}", self.kind.title, self.name)
+    }
+
+    fn is_schedule(&self) -> bool {
+        *self.kind == schedule::KIND
     }
 }
 

@@ -9,12 +9,9 @@ use meridian_secret::write::DELETED_MS;
 use meridian_store::overdue::Overdue;
 use meridian_subject::scheduled;
 
-use super::{Due, Kind, Scope, list, schedule};
+use super::{Due, KINDS, Scope, list, schedule};
 
-const SCHEDULES: &str = "scheduled changes (`meridian change list`)";
-const ROLLOUTS: &str = "rollouts (`meridian rollout list`)";
 const ROTATIONS: &str = "rotations (`meridian rotation list`)";
-const RUNS: &str = "runs (`meridian runbook runs`, `meridian chaos runs`)";
 const PURGES: &str = "the final removal of deleted secrets (`meridian secret list --deleted`)";
 const SHREDS: &str = "the shredding of a tenant (`meridian tenant shred NAME --status`)";
 
@@ -22,15 +19,8 @@ const SHREDS: &str = "the shredding of a tenant (`meridian tenant shred NAME --s
 pub fn find_overdue(call: Call<'_>) -> Result<Vec<Overdue>, Rejection> {
     let (view, now_ms) = (call.view, call.now_ms);
     let mut found = vec![];
-    for kind in Kind::ALL {
-        let title = match kind {
-            Kind::Schedule => SCHEDULES,
-            Kind::Rollout => ROLLOUTS,
-            Kind::Run => RUNS,
-            // Rotations are read below, because the list lacks the ends of their grace periods. The
-            // others follow present measurements, so nothing has accumulated.
-            Kind::Rotation | Kind::Experiment | Kind::Forecast => continue,
-        };
+    for &kind in KINDS {
+        let Some(title) = kind.overdue else { continue };
         for piece in list(call, kind, Scope::All)? {
             let is_overdue = match piece.due {
                 Due::Held => false,

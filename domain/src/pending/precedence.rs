@@ -21,10 +21,9 @@ use meridian_configuration::reader::RowReader;
 use meridian_core::actor;
 use meridian_core::rejection::Rejection;
 use meridian_core::txn::Txn;
-use meridian_forecast::steering;
 use meridian_incident::run::{Work, names, open};
 
-use super::{Kind, Scope, list, run};
+use super::{KINDS, run};
 
 /// Adds to the plan of a change what it does to pending work.
 pub(crate) fn overrule(call: Call<'_>, write: &dyn FeatureWrite, txn: &mut Txn) {
@@ -54,19 +53,9 @@ pub(crate) fn overrule(call: Call<'_>, write: &dyn FeatureWrite, txn: &mut Txn) 
 
 fn of_restatements(call: Call<'_>, set: &ChangeSet) -> Result<Vec<Txn>, Rejection> {
     let restated = restatement::restated(&RowReader::of(call.view), &set.edits)?;
-    let mut found = meridian_rollout::precedence::abort(call, &set.id, &restated)?;
-    if restated.is_empty() {
-        return Ok(found);
-    }
-
-    for piece in list(call, Kind::Forecast, Scope::Near(&restated))? {
-        let is_restated = piece.touched.values.iter().any(|steered| {
-            let mut own = restated.values.iter();
-            own.any(|own| own.layer == steered.layer && own.path.is_prefix_of(&steered.path))
-        });
-        if is_restated {
-            found.push(steering::suspend(call, &piece.name.parse()?)?);
-        }
+    let mut found = vec![];
+    for restate in KINDS.iter().filter_map(|kind| kind.restate) {
+        found.extend(restate(call, &set.id, &restated)?);
     }
     Ok(found)
 }

@@ -11,13 +11,34 @@ use meridian_configuration::layer::{Layer, Place};
 use meridian_configuration::reader::RowReader;
 use meridian_core::rejection::Rejection;
 use meridian_core::time::HOUR_MS;
+use meridian_core::verb::Verb;
 use meridian_rollout::{AbortReason, PauseReason, Status, StoredRollout, rows};
 
 use super::{Alert, Due, Kind, Piece, Scope, Trouble};
 
+pub const PAUSED: Alert = Alert::new("RolloutPaused", b"rollouts........", 0);
+pub const ABORTED: Alert = Alert::new("RolloutAborted", b"rollouts........", 0);
+
+pub static KIND: Kind = Kind {
+    name: "rollout",
+    alerts: &[PAUSED, ABORTED],
+    label: Some("change"),
+    pieces,
+    title: "the rollout of",
+    is_listed: |visibility, _, key| visibility.allows_row(Verb::ReadMeta, key),
+    secret_verb: Verb::ReadMeta,
+    makes: |name, change| change.as_str() == name,
+    effect: Some(|objects| format!("gives some instances another value of {objects}")),
+    without_owner: |Piece { name, .. }| {
+        format!("pauses until somebody else runs `meridian rollout resume {name}`")
+    },
+    overdue: Some("rollouts (`meridian rollout list`)"),
+    restate: Some(meridian_rollout::precedence::abort),
+};
+
 const ABORT_REPORTED_MS: u64 = HOUR_MS;
 
-pub(super) fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rejection> {
+fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rejection> {
     let reader = RowReader::of(call.view);
     let mut all = rows::active(&reader)?;
     if scope.is_stuck() {
@@ -43,7 +64,7 @@ pub(super) fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rej
             owner: Some(stored.responsible.author.clone()),
             due: if is_paused { Due::Held } else { Due::Ongoing },
             trouble,
-            ..Piece::new(Kind::Rollout, change, touched, format!("meridian rollout show {change}"))
+            ..Piece::new(&KIND, change, touched, format!("meridian rollout show {change}"))
         });
     }
     Ok(found)
@@ -67,13 +88,13 @@ fn trouble(stored: &StoredRollout, all: &[StoredRollout], now_ms: u64) -> Option
         | Status::Completed
         | Status::Paused(PauseReason::Frozen | PauseReason::Requested)
         | Status::Aborted(AbortReason::Requested) => return None,
-        Status::Paused(_) => (Alert::RolloutPaused, "waits for a person"),
+        Status::Paused(_) => (PAUSED, "waits for a person"),
         Status::Aborted(_) => {
             let is_old = stored.ended_ms.saturating_add(ABORT_REPORTED_MS) <= now_ms;
             if is_old || all.iter().any(is_later) {
                 return None;
             }
-            (Alert::RolloutAborted, "was aborted")
+            (ABORTED, "was aborted")
         }
     };
     let summary = format!("The rollout of the change {} {state}", stored.change);

@@ -5,15 +5,40 @@ use meridian_configuration::change::impact::touched::Touched;
 use meridian_configuration::change::permissions::ownership::Work;
 use meridian_core::rejection::Rejection;
 use meridian_core::time::MINUTE_MS;
+use meridian_core::verb::Verb;
 use meridian_rotation::account::{Account, ListAccounts};
 use meridian_rotation::{NEVER, StoredRotation, rows};
 
 use super::{Alert, Due, Kind, Piece, Scope, Trouble};
 
+pub const NEEDS_OPERATOR: Alert = Alert::new("RotationNeedsOperator", b"rotation-stuck..", 1);
+pub const OVERDUE: Alert = Alert::new("RotationOverdue", b"rotation-late...", 15);
+pub const PAUSED: Alert = Alert::new("RotationPaused", b"rotation-paused.", 60);
+
+pub static KIND: Kind = Kind {
+    name: "rotation",
+    alerts: &[NEEDS_OPERATOR, OVERDUE, PAUSED],
+    label: Some("rotation"),
+    pieces,
+    title: "the rotation of",
+    is_listed: |visibility, _, key| visibility.allows_row(Verb::List, key),
+    secret_verb: Verb::List,
+    makes: |_, _| false,
+    effect: None,
+    without_owner: |Piece { command, .. }| {
+        format!(
+            "continues, but needs another owner, who runs `meridian rotation set`; see `{command}`"
+        )
+    },
+    // The pieces lack the ends of grace periods, so `find_overdue` reads the rotations itself.
+    overdue: None,
+    restate: None,
+};
+
 /// A rotation that is later than this is overdue.
 const DELAY_MS_MAX: u64 = 5 * MINUTE_MS;
 
-pub(super) fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rejection> {
+fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rejection> {
     let view = call.view;
     let all = match scope {
         Scope::Near(touched) => {
@@ -39,7 +64,7 @@ pub(super) fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rej
 
         let touched = Touched { secrets: vec![secret.clone()], ..Touched::default() };
         let command = format!("meridian rotation show {arguments}");
-        let piece = Piece::new(Kind::Rotation, secret, touched, command);
+        let piece = Piece::new(&KIND, secret, touched, command);
         found.push(Piece { owner: Work::Rotation(secret).owned_by(view)?, due, trouble, ..piece });
     }
     if scope.is_stuck() {
@@ -56,12 +81,12 @@ fn trouble(stored: &StoredRotation, arguments: &str, now_ms: u64) -> Option<Trou
     let reason = || format!("`meridian rotation show {arguments}` has the reason.");
 
     let (alert, state, advice) = if rotation.needs_operator() {
-        (Alert::RotationNeedsOperator, "keeps failing", reason())
+        (NEEDS_OPERATOR, "keeps failing", reason())
     } else if rotation.overdue_since_ms(now_ms).is_some_and(is_late) {
-        (Alert::RotationOverdue, "is overdue", reason())
+        (OVERDUE, "is overdue", reason())
     } else if rotation.held_since_ms(now_ms).is_some() {
         let advice = format!("Continue it with `meridian rotation resume {arguments}`.");
-        (Alert::RotationPaused, "is paused although a new credential is due", advice)
+        (PAUSED, "is paused although a new credential is due", advice)
     } else {
         return None;
     };
@@ -72,8 +97,8 @@ fn stuck_account(Account { name, target, .. }: &Account) -> Piece {
     let summary = format!("The account {name} cannot be removed from {target}");
     let advice = "Its credential may still work. The log of the leader has the reason.";
     Piece {
-        trouble: Some(Trouble::new(Alert::RotationNeedsOperator, summary, advice)),
-        ..Piece::new(Kind::Rotation, name, Touched::default(), String::new())
+        trouble: Some(Trouble::new(NEEDS_OPERATOR, summary, advice)),
+        ..Piece::new(&KIND, name, Touched::default(), String::new())
     }
 }
 
@@ -100,6 +125,6 @@ mod tests {
         let alert_at = |now_ms| trouble(&stored, "shop/db", now_ms).map(|trouble| trouble.alert);
         assert_eq!(alert_at(2 * MINUTE_MS), None);
         assert_eq!(alert_at(6 * MINUTE_MS), None);
-        assert_eq!(alert_at(6 * MINUTE_MS + 1), Some(Alert::RotationOverdue));
+        assert_eq!(alert_at(6 * MINUTE_MS + 1), Some(OVERDUE));
     }
 }

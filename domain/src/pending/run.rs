@@ -6,15 +6,36 @@ use meridian_configuration::name::{Application, ChangeId, Environment};
 use meridian_configuration::reader::RowReader;
 use meridian_core::rejection::Rejection;
 use meridian_core::time::HOUR_MS;
+use meridian_core::verb::Verb;
 use meridian_incident::run::request::{ListRuns, StoredRun};
 use meridian_incident::run::{Phase, Run, Step, Work, names, open};
 
 use super::{Alert, Due, Kind, Piece, Scope, Trouble};
 
+pub const NOT_UNDONE: Alert = Alert::new("RunNotUndone", b"runs............", 0);
+pub const BLOCKED: Alert = Alert::new("RunBlocked", b"runs-blocked....", 5);
+
+pub static KIND: Kind = Kind {
+    name: "run",
+    alerts: &[NOT_UNDONE, BLOCKED],
+    label: Some("run"),
+    pieces,
+    title: "run",
+    is_listed: |visibility, _, _| visibility.allows_path(Verb::ReadMeta, "runbook".into()),
+    secret_verb: Verb::ReadMeta,
+    makes,
+    effect: None,
+    without_owner: |Piece { command, .. }| {
+        format!("cannot make further changes or requests; see `{command}`")
+    },
+    overdue: Some("runs (`meridian runbook runs`, `meridian chaos runs`)"),
+    restate: None,
+};
+
 /// How long a failed revert is reported.
 const FAILURE_REPORTED_MS: u64 = HOUR_MS;
 
-pub(super) fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rejection> {
+fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rejection> {
     let reader = RowReader::of(call.view);
     let all = match scope {
         Scope::Stuck => ListRuns { kind: None, all: true }.answer(call)?,
@@ -31,14 +52,14 @@ pub(super) fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rej
             owner: Some(run.author.clone()),
             due: if run.steps.iter().any(Step::is_held) { Due::Held } else { Due::Ongoing },
             trouble: scope.is_stuck().then(|| trouble(stored, &command, call.now_ms)).flatten(),
-            ..Piece::new(Kind::Run, number, touched(&reader, run), command)
+            ..Piece::new(&KIND, number, touched(&reader, run), command)
         }
     });
     Ok(each.collect())
 }
 
 /// Whether a change is a step of the run with this number.
-pub(super) fn makes(number: &str, change: &ChangeId) -> bool {
+fn makes(number: &str, change: &ChangeId) -> bool {
     names::run_of(change).is_some_and(|run| Ok(run) == number.parse())
 }
 
@@ -64,10 +85,8 @@ pub(super) fn of_step(reader: &RowReader<'_>, step: &Step) -> Touched {
 fn trouble(StoredRun { run, number, .. }: &StoredRun, show: &str, now_ms: u64) -> Option<Trouble> {
     let current = run.current().and_then(|at| run.steps.get(at));
     let (alert, state, step) = match run.steps.iter().find(|step| is_not_undone(step, now_ms)) {
-        Some(step) => (Alert::RunNotUndone, "cannot undo its effects", step),
-        None => {
-            (Alert::RunBlocked, "cannot make its next change", current.filter(|it| is_blocked(it))?)
-        }
+        Some(step) => (NOT_UNDONE, "cannot undo its effects", step),
+        None => (BLOCKED, "cannot make its next change", current.filter(|it| is_blocked(it))?),
     };
     let description = format!("the step {} is not done; `{show}` has the reason", step.id);
     Some(Trouble::new(alert, format!("Run {number} of {} {state}", run.name), description))

@@ -14,10 +14,33 @@ use meridian_configuration::reader::{RowReader, Rows as _};
 use meridian_configuration::rejection::ConfigRejection;
 use meridian_core::rejection::Rejection;
 use meridian_core::time::MINUTE_MS;
+use meridian_core::verb::Verb;
 use meridian_core::view::View;
 use meridian_incident::halt::{Halts, ReadHalts};
 
 use super::{Alert, Due, Kind, Piece, Scope, Trouble, experiment};
+
+pub const STUCK: Alert = Alert::new("ScheduledChangeStuck", b"schedule-stuck..", 1);
+
+pub static KIND: Kind = Kind {
+    name: "schedule",
+    alerts: &[STUCK],
+    label: Some("change"),
+    pieces,
+    title: "the waiting change",
+    is_listed: |visibility, _, key| visibility.allows_row(Verb::ReadMeta, key),
+    secret_verb: Verb::ReadMeta,
+    makes: |name, change| change.as_str() == name,
+    effect: None,
+    without_owner: |Piece { name, .. }| {
+        format!(
+            "will not take effect by itself; when it is due, somebody else has to run `meridian \
+             change apply {name}`"
+        )
+    },
+    overdue: Some("scheduled changes (`meridian change list`)"),
+    restate: None,
+};
 
 /// The maximum number of waiting changes that are decoded for a write.
 const DECODED_MAX: usize = 200;
@@ -35,7 +58,7 @@ pub fn awaits_people(set: &ChangeSet, code: &str) -> bool {
         && matches!(code, "APPROVAL_NEEDED" | "CHANGE_DECLINED")
 }
 
-pub(super) fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rejection> {
+fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rejection> {
     let reader = RowReader::of(call.view);
     let mut all = scheduled(&reader, scope)?;
     // Those with a time are first, because most of the others only wait for approvals.
@@ -64,7 +87,7 @@ pub(super) fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rej
             None => Due::WhenApproved,
         };
 
-        let piece = Piece::new(Kind::Schedule, id, touched, format!("meridian change plan {id}"));
+        let piece = Piece::new(&KIND, id, touched, format!("meridian change plan {id}"));
         found.push(Piece { owner: Some(waiting.author.clone()), due, trouble, ..piece });
     }
     Ok(found)
@@ -186,5 +209,5 @@ fn trouble(
 
     let summary = format!("The scheduled change {id} is due and cannot take effect");
     let description = format!("{why}. `meridian change plan {id}` has the details.");
-    Ok(Some(Trouble::new(Alert::ScheduledChangeStuck, summary, description)))
+    Ok(Some(Trouble::new(STUCK, summary, description)))
 }

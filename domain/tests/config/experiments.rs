@@ -23,7 +23,7 @@ use meridian_domain::flags::{Context, Definitions, FlagSet};
 use meridian_domain::intent::{FeatureWrite, Intent};
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::level;
-use meridian_domain::pending::{self, Alert, Kind};
+use meridian_domain::pending::{self};
 use meridian_domain::query::{Call, Read as _};
 use meridian_domain::rejection::Rejection;
 use meridian_domain::secret::SubjectId;
@@ -471,7 +471,7 @@ fn a_copy_that_a_guardrail_cannot_reach_is_named() {
         assert!(fixture.serves_control() && fixture.is_on_in_child() && fixture.is_child_named());
 
         let call = fixture.tenant.call(&Principal::System);
-        let stuck = pending::list(call, Kind::Experiment, pending::Scope::Stuck).unwrap();
+        let stuck = pending::list(call, &pending::experiment::KIND, pending::Scope::Stuck).unwrap();
         assert!(stuck[0].trouble.as_ref().unwrap().description.contains("prod-eu"), "{stuck:?}");
     }
 }
@@ -563,14 +563,14 @@ fn the_team_hears_of_a_guardrail_once_and_not_of_the_step_that_it_has_ended() {
     let alert = |alert| [(alert, "shop: shop/basket".to_owned())];
 
     fixture.visit(0..1_000, true);
-    assert_eq!(fixture.stuck(Kind::Experiment), alert(Alert::ExperimentNotStopped));
+    assert_eq!(fixture.stuck(&pending::experiment::KIND), alert(pending::experiment::NOT_STOPPED));
     fixture.halt().unwrap();
     assert_eq!(fixture.apply_an_hour_later("more"), "CONFIG_MOVED");
-    assert_eq!(fixture.stuck(Kind::Experiment), alert(Alert::ExperimentStopped));
-    assert_eq!(fixture.stuck(Kind::Schedule), []);
+    assert_eq!(fixture.stuck(&pending::experiment::KIND), alert(pending::experiment::STOPPED));
+    assert_eq!(fixture.stuck(&pending::schedule::KIND), []);
 
     fixture.experiment(Operation::Decide { variant: "off".into(), keeps_rule: true }).unwrap();
-    assert_eq!(fixture.stuck(Kind::Experiment), []);
+    assert_eq!(fixture.stuck(&pending::experiment::KIND), []);
 }
 
 const PART: &str = r#"{"name":"test","percent":40,"split":[["off",1],["on",1]]}"#;
@@ -643,8 +643,8 @@ fn a_held_schedule_has_an_alert_once_that_of_the_guardrail_has_ended() {
     fixture.halt().unwrap();
     fixture.tenant.now_ms += 2 * DAY_MS;
     assert_eq!(
-        fixture.stuck(Kind::Schedule),
-        [(Alert::ScheduledChangeStuck, "shop: launch".into())]
+        fixture.stuck(&pending::schedule::KIND),
+        [(pending::schedule::STUCK, "shop: launch".into())]
     );
 }
 
@@ -693,13 +693,13 @@ fn no_rule_serves_a_stopped_variant_to_more_users_as_time_passes() {
 #[test]
 fn a_guardrail_whose_counts_are_unreadable_has_an_alert() {
     let mut fixture = ConfigFixture::with_guarded_rules("off", HALVES);
-    assert_eq!(fixture.stuck(Kind::Experiment), []);
+    assert_eq!(fixture.stuck(&pending::experiment::KIND), []);
 
     let key = [&[Space::EXPERIMENT_SUMS][..], b"shop\0basket"].concat();
     let damage = Op::put(Space::EXPERIMENT, key.into(), "damaged".into());
     assert!(fixture.tenant.apply(&Txn::guarded(vec![], vec![damage])));
-    let alert = (Alert::ExperimentNotStopped, "shop: shop/basket".into());
-    assert_eq!(fixture.stuck(Kind::Experiment), [alert]);
+    let alert = (pending::experiment::NOT_STOPPED, "shop: shop/basket".into());
+    assert_eq!(fixture.stuck(&pending::experiment::KIND), [alert]);
 
     // The command of the alert works.
     fixture.experiment(Operation::Decide { variant: "off".into(), keeps_rule: false }).unwrap();

@@ -502,15 +502,15 @@ fn a_step_that_would_replace_the_write_of_a_person_waits_for_an_approval() {
     fixture.start(Kind::Runbook, "recovery", "lost-region").unwrap();
     // The path has this value already.
     fixture.commit("bob", vec![path("shop/limits@environment/prod", "/max", "100")]).unwrap();
-    assert_eq!(fixture.stuck(pending::Kind::Run), []);
+    assert_eq!(fixture.stuck(&pending::run::KIND), []);
 
     fixture.commit("bob", vec![path("shop/limits@environment/prod", "/max", "150")]).unwrap();
     fixture.lead(Answer::Result);
     assert!(fixture.get("shop/limits", "prod").unwrap().contains(r#""max":150"#));
-    let blocked = (pending::Alert::RunBlocked, "ops: 1".to_owned());
-    assert_eq!(fixture.stuck(pending::Kind::Run), [blocked]);
+    let blocked = (pending::run::BLOCKED, "ops: 1".to_owned());
+    assert_eq!(fixture.stuck(&pending::run::KIND), [blocked]);
     let call = fixture.tenant.call(&Principal::System);
-    let runs = pending::list(call, pending::Kind::Run, pending::Scope::Stuck).unwrap();
+    let runs = pending::list(call, &pending::run::KIND, pending::Scope::Stuck).unwrap();
     assert_eq!(runs[0].environment, Environment::new("prod").ok());
 
     let confirmation = Confirmation::Approve;

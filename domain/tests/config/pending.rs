@@ -89,11 +89,13 @@ impl ConfigFixture {
     }
 
     /// The alerts of a kind, each with the application and the name of its piece.
-    pub(super) fn stuck(&self, kind: Kind) -> Vec<(Alert, String)> {
+    pub(super) fn stuck(&self, kind: &'static Kind) -> Vec<(Alert, String)> {
         let call = self.tenant.call(&Principal::System);
         let all = pending::list(call, kind, pending::Scope::Stuck).unwrap().into_iter();
         let each = all.map(|Piece { application, name, trouble, .. }| {
-            (trouble.unwrap().alert, format!("{}: {name}", application.unwrap()))
+            let alert = trouble.unwrap().alert;
+            assert!(kind.alerts.contains(&alert), "the member ignores {alert:?}");
+            (alert, format!("{}: {name}", application.unwrap()))
         });
         each.collect()
     }
@@ -204,7 +206,7 @@ fn a_sale_that_is_over_does_not_start() {
         assert_eq!(fixture.waiting_ids().is_empty(), is_withdrawn, "{case}");
         if !is_withdrawn {
             assert_eq!(fixture.apply_an_hour_later("start"), "CHANGE_DECLINED", "{case}");
-            assert_eq!(fixture.stuck(Kind::Schedule).len(), 1);
+            assert_eq!(fixture.stuck(&pending::schedule::KIND).len(), 1);
         }
         let values = fixture.get("shop/limits", "prod").unwrap();
         assert!(values.contains(&format!(r#""wait":{end}"#)), "{values}");
@@ -417,11 +419,11 @@ fn each_stuck_schedule_belongs_to_its_application() {
     let edits = vec![path(PROD, "/retry/wait", "4")];
     let set = ChangeSet { not_before_ms: ChangeSet::WHEN_APPROVED, ..fixture.set(edits) };
     fixture.operation("ann", ChangeOperation::Propose(set)).unwrap();
-    assert_eq!(fixture.stuck(Kind::Schedule), []);
+    assert_eq!(fixture.stuck(&pending::schedule::KIND), []);
 
     fixture.tenant.now_ms += HOUR_MS;
-    let expected = ["shop: one", "pay: two"].map(|it| (Alert::ScheduledChangeStuck, it.to_owned()));
-    assert_eq!(fixture.stuck(Kind::Schedule), expected);
+    let expected = ["shop: one", "pay: two"].map(|it| (pending::schedule::STUCK, it.to_owned()));
+    assert_eq!(fixture.stuck(&pending::schedule::KIND), expected);
 }
 
 #[test]
@@ -450,11 +452,11 @@ fn no_schedule_is_stuck_during_a_halt() {
     fixture.protect(1);
     fixture.schedule_in(1, "sale", vec![path(PROD, "/max", "1")]);
     fixture.tenant.now_ms += HOUR_MS;
-    assert_eq!(fixture.stuck(Kind::Schedule).len(), 1);
+    assert_eq!(fixture.stuck(&pending::schedule::KIND).len(), 1);
 
     let halt = SetHalt { scope: HaltScope::Tenant, reason: "outage".into() };
     assert!(fixture.tenant.write("as:ann", Intent::feature(halt)).unwrap());
-    assert_eq!(fixture.stuck(Kind::Schedule), []);
+    assert_eq!(fixture.stuck(&pending::schedule::KIND), []);
 }
 
 #[test]

@@ -5,7 +5,7 @@
 use std::collections::HashMap;
 
 use jsonschema::Validator;
-use meridian_rest::table::ROUTES;
+use meridian_node::routes;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -463,7 +463,7 @@ async fn every_documented_operation_exists_and_has_a_valid_response() {
     let authority = member.authority();
     let document = document(&authority).await;
     let mut operations = operations(&document);
-    assert_eq!(operations.len(), ROUTES.len());
+    assert_eq!(operations.len(), routes().count());
     operations.sort_by_key(order);
     create_objects(&authority, &[]).await;
     let mut hash = HASH.to_owned();

@@ -210,7 +210,7 @@ const EXCLUSIVE_DEPENDENCIES: &[(&str, &str)] = &[
     ("sled", "storage"),
     ("object_store", "storage/archive"),
     ("axum", "node node/server node/data-plane node/delivery node/rest node/http"),
-    ("prost-reflect", "proto/store node/data-plane node/rest"),
+    ("prost-reflect", "proto/store node/data-plane node/rest node/delivery"),
     ("jsonschema", "domain/schema"),
     ("cel", "domain/schema"),
 ];

@@ -28,7 +28,7 @@ fn the_program_installs_every_feature() {
     for entry in std::fs::read_dir(folder).unwrap() {
         let file = entry.unwrap().file_name().into_string().unwrap();
         let feature = file.trim_end_matches(".rs");
-        let count = list.matches(&format!(" {feature}::install(member")).count();
+        let count = list.matches(&format!(" {feature}::FEATURE,")).count();
         assert_eq!(count, usize::from(!["lib", "dev"].contains(&feature)), "{feature}");
     }
 }

@@ -8,19 +8,16 @@
 //! users are escaped, so that they stay texts in every format.
 
 mod compliance;
-mod costs;
 pub mod csv;
 mod facts;
 mod markdown;
 pub mod service_levels;
 mod template;
 
-use meridian_domain::incident::timeline::Timeline;
-
 pub use compliance::{
     ComplianceFormat, ErasureRecord, ReportSubject, compliance, gdpr, processing,
 };
-pub use costs::{CostFile, CostFormat, costs};
+use meridian_domain::incident::timeline::Timeline;
 pub use template::TemplateError;
 
 /// The format of a report.

@@ -6,10 +6,9 @@
 //! a freeze must end after it begins, and a network must have no bits set behind its prefix. Maximum sizes are not part
 //! of the schema, because they are in bytes and a schema counts characters; violations return 413.
 
-use super::route::Route;
-
 /// The pattern of a name, as defined in [`meridian_domain::config::name`], without anchors.
-macro_rules! name {
+#[macro_export]
+macro_rules! name_pattern {
     () => {
         "[A-Za-z0-9][A-Za-z0-9._-]{0,62}"
     };
@@ -18,50 +17,68 @@ macro_rules! name {
 /// The pattern of `name=value` pairs, without anchors.
 macro_rules! pairs {
     () => {
-        concat!(name!(), "=", name!(), "(,", name!(), "=", name!(), "){0,15}")
+        concat!(
+            name_pattern!(),
+            "=",
+            name_pattern!(),
+            "(,",
+            name_pattern!(),
+            "=",
+            name_pattern!(),
+            "){0,15}"
+        )
     };
 }
 
 /// The name of an application, document, environment and the like.
-pub const NAME: &str = concat!("^", name!(), "$");
+pub const NAME: &str = concat!("^", name_pattern!(), "$");
 /// A label: names joined by slashes.
-pub const LABEL: &str = concat!("^", name!(), "(/", name!(), ")*$");
+pub const LABEL: &str = concat!("^", name_pattern!(), "(/", name_pattern!(), ")*$");
 /// The name of an instance.
 pub const INSTANCE: &str = "^[A-Za-z0-9][A-Za-z0-9._-]{0,252}$";
 /// The state of a document on an instance, or `drift`.
 pub const STATE: &str = "^(current|updating|outdated|rejected|failed|edited|silent|drift)$";
-/// The name of a forecast: app or app@environment.
-pub const FORECAST: &str = concat!("^", name!(), "(@", name!(), ")?$");
 /// The name of an objective: app/name or app/name@environment.
-const OBJECTIVE: &str = concat!("^", name!(), "/", name!(), "(@", name!(), ")?$");
+const OBJECTIVE: &str =
+    concat!("^", name_pattern!(), "/", name_pattern!(), "(@", name_pattern!(), ")?$");
 /// A month.
 pub const MONTH: &str = "^(19[7-9][0-9]|[2-9][0-9]{3})-(0[1-9]|1[0-2])$";
-/// The state of an alert.
-pub const ALERT_STATE: &str = "^(pending|firing|acknowledged|silenced|resolved)$";
 /// A condition for a label of an alert.
 const MATCHER: &str = concat!(
     "^[A-Za-z0-9_]{1,100}",
     r#"(!?="[A-Za-z0-9 ._/:-]{0,100}"|[=!]~"([A-Za-z0-9 _/:|-]|[.][*+]?){0,100}")$"#
 );
 /// A name, or `*` for all applications.
-pub const NAME_OR_ALL: &str = concat!("^([*]|", name!(), ")$");
+pub const NAME_OR_ALL: &str = concat!("^([*]|", name_pattern!(), ")$");
 /// The name of a tenant.
 pub const TENANT: &str = "^[a-z0-9][a-z0-9._-]{0,62}$";
 /// A name, or empty.
-const NAME_OR_NONE: &str = concat!("^(", name!(), ")?$");
+const NAME_OR_NONE: &str = concat!("^(", name_pattern!(), ")?$");
 /// A secret: app/name or app/name@environment.
-const SECRET: &str = concat!("^", name!(), "(/", name!(), ")+(@", name!(), ")?$");
+const SECRET: &str =
+    concat!("^", name_pattern!(), "(/", name_pattern!(), ")+(@", name_pattern!(), ")?$");
 /// A schema: NAME, NAME/VERSION or catalogue:NOUN.
-pub const SCHEMA: &str = concat!("^(catalogue:", name!(), "|", name!(), "(/[1-9][0-9]{0,8})?)$");
+pub const SCHEMA: &str =
+    concat!("^(catalogue:", name_pattern!(), "|", name_pattern!(), "(/[1-9][0-9]{0,8})?)$");
 /// A schema without a version, which is a separate part of the path.
-pub const SCHEMA_ALONE: &str = concat!("^(catalogue:)?", name!(), "$");
+pub const SCHEMA_ALONE: &str = concat!("^(catalogue:)?", name_pattern!(), "$");
 /// A JSON pointer into a document.
 pub const POINTER: &str = "^(/([^~/]|~0|~1)*){1,64}$";
 /// A layer of a document.
-pub const PLACE: &str =
-    concat!("^(defaults|(profile|environment|region)/", name!(), "|labels/", pairs!(), ")$");
-const PLACE_OR_NONE: &str =
-    concat!("^(|defaults|(profile|environment|region)/", name!(), "|labels/", pairs!(), ")$");
+pub const PLACE: &str = concat!(
+    "^(defaults|(profile|environment|region)/",
+    name_pattern!(),
+    "|labels/",
+    pairs!(),
+    ")$"
+);
+const PLACE_OR_NONE: &str = concat!(
+    "^(|defaults|(profile|environment|region)/",
+    name_pattern!(),
+    "|labels/",
+    pairs!(),
+    ")$"
+);
 /// Labels of an instance.
 pub const LABELS: &str = concat!("^", pairs!(), "$");
 /// A point in the past: a time, a revision or a label. The pattern omits February 29, which is only valid in leap
@@ -70,7 +87,7 @@ pub const WHEN: &str = concat!(
     "^((19[7-9][0-9]|2[0-9]{3})-",
     "((0[13578]|1[02])-(0[1-9]|[12][0-9]|3[01])|(0[469]|11)-(0[1-9]|[12][0-9]|30)|02-(0[1-9]|1[0-9]|2[0-8]))",
     "T([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9]([.][0-9]{1,9})?Z|",
-    name!(),
+    name_pattern!(),
     ")$"
 );
 /// The pattern of an IPv4 address, without anchors.
@@ -142,8 +159,6 @@ const NETWORKS: u32 = meridian_domain::limits::NETWORKS_MAX as u32;
 const QUESTIONS: u32 = meridian_domain::limits::ACCESS_QUESTIONS_MAX as u32;
 const EDITS: u32 = meridian_domain::limits::CHANGE_EDITS_MAX as u32;
 
-/// The formats of the report about an incident.
-pub const REPORT_FORMATS: &[&str] = &["markdown", "html", "json"];
 /// What a run executes.
 pub const RUN_KINDS: &[&str] = &["runbook", "chaos"];
 const STATUSES: &[&str] = &["", "open", "acknowledged", "mitigated", "resolved"];
@@ -156,8 +171,8 @@ const ROLES: &[&str] = &[
     "internal-liaison",
 ];
 /// A document of an application.
-const DOCUMENT: &str = concat!("^", name!(), "/", name!(), "$");
-const DOCUMENT_OR_NONE: &str = concat!("^(", name!(), "/", name!(), ")?$");
+const DOCUMENT: &str = concat!("^", name_pattern!(), "/", name_pattern!(), "$");
+const DOCUMENT_OR_NONE: &str = concat!("^(", name_pattern!(), "/", name_pattern!(), ")?$");
 
 /// Spaces for which permissions on keys can be granted.
 pub const SPACES: &[&str] = &["", "raw", "config"];
@@ -333,14 +348,3 @@ pub const MESSAGE_RULES: &[(&str, &str)] = &[
         "One of `document`, `yaml`, `toml`, `properties`, `env`, `json` and `text` is required.",
     ),
 ];
-
-/// The formats of reports, by the service and the method that write them.
-pub fn file_formats(route: &Route) -> &'static [&'static str] {
-    match (route.service, route.method) {
-        ("ComplianceService", "Run") => &["html", "csv", "json", "oscal"],
-        ("ComplianceService", "Gdpr") => &["html", "json"],
-        ("CostService", _) => &["focus", "csv"],
-        ("ServiceLevelService", _) => &["html", "csv"],
-        _ => &[],
-    }
-}

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   GET /v1/config/checkout/limits?environment=prod
-//!     -> table    finds the gRPC method
+//!     -> route    finds the gRPC method
 //!     -> bind     converts path, query, headers and body to its request message
 //!     -> the gRPC services of this member
 //!     -> answer   converts the response to a document or JSON, and errors to a problem with code and hint
@@ -10,7 +10,7 @@
 //! ```
 //!
 //! Like the [gateway](meridian_data_plane::service::gateway) it calls the gRPC services, so their rules cannot be bypassed. `/v1/openapi.json`
-//! describes the API and is generated from the same table and the schema of the messages ([`openapi`]).
+//! describes the API and is generated from the same routes and the schema of the messages ([`openapi`]).
 
 pub mod answer;
 pub mod bind;
@@ -26,12 +26,12 @@ mod readable;
 pub mod route;
 pub mod schema;
 mod shared_events;
-pub mod table;
+pub mod store_routes;
 
 #[cfg(test)]
 mod problem_tests;
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use axum::Router;
 use axum::body::Body;
@@ -55,7 +55,6 @@ use prost_reflect::MethodDescriptor;
 use tonic::Status;
 
 use self::route::{Answer, Route};
-use self::table::ROUTES;
 
 /// The state of the routes.
 #[derive(Clone)]
@@ -66,9 +65,9 @@ pub struct RestState {
     pub logins: Arc<SessionCache>,
 }
 
-pub fn router(inside: &RestState) -> Router {
+pub fn router(inside: &RestState, routes: Vec<&'static Route>) -> Router {
     let mut router = Router::new();
-    for route in ROUTES {
+    for route in routes.iter().copied() {
         let Some(filter) = filter(route.verb) else {
             continue;
         };
@@ -79,8 +78,12 @@ pub fn router(inside: &RestState) -> Router {
         };
         router = router.route(route.path, on_service(filter, serve.with_state(inside.clone())));
     }
+
+    // Few members are ever asked for the description.
+    let describe = move || Bytes::from(openapi::document(&routes).to_string());
+    let description = Arc::new(LazyLock::new(describe));
     router
-        .route("/v1/openapi.json", get(async || openapi::show()))
+        .route("/v1/openapi.json", get(async move || openapi::show(Bytes::clone(&description))))
         .method_not_allowed_fallback(async || rejection(HttpError::MethodNotAllowed))
 }
 

@@ -42,30 +42,3 @@ fn open(schema: &mut Value, referenced: &mut Vec<String>) {
         _ => {}
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use crate::openapi::document;
-
-    #[test]
-    fn only_requests_are_closed() {
-        let document = document();
-        let schemas = &document["components"]["schemas"];
-        let is_closed = |name: &str| schemas[name]["additionalProperties"] == json!(false);
-        let mut closed_requests = 0;
-        let paths = document["paths"].as_object().unwrap();
-        for operation in paths.values().flat_map(|path| path.as_object().unwrap().values()) {
-            let text = operation["responses"].to_string();
-            assert!(!text.contains(r#""additionalProperties":false"#), "{text}");
-            for name in text.split("#/components/schemas/").skip(1) {
-                let name = name.split('"').next().unwrap();
-                assert!(!is_closed(name), "{name}");
-            }
-            let body = operation["requestBody"].to_string();
-            closed_requests += usize::from(body.contains(r#""additionalProperties":false"#));
-        }
-        assert!(closed_requests > 10, "{closed_requests}");
-    }
-}

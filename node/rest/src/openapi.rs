@@ -4,7 +4,6 @@
 //! calls every path of it on a real member.
 
 use std::collections::BTreeSet;
-use std::sync::LazyLock;
 
 use axum::body::Body as HttpBody;
 use bytes::Bytes;
@@ -20,14 +19,11 @@ use serde_json::{Map, Value, json};
 use super::open::open_responses;
 use super::route::{Answer, Body, Route, STALENESS_MAX};
 use super::schema::{Schemas, comment};
-use super::table::ROUTES;
 use super::{bind, constraints, media};
 
-static DOCUMENT: LazyLock<Bytes> = LazyLock::new(|| document().to_string().into());
-
 /// The response with the document.
-pub fn show() -> Response<HttpBody> {
-    let body = HttpBody::from(DOCUMENT.clone());
+pub fn show(document: Bytes) -> Response<HttpBody> {
+    let body = HttpBody::from(document);
     with_media_type(StatusCode::OK, "application/json", body)
 }
 
@@ -54,11 +50,11 @@ const ERROR_RESPONSES: &[(u16, &str)] = &[
 ];
 
 /// The whole document.
-pub fn document() -> Value {
+pub fn document(routes: &[&Route]) -> Value {
     let pool = meridian_proto::descriptors_with_comments();
     let mut schemas = Schemas::default();
     let mut paths: Map<String, Value> = Map::new();
-    for route in ROUTES {
+    for route in routes {
         if let Some(operation) = operation(&pool, route, &mut schemas) {
             let path = paths.entry(route.path).or_insert_with(|| json!({}));
             if let Some(path) = path.as_object_mut() {
@@ -234,6 +230,11 @@ fn is_format_of_file(route: &Route, name: &str) -> bool {
 
 /// Adds the constraints of a parameter to its schema.
 fn add_constraints(name: &str, route: &Route, schema: &mut Map<String, Value>) {
+    if let Some((_, pattern)) = route.patterns.iter().find(|(parameter, _)| *parameter == name) {
+        schema.insert("pattern".into(), (*pattern).into());
+        return;
+    }
+
     let pattern = match name {
         "application"
             if route.path.contains("{document}/") && route.answer != Answer::WithDocument =>
@@ -246,7 +247,6 @@ fn add_constraints(name: &str, route: &Route, schema: &mut Map<String, Value>) {
         "application" | "document" | "environment" | "against" | "region" | "change" | "freeze"
         | "schema" => constraints::NAME,
         "instance" => constraints::INSTANCE,
-        "state" if route.service == "AlertService" => constraints::ALERT_STATE,
         "state" => constraints::STATE,
         "label" => constraints::LABEL,
         "version" => constraints::VERSION,
@@ -254,18 +254,13 @@ fn add_constraints(name: &str, route: &Route, schema: &mut Map<String, Value>) {
         "path" => constraints::POINTER,
         "after" if route.method == "Explain" => constraints::POINTER,
         "place" => constraints::PLACE,
-        "forecast" => constraints::FORECAST,
         "month" => constraints::MONTH,
         "reason" | "ticket" => {
             schema.insert("minLength".into(), 1.into());
             return;
         }
-        "format" if route.method == "Report" => {
-            schema.insert("enum".into(), json!(constraints::REPORT_FORMATS));
-            return;
-        }
-        "format" if !constraints::file_formats(route).is_empty() => {
-            schema.insert("enum".into(), json!(constraints::file_formats(route)));
+        "format" if !route.formats.is_empty() => {
+            schema.insert("enum".into(), json!(route.formats));
             return;
         }
         "kind" => {

@@ -6,7 +6,6 @@ use meridian_domain::incident::IncidentRejection;
 use meridian_domain::rejection::Rejection;
 use meridian_member::status::RequestError;
 use meridian_member::status::problem::{HttpError, Problem};
-use tonic::Status;
 
 fn shown(rejection: Rejection) -> (u16, String) {
     let problem = Problem::from(RequestError::from(rejection));

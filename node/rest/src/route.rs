@@ -7,7 +7,7 @@
 //!
 //! The concept is that of `google.api.http`. A field is given by its path; numbers are indexes of lists. Two parameters
 //! for the same field are joined with `/`. The router, the binding of requests and the OpenAPI document are all derived
-//! from the [table](super::table) of routes.
+//! from the routes.
 
 /// The name of a parameter, and the path of its field.
 pub type Parameter = (&'static str, &'static str);
@@ -60,6 +60,7 @@ pub const STALENESS_MAX: &str = "max_staleness_ms";
 
 /// A route of the REST API.
 #[derive(Clone, Copy, Debug)]
+#[must_use]
 pub struct Route {
     /// The HTTP method.
     pub verb: &'static str,
@@ -81,6 +82,10 @@ pub struct Route {
     pub takes_staleness: bool,
     /// The route that is used instead if the client accepts server-sent events.
     pub events: Option<&'static Route>,
+    /// Parameters with a pattern that only this route has, for the OpenAPI document.
+    pub patterns: &'static [Parameter],
+    /// The values of the parameter `format`, if they are not the formats of documents.
+    pub formats: &'static [&'static str],
 }
 
 impl Route {
@@ -97,51 +102,61 @@ impl Route {
             answer: Answer::Message,
             takes_staleness: false,
             events: None,
+            patterns: &[],
+            formats: &[],
         }
     }
 
-    pub(super) const fn get(path: &'static str, call: Parameter) -> Self {
+    pub const fn get(path: &'static str, call: Parameter) -> Self {
         Self::new("GET", path, call)
     }
 
-    pub(super) const fn post(path: &'static str, call: Parameter) -> Self {
+    pub const fn post(path: &'static str, call: Parameter) -> Self {
         Self::new("POST", path, call)
     }
 
-    pub(super) const fn put(path: &'static str, call: Parameter) -> Self {
+    pub const fn put(path: &'static str, call: Parameter) -> Self {
         Self::new("PUT", path, call)
     }
 
-    pub(super) const fn delete(path: &'static str, call: Parameter) -> Self {
+    pub const fn delete(path: &'static str, call: Parameter) -> Self {
         Self::new("DELETE", path, call)
     }
 
-    pub(super) const fn path(self, parameters: &'static [Parameter]) -> Self {
+    pub const fn path(self, parameters: &'static [Parameter]) -> Self {
         Self { parameters, ..self }
     }
 
-    pub(super) const fn query(self, query: &'static [&'static [Parameter]]) -> Self {
+    pub const fn query(self, query: &'static [&'static [Parameter]]) -> Self {
         Self { query, ..self }
     }
 
-    pub(super) const fn body(self, body: Body) -> Self {
+    pub const fn body(self, body: Body) -> Self {
         Self { body, ..self }
     }
 
-    pub(super) const fn if_match(self, base: &'static str) -> Self {
+    pub const fn if_match(self, base: &'static str) -> Self {
         Self { base, ..self }
     }
 
-    pub(super) const fn with_answer(self, answer: Answer) -> Self {
+    pub const fn with_answer(self, answer: Answer) -> Self {
         Self { answer, ..self }
     }
 
-    pub(super) const fn with_staleness(self) -> Self {
+    pub const fn with_staleness(self) -> Self {
         Self { takes_staleness: true, ..self }
     }
 
-    pub(super) const fn with_events(self, events: &'static Self) -> Self {
+    pub const fn with_events(self, events: &'static Self) -> Self {
         Self { events: Some(events), ..self }
+    }
+
+    pub const fn patterns(self, patterns: &'static [Parameter]) -> Self {
+        Self { patterns, ..self }
+    }
+
+    pub const fn formats(self, formats: &'static [&'static str]) -> Self {
+        Self { formats, ..self }
     }
 
     /// All parameters of the query string.

@@ -1,7 +1,7 @@
 //! How features add their tasks, services and answers to a member.
 //!
 //! Each feature has a function `install`, which gets the [`Setup`] of a starting member. The program
-//! lists these functions once, in its [`Features`].
+//! calls them all from its [`Features`].
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,7 +20,6 @@ use tonic::service::Routes;
 
 use crate::backup::Backups;
 use crate::hooks::Hooks;
-use crate::service::cluster::LocalStatus;
 
 /// Everything that a member has besides the store.
 pub struct Features {
@@ -50,7 +49,8 @@ pub struct Setup {
     pub pipeline: Arc<Pipeline>,
     pub data_plane: DataPlane,
     pub backups: Arc<Backups>,
-    pub status: Arc<LocalStatus>,
+    /// The beginning of the member's uptime.
+    pub started: std::time::Instant,
     /// Cancelled when the member stops.
     pub stop: CancellationToken,
     pub hooks: Hooks,

@@ -25,15 +25,18 @@ mod evaluation;
 mod metrics;
 mod ownership;
 mod pending;
+mod routes;
 mod service;
 mod service_level;
 mod signal;
 mod tenant;
+mod wire;
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use meridian_delivery::Programs;
 use meridian_domain::alert::Notification;
 use meridian_domain::alert::request::is_unused;
 use meridian_domain::level;
@@ -57,6 +60,7 @@ use tokio_util::task::{AbortOnDropHandle, JoinMap};
 use self::delivery::Pace;
 use self::signal::Signals;
 use self::tenant::TenantAlerts;
+use crate::Feature;
 
 /// Interval of the checks of all tenants.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -66,9 +70,11 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(15);
 /// it.
 const CALLS_MAX: usize = 512;
 
-pub fn install(member: &mut Setup) {
+pub const FEATURE: Feature = Feature { install, routes: routes::ROUTES };
+
+fn install(member: &mut Setup, _: &Arc<Programs>) {
     add_service!(member, AlertServiceServer::new(service::Alerts::new(member.pipeline())));
-    member.spawn(run(member.pipeline(), Arc::clone(&member.status)));
+    member.spawn(run(member.pipeline(), LocalStatus::of(member)));
 
     let pipeline = member.pipeline();
     member.add_http(|callers, paths| {

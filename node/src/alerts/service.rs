@@ -12,7 +12,6 @@ use meridian_domain::intent::Intent;
 use meridian_domain::rejection::Rejection;
 use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::Pipeline;
-use meridian_proto::api::alert as wire;
 use meridian_proto::api::v1::alert_service_server::AlertService;
 use meridian_proto::api::v1::{
     AcknowledgeAlertRequest, AcknowledgeAlertResponse, CreateSilenceRequest, CreateSilenceResponse,
@@ -22,6 +21,8 @@ use meridian_proto::api::v1::{
     UndeliveredRequest, UndeliveredResponse,
 };
 use tonic::{Request, Response};
+
+use super::wire;
 
 pub struct Alerts {
     pipeline: Arc<Pipeline>,

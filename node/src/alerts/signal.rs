@@ -29,7 +29,7 @@ use meridian_domain::alert::{Id, Scope};
 use meridian_domain::backup::BackupState;
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::name::{TenantId, TenantName};
-use meridian_domain::pending::Kind;
+use meridian_domain::pending::schedule;
 use meridian_domain::time::{DAY_MS, MINUTE_MS};
 use meridian_domain::view::ClusterView as _;
 use meridian_member::authn::unix_ms;
@@ -174,7 +174,7 @@ pub struct TenantSignals {
 impl Signals {
     pub fn of(&self, tenant: &TenantName) -> TenantSignals {
         let metrics = METRICS.iter().map(|signal| signal.id);
-        let work = pending::SIGNALS.iter().map(|signal| signal.id);
+        let work = pending::signals();
         let others = [
             WRITES,
             MEMBERS,
@@ -232,7 +232,7 @@ impl ClusterSurvey {
         });
         let tenants = shared.pipeline.store.cluster().tenants().into_iter();
         let schedules = tenants.map(|(record, _)| {
-            (record.name, pending::observations(&shared.pipeline, record.id, &[Kind::Schedule]))
+            (record.name, pending::observations(&shared.pipeline, record.id, &[&schedule::KIND]))
         });
         Self { members, drift, orphans: orphans.collect(), schedules: schedules.collect() }
     }
@@ -273,7 +273,7 @@ pub async fn watch(shared: Arc<Shared>, status: Arc<LocalStatus>) {
                 let controls = control::conditions(&shared.pipeline, record.id);
                 observations.extend(controls.map(|found| observation(CONTROLS, 0, found)));
                 let work =
-                    pending::observations(&shared.pipeline, record.id, &pending::LIGHT_KINDS);
+                    pending::observations(&shared.pipeline, record.id, &pending::light_kinds());
                 observations.extend(work);
 
                 let levels = if is_configured(&shared.pipeline, record.id) {
@@ -621,6 +621,6 @@ mod tests {
     #[test]
     fn ids_of_signals_are_unique() {
         let known = Signals::default().of(&TenantName::new("a").unwrap()).known;
-        assert_eq!(known.len(), METRICS.len() + pending::SIGNALS.len() + 13);
+        assert_eq!(known.len(), METRICS.len() + pending::signals().len() + 13);
     }
 }

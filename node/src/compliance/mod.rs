@@ -16,14 +16,17 @@
 pub mod evaluation;
 pub mod members;
 mod outside;
+mod routes;
 mod service;
 mod trail;
 pub mod turns;
 mod versions;
+mod wire;
 
 use std::future::ready;
 use std::sync::Arc;
 
+use meridian_delivery::Programs;
 use meridian_domain::compliance::facts::Facts;
 use meridian_domain::compliance::report::Selection;
 use meridian_domain::compliance::{Day, collect};
@@ -39,7 +42,11 @@ use meridian_server::backup::Backups;
 use meridian_server::feature::Setup;
 use meridian_storage::store::Tenant;
 
-pub fn install(member: &mut Setup) {
+use crate::Feature;
+
+pub const FEATURE: Feature = Feature { install, routes: routes::ROUTES };
+
+fn install(member: &mut Setup, _: &Arc<Programs>) {
     let collector = Collector { pipeline: member.pipeline(), backups: Arc::clone(&member.backups) };
     add_service!(member, ComplianceServiceServer::new(service::Compliance::new(collector.clone())));
     member.spawn(evaluation::run(collector.clone()));

@@ -19,7 +19,6 @@ use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::status::{Failure, RequestError};
 use meridian_member::threads::at_low_priority;
-use meridian_proto::api::compliance as wire;
 use meridian_proto::api::v1::compliance_service_server::ComplianceService;
 use meridian_proto::api::v1::{
     AttestControlRequest, AttestControlResponse, ExceptControlRequest, ExceptControlResponse,
@@ -34,6 +33,7 @@ use meridian_server::audit::signing::published_key;
 use meridian_storage::store::Tenant;
 use tonic::{Request, Response, Status};
 
+use super::wire;
 use crate::compliance::turns::Turns;
 use crate::compliance::{Collected, Collector};
 use crate::subject::Subjects;

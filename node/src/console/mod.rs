@@ -37,6 +37,7 @@ use axum::response::Redirect;
 use axum::routing::{any, get, post};
 use http::{HeaderValue, Response, StatusCode, header};
 use meridian_data_plane::service::plain_http::{error_response, rejection};
+use meridian_delivery::Programs;
 use meridian_member::authn::credentials::Peer;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::status::problem::{HttpError, Problem};
@@ -45,6 +46,7 @@ use meridian_server::feature::Setup;
 use self::files::ConsoleFiles;
 use self::oidc::Providers;
 use self::refusal::problem as foreign_page;
+use crate::Feature;
 
 /// The content security policy: nothing from other hosts, no inline scripts or styles, no frames.
 const POLICY: HeaderValue = HeaderValue::from_static(
@@ -53,7 +55,9 @@ const POLICY: HeaderValue = HeaderValue::from_static(
      require-trusted-types-for 'script'; trusted-types svelte-trusted-html meridian",
 );
 
-pub fn install(member: &mut Setup) {
+pub const FEATURE: Feature = Feature { install, routes: &[] };
+
+fn install(member: &mut Setup, _: &Arc<Programs>) {
     if member.pipeline.settings.console.enabled {
         let console = router(Console::new(member.pipeline()));
         member.add_http(|_, paths| paths.others = std::mem::take(&mut paths.others).merge(console));

@@ -8,14 +8,18 @@
 //! Everything that the leader knows is in rows ([`meridian_domain::cost`]), so a new leader continues.
 
 mod collect;
+mod file;
 mod names;
+mod routes;
 mod service;
+mod wire;
 
 use std::collections::BTreeMap;
 use std::future::ready;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use meridian_delivery::Programs;
 use meridian_domain::cost::BudgetState;
 use meridian_domain::name::TenantId;
 use meridian_member::metering::ASK_TENANT_USAGE;
@@ -27,6 +31,7 @@ use meridian_server::add_service;
 use meridian_server::feature::Setup;
 
 pub use self::collect::{ASK_STORE, Collector};
+use crate::Feature;
 
 /// How often new counts are saved. A killed process loses at most those since the last time: with a longer interval, bills could miss more
 /// than a thousandth of the usage while leaders are killed. It needs a hundredth of the processor time of a busy member.
@@ -38,7 +43,9 @@ const SAVE_SHARE: u32 = 50;
 /// How often the open watches are counted.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 
-pub fn install(member: &mut Setup) {
+pub const FEATURE: Feature = Feature { install, routes: routes::ROUTES };
+
+fn install(member: &mut Setup, _: &Arc<Programs>) {
     add_service!(member, CostServiceServer::new(service::Costs::new(member.pipeline())));
     member.hooks.tenants.push(Arc::new(names::Names { pipeline: member.pipeline() }));
 

@@ -23,7 +23,6 @@ use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::request::RequestContext;
 use meridian_member::status::RequestError;
 use meridian_member::threads::block_in_place;
-use meridian_proto::api::cost::{self as wire, Selection};
 use meridian_proto::api::v1::cost_service_server::CostService;
 use meridian_proto::api::v1::{
     CorrectCostRequest, CorrectCostResponse, CostReportRequest, CostReportResponse,
@@ -31,13 +30,14 @@ use meridian_proto::api::v1::{
 use meridian_proto::peer;
 use meridian_raft::Unavailable;
 use meridian_raft::unavailable::Delay;
-use meridian_report::{CostFile, CostFormat};
 use meridian_runtime::task;
 use prost::Message as _;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 use tonic::{Request, Response};
 
+use super::file::{CostFile, CostFormat, costs};
+use super::wire::{self, Selection};
 use crate::cost::ASK_STORE;
 
 /// How long the leader may take to store the newest usage. Without it, the report has what was stored before.
@@ -200,7 +200,7 @@ impl CostService for Costs {
             }
             let tenants = report.bill.tenants.iter().filter(|tenant| selection.includes(tenant));
             let file = CostFile { report: &report, tenants: tenants.collect(), cluster };
-            response.content = block_in_place(|| meridian_report::costs(&file, format));
+            response.content = block_in_place(|| costs(&file, format));
             let about = if tenant.is_empty() { String::new() } else { format!("{tenant}-") };
             let kind = if format == CostFormat::Focus { "focus" } else { "costs" };
             response.file_name = format!("{kind}-{about}{month}.csv");

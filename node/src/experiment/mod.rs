@@ -9,12 +9,15 @@
 mod collection;
 mod guardrails;
 mod metrics;
+mod routes;
 pub mod tracking;
+mod wire;
 
 use std::sync::Arc;
 
 use futures::FutureExt as _;
 use meridian_data_plane::service::Answer;
+use meridian_delivery::Programs;
 use meridian_delivery::service::flags::Placement;
 use meridian_documents::context::generated_change_id;
 use meridian_domain::config::layer::Place;
@@ -28,7 +31,6 @@ use meridian_domain::flag_edit::{self, FlagEdits, PreparedEdits, RuleChange};
 use meridian_domain::intent::Intent;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::status::RequestError;
-use meridian_proto::api::experiment as wire;
 use meridian_proto::api::flag::rule_change;
 use meridian_proto::api::v1::experiment_service_server::{
     ExperimentService, ExperimentServiceServer,
@@ -46,8 +48,11 @@ use tonic::{Request, Response};
 
 pub use self::collection::Collection;
 use self::collection::{Report, work_on};
+use crate::Feature;
 
-pub fn install(member: &mut Setup) {
+pub const FEATURE: Feature = Feature { install, routes: routes::ROUTES };
+
+fn install(member: &mut Setup, _: &Arc<Programs>) {
     metrics::create();
     let events = Arc::new(Collection::new(member.pipeline()));
     member.spawn_finishing(Arc::clone(&events).run(member.stop.clone()).boxed());

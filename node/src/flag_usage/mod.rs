@@ -8,6 +8,8 @@
 
 pub mod effect;
 pub mod merge;
+mod routes;
+mod wire;
 
 use std::future::ready;
 use std::sync::Arc;
@@ -20,7 +22,6 @@ use meridian_delivery::flag_usage::{ASK_EFFECT, ASK_USAGE, FlagUsage};
 use meridian_domain::flag_usage::{CheckUsageReport, Counts, ReadUsage, Usage};
 use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::{Consistency, Pipeline};
-use meridian_proto::api::flag_usage as wire;
 use meridian_proto::api::v1::flag_usage_service_server::{
     FlagUsageService, FlagUsageServiceServer,
 };
@@ -33,12 +34,16 @@ use meridian_server::feature::Setup;
 use tokio::time::Instant;
 use tonic::{Request, Response};
 
+use crate::Feature;
+
 /// When programs report again, in seconds.
 const REPORT_INTERVAL_SECONDS: u32 = 60;
 /// Timeout for the answers of other members.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
-pub fn install(member: &mut Setup, programs: &Arc<Programs>) {
+pub const FEATURE: Feature = Feature { install, routes: routes::ROUTES };
+
+fn install(member: &mut Setup, programs: &Arc<Programs>) {
     let service =
         FlagUsages { pipeline: member.pipeline(), usage: Arc::clone(&programs.flag_usage) };
     add_service!(member, FlagUsageServiceServer::new(service));

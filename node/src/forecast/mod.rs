@@ -7,12 +7,15 @@
 //!
 //! [`meridian_domain::forecast`] decides about each value. If the metric cannot be read, the last plan continues to its end.
 
+mod routes;
 mod service;
+mod wire;
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use meridian_delivery::Programs;
 use meridian_domain::forecast::history::SLOT_MS;
 use meridian_domain::forecast::present::change_id;
 use meridian_domain::forecast::request::{FollowForecast, ReadForLeader, StoreState};
@@ -36,6 +39,8 @@ use meridian_server::feature::Setup;
 use meridian_server::leader::{self, LeaderWork};
 use tokio::sync::Semaphore;
 use tokio_util::task::JoinMap;
+
+use crate::Feature;
 
 const JOB: Job = Job::new(
     "forecasts",
@@ -61,7 +66,9 @@ const TENANT_READS_MAX: usize = 16;
 /// Days in addition to the history of the document, whose forecasts are compared with the values.
 const COMPARED_DAYS: u64 = 28;
 
-pub fn install(member: &mut Setup) {
+pub const FEATURE: Feature = Feature { install, routes: routes::ROUTES };
+
+fn install(member: &mut Setup, _: &Arc<Programs>) {
     add_service!(member, ForecastServiceServer::new(service::Forecasts::new(member.pipeline())));
     member.spawn(run(member.pipeline()));
 }

@@ -14,7 +14,6 @@ use meridian_member::request::RequestContext;
 use meridian_member::status::RequestError;
 use meridian_member::threads::block_in_place;
 use meridian_notifier::Client;
-use meridian_proto::api::forecast as wire;
 use meridian_proto::api::v1::forecast_service_server::ForecastService;
 use meridian_proto::api::v1::{
     Forecast, GrantForecastRequest, GrantForecastResponse, ListForecastsRequest,
@@ -23,6 +22,7 @@ use meridian_proto::api::v1::{
 };
 use tonic::{Request, Response};
 
+use super::wire;
 use crate::forecast::history;
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);

@@ -25,7 +25,6 @@ use meridian_member::pipeline::Pipeline;
 use meridian_member::request::RequestContext;
 use meridian_member::status::RequestError;
 use meridian_member::threads::at_low_priority;
-use meridian_proto::api::incident as wire;
 use meridian_proto::api::v1::incident_service_server::IncidentService;
 use meridian_proto::api::v1::{
     EmergencyFreezeRequest, EmergencyFreezeResponse, GetHaltsRequest, GetHaltsResponse,
@@ -38,6 +37,7 @@ use meridian_report::Format;
 use meridian_runtime::task;
 use tonic::{Request, Response, Status};
 
+use super::wire;
 use crate::incident::alerts as incident_alerts;
 use crate::incident::timeline::add_records;
 use crate::rollout::service::timeline::events;

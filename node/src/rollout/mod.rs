@@ -10,12 +10,14 @@
 mod analysis;
 mod conductor;
 mod metrics;
+mod routes;
 pub mod service;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
+use meridian_delivery::Programs;
 use meridian_domain::config::name::ChangeId;
 use meridian_domain::name::TenantName;
 use meridian_domain::rollout::Status;
@@ -29,11 +31,14 @@ use tokio::time::Instant;
 use tokio_util::task::JoinMap;
 
 use self::conductor::Conductor;
+use crate::Feature;
 
 /// Interval of the checks of all tenants for new rollouts.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-pub fn install(member: &mut Setup) {
+pub const FEATURE: Feature = Feature { install, routes: routes::ROUTES };
+
+fn install(member: &mut Setup, _: &Arc<Programs>) {
     add_service!(member, RolloutServiceServer::new(service::Rollouts::new(member.pipeline())));
 
     metrics::report(0, 0);

@@ -21,13 +21,16 @@ mod instances;
 mod logins;
 mod metrics;
 mod restored;
+mod routes;
 mod run;
+mod wire;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
+use meridian_delivery::Programs;
 use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::name::TenantName;
 use meridian_domain::rotation::{Due, DueRotations, StoredRotation, rows};
@@ -43,6 +46,7 @@ use tokio_util::task::JoinMap;
 
 use self::restored::TargetCheck;
 use self::run::Run;
+use crate::Feature;
 
 /// Interval of the checks of all tenants.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -51,7 +55,9 @@ const RUNNING_MAX: usize = 64;
 /// The maximum number of rotations of one tenant that run at the same time: its slow targets must not delay the other tenants.
 const RUNNING_PER_TENANT_MAX: usize = 8;
 
-pub fn install(member: &mut Setup) {
+pub const FEATURE: Feature = Feature { install, routes: routes::ROUTES };
+
+fn install(member: &mut Setup, _: &Arc<Programs>) {
     add_service!(member, RotationServiceServer::new(service::Rotations::new(member.pipeline())));
     member.spawn(rotate(member.pipeline()));
 }

@@ -21,7 +21,6 @@ use meridian_member::pipeline::Pipeline;
 use meridian_member::request::RequestContext;
 use meridian_member::status::RequestError;
 use meridian_notifier::targets::Kind;
-use meridian_proto::api::rotation::{self as wire, TargetKind};
 use meridian_proto::api::v1::rotation_service_server::RotationService;
 use meridian_proto::api::v1::{
     CreateAccountRequest, CreateAccountResponse, ListAccountsRequest, ListAccountsResponse,
@@ -34,6 +33,7 @@ use meridian_proto::api::v1::{
 use meridian_rotator::{Accounts, Failure, Value, find_target};
 use tonic::{Request, Response};
 
+use super::wire::{self, TargetKind};
 use crate::rotation;
 
 /// The lifetime of an account if the request contains none.

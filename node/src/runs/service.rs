@@ -21,9 +21,10 @@ use meridian_proto::api::v1::{
     ListProceduresResponse, ListRunsRequest, ListRunsResponse, PlanChangeResponse, PlanStepRequest,
     StartRunRequest, StartRunResponse, StopRunRequest, StopRunResponse,
 };
-use meridian_proto::api::{incident, run as wire};
 use tonic::{Request, Response};
 
+use super::wire;
+use crate::incident::wire as incident;
 use crate::runs::execution::prometheus_of;
 
 /// The maximum number of changes of a run that its start plans.

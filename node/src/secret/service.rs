@@ -28,7 +28,6 @@ use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::request::RequestContext;
 use meridian_member::stale;
 use meridian_member::status::RequestError;
-use meridian_proto::api::secret as wire;
 use meridian_proto::api::v1::secret_service_server::SecretService;
 use meridian_proto::api::v1::{
     CleanHistoryRequest, CleanHistoryResponse, DeleteSecretRequest, DeleteSecretResponse,
@@ -51,6 +50,7 @@ use rand::Rng as _;
 use tonic::{Request, Response};
 use zeroize::Zeroizing;
 
+use super::wire;
 use crate::changes::description::describe_secret;
 use crate::rotation::replacement;
 use crate::subject::origins;

@@ -8,12 +8,15 @@
 
 pub mod clean;
 pub mod difference;
+mod routes;
+mod wire;
 
 use std::collections::HashSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use meridian_data_plane::service::Answer;
+use meridian_delivery::Programs;
 use meridian_domain::config::layer::Layer;
 use meridian_domain::config::query::When;
 use meridian_domain::flags::hashed_keys::{Chunk, Sum};
@@ -25,7 +28,6 @@ use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::request::RequestContext;
 use meridian_member::status::RequestError;
 use meridian_member::threads::at_low_priority;
-use meridian_proto::api::segment as wire;
 use meridian_proto::api::v1::segment_service_server::{SegmentService, SegmentServiceServer};
 use meridian_proto::api::v1::{
     CheckSegmentKeysRequest, CheckSegmentKeysResponse, EditSegmentKeysRequest,
@@ -35,12 +37,16 @@ use meridian_server::add_service;
 use meridian_server::feature::Setup;
 use tonic::{Request, Response};
 
+use crate::Feature;
+
 /// The maximum size of the hashes in one write, in bytes. A third of what requests may have by default.
 const WRITE_BYTES: usize = 512 * 1024;
 /// How often a set is stored again if some of its chunks were removed meanwhile.
 const ATTEMPTS: usize = 3;
 
-pub fn install(member: &mut Setup) {
+pub const FEATURE: Feature = Feature { install, routes: routes::ROUTES };
+
+fn install(member: &mut Setup, _: &Arc<Programs>) {
     add_service!(member, SegmentServiceServer::new(Segments::new(member.pipeline())));
     member.spawn(clean::run(member.pipeline()));
 }

@@ -19,9 +19,10 @@ use meridian_member::threads::block_in_place;
 use meridian_notifier::prometheus::number;
 use meridian_notifier::settings::find_prometheus;
 use meridian_notifier::{Client, Endpoint};
-use meridian_proto::api::service_level as wire;
 use meridian_proto::api::v1::ListKeyFiguresResponse;
 use tokio::time::Instant;
+
+use super::wire;
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// The number of queries of a request at the same time.

@@ -15,7 +15,9 @@ mod counters;
 pub mod figures;
 pub mod preview;
 mod queries;
+mod routes;
 mod service;
+mod wire;
 
 use std::collections::{HashMap, HashSet};
 use std::future::ready;
@@ -47,6 +49,7 @@ use meridian_storage::store::Tenant;
 
 use self::archive::Archive;
 use self::queries::Queries;
+use crate::Feature;
 
 const JOB: Job = Job::new(
     "service-levels",
@@ -67,7 +70,9 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// The maximum number of tenants that are written at the same time.
 const WRITES_MAX: usize = 16;
 
-pub fn install(member: &mut Setup, programs: &Arc<Programs>) {
+pub const FEATURE: Feature = Feature { install, routes: routes::ROUTES };
+
+fn install(member: &mut Setup, programs: &Arc<Programs>) {
     add_service!(
         member,
         ServiceLevelServiceServer::new(service::ServiceLevels::new(

@@ -13,7 +13,6 @@ use meridian_domain::service_level::{Month, ObjectiveName, ServiceLevelRejection
 use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::status::RequestError;
-use meridian_proto::api::service_level as wire;
 use meridian_proto::api::v1::service_level_service_server::ServiceLevelService;
 use meridian_proto::api::v1::{
     CountRequestsRequest, CountRequestsResponse, ListKeyFiguresRequest, ListKeyFiguresResponse,
@@ -23,6 +22,7 @@ use meridian_proto::api::v1::{
 use meridian_report::service_levels;
 use tonic::{Request, Response, Status};
 
+use super::wire;
 use crate::service_level::archive::with_tenant_name;
 use crate::service_level::figures::Figures;
 

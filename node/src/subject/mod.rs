@@ -5,12 +5,15 @@ pub mod leader;
 pub mod origins;
 mod protection;
 pub mod purge;
+mod routes;
 mod shred;
 pub mod traces;
+mod wire;
 
 use std::sync::Arc;
 
 use meridian_data_plane::service::Answer;
+use meridian_delivery::Programs;
 use meridian_documents::secrets::Secrets;
 use meridian_domain::access::Operation;
 use meridian_domain::secret::SecretRejection;
@@ -35,7 +38,11 @@ use meridian_server::backup::Backups;
 use meridian_server::feature::Setup;
 use tonic::{Request, Response};
 
-pub fn install(member: &mut Setup) {
+use crate::Feature;
+
+pub const FEATURE: Feature = Feature { install, routes: routes::ROUTES };
+
+fn install(member: &mut Setup, _: &Arc<Programs>) {
     add_service!(
         member,
         SubjectServiceServer::new(Subjects::new(member.pipeline(), Arc::clone(&member.backups)))

@@ -5,10 +5,11 @@ use std::sync::Arc;
 use meridian_domain::subject::protection::is_protected;
 use meridian_domain::subject::{SubjectRejection, scheduled, unfinished};
 use meridian_member::pipeline::{Pipeline, RequestContext};
-use meridian_proto::api::subject::shred;
 use meridian_proto::api::v1::Tenant;
 use meridian_server::hooks::{Pending, TenantHook};
 use meridian_storage::store::view::TenantView;
+
+use super::wire::shred;
 
 pub(super) struct Protection {
     pub(super) pipeline: Arc<Pipeline>,

@@ -13,7 +13,6 @@ use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::Consistency;
 use meridian_member::request::RequestContext;
 use meridian_member::status::RequestError;
-use meridian_proto::api::subject::shred;
 use meridian_proto::api::v1::{
     CancelShredRequest, ConfirmShredRequest, ConfirmShredResponse, ErasureCertificate,
     ScheduledShredRequest, Shred, ShredTenantRequest, ShredTenantResponse,
@@ -22,6 +21,7 @@ use meridian_storage::store::Tenant;
 use tonic::Request;
 
 use super::Subjects;
+use super::wire::shred;
 
 impl Subjects {
     /// The tenant of a request that contains its name. Callers without the permission do not learn that the name is wrong.

@@ -1,9 +1,11 @@
 //! Swaps the contents of two tenants, and restores a tenant from a backup.
 
 pub mod swap;
+mod wire;
 
 use std::sync::Arc;
 
+use meridian_delivery::Programs;
 use meridian_documents::context::generated_change_id;
 use meridian_domain::change::plan::author;
 use meridian_domain::config::name::ChangeId;
@@ -17,10 +19,10 @@ use meridian_domain::view::ClusterView as _;
 use meridian_member::authn::unix_ms;
 use meridian_member::pipeline::{Pipeline, RequestContext};
 use meridian_member::status::RequestError;
+use meridian_proto::api::tenant;
 use meridian_proto::api::v1::{
     CreateTenantRequest, RestoreTenantRequest, SwapStep, SwapTenantsRequest, SwapTenantsResponse,
 };
-use meridian_proto::api::{tenant, tenant_transfer as wire};
 use meridian_server::feature::Setup;
 use meridian_server::hooks::{Pending, TenantTransfer};
 use meridian_server::service::tenant::{
@@ -28,8 +30,11 @@ use meridian_server::service::tenant::{
 };
 
 use self::swap::{Swap, effect};
+use crate::Feature;
 
-pub fn install(member: &mut Setup) {
+pub const FEATURE: Feature = Feature { install, routes: &[] };
+
+fn install(member: &mut Setup, _: &Arc<Programs>) {
     member.hooks.transfer = Some(Arc::new(Transfer { pipeline: member.pipeline() }));
 }
 

@@ -40,6 +40,7 @@ use http::request::Parts;
 use http::{Method, Response, StatusCode};
 use meridian_data_plane::service::caller::HttpCallers;
 use meridian_data_plane::service::plain_http::{read_body, rejection};
+use meridian_delivery::Programs;
 use meridian_domain::config::name::Environment;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::request::RequestContext;
@@ -51,13 +52,16 @@ use serde_json::{Map, Value as Json};
 use self::answer::{Answer, malformed};
 use self::engine::Content;
 use self::mounts::{Mount, Mounts};
+use crate::Feature;
 
 /// What can stand before the paths of Vault, the longest first.
 const PREFIXES: [&str; 3] = ["/vault/v1/", "/vault/", "/v1/"];
 /// The header with the token.
 const TOKEN_HEADER: &str = "x-vault-token";
 
-pub fn install(member: &mut Setup) {
+pub const FEATURE: Feature = Feature { install, routes: &[] };
+
+fn install(member: &mut Setup, _: &Arc<Programs>) {
     let pipeline = member.pipeline();
     member.add_http(|callers, paths| {
         let vault = Vault::new(pipeline, callers.clone());

@@ -14,8 +14,7 @@ use meridian_domain::change::set::{ChangeSet, Edit, Scope};
 use meridian_domain::change::waiting::review::{Remark, Verdict};
 use meridian_domain::change::waiting::{layer_files, problems};
 use meridian_domain::change::{Approval, WaitingChange};
-use meridian_domain::config::format::ParserLimits;
-use meridian_domain::config::format::{Format, conflict_markers, json};
+use meridian_domain::config::format::{Format, ParserLimits, conflict_markers, json};
 use meridian_domain::config::key::Key;
 use meridian_domain::config::layer::{Layer, Place, Target};
 use meridian_domain::config::name::{
@@ -59,7 +58,7 @@ pub fn write_layer(layer: &Layer) -> v1::ConfigLayer {
 }
 
 /// Parses an optional name; an empty one is `None`.
-pub(super) fn optional<T>(
+pub fn optional<T>(
     text: &str,
     parse: impl Fn(&str) -> Result<T, ConfigRejection>,
 ) -> Result<Option<T>, ConfigRejection> {
@@ -440,7 +439,7 @@ fn effect(effect: &Effect, values: Disclosure) -> v1::ChangeEffect {
 }
 
 /// An effective document without differences.
-pub(super) fn effective_document(
+pub fn effective_document(
     application: &Application,
     document: &Document,
     target: &Target,

@@ -27,7 +27,7 @@ pub fn hint(Hint { kind, text, command }: Hint) -> v1::EffectHint {
 /// Converts the pending work of a document to its message.
 pub fn pending_work(ExplainedWork { piece, hint }: ExplainedWork) -> v1::PendingWork {
     v1::PendingWork {
-        kind: piece.kind.name().into(),
+        kind: piece.kind.name.into(),
         paths: piece.touched.values.iter().map(|value| value.path.to_string()).collect(),
         name: piece.name,
         text: hint.text,

@@ -6,4 +6,3 @@ pub(crate) mod help;
 pub(crate) mod nearest_name;
 pub(crate) mod synonyms;
 pub(crate) mod usage_error;
-pub(crate) mod variables;

@@ -19,7 +19,8 @@ use clap::builder::StyledStr;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, Command};
 
-use crate::arguments::{help, variables};
+use crate::arguments::help;
+use crate::variables;
 
 /// The parent command (empty: the program itself), the synonyms, and the suggestion.
 const SYNONYMS: &[(&str, &[&str], &str)] = &[

@@ -7,9 +7,9 @@ use meridian_client::{Client, Error, KeySlot, Kind, Member as Record, Membership
 use meridian_domain::shell;
 use serde_json::{Value, json};
 
-use crate::cluster::host_records;
 use crate::cluster::status::client_for_members;
 use crate::failure::Failure;
+use crate::host_records;
 use crate::out::{Out, member_id};
 
 #[derive(Debug, Args)]

@@ -4,7 +4,6 @@ pub(crate) mod alarm;
 pub(crate) mod defrag;
 pub(crate) mod hashkv;
 pub(crate) mod history_reach;
-pub(crate) mod host_records;
 pub(crate) mod member;
 pub(crate) mod overview;
 pub(crate) mod placement;

@@ -17,10 +17,9 @@ use super::arguments::{ChangeOptions, DocumentPath, Target};
 use super::profiles::reject_profiles;
 use super::show::{self, time};
 use super::submit::submit_edits;
-use super::{layer_file, masks, notes, pending};
+use super::{CLUSTER_RESTORED, layer_file, masks, notes, pending};
 use crate::failure::Failure;
 use crate::out::Out;
-use crate::run::CLUSTER_RESTORED;
 use crate::terminal::input;
 
 /// The edit that replaces the content of a layer.

@@ -28,25 +28,6 @@ mod submit;
 pub(crate) mod transfer;
 mod value;
 
-pub(super) use self::arguments::{
-    ChangeMode, ChangeOptions, DocumentPath, LayerOptions, Target, api_when, check_when,
-    parse_when, wire,
-};
-pub(super) use self::commands::{
-    document_json, is_text, name_invalid_file, parse_document, read_content, set_content,
-    set_json_content,
-};
-pub(super) use self::plan::{
-    INCOMPLETE, effective_document_name, effects, hash_of, is_incomplete, needs, plan, plan_json,
-    remarks_json, replaced_keys, violation, violations,
-};
-pub(super) use self::secret_files::SecretFiles;
-pub(super) use self::show::{
-    changes_json, difference_json, differences, items, layer, show_changes, time,
-};
-pub(super) use self::source::Sources;
-pub(super) use self::submit::{submit_change, submit_edits, submit_files};
-
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -57,14 +38,35 @@ use meridian_client::{Client, Error};
 use meridian_domain::config::pointer::Pointer;
 use serde_json::json;
 
+pub(super) use self::arguments::{
+    ChangeMode, ChangeOptions, DocumentPath, LayerOptions, Target, api_when, check_when,
+    parse_when, wire,
+};
 use self::commands::{
     compare, edit, format_of_member, is_document_missing, list, show_content, show_document, watch,
 };
+pub(super) use self::commands::{
+    document_json, is_text, name_invalid_file, parse_document, read_content, set_content,
+    set_json_content,
+};
 use self::edits::{KeepArgs, SetArgs, UnsetArgs};
+pub(super) use self::plan::{
+    INCOMPLETE, effective_document_name, effects, hash_of, is_incomplete, needs, plan, plan_json,
+    remarks_json, replaced_keys, violation, violations,
+};
 use self::rollback::RollbackArgs;
+pub(super) use self::secret_files::SecretFiles;
+pub(super) use self::show::{
+    changes_json, difference_json, differences, items, layer, show_changes, time,
+};
+pub(super) use self::source::Sources;
+pub(super) use self::submit::{submit_change, submit_edits, submit_files};
 use self::transfer::{Named, Operation};
 use super::failure::Failure;
 use super::out::Out;
+
+/// The message for a new epoch. Its data can be older or newer than what the program had.
+pub(crate) const CLUSTER_RESTORED: &str = "the cluster was restored or recovered";
 
 #[derive(Debug, Args)]
 pub(super) struct Config {

@@ -10,9 +10,9 @@ use meridian_domain::config::format::Format;
 use meridian_domain::config::pointer::Pointer;
 use meridian_domain::rejection::Detail;
 
+use crate::details::Details;
 use crate::failure::Failure;
 use crate::out::Out;
-use crate::terminal::details::Details;
 
 /// A file whose content becomes that of a layer.
 #[derive(Debug)]

@@ -1,10 +1,8 @@
 //! How a command reaches a cluster and proves who its user is.
 
-pub(crate) mod clients;
 pub(crate) mod credentials;
 pub(crate) mod near;
 pub(crate) mod older_members;
 pub(crate) mod one_cluster;
-pub(crate) mod renewal;
 pub(crate) mod sdk_variables;
 pub(crate) mod stored_login;

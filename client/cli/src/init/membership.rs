@@ -11,8 +11,8 @@ use meridian_domain::placement::is_name;
 
 use super::member::Member;
 use super::{RecoveryFile, chart, files, finish};
-use crate::cluster::host_records;
 use crate::global_options::GlobalOptions;
+use crate::host_records;
 
 /// The files are also needed while the cluster is lost, so its answer is not awaited for long.
 const ANSWER_TIME: Duration = Duration::from_secs(8);

@@ -18,10 +18,8 @@ use meridian_domain::config::value::Value;
 
 use super::problems::{Problems, plain};
 use super::{DocumentPath, Target};
+use crate::config::CLUSTER_RESTORED;
 use crate::failure::Failure;
-
-/// The message for a new epoch. Its data can be older or newer than what the program had.
-pub(crate) const CLUSTER_RESTORED: &str = "the cluster was restored or recovered";
 
 /// The value of a document.
 #[derive(Clone, Debug, PartialEq)]

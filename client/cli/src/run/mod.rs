@@ -22,9 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
-pub(crate) use follow::{
-    CLUSTER_RESTORED, DocumentValue, Follower, any_changed, is_left_behind, open_all,
-};
+pub(crate) use follow::{DocumentValue, Follower, any_changed, is_left_behind, open_all};
 pub use holder::start_if_reporter;
 use meridian_client::{Client, Kind};
 use tokio::time::Instant;

@@ -2,8 +2,8 @@
 
 use futures::{SinkExt as _, StreamExt as _};
 use meridian_data_plane::service::gateway::{json, route};
+use meridian_node::routes;
 use meridian_rest::route::Body;
-use meridian_rest::table::ROUTES;
 use prost_reflect::MethodDescriptor;
 use serde_json::Value;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -68,7 +68,7 @@ pub fn method(name: &str) -> MethodDescriptor {
 pub fn paths(name: &str) -> Vec<String> {
     let (service, method) = name.split_once('/').unwrap();
     let all = route::all().filter(|(_, s, m)| (*s, *m) == (service, method));
-    let own = ROUTES.iter().filter(|route| {
+    let own = routes().filter(|route| {
         let takes_message = (route.verb, route.body) == ("POST", Body::Message(""));
         takes_message && route.parameters.is_empty() && route.call() == name
     });

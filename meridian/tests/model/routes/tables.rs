@@ -1,8 +1,8 @@
 //! Converts a gRPC call to a request of the REST API or of etcd's gateway, with the product's tables of routes.
 
 use meridian_data_plane::service::gateway::route as gateway;
+use meridian_node::routes;
 use meridian_rest::route::{Body, Route};
-use meridian_rest::table::ROUTES;
 use serde_json::Value;
 
 use crate::api::{METHODS, short_name, text, with_bytes_as_base64};
@@ -12,7 +12,7 @@ use crate::http::Request;
 pub const ANY: &str = "http";
 
 fn rest() -> impl Iterator<Item = &'static Route> {
-    ROUTES.iter().filter(|route| route.verb != "GET")
+    routes().filter(|route| route.verb != "GET")
 }
 
 fn name(route: &Route) -> String {

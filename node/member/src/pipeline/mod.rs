@@ -197,7 +197,7 @@ impl Pipeline {
             Ok(_) | Err(RequestError::Rejection(Rejection::TenantNotFound { .. })) => {
                 self.jobs.clear(job, subject);
             }
-            Err(error) if error.code() == "AUTOMATION_HALTED" => self.jobs.clear(job, subject),
+            Err(error) if error.code() == "HALTED" => self.jobs.clear(job, subject),
             Err(error) => self.jobs.fail(job, subject, error),
         }
     }

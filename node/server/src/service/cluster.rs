@@ -40,6 +40,7 @@ use meridian_store_proto::api::v1::{
 use tonic::{Request, Response};
 
 use crate::background::{growth, upgrade};
+use crate::feature::Setup;
 use crate::production;
 use crate::service::overview;
 
@@ -61,9 +62,8 @@ pub struct LocalStatus {
 }
 
 impl LocalStatus {
-    /// The uptime of the member starts now.
-    pub fn new(pipeline: Arc<Pipeline>) -> Self {
-        Self { pipeline, began: Instant::now() }
+    pub fn of(member: &Setup) -> Arc<Self> {
+        Arc::new(Self { pipeline: member.pipeline(), began: member.started })
     }
 
     /// All members, as this member knows them.

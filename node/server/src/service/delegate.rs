@@ -42,7 +42,7 @@ impl MemberDelegate {
             lease,
             backups: Arc::clone(&setup.backups),
             controller,
-            status: Arc::clone(&setup.status),
+            status: LocalStatus::of(setup),
             admissions: Admissions::new(setup.pipeline()),
             of_features: std::mem::take(&mut setup.member_methods),
         }

@@ -80,7 +80,7 @@ impl Services {
             routes: data_plane.routes(),
             data_plane,
             backups: Backups::new(Arc::clone(pipeline)),
-            status: Arc::new(cluster::LocalStatus::new(Arc::clone(pipeline))),
+            started: std::time::Instant::now(),
             stop: stop.clone(),
             hooks: Hooks::default(),
             tasks: tasks.clone(),
@@ -134,7 +134,10 @@ fn add_store_services(
         routes.add_service(tenants.max_decoding_message_size(CHANGE_MESSAGE_BYTES_MAX)),
         HealthServer::new(health::Health::new(pipeline())),
         AuditServiceServer::new(audit::Trails::new(pipeline(), heads, hooks.details)),
-        ClusterServiceServer::new(cluster::Cluster::new(pipeline(), Arc::clone(&setup.status))),
+        ClusterServiceServer::new(cluster::Cluster::new(
+            pipeline(),
+            cluster::LocalStatus::of(setup)
+        )),
         BackupServiceServer::new(backup::Backup::new(pipeline(), Arc::clone(&setup.backups))),
         EncryptionServiceServer::new(encryption::Encryption::new(
             pipeline(),

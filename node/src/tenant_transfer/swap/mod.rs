@@ -40,13 +40,13 @@ use meridian_member::pipeline::Pipeline;
 use meridian_member::request::RequestContext;
 use meridian_member::status::{EtcdError, RequestError};
 use meridian_member::threads::at_low_priority;
-use meridian_proto::api::tenant_transfer as wire;
 use meridian_proto::api::v1::{SwapStep, SwapTenantsRequest};
 use meridian_storage::mvcc::exchange::{Work, first_beyond};
 use meridian_storage::store::Tenant;
 use meridian_storage::store::view::TenantView;
 
 use crate::segment::write_bytes_max;
+use crate::tenant_transfer::wire;
 
 /// How often a step is planned while others change the configuration of its tenants.
 const PLANS_MAX: usize = 16;

@@ -14,11 +14,11 @@ use meridian_client::{
 use serde_json::{Value, json};
 
 use self::verdict::{Health, Verdict};
-use crate::cluster::host_records;
 use crate::cluster::readiness::Readiness;
 use crate::connection::one_cluster;
 use crate::failure::{Failure, NO_LOGIN};
 use crate::global_options::GlobalOptions;
+use crate::host_records;
 use crate::init::outdated_files;
 use crate::out::{Out, member_id, plain, size};
 

@@ -480,54 +480,10 @@ impl<'m, 's, 'v> Repetition<'m, 's, 'v> {
         };
         match key {
             Key::Content(layer) => {
-                // `repeat_rules` finds the conflicts in these lists.
-                let intentions = self.waiting.intentions.iter().filter(|it| it.layer == *layer);
-                let rules: Vec<Pointer> = intentions.map(RuleIntention::pointer).collect();
-                let named = self.edits.iter().filter_map(|edit| named_path(edit, layer));
-                let (before, after) = (content_of(was)?, content_of(wanted.as_ref())?);
-
-                let scheduled = scheduled_paths(&self.waiting.set)
-                    .filter(|(of, path, _)| *of == layer && !path.steps().is_empty());
-                let mut scheduled: Vec<Pointer> = scheduled.map(|(_, path, _)| path).collect();
-                let mut named: Vec<Pointer> = named.chain(rules.iter().cloned()).collect();
-                let (reader, later) = (draft.stored(), &self.moved.later);
-                let file = [before.as_ref(), after.as_ref()];
-                let restated = scheduled_file::restated_paths(
-                    reader,
-                    later,
-                    self.waiting,
-                    layer,
-                    file,
-                    now.at_ms,
-                )?;
-                named.extend(restated.iter().cloned());
-                scheduled.extend(restated);
-                for path in named.iter().filter(|_| !is_replaced) {
-                    if let Some((_, conflict)) = self.moved.later.follow(layer, path, base)? {
-                        return Err(conflict.into());
-                    }
-                }
-
-                let present = content_of(present.as_ref())?;
-                let sides = [before.as_ref(), after.as_ref(), present.as_ref()];
-                let is_overruled = |path: &&Pointer| {
-                    let [was, wanted, found] = sides.map(|side| side?.value.at(path));
-                    was == wanted
-                        && found != wanted
-                        && !self.moved.later.may_be_undone(self.waiting, layer, path)
-                };
-                let overruled = scheduled.iter().find(is_overruled);
-                if let Some(path) = overruled.cloned().or_else(|| self.taken_back(layer, sides))
-                    && !is_replaced
-                {
-                    return Err(self.moved.later.conflict(key, &path, base).into());
-                }
-
-                let is_next_step = |path: &Pointer| {
-                    rules.contains(path) || self.moved.later.yield_to(self.waiting, bytes, path)
-                };
-                let result = reapply_content(sides, &named, &is_next_step, same_path);
-                let result = result.map_err(|path| self.moved.later.conflict(key, &path, base))?;
+                let sides =
+                    [content_of(was)?, content_of(wanted.as_ref())?, content_of(present.as_ref())?];
+                let sides = sides.each_ref().map(Option::as_ref);
+                let result = self.content(draft, layer, sides, base, same_path, now)?;
                 set_layer(draft, layer, result, now)
             }
             Key::Secret(name) if secret::has_same_current(was, present.as_ref())? => {
@@ -541,6 +497,61 @@ impl<'m, 's, 'v> Repetition<'m, 's, 'v> {
                 None => Err(conflict(key.to_string(), base, held.as_ref()).into()),
             },
         }
+    }
+
+    /// Repeats the edits of a layer that others have changed since the revision `base`. `sides` are
+    /// its content at that revision, the proposed content and the present one.
+    fn content(
+        &self,
+        draft: &Draft<'_, '_>,
+        layer: &Layer,
+        sides: [Option<&Content>; 3],
+        base: Revision,
+        same_path: SamePath,
+        now: &WriteStamp,
+    ) -> Result<Option<Content>, Rejection> {
+        let key = &Key::Content(layer.clone());
+        let (bytes, is_replaced) = (&key.encode(), same_path == SamePath::IsReplaced);
+
+        // `repeat_rules` finds the conflicts in these lists.
+        let intentions = self.waiting.intentions.iter().filter(|it| it.layer == *layer);
+        let rules: Vec<Pointer> = intentions.map(RuleIntention::pointer).collect();
+        let named = self.edits.iter().filter_map(|edit| named_path(edit, layer));
+
+        let scheduled = scheduled_paths(&self.waiting.set)
+            .filter(|(of, path, _)| *of == layer && !path.steps().is_empty());
+        let mut scheduled: Vec<Pointer> = scheduled.map(|(_, path, _)| path).collect();
+        let mut named: Vec<Pointer> = named.chain(rules.iter().cloned()).collect();
+        let (reader, later) = (draft.stored(), &self.moved.later);
+        let file = [sides[0], sides[1]];
+        let restated =
+            scheduled_file::restated_paths(reader, later, self.waiting, layer, file, now.at_ms)?;
+        named.extend(restated.iter().cloned());
+        scheduled.extend(restated);
+        for path in named.iter().filter(|_| !is_replaced) {
+            if let Some((_, conflict)) = self.moved.later.follow(layer, path, base)? {
+                return Err(conflict.into());
+            }
+        }
+
+        let is_overruled = |path: &&Pointer| {
+            let [was, wanted, found] = sides.map(|side| side?.value.at(path));
+            was == wanted
+                && found != wanted
+                && !self.moved.later.may_be_undone(self.waiting, layer, path)
+        };
+        let overruled = scheduled.iter().find(is_overruled);
+        if let Some(path) = overruled.cloned().or_else(|| self.taken_back(layer, sides))
+            && !is_replaced
+        {
+            return Err(self.moved.later.conflict(key, &path, base).into());
+        }
+
+        let is_next_step = |path: &Pointer| {
+            rules.contains(path) || self.moved.later.yield_to(self.waiting, bytes, path)
+        };
+        let result = reapply_content(sides, &named, &is_next_step, same_path);
+        Ok(result.map_err(|path| self.moved.later.conflict(key, &path, base))?)
     }
 
     /// A path of a scheduled change that a person has changed, and then set to its old value again.

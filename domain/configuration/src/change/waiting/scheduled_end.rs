@@ -53,7 +53,6 @@ pub(crate) fn followed(
     });
 
     let reader = RowReader::of(reader.view());
-    let own = Touched::of_waiting(&reader, change).values;
     let mut restated = vec![];
     for (layer, path, wanted) in waiting::scheduled_paths(&change.set) {
         if !path.steps().is_empty() && stored(&reader, layer, &path)?.as_ref() == wanted {
@@ -61,6 +60,11 @@ pub(crate) fn followed(
         }
     }
     let undone = scheduled_file::undone_steps(&reader, &change.set, &change.author, &all)?;
+    let own = scheduled_file::values(
+        &reader,
+        change,
+        all.iter().filter(|it| undone.contains(&it.set.id)),
+    );
 
     let is_foreign_step = |other: &WaitingChange| {
         other.set.scheduled_ms().is_some()

@@ -14,7 +14,7 @@ use super::later_edits::LaterEdits;
 use super::scheduled_end::{all_waiting, stored};
 use super::{MovedRows, content_at_proposal, scheduled_paths};
 use crate::change::WaitingChange;
-use crate::change::impact::touched::Touched;
+use crate::change::impact::touched::{Touched, TouchedValue};
 use crate::change::set::{ChangeSet, Edit};
 use crate::key::Key;
 use crate::layer::Layer;
@@ -58,6 +58,25 @@ pub(super) fn undone_steps(
         undone.extend(steps.iter().filter(|it| Some(rank(it)) == best).map(|it| it.set.id.clone()));
     }
     Ok(undone)
+}
+
+/// The values that a change edits, including those of the `undone` steps. A file without a
+/// difference stands only for these, and not for its whole layer.
+pub(super) fn values<'w>(
+    reader: &RowReader<'_>,
+    change: &WaitingChange,
+    undone: impl Iterator<Item = &'w WaitingChange>,
+) -> Vec<TouchedValue> {
+    let edited = Touched::of_edits(reader, &change.set.edits).values;
+    let mut values = Touched::of_waiting(reader, change).values;
+    let unchanged_files =
+        files(&change.set).filter(|(layer, _)| edited.iter().all(|it| it.layer != **layer));
+    for (layer, _) in unchanged_files {
+        values.retain(|it| it.layer != *layer);
+    }
+
+    values.extend(undone.flat_map(|step| Touched::of_edits(reader, &step.set.edits).values));
+    values
 }
 
 /// The paths of a layer that a file sets besides its differences; none if the change has no file
