@@ -260,6 +260,60 @@ fn the_files_of_a_sale_keep_a_scheduled_rise_of_another_value() {
     }
 }
 
+/// The file of a colleague: another fee and price of the first room, and the price of the second one.
+fn edited_rates(price: u32, further_rooms: &str) -> Vec<Edit> {
+    let rooms = format!(r#"[{{"n":"a","p":2}},{{"n":"b","p":{price}}}{further_rooms}]"#);
+    vec![content(PROD, &format!(r#"{{"fee":2,"rooms":{rooms}}}"#))]
+}
+
+#[test]
+fn a_sale_and_the_file_of_a_colleague_keep_the_values_of_each_other() {
+    // The sale lasts from hour 2 to hour 4. The colleague may propose before or after its author.
+    for (hour, is_first) in [1, 3, 5].into_iter().flat_map(|it| [(it, true), (it, false)]) {
+        let mut fixture = ConfigFixture::with_newest_level();
+        fixture.commit("ann", rates(9)).unwrap();
+        let mut steps = vec![("sam", 2, "start", rates(5)), ("sam", 4, "end", rates(9))];
+        steps.insert(if is_first { 0 } else { 2 }, ("eve", hour, "edit", edited_rates(9, "")));
+        for (author, hour, id, edits) in &steps {
+            fixture.schedule_by(author, *hour, id, edits.clone());
+        }
+
+        steps.sort_by_key(|step| step.1);
+        let begin_ms = fixture.tenant.now_ms;
+        for (_, now, id, _) in steps {
+            fixture.tenant.now_ms = begin_ms + (now - 1) * HOUR_MS;
+            assert_eq!(fixture.apply_an_hour_later(id), "accepted", "{hour} {is_first} {id}");
+            let limits = fixture.get("shop/limits", "prod").unwrap();
+            let own = if now >= hour { 2 } else { 1 };
+            let sale = if (2..4).contains(&now) { 5 } else { 9 };
+            for value in [
+                format!(r#""fee":{own}"#),
+                format!(r#""a","p":{own}"#),
+                format!(r#""b","p":{sale}"#),
+            ] {
+                assert!(limits.contains(&value), "{hour} {is_first} {id}: {limits}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_file_that_is_saved_during_a_sale_does_not_repeat_it() {
+    for (further_rooms, outcome) in [("", "accepted"), (r#",{"n":"c","p":3}"#, "CONFIG_MOVED")] {
+        let mut fixture = ConfigFixture::with_newest_level();
+        fixture.commit("ann", rates(9)).unwrap();
+        fixture.schedule_in(1, "start", rates(5));
+        fixture.schedule_in(2, "end", rates(9));
+        assert_eq!(fixture.apply_an_hour_later("start"), "accepted");
+        fixture.schedule_by("eve", 2, "edit", edited_rates(5, further_rooms));
+
+        assert_eq!(fixture.apply_an_hour_later("end"), "accepted");
+        assert_eq!(fixture.apply_an_hour_later("edit"), outcome);
+        let limits = fixture.get("shop/limits", "prod").unwrap();
+        assert!(limits.contains(r#""b","p":9"#), "{further_rooms}: {limits}");
+    }
+}
+
 #[test]
 fn a_rebased_file_follows_its_elements_through_the_list() {
     let mut fixture = ConfigFixture::with_newest_level();

@@ -49,9 +49,18 @@ struct LaterEdit {
 }
 
 impl LaterEdit {
+    fn has_author_of(&self, waiting: &WaitingChange) -> bool {
+        Actor::parse(&self.author).person == Actor::parse(&waiting.author).person
+    }
+
+    /// Whether a file takes over all paths of this edit. One with differences of its own also
+    /// follows the steps of other authors, but only in the values that both change.
+    fn is_undone_by(&self, file: &WaitingChange, has_difference: bool) -> bool {
+        file.follows.contains(&self.change) && (!has_difference || self.has_author_of(file))
+    }
+
     fn yields_to(&self, waiting: &WaitingChange) -> bool {
-        let is_known = Actor::parse(&self.author).person == Actor::parse(&waiting.author).person
-            || waiting.follows.contains(&self.change);
+        let is_known = self.has_author_of(waiting) || waiting.follows.contains(&self.change);
         self.change.is_of_forecast()
             || is_known && (1..waiting.set.not_before_ms).contains(&self.not_before_ms)
     }
@@ -148,21 +157,27 @@ impl<'v> LaterEdits<'v> {
             && scheduled_end::has_other_start(&reader, end, &written, first.revision) == Ok(false)
     }
 
-    /// Whether a layer has edits, and a change follows all of them.
-    pub fn are_all_steps(&self, change: &WaitingChange, layer: &Layer) -> bool {
+    /// Whether a layer has edits, and the file of a change undoes all of them.
+    pub fn are_all_steps(
+        &self,
+        change: &WaitingChange,
+        layer: &Layer,
+        has_difference: bool,
+    ) -> bool {
         let edits = self.edits.get(&Key::Content(layer.clone()).encode());
-        edits.is_some_and(|all| all.iter().all(|edit| change.follows.contains(&edit.change)))
+        edits.is_some_and(|all| all.iter().all(|edit| edit.is_undone_by(change, has_difference)))
     }
 
-    /// The paths of a layer that were edited by the steps which a change follows.
+    /// The paths of a layer that were edited by the steps which the file of a change undoes.
     pub fn paths_of_steps(
         &self,
         change: &WaitingChange,
         layer: &Layer,
+        has_difference: bool,
     ) -> Result<Vec<Pointer>, Rejection> {
         let edits = self.edits.get(&Key::Content(layer.clone()).encode()).into_iter().flatten();
         let mut paths = vec![];
-        for step in edits.filter(|edit| change.follows.contains(&edit.change)) {
+        for step in edits.filter(|edit| edit.is_undone_by(change, has_difference)) {
             let [before, after] = self.contents(step)?;
             let differences = diff(before.as_ref(), after.as_ref()).into_iter();
             paths.extend(differences.flat_map(by_element).map(|it| it.pointer));

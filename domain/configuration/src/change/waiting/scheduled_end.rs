@@ -60,11 +60,7 @@ pub(crate) fn followed(
         }
     }
     let undone = scheduled_file::undone_steps(&reader, &change.set, &change.author, &all)?;
-    let own = scheduled_file::values(
-        &reader,
-        change,
-        all.iter().filter(|it| undone.contains(&it.set.id)),
-    );
+    let own = scheduled_file::values(&reader, change)?;
 
     let is_foreign_step = |other: &WaitingChange| {
         other.set.scheduled_ms().is_some()
@@ -75,15 +71,24 @@ pub(crate) fn followed(
     });
     // The author's own steps are no conflict anyway, so the limit leaves them out first.
     all.sort_by_key(|other| !is_foreign_step(other));
-    let followed = all.into_iter().filter(|other| {
-        undone.contains(&other.set.id)
-            || Touched::of_waiting(&reader, other).values.iter().any(|value| {
-                let is_shared = || own.iter().any(|it| it.contains(value) || value.contains(it));
-                is_foreign_step(other) && is_shared()
-                    || restated.iter().any(|it| it.contradicts(value))
-            })
-    });
-    Ok(followed.take(FOLLOWED_MAX).map(|other| other.set.id).collect())
+    let mut followed = vec![];
+    for other in all {
+        let is_shared = |value: &TouchedValue| {
+            own.iter().any(|own| scheduled_file::shares(&change.set, own, value))
+        };
+        let is_start = |value: &TouchedValue| restated.iter().any(|it| it.contradicts(value));
+        if undone.contains(&other.set.id)
+            || is_foreign_step(&other)
+                && scheduled_file::values(&reader, &other)?.iter().any(is_shared)
+            || Touched::of_waiting(&reader, &other).values.iter().any(is_start)
+        {
+            followed.push(other.set.id);
+        }
+        if followed.len() == FOLLOWED_MAX {
+            break;
+        }
+    }
+    Ok(followed)
 }
 
 /// Whether the write of a value at a revision is not the start of an end, because the planned start

@@ -14,7 +14,8 @@ use super::later_edits::LaterEdits;
 use super::scheduled_end::{all_waiting, stored};
 use super::{MovedRows, content_at_proposal, scheduled_paths};
 use crate::change::WaitingChange;
-use crate::change::impact::touched::{Touched, TouchedValue};
+use crate::change::description::diff::{by_element, diff};
+use crate::change::impact::touched::{NewValue, Touched, TouchedValue};
 use crate::change::set::{ChangeSet, Edit};
 use crate::key::Key;
 use crate::layer::Layer;
@@ -23,6 +24,9 @@ use crate::pointer::Pointer;
 use crate::reader::RowReader;
 use crate::source::Content;
 use crate::value::Value;
+
+/// A file with more differences than this is compared by whole lists, or as a whole layer.
+const COMPARED_MAX: usize = 1_000;
 
 /// Which of the `earlier` changes the files of a change undo.
 ///
@@ -60,23 +64,37 @@ pub(super) fn undone_steps(
     Ok(undone)
 }
 
-/// The values that a change edits, including those of the `undone` steps. A file without a
-/// difference stands only for these, and not for its whole layer.
-pub(super) fn values<'w>(
+/// The values that a change edits. Those of a file are its differences from the present layer, in
+/// which each element of a list is a separate value.
+pub(super) fn values(
     reader: &RowReader<'_>,
     change: &WaitingChange,
-    undone: impl Iterator<Item = &'w WaitingChange>,
-) -> Vec<TouchedValue> {
-    let edited = Touched::of_edits(reader, &change.set.edits).values;
+) -> Result<Vec<TouchedValue>, Rejection> {
     let mut values = Touched::of_waiting(reader, change).values;
-    let unchanged_files =
-        files(&change.set).filter(|(layer, _)| edited.iter().all(|it| it.layer != **layer));
-    for (layer, _) in unchanged_files {
-        values.retain(|it| it.layer != *layer);
+    for (layer, file) in files(&change.set) {
+        let present = stored(reader, layer, &Pointer::root())?;
+        let differences: Vec<_> =
+            diff(present.as_ref(), Some(file)).into_iter().flat_map(by_element).collect();
+        if differences.len() <= COMPARED_MAX {
+            values.retain(|it| it.layer != *layer);
+            values.extend(
+                differences
+                    .iter()
+                    .map(|it| TouchedValue::of(layer, &it.pointer, it.after.as_ref())),
+            );
+        }
     }
+    Ok(values)
+}
 
-    values.extend(undone.flat_map(|step| Touched::of_edits(reader, &step.set.edits).values));
-    values
+/// Whether a value of a change is in one that another change edits, or contains it.
+///
+/// A file that adds or removes an element replaces the whole list, although its author has not
+/// chosen the other elements. It must not win over an edit of these.
+pub(super) fn shares(set: &ChangeSet, own: &TouchedValue, other: &TouchedValue) -> bool {
+    let is_resized_list = matches!(own.after, NewValue::Set(Value::List(_)))
+        && files(set).any(|(layer, _)| *layer == own.layer);
+    other.contains(own) || own.contains(other) && !is_resized_list
 }
 
 /// The paths of a layer that a file sets besides its differences; none if the change has no file
@@ -92,18 +110,20 @@ pub(super) fn restated_paths(
     if files(&change.set).all(|(of, _)| of != layer) {
         return Ok(vec![]);
     }
+    let has_difference =
+        !matches!(sides, [Some(before), Some(after)] if before.value == after.value);
     let is_only_end = matches!(sides, [Some(before), Some(after)] if before.value == after.value
         && (before.source == after.source || !change.follows.is_empty()));
 
     // If nobody else has edited the layer, the comments and the order of the file count, too.
     let root = Pointer::root();
-    if later.are_all_steps(change, layer)
+    if later.are_all_steps(change, layer, has_difference)
         || is_only_end && change.follows.is_empty() && later.may_be_undone(change, layer, &root)
     {
         return Ok(vec![root]);
     }
 
-    let paths = later.paths_of_steps(change, layer)?;
+    let paths = later.paths_of_steps(change, layer, has_difference)?;
     if !is_only_end || !paths.is_empty() {
         return Ok(paths);
     }
@@ -148,7 +168,11 @@ pub(crate) fn as_paths<'c>(
         let before = content_at_proposal(reader, change, &Key::Content(layer.clone()))?;
         let mut paths = vec![Pointer::root()];
         paths.extend(future_paths(reader, &change.set, layer, file)?);
-        paths.extend(MovedRows::of(reader, change)?.later.paths_of_steps(change, layer)?);
+        paths.extend(MovedRows::of(reader, change)?.later.paths_of_steps(
+            change,
+            layer,
+            before.as_ref() != Some(file),
+        )?);
         paths.retain(|path| before.as_ref().and_then(|it| it.at(path)) == file.at(path));
 
         for pointer in paths {
