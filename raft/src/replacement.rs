@@ -36,9 +36,9 @@ const ANY_CLUSTER: u64 = 0;
 /// The message of a member of the cluster `own` to a member of the cluster `old`; `None` if it does not replace that one.
 pub fn announce(store: &Store, provenance: &Provenance, own: u64, old: u64) -> Option<Replacement> {
     let cluster = store.cluster();
-    // Only the member that was recovered knows that its muted cluster is no rehearsal.
-    let is_successor =
-        provenance.restored_from.is_some_and(|(source, _)| source == old) && !provenance.is_copy;
+    // Only the member that was recovered knows that its muted cluster is no rehearsal. Its data can
+    // be older than the cluster `old`, if that was recovered, too.
+    let is_successor = provenance.restored_from.is_some() && !provenance.is_copy;
     if !(cluster.replaces(old) || is_successor && cluster.has_recorded_loss(old)) {
         return None;
     }

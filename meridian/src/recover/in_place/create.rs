@@ -33,14 +33,14 @@ use serde_json::Value;
 
 use super::copies::{Comparison, still_writes};
 use super::member::Member;
-use super::report::Outcome;
+use super::report::{Outcome, is_copy};
 use super::{hosts, journals, peers};
 use crate::archive::block_on;
 use crate::new_cluster::{FIRST_LOG_POSITION, NewCluster, bump};
 use crate::partial::{check_stage, remove};
 use crate::recover::copy::copy_audit_parts;
 use crate::recover::{archived, general};
-use crate::snapshot::restore::{begin_log, has_other_hosts, hold_overdue_work, write_origin};
+use crate::snapshot::restore::{begin_log, hold_overdue_work, write_origin};
 
 /// The actor of the recovery in the audit trail.
 const ACTOR: &str = "meridian recover";
@@ -168,8 +168,7 @@ impl Task<'_> {
                 if best.member.is_none() {
                     hold_overdue_work(stage)?;
                 }
-                let is_elsewhere = has_other_hosts(&best.membership, &new.membership);
-                write_origin(stage, best.origin(self.args.leave_archive_open && is_elsewhere))?;
+                write_origin(stage, best.origin(is_copy(self.args, best, self.settings)))?;
             }
         }
         begin_log(stage, ids.member).map_err(|fault| general(&fault))?;

@@ -10,6 +10,7 @@ use meridian_cli::out::{Out, member_id};
 use meridian_cli::recover::{InPlace, time};
 use meridian_member::directory::{Ids, history_dir, write_durably};
 use meridian_member::settings::Settings;
+use meridian_raft::offline;
 use serde_json::{Value, json};
 
 use super::copies::Comparison;
@@ -29,6 +30,13 @@ const EMPTY_OTHERS: &str = "stop all other members, and move their data away: th
 /// The options of a rehearsal are also those for another attempt at a real recovery.
 const REHEARSAL: &str = "check the data; after a rehearsal, stop and delete this copy, and only if \
                          it is to replace the original, run `meridian recover activate`";
+
+/// Whether the new cluster is a copy that can run beside the old one, instead of replacing it.
+pub(super) fn is_copy(args: &InPlace, source: &ClusterCopy, settings: &Settings) -> bool {
+    let former = offline::peer_urls(&source.membership).unwrap_or_default();
+    args.leave_archive_open
+        && settings.advertised_peer_urls().iter().all(|url| !former.contains(url))
+}
 
 /// What the command is about to do.
 pub(super) struct Plan<'a> {
@@ -87,7 +95,7 @@ impl Plan<'_> {
     fn steps(&self) -> Vec<String> {
         let settings = &self.member.settings;
         let lost = self.comparison.lost_cluster();
-        let is_rehearsal = self.args.muted && self.args.leave_archive_open;
+        let is_rehearsal = self.args.muted && is_copy(self.args, &self.comparison.best, settings);
         let condition = if is_rehearsal { " only if you activate it" } else { "" };
         let lost = lost.map(|id| format!(", which replaces cluster {}{condition}", member_id(id)));
         let mut steps = vec![format!(
@@ -187,7 +195,7 @@ impl Outcome<'_> {
                 "its key file does not open the secrets: run `meridian keys unseal` with {needed}"
             ));
         }
-        if self.args.muted && self.args.leave_archive_open {
+        if self.args.muted && is_copy(self.args, self.best, self.settings) {
             steps.push(REHEARSAL.to_owned());
         } else if self.args.muted {
             steps.push("check the data, and run `meridian recover activate`".into());

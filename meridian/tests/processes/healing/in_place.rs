@@ -175,6 +175,32 @@ async fn a_muted_recovery_replaces_the_old_majority_and_its_writes_are_missed() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_muted_recovery_of_an_older_cluster_replaces_the_present_one() {
+    let (mut cluster, _) = start(3);
+    cluster.put(0, "k", "good").await;
+    let file = cluster.dir.path().join("good.snapshot").display().to_string();
+    cluster.meridian(0, &["snapshot", "save", &file]);
+    cluster.put(0, "k", "damaged").await;
+    archived(&cluster, 0).await;
+
+    for (arguments, value) in
+        [(&["--yes"][..], "damaged"), (&["--yes", "--muted", "--snapshot", &file], "good")]
+    {
+        (0..3).for_each(|at| cluster.kill(at));
+        recover(&cluster, 0, arguments, 0, "Recovered");
+        cluster.start_member(0);
+        (1..3).for_each(|at| cluster.spawn(at));
+        for at in 1..3 {
+            assert_eq!(cluster.ended(at).code(), Some(1), "{}", cluster.log_text(at));
+        }
+        for at in 1..3 {
+            cluster.start_member(at);
+            assert_eq!(cluster.get(at, "k", 0).await.unwrap().unwrap(), value);
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_copy_of_a_snapshot_harms_neither_its_running_cluster_nor_other_files() {
     let (cluster, _) = start(1);
     archived(&cluster, 0).await;
