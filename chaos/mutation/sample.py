@@ -22,7 +22,7 @@ AREAS = {
         f"{CHANGE}/permissions/{{mod,approval}}.rs",
         "node/member/src/pipeline/permit.rs",
     ],
-    "admission": ["raft/src/{founding,join,roster,membership/check}.rs", "node/src/{run,service}/join.rs"],
+    "admission": ["raft/src/{founding,join,roster,membership/check}.rs", "node/server/src/{run,service}/join.rs"],
     "log": ["storage/src/wal/*.rs"],
     "machine": ["storage/src/machine/**/*.rs"],
     "stops": ["domain/configuration/src/stop/*.rs", f"{CHANGE}/switches/mod.rs"],

@@ -123,7 +123,7 @@ fn run_single(
     // Without additional flags, only warnings are logged, so that the suggested commands stay visible.
     // The demo makes a break-glass change on purpose, which must not look like a failed start.
     let level =
-        if arguments.has_demo { "warn,meridian_node::service::change=error" } else { "warn" };
+        if arguments.has_demo { "warn,meridian_node::changes::service=error" } else { "warn" };
     let quiet = arguments.server_flags.is_empty().then(|| format!("--log-level={level}"));
     let words = ["server".to_owned()]
         .into_iter()

@@ -18,8 +18,8 @@ const HAS_TABLE: Use = Exempt("its routes are in a table");
 
 /// A file with the function that serves a route, or with a part of Vault's paths that its code distinguishes.
 const DECLARED: &[(&str, Use)] = &[
-    ("acknowledgements.rs serve", At(&["POST /webhooks/"])),
-    ("alertmanager.rs serve", At(&["POST /api/v2/alerts", "POST /tenants/"])),
+    ("alerts/acknowledgements.rs serve", At(&["POST /webhooks/"])),
+    ("alerts/alertmanager.rs serve", At(&["POST /api/v2/alerts", "POST /tenants/"])),
     ("console/mod.rs session::sign_in", At(&["POST /ui/session"])),
     ("console/mod.rs session::renew", At(&["POST /ui/session/renew"])),
     ("console/mod.rs session::end", At(&["POST /ui/session/end"])),
@@ -28,14 +28,14 @@ const DECLARED: &[(&str, Use)] = &[
     ("console/mod.rs command_line::log_in", At(&["POST /ui/login"])),
     ("console/mod.rs command_line::log_out", At(&["POST /ui/logout"])),
     ("console/mod.rs async", Exempt("it answers with status 404")),
-    ("experiments/tracking.rs track", At(&["POST /flags/shop/prod/ofrep/v1/track"])),
+    ("experiment/tracking.rs track", At(&["POST /flags/shop/prod/ofrep/v1/track"])),
     ("flags/connect.rs serve", At(&["POST /flags/shop/prod/flagd.evaluation.v1.Service/"])),
     ("flags/ofrep.rs evaluate_all", At(&["POST /flags/shop/prod/ofrep/v1/evaluate/flags"])),
     ("flags/ofrep.rs evaluate_one", At(&["POST /flags/shop/prod/ofrep/v1/evaluate/flags/"])),
     ("flags/ofrep.rs explain", At(&["POST /flags/shop/prod/explain/"])),
     ("flags/ofrep.rs test", At(&["POST /flags/shop/prod/test/"])),
     ("gateway/mod.rs serve", HAS_TABLE),
-    ("rest/mod.rs filter", HAS_TABLE),
+    ("lib.rs filter", HAS_TABLE),
     ("http.rs show_version", READS),
     ("http.rs health", READS),
     ("http.rs live", READS),
@@ -114,7 +114,8 @@ fn matched(code: &str) -> Vec<&str> {
 fn collect(folder: &Path, found: &mut BTreeSet<String>) {
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
-        let name = path.to_str().unwrap().rsplit("/service/").next().unwrap();
+        let name = path.to_str().unwrap().rsplit("/src/").next().unwrap();
+        let name = name.trim_start_matches("service/");
         if path.is_dir() {
             collect(&path, found);
         } else if path.extension().is_some_and(|it| it == "rs") && !name.ends_with("tests.rs") {
@@ -132,8 +133,11 @@ fn collect(folder: &Path, found: &mut BTreeSet<String>) {
 #[test]
 fn every_route_in_the_source_is_declared() {
     let mut found = BTreeSet::new();
-    for folder in ["../node/src", "../node/data-plane/src"] {
-        collect(&Path::new(env!("CARGO_MANIFEST_DIR")).join(folder), &mut found);
+    for folder in ["", "data-plane", "delivery", "documents", "rest", "server"] {
+        collect(
+            &Path::new(env!("CARGO_MANIFEST_DIR")).join("../node").join(folder).join("src"),
+            &mut found,
+        );
     }
     let declared = DECLARED.iter().map(|(name, _)| (*name).to_owned()).collect();
     let different: Vec<_> = found.symmetric_difference(&declared).collect();
