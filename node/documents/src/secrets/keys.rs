@@ -425,7 +425,8 @@ impl Secrets<'_> {
 
         let (ciphers, keyring) = (&self.pipeline.ciphers, self.pipeline.keyring());
         let row = rows::tenant_keys(&tenant.view())?;
-        let was_locked = row.is_some_and(|row| ciphers.open(keyring, tenant.id(), &row).is_err());
+        let was_locked =
+            row.is_some_and(|row| !matches!(ciphers.open(keyring, tenant.id(), &row), Ok(Ok(_))));
         ciphers.unlock(tenant.id(), key);
 
         // Streams wait for this. Those of all tenants listen, so a repeated request wakes none.
