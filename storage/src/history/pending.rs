@@ -9,8 +9,7 @@ use std::sync::Arc;
 use meridian_core::name::TenantId;
 use meridian_core::revision::LogId;
 
-use super::run::{self, Entries};
-use crate::row::{Batch, RowPosition, Version};
+use crate::row::{Batch, Fact, RowPosition, Version};
 
 /// The memory of a row in addition to its key and value, in bytes.
 const ROW_OVERHEAD_BYTES: usize = 128;
@@ -86,8 +85,8 @@ pub struct Pending {
     pub number: u64,
     /// New versions of each tenant, ascending.
     pub rows: BTreeMap<TenantId, Vec<Arc<Version>>>,
-    /// Facts, as entries of a run.
-    pub facts: Entries,
+    /// Facts in the order of their writes. The writer thread sorts them, so that apply need not.
+    pub facts: Vec<Fact>,
     /// Dropped versions.
     pub dropped: Vec<(TenantId, RowPosition)>,
     /// Removed tenants.
@@ -111,7 +110,7 @@ impl Pending {
         for fact in batch.facts {
             let value = fact.value.as_ref().map_or(0, bytes::Bytes::len);
             self.bytes += fact.key.len() + value + FACT_OVERHEAD_BYTES;
-            self.facts.insert(run::fact_key(&fact.key), fact.value);
+            self.facts.push(fact);
         }
         self.bytes += batch.dropped.len() * size_of::<(TenantId, RowPosition)>();
         self.dropped.extend(batch.dropped);

@@ -202,23 +202,30 @@ impl Shared {
         if state.backlog.is_empty() {
             pending.number = state.batches;
         }
-        let mut entries = std::mem::take(&mut pending.facts);
-        for (tenant, at) in &pending.dropped {
-            entries.insert(run::dropped_key(*tenant, *at), Some(Bytes::new()));
-        }
-        for tenant in &pending.removed {
-            entries.insert(run::removed_key(*tenant), Some(Bytes::new()));
-        }
-        for stale in std::mem::take(&mut state.stale_tombstones) {
-            entries.entry(stale).or_insert(None);
-        }
+        let facts = std::mem::take(&mut pending.facts);
+        let stale_tombstones = std::mem::take(&mut state.stale_tombstones);
         let writing = Arc::new(pending);
         state.writing = Some(Arc::clone(&writing));
+        let (epoch, runs) = (state.epoch, state.runs.clone());
+        drop(state);
+
+        // The last write of a fact wins.
+        let mut entries: run::Entries =
+            facts.into_iter().map(|fact| (run::fact_key(&fact.key), fact.value)).collect();
+        for (tenant, at) in &writing.dropped {
+            entries.insert(run::dropped_key(*tenant, *at), Some(Bytes::new()));
+        }
+        for tenant in &writing.removed {
+            entries.insert(run::removed_key(*tenant), Some(Bytes::new()));
+        }
+        for stale in stale_tombstones {
+            entries.entry(stale).or_insert(None);
+        }
         Plan {
             writing,
-            epoch: state.epoch,
+            epoch,
             entries,
-            runs: state.runs.clone(),
+            runs,
             deleted: BTreeMap::new(),
             created: Vec::new(),
             edits: Vec::new(),
