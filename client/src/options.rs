@@ -88,8 +88,8 @@ impl Default for Options {
 /// How to choose the member for a request, among the healthy members.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Prefer {
-    /// The less loaded of two random members, by requests in flight and latency. Overlapping calls
-    /// that start within the same millisecond use the same member.
+    /// The less loaded of two random members, by requests in flight and latency. Up to 96
+    /// overlapping calls use the same member, which is chosen again every 50 ms.
     #[default]
     Balanced,
     /// The leader, if known. Saves a network hop for writes and linearizable reads.

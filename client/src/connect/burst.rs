@@ -1,4 +1,4 @@
-//! Sends calls that start together to one member. They then share system calls, TLS records and the
+//! Sends overlapping calls to one member for a while. They then share system calls, TLS records and the
 //! member's round trip to the leader, which costs less than spreading each of them.
 
 use std::sync::{Arc, Mutex, PoisonError};
@@ -6,8 +6,10 @@ use std::time::{Duration, Instant};
 
 use crate::connect::Member;
 
-/// Short enough that a member which has stalled gets few calls before the load is compared again.
-const DURATION: Duration = Duration::from_millis(1);
+/// How long a member is used before the load is compared again. It must last for several round trips.
+const DURATION: Duration = Duration::from_millis(50);
+/// A member with so many calls in flight has stalled, or should share the load.
+const IN_FLIGHT_MAX: u32 = 96;
 
 /// The member that was chosen last, and when.
 #[derive(Debug, Default)]
@@ -23,7 +25,7 @@ impl Burst {
     ) -> Option<&'a Arc<Member>> {
         let mut current = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((member, began)) = &*current
-            && member.is_busy()
+            && (1..IN_FLIGHT_MAX).contains(&member.calls_in_flight())
             && now.saturating_duration_since(*began) < DURATION
             && let Some(same) = candidates.iter().find(|candidate| Arc::ptr_eq(candidate, member))
         {
@@ -45,7 +47,7 @@ mod tests {
     use crate::connect::Pool;
 
     #[tokio::test]
-    async fn only_overlapping_calls_that_start_together_share_a_member() {
+    async fn overlapping_calls_share_a_member_for_a_limited_time_and_number() {
         let pool = Pool::new(["a:1", "b:1"], &Options::default()).unwrap();
         let (first, second) = (&pool.members()[0], &pool.members()[1]);
         let is_shared = |candidates: &[&Arc<Member>], delay: Duration| {
@@ -59,5 +61,8 @@ mod tests {
         assert!(is_shared(&[first, second], DURATION / 2));
         assert!(!is_shared(&[first, second], DURATION));
         assert!(!is_shared(&[second], Duration::ZERO), "the member has failed");
+
+        let _more: Vec<_> = (1..IN_FLIGHT_MAX).map(|_| first.count_request()).collect();
+        assert!(!is_shared(&[first, second], Duration::ZERO), "the member has stalled");
     }
 }

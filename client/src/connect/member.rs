@@ -135,7 +135,7 @@ impl Member {
         let is_answered = self.is_answered.swap(false, Ordering::Relaxed);
         let (channels, turn, step) = if is_stream {
             (&channels.streams, &self.stream_turn, CALLS_PER_TURN)
-        } else if self.is_busy() {
+        } else if self.calls_in_flight() > 0 {
             (&channels.calls, &self.call_turn, 1)
         } else {
             (&channels.calls, &self.call_turn, if is_answered { 0 } else { CALLS_PER_TURN })
@@ -163,9 +163,9 @@ impl Member {
         self.latency_us.load(Ordering::Relaxed) != 0
     }
 
-    /// Whether a request is in flight.
-    pub(super) fn is_busy(&self) -> bool {
-        self.in_flight.load(Ordering::Relaxed) > 0
+    /// The number of requests in flight.
+    pub(super) fn calls_in_flight(&self) -> u32 {
+        self.in_flight.load(Ordering::Relaxed)
     }
 
     /// Counts a request as in flight until the guard is dropped.
@@ -262,6 +262,8 @@ impl Member {
         self.set_cut_off(current == "false");
         self.is_described.store(!current.is_empty(), Ordering::Relaxed);
         if !current.is_empty() {
+            // With authentication, a member rejects the probe's request for its status.
+            self.leader.store(text("meridian-leader") == "true", Ordering::Relaxed);
             self.set_location(text("meridian-region"), text("meridian-zone"));
         }
     }

@@ -131,6 +131,9 @@ async fn a_client_with_a_password_logs_in_when_a_member_asks_for_it() {
     let error = wrong.put("k", "3").await.unwrap_err();
     assert_eq!(error.code(), Some("AUTH_FAILED"));
     assert!(!error.outcome_unknown());
+
+    // Probes have no credentials, and still find the leader.
+    assert!(client(&member, Options::default()).await.leader_endpoint().is_some());
     member.stop().await;
 }
 

@@ -16,11 +16,14 @@ pub fn is_probe(request: &HeaderMap) -> bool {
     request.contains_key(PROBE)
 }
 
-/// Adds the location of this member, and whether its data is current.
+/// Adds the location of this member, whether its data is current, and whether it is the leader.
 pub fn describe(pipeline: &Pipeline, response: &mut HeaderMap) {
     let is_recent = pipeline.replica.current_at().is_some_and(|at| at.age() <= CURRENT_AGE_MAX);
     let current = if is_recent && !pipeline.is_cut_off() { "true" } else { "false" };
     response.insert("meridian-current", HeaderValue::from_static(current));
+    if pipeline.replica.watch_state().borrow().is_leader {
+        response.insert("meridian-leader", HeaderValue::from_static("true"));
+    }
 
     let settings = &pipeline.settings;
     for (name, text) in [("meridian-region", &settings.region), ("meridian-zone", &settings.zone)] {
