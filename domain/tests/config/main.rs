@@ -33,6 +33,7 @@ mod reserve;
 mod rollbacks;
 mod rollout_errors;
 mod rollouts;
+mod schedule_plans;
 mod scheduled_ends;
 mod schemas;
 mod secrets;

@@ -43,6 +43,7 @@ pub mod switches;
 pub mod transfer;
 pub mod waiting;
 
+use meridian_core::actor::Actor;
 use meridian_core::codec::{Encoding, Reader, Writer};
 use meridian_core::encoding;
 use meridian_core::revision::Revision;
@@ -115,6 +116,11 @@ pub struct WaitingChange {
 }
 
 impl WaitingChange {
+    /// Whether one person is behind its author and another one.
+    pub(crate) fn has_author(&self, author: &str) -> bool {
+        Actor::parse(&self.author).person == Actor::parse(author).person
+    }
+
     /// The stamp of the rows that the change would write.
     pub(crate) fn stamp(&self) -> WriteStamp {
         WriteStamp {

@@ -35,7 +35,9 @@ use crate::change::permissions::reauthorization::{self, Mandate};
 use crate::change::set::ChangeSet;
 use crate::change::switches::{kill_switch, needless_stop};
 use crate::change::waiting::reapply::SamePath;
-use crate::change::waiting::{self, overdue_steps, review, rule_intention, scheduled_end};
+use crate::change::waiting::{
+    self, overdue_steps, review, rule_intention, scheduled_end, timeline,
+};
 use crate::change::{Approval, ChangeOperation, ConfigIntent, WaitingChange};
 use crate::key::{Key, KeySelector};
 use crate::name::{ChangeId, Environment};
@@ -345,7 +347,15 @@ pub fn dry_run(call: Call<'_>, set: &ChangeSet) -> Result<DryRun, Rejection> {
     let mut impact = impact_with_notes(&draft, &may_see)?;
     check_values(&draft, set, &mut impact, stored.is_none().then_some(&may_see))?;
     impact.variables = variables::broken(&draft, &impact, Some(set));
-    scheduled_end::anticipate(&mut impact, &reader, set, &now, AFFECTED_VALUES_MAX)?;
+    let (hash, items) = (set.hash(), changed_rows(&draft)?);
+    if set.scheduled_ms().is_some() {
+        let waiting = match &stored {
+            Some((_, waiting)) => waiting,
+            None => &as_waiting(&reader, set, &now, &items)?,
+        };
+        scheduled_end::anticipate(&mut impact, &reader, waiting, &now, AFFECTED_VALUES_MAX)?;
+        impact.overlaps = timeline::overlaps(&reader, waiting)?;
+    }
     let restrictions = protection::restrictions(&draft, &impact, now_ms)?;
     let tally = match &stored {
         Some((held, waiting)) => Tally::of(&draft, &impact, &restrictions, held, waiting, now_ms)?,
@@ -364,7 +374,6 @@ pub fn dry_run(call: Call<'_>, set: &ChangeSet) -> Result<DryRun, Rejection> {
         });
     }
     environments.sort_by_key(|reached| reached.needed == 0 && !reached.is_frozen);
-    let (hash, items) = (set.hash(), changed_rows(&draft)?);
     takeovers(view, set, &items)?;
     Ok(DryRun { hash, items, impact, restrictions, tally, environments })
 }
@@ -672,17 +681,35 @@ fn propose(
         let all = impact.violations;
         return Err(ConfigRejection::Violations { all }.into());
     }
-    let mut bases: Vec<(bytes::Bytes, Revision)> = vec![];
     let items = changed_rows(&draft)?;
     takeovers(reader.view(), set, &items)?;
     let earlier = match proposal {
         Proposal::New(principal) => superseded(&draft, &impact, principal, set, &items)?,
         Proposal::ForPerson | Proposal::Rebased => vec![],
     };
+    let intentions = rule_intention::of(&draft, set)?;
+    let waiting = WaitingChange { remarks, intentions, ..as_waiting(reader, set, &now, &items)? };
+    let row = Row::new(waiting.encode(), vec![now]);
+    let mut txn = guarded_txn(reader, vec![put(&key, &row)], &[])?;
+    txn.success.extend(withdrawals(reader.view(), &earlier, caller, now_ms));
+    txn.compares.extend(key_guards);
+    segment::mark_used(&draft, now_ms, &mut txn)?;
+    Ok(txn)
+}
+
+/// A change as it would wait if it were proposed now. `items` are the rows that it changes.
+fn as_waiting(
+    reader: &RowReader<'_>,
+    set: &ChangeSet,
+    now: &WriteStamp,
+    items: &[ChangedRow],
+) -> Result<WaitingChange, Rejection> {
+    let mut bases: Vec<(bytes::Bytes, Revision)> = vec![];
     for item in items {
         let key = Key::decode(&item.key).ok_or(ConfigRejection::Unreadable { what: "a key" })?;
-        bases.push((item.key, reader.get(&key)?.map_or(0, |held| held.revision)));
+        bases.push((item.key.clone(), reader.get(&key)?.map_or(0, |held| held.revision)));
     }
+
     // The end of a sale changes no row yet, but must notice later edits of its value.
     for (layer, ..) in waiting::scheduled_paths(set) {
         let key = Key::Content(layer.clone());
@@ -690,24 +717,20 @@ fn propose(
             bases.insert(at, (key.encode(), reader.get(&key)?.map_or(0, |held| held.revision)));
         }
     }
+
     let mut waiting = WaitingChange {
-        author: caller.into(),
-        at_ms: now_ms,
+        author: now.author.clone(),
+        at_ms: now.at_ms,
         set: set.clone(),
         bases,
         approvals: vec![],
-        remarks,
+        remarks: vec![],
         seen: vec![],
-        intentions: rule_intention::of(&draft, set)?,
+        intentions: vec![],
         follows: vec![],
     };
     waiting.follows = scheduled_end::followed(reader, &waiting)?;
-    let row = Row::new(waiting.encode(), vec![now]);
-    let mut txn = guarded_txn(reader, vec![put(&key, &row)], &[])?;
-    txn.success.extend(withdrawals(reader.view(), &earlier, caller, now_ms));
-    txn.compares.extend(key_guards);
-    segment::mark_used(&draft, now_ms, &mut txn)?;
-    Ok(txn)
+    Ok(waiting)
 }
 
 /// Applies the edits of a change that does not wait yet.

@@ -65,6 +65,8 @@ impl Selection<'_> {
                 command: String::new(),
             });
         }
+        let overlapping = self.overlapping_schedules(call, visibility, &set.id);
+        description.hints.extend(overlapping.unwrap_or_default());
         description.hints.extend(self.freezes_ahead(call, set).unwrap_or_default());
         description
     }

@@ -26,6 +26,7 @@
 //! | `variables` | the environment variables that a write breaks |
 //! | `touches` | the values that a write touches, for the hints about pending work |
 //! | `freezes`, `frozen_ramps` | scheduled changes and steps of ramps whose time lies within a freeze window |
+//! | `schedules` | what scheduled changes do to one another's values |
 //! | `stops` | the flags that stay stopped |
 //! | `limited_stops` | stops that miss an environment, are not recorded, or need a further role |
 //! | `swaps` | what a tenant loses or gets back in a swap |
@@ -53,6 +54,7 @@ mod replacements;
 mod rollbacks;
 mod rows;
 pub(super) mod rule_words;
+mod schedules;
 mod schemas;
 mod selection;
 pub mod sensitive;

@@ -56,6 +56,7 @@ use crate::change::guard::{error_budget, protection};
 use crate::change::history::past_rows::PastRows;
 use crate::change::history::record::changed_rows;
 use crate::change::waiting::layer_files::diff_with_order;
+use crate::change::waiting::timeline::Overlaps;
 use crate::key::{Key, RowKind};
 use crate::layer::Target;
 use crate::name::{Application, Document, Environment, RevisionLabel};
@@ -164,6 +165,8 @@ pub struct Impact {
     /// What the end of a sale will do once the sale has begun. Approvals cover it, but nobody is
     /// shown it, because the earlier values are invented.
     pub anticipated: Vec<Effect>,
+    /// Where a scheduled change meets the values of other ones. Only plans have them.
+    pub overlaps: Overlaps,
     /// The number of effective documents that were checked.
     pub checked: usize,
     /// The number of those that were resolved. The others have the same layers as one of these.

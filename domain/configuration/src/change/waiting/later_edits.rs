@@ -18,6 +18,7 @@ use crate::change::set::ChangeSet;
 use crate::change::waiting::guardrail_stops::{self, GuardrailStop};
 use crate::change::waiting::named_list::Layered;
 use crate::change::waiting::reapply::has_same_parents;
+use crate::change::waiting::scheduled_file::File;
 use crate::change::waiting::{moved_elements, scheduled_end};
 use crate::key::Key;
 use crate::layer::{Layer, Place};
@@ -49,18 +50,8 @@ struct LaterEdit {
 }
 
 impl LaterEdit {
-    fn has_author_of(&self, waiting: &WaitingChange) -> bool {
-        Actor::parse(&self.author).person == Actor::parse(&waiting.author).person
-    }
-
-    /// Whether a file takes over all paths of this edit. One with differences of its own also
-    /// follows the steps of other authors, but only in the values that both change.
-    fn is_undone_by(&self, file: &WaitingChange, has_difference: bool) -> bool {
-        file.follows.contains(&self.change) && (!has_difference || self.has_author_of(file))
-    }
-
     fn yields_to(&self, waiting: &WaitingChange) -> bool {
-        let is_known = self.has_author_of(waiting) || waiting.follows.contains(&self.change);
+        let is_known = waiting.has_author(&self.author) || waiting.follows.contains(&self.change);
         self.change.is_of_forecast()
             || is_known && (1..waiting.set.not_before_ms).contains(&self.not_before_ms)
     }
@@ -101,6 +92,19 @@ impl<'v> LaterEdits<'v> {
         }
         // Afterwards, because records may have expired meanwhile.
         Ok(Self { begins: history.begins().unwrap_or(0), ..found })
+    }
+
+    /// Adds the edit that a waiting change will make after all known ones.
+    pub fn add_expected(&mut self, change: &WaitingChange, item: ChangedRow) {
+        let edit = LaterEdit {
+            revision: self.view.revision() + 1,
+            author: change.author.clone(),
+            not_before_ms: change.set.scheduled_ms().unwrap_or(0),
+            change: change.set.id.clone(),
+            stop_reason: None,
+            item,
+        };
+        self.edits.entry(edit.item.key.clone()).or_default().insert(0, edit);
     }
 
     /// The state that a row had at its revision `base`, `Some(None)` if it did not exist. `None`: neither the history of
@@ -153,31 +157,23 @@ impl<'v> LaterEdits<'v> {
         let Ok([_, after]) = self.contents(first) else { return false };
         let written = TouchedValue::of(layer, path, after.as_ref().and_then(|it| it.at(path)));
         let reader = RowReader::of(self.view);
+        let is_applied = |id: &ChangeId| self.edits.values().flatten().any(|it| it.change == *id);
         !steps.iter().any(is_followed)
-            && scheduled_end::has_other_start(&reader, end, &written, first.revision) == Ok(false)
+            && scheduled_end::has_other_start(&reader, end, &written, first.revision, &is_applied)
+                == Ok(false)
     }
 
-    /// Whether a layer has edits, and the file of a change undoes all of them.
-    pub fn are_all_steps(
-        &self,
-        change: &WaitingChange,
-        layer: &Layer,
-        has_difference: bool,
-    ) -> bool {
-        let edits = self.edits.get(&Key::Content(layer.clone()).encode());
-        edits.is_some_and(|all| all.iter().all(|edit| edit.is_undone_by(change, has_difference)))
+    /// Whether a layer has edits, and a file undoes all of them.
+    pub fn are_all_steps(&self, file: &File<'_>) -> bool {
+        let edits = self.edits.get(&Key::Content(file.layer.clone()).encode());
+        edits.is_some_and(|all| all.iter().all(|edit| file.undoes(&edit.change, &edit.author)))
     }
 
-    /// The paths of a layer that were edited by the steps which the file of a change undoes.
-    pub fn paths_of_steps(
-        &self,
-        change: &WaitingChange,
-        layer: &Layer,
-        has_difference: bool,
-    ) -> Result<Vec<Pointer>, Rejection> {
-        let edits = self.edits.get(&Key::Content(layer.clone()).encode()).into_iter().flatten();
+    /// The paths that were edited by the steps which a file undoes.
+    pub fn paths_of_steps(&self, file: &File<'_>) -> Result<Vec<Pointer>, Rejection> {
+        let edits = self.edits.get(&Key::Content(file.layer.clone()).encode());
         let mut paths = vec![];
-        for step in edits.filter(|edit| edit.is_undone_by(change, has_difference)) {
+        for step in edits.into_iter().flatten().filter(|it| file.undoes(&it.change, &it.author)) {
             let [before, after] = self.contents(step)?;
             let differences = diff(before.as_ref(), after.as_ref()).into_iter();
             paths.extend(differences.flat_map(by_element).map(|it| it.pointer));
@@ -247,8 +243,9 @@ impl<'v> LaterEdits<'v> {
         Ok(found)
     }
 
-    /// Whether a path of a layer has an edit, and the latest is neither scheduled nor a forecast's.
-    pub fn is_last_written_by_hand(
+    /// Whether the latest edit of a path of a layer was made by hand, or was scheduled for a later
+    /// time than a waiting change. The steps of forecasts do not count.
+    pub fn is_last_written_out_of_turn(
         &self,
         waiting: &WaitingChange,
         layer: &Bytes,
@@ -257,7 +254,8 @@ impl<'v> LaterEdits<'v> {
         let latest =
             self.of_path(layer, path).find(|edit| !self.is_ignored_by(waiting, edit, path));
         latest.is_some_and(|it| {
-            it.not_before_ms <= ChangeSet::WHEN_APPROVED && !it.change.is_of_forecast()
+            let earlier = ChangeSet::WHEN_APPROVED + 1..=waiting.set.not_before_ms;
+            !earlier.contains(&it.not_before_ms) && !it.change.is_of_forecast()
         })
     }
 

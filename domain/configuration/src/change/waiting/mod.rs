@@ -17,6 +17,7 @@
 //! | `later_switch`, [`guardrail_stops`] | the conflicts with a later kill switch, and with a variant that a guardrail has stopped |
 //! | `overdue_steps` | scheduled steps of one value that are due together |
 //! | `scheduled_end`, `scheduled_file` | the end of a temporary change; a scheduled file, which can be such an end |
+//! | [`timeline`] | what the scheduled changes of a layer will do to one another's values |
 //! | [`review`] | comments, and reasons for declining a change |
 //! | [`problems`] | why a change cannot take effect |
 
@@ -34,6 +35,7 @@ pub mod review;
 pub(super) mod rule_intention;
 pub(super) mod scheduled_end;
 pub(super) mod scheduled_file;
+pub mod timeline;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -554,7 +556,7 @@ impl<'m, 's, 'v> Repetition<'m, 's, 'v> {
         Ok(result.map_err(|path| self.moved.later.conflict(key, &path, base))?)
     }
 
-    /// A path of a scheduled change that a person has changed, and then set to its old value again.
+    /// A path of a scheduled change that a person or a later step has set to its old value again.
     /// The values show no conflict, so an overdue change would follow that write within seconds.
     fn taken_back(&self, layer: &Layer, sides: [Option<&Content>; 3]) -> Option<Pointer> {
         self.waiting.set.scheduled_ms()?;
@@ -566,7 +568,7 @@ impl<'m, 's, 'v> Repetition<'m, 's, 'v> {
         diff(before, after).into_iter().map(|difference| difference.pointer).find(|path| {
             !switches.contains(path)
                 && before.and_then(|it| it.at(path)) == present.and_then(|it| it.at(path))
-                && self.moved.later.is_last_written_by_hand(self.waiting, &key, path)
+                && self.moved.later.is_last_written_out_of_turn(self.waiting, &key, path)
         })
     }
 }

@@ -15,7 +15,6 @@
 
 use std::collections::BTreeSet;
 
-use meridian_core::actor::Actor;
 use meridian_core::key::Space;
 use meridian_core::rejection::Rejection;
 use meridian_core::txn::{Op, Txn};
@@ -30,7 +29,7 @@ use crate::change::waiting::review::{
     REMARKS_MAX, Remark, Verdict, dated_stamps, standing_objections,
 };
 use crate::change::waiting::rule_intention::RuleIntention;
-use crate::change::waiting::{self, scheduled_end};
+use crate::change::waiting::{self, scheduled_end, scheduled_file};
 use crate::key::Key;
 use crate::reader::{DecodedRow, RowReader, Rows as _};
 use crate::rejection::ConfigRejection;
@@ -170,7 +169,8 @@ fn fate(
         return Ok(None);
     }
 
-    let planned = Touched::of_edits(reader, &later.set.edits).values;
+    let mut planned = Touched::of_edits(reader, &later.set.edits).values;
+    planned.extend(restored_by_files(reader, earlier, touched, later)?);
     let undoes = |value: &&TouchedValue| {
         touched.values.iter().any(|own| {
             value.contradicts(own) || own.after == NewValue::Unknown && own.contains(value)
@@ -205,7 +205,7 @@ fn fate(
         && earlier.set.edits.iter().all(is_of_values)
         && touched.values.iter().all(is_replaced)
     {
-        if Actor::parse(&earlier.author).person == Actor::parse(&later.author).person {
+        if later.has_author(&earlier.author) {
             return Ok(Some(Fate::Withdrawn));
         }
         if later.follows.contains(&earlier.set.id) {
@@ -231,6 +231,27 @@ fn fate(
         }
     }
     Ok(None)
+}
+
+/// The values that the files of `later` have for the paths of a step that they undo. They are no
+/// differences as long as that step waits.
+fn restored_by_files(
+    reader: &RowReader<'_>,
+    earlier: &WaitingChange,
+    touched: &Touched,
+    later: &WaitingChange,
+) -> Result<Vec<TouchedValue>, Rejection> {
+    let mut restored = vec![];
+    let layers: BTreeSet<_> = touched.values.iter().map(|it| &it.layer).collect();
+    for layer in layers {
+        let file = scheduled_file::of_layer(reader, later, layer)?;
+        if let Some(file) = file.filter(|it| it.will_undo(earlier)) {
+            let own = touched.values.iter().filter(|it| it.layer == *layer);
+            restored
+                .extend(own.map(|it| TouchedValue::of(layer, &it.path, file.content.at(&it.path))));
+        }
+    }
+    Ok(restored)
 }
 
 /// The rules that a change edits, if this value of it is a list of rules.

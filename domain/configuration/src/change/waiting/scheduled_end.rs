@@ -8,7 +8,6 @@
 //! is started by hand, so the start is the next edit of the value.
 
 use bytes::Bytes;
-use meridian_core::actor::Actor;
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
@@ -59,12 +58,11 @@ pub(crate) fn followed(
             restated.push(TouchedValue::of(layer, &path, wanted));
         }
     }
-    let undone = scheduled_file::undone_steps(&reader, &change.set, &change.author, &all)?;
+    let undone = scheduled_file::undone_steps(&reader, change, &all)?;
     let own = scheduled_file::values(&reader, change)?;
 
     let is_foreign_step = |other: &WaitingChange| {
-        other.set.scheduled_ms().is_some()
-            && Actor::parse(&other.author).person != Actor::parse(&change.author).person
+        other.set.scheduled_ms().is_some() && !change.has_author(&other.author)
     };
     all.retain(|other| {
         !restated.is_empty() || is_foreign_step(other) || undone.contains(&other.set.id)
@@ -92,12 +90,14 @@ pub(crate) fn followed(
 }
 
 /// Whether the write of a value at a revision is not the start of an end, because the planned start
-/// was withdrawn, or still waits to set another value.
+/// was withdrawn, or still waits to set another value. A [timeline](super::timeline) counts changes
+/// as applied that are still stored.
 pub(crate) fn has_other_start(
     reader: &RowReader<'_>,
     end: &WaitingChange,
     written: &TouchedValue,
     revision: Revision,
+    is_applied: &dyn Fn(&ChangeId) -> bool,
 ) -> Result<bool, Rejection> {
     let all = all_waiting(reader)?;
     let is_withdrawn = |id: &ChangeId| {
@@ -114,8 +114,10 @@ pub(crate) fn has_other_start(
             || start.set.scheduled_ms().is_some_and(|at_ms| at_ms < end.set.not_before_ms)
                 && start.bases.iter().any(|(key, base)| *key == layer && *base < revision)
     };
-    let own = Touched::of_edits(reader, &end.set.edits).values;
-    let planned = all.iter().filter(was_planned);
+    let own = waiting::scheduled_paths(&end.set);
+    let own: Vec<_> =
+        own.map(|(layer, path, value)| TouchedValue::of(layer, &path, value)).collect();
+    let planned = all.iter().filter(was_planned).filter(|start| !is_applied(&start.set.id));
     let mut values = planned.flat_map(|start| Touched::of_edits(reader, &start.set.edits).values);
     Ok(values.any(|it| it.contradicts(written) && own.iter().any(|own| own.contradicts(&it))))
 }
@@ -125,22 +127,23 @@ pub(crate) fn has_other_start(
 pub(crate) fn anticipate(
     found: &mut Impact,
     reader: &RowReader<'_>,
-    set: &ChangeSet,
+    change: &WaitingChange,
     now: &WriteStamp,
     values_max: usize,
 ) -> Result<(), Rejection> {
+    let set = &change.set;
     if set.not_before_ms <= now.at_ms {
         return Ok(());
     }
 
     let mut started = Draft::over(reader);
     for (layer, path, wanted) in waiting::scheduled_paths(set) {
-        let paths = match wanted {
-            Some(file) if path.steps().is_empty() => {
-                let paths = scheduled_file::future_paths(reader, set, layer, file)?;
-                paths.into_iter().map(|path| (file.at(&path), path)).collect()
-            }
-            _ => vec![(wanted, path)],
+        let paths = if path.steps().is_empty()
+            && let Some(file) = scheduled_file::of_layer(reader, change, layer)?
+        {
+            file.paths(reader)?.into_iter().map(|path| (file.content.at(&path), path)).collect()
+        } else {
+            vec![(wanted, path)]
         };
         for (wanted, path) in paths.into_iter().filter(|(_, path)| !path.steps().is_empty()) {
             let own = stored(reader, layer, &path)?;

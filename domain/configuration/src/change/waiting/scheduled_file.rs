@@ -5,9 +5,6 @@
 //! A file therefore also stands for the paths of the steps that it undoes. These are chosen at its
 //! proposal ([`undone_steps`]), and stored by name.
 
-use std::borrow::Cow;
-
-use meridian_core::actor::Actor;
 use meridian_core::rejection::Rejection;
 
 use super::later_edits::LaterEdits;
@@ -28,20 +25,84 @@ use crate::value::Value;
 /// A file with more differences than this is compared by whole lists, or as a whole layer.
 const COMPARED_MAX: usize = 1_000;
 
+/// The file with which a scheduled change replaces a layer.
+pub(crate) struct File<'c> {
+    change: &'c WaitingChange,
+    pub layer: &'c Layer,
+    pub content: &'c Value,
+    /// The values of the layer when the change was proposed.
+    before: Option<Value>,
+}
+
+impl File<'_> {
+    /// Whether it takes over all paths of another change. A file with differences of its own also
+    /// follows the steps of other authors, but only in the values that both change.
+    pub fn undoes(&self, step: &ChangeId, author: &str) -> bool {
+        self.change.follows.contains(step) && (self.is_only_end() || self.change.has_author(author))
+    }
+
+    /// The same for a change that still waits. An end that was proposed before its start cannot name it.
+    pub fn will_undo(&self, step: &WaitingChange) -> bool {
+        let is_earlier = step.set.not_before_ms < self.change.set.not_before_ms;
+        self.undoes(&step.set.id, &step.author)
+            || self.is_only_end() && self.change.follows.is_empty() && is_earlier
+    }
+
+    fn differences(&self) -> Vec<Pointer> {
+        diff(self.before.as_ref(), Some(self.content)).into_iter().map(|it| it.pointer).collect()
+    }
+
+    fn is_only_end(&self) -> bool {
+        self.before.as_ref() == Some(self.content)
+    }
+
+    /// Its own differences, and the paths of the steps that it undoes, whether they still wait or not.
+    pub fn paths(&self, reader: &RowReader<'_>) -> Result<Vec<Pointer>, Rejection> {
+        let reader = RowReader::of(reader.view());
+        let mut paths = self.differences();
+        paths.extend(MovedRows::of(&reader, self.change)?.later.paths_of_steps(self)?);
+        for step in all_waiting(&reader)?.iter().filter(|it| self.will_undo(it)) {
+            if let Some(file) = of_layer(&reader, step, self.layer)? {
+                paths.extend(file.differences());
+            } else {
+                let values = Touched::of_edits(&reader, &step.set.edits).values.into_iter();
+                paths.extend(values.filter(|it| it.layer == *self.layer).map(|it| it.path));
+            }
+        }
+
+        // A step with very many values is only known to touch the layer.
+        if paths.iter().any(|path| path.steps().is_empty()) {
+            return Ok(self.content.leaves().into_iter().map(|(path, _)| path).collect());
+        }
+        Ok(paths)
+    }
+}
+
+/// The file that a change has for a layer.
+pub(super) fn of_layer<'c>(
+    reader: &RowReader<'_>,
+    change: &'c WaitingChange,
+    layer: &'c Layer,
+) -> Result<Option<File<'c>>, Rejection> {
+    let Some((_, content)) = files(&change.set).find(|(of, _)| *of == layer) else {
+        return Ok(None);
+    };
+    let before = content_at_proposal(reader, change, &Key::Content(layer.clone()))?;
+    Ok(Some(File { change, layer, content, before }))
+}
+
 /// Which of the `earlier` changes the files of a change undo.
 ///
 /// A file replaces its author's earlier files. Steps for single values, such as a price rise, are
 /// no part of that plan, unless the file would have no effect at all without them.
 pub(super) fn undone_steps(
     reader: &RowReader<'_>,
-    set: &ChangeSet,
-    author: &str,
+    change: &WaitingChange,
     earlier: &[WaitingChange],
 ) -> Result<Vec<ChangeId>, Rejection> {
-    let is_own =
-        |other: &WaitingChange| Actor::parse(&other.author).person == Actor::parse(author).person;
+    let is_own = |other: &WaitingChange| change.has_author(&other.author);
     let mut undone = vec![];
-    for (layer, file) in files(set) {
+    for (layer, file) in files(&change.set) {
         let key = Key::Content(layer.clone()).encode();
         let is_file = |other: &WaitingChange| {
             let mut edits = other.set.edits.iter();
@@ -107,23 +168,24 @@ pub(super) fn restated_paths(
     sides: [Option<&Content>; 2],
     now_ms: u64,
 ) -> Result<Vec<Pointer>, Rejection> {
-    if files(&change.set).all(|(of, _)| of != layer) {
+    let has_file = files(&change.set).any(|(of, _)| of == layer);
+    let [before, Some(after)] = sides.map(|side| side.filter(|_| has_file)) else {
         return Ok(vec![]);
-    }
-    let has_difference =
-        !matches!(sides, [Some(before), Some(after)] if before.value == after.value);
+    };
+    let before = before.map(|it| it.value.clone());
+    let file = File { change, layer, content: &after.value, before };
     let is_only_end = matches!(sides, [Some(before), Some(after)] if before.value == after.value
         && (before.source == after.source || !change.follows.is_empty()));
 
     // If nobody else has edited the layer, the comments and the order of the file count, too.
     let root = Pointer::root();
-    if later.are_all_steps(change, layer, has_difference)
+    if later.are_all_steps(&file)
         || is_only_end && change.follows.is_empty() && later.may_be_undone(change, layer, &root)
     {
         return Ok(vec![root]);
     }
 
-    let paths = later.paths_of_steps(change, layer, has_difference)?;
+    let paths = later.paths_of_steps(&file)?;
     if !is_only_end || !paths.is_empty() {
         return Ok(paths);
     }
@@ -134,60 +196,8 @@ pub(super) fn restated_paths(
     Ok(if is_start_ahead { vec![] } else { vec![root] })
 }
 
-/// The paths of a layer that the waiting changes for an earlier time will edit. The caller decides
-/// which of them the file restores.
-pub(super) fn future_paths(
-    reader: &RowReader<'_>,
-    end: &ChangeSet,
-    layer: &Layer,
-    file: &Value,
-) -> Result<Vec<Pointer>, Rejection> {
-    let mut starts = all_waiting(reader)?;
-    starts.retain(|other| other.set.id != end.id && other.set.not_before_ms < end.not_before_ms);
-
-    let reader = RowReader::of(reader.view());
-    let values =
-        starts.iter().flat_map(|start| Touched::of_edits(&reader, &start.set.edits).values);
-    let paths: Vec<Pointer> = values.filter(|it| it.layer == *layer).map(|it| it.path).collect();
-
-    // A start with very many values is only known to touch the layer.
-    if paths.iter().any(|path| path.steps().is_empty()) {
-        return Ok(file.leaves().into_iter().map(|(path, _)| path).collect());
-    }
-    Ok(paths)
-}
-
-/// The edits of a change, with an edit for each path to which a file gives its earlier value again.
-/// An approval then covers these values, like those of any other scheduled path.
-pub(crate) fn as_paths<'c>(
-    reader: &RowReader<'_>,
-    change: &'c WaitingChange,
-) -> Result<Cow<'c, ChangeSet>, Rejection> {
-    let mut set = Cow::Borrowed(&change.set);
-    for (layer, file) in files(&change.set) {
-        let before = content_at_proposal(reader, change, &Key::Content(layer.clone()))?;
-        let mut paths = vec![Pointer::root()];
-        paths.extend(future_paths(reader, &change.set, layer, file)?);
-        paths.extend(MovedRows::of(reader, change)?.later.paths_of_steps(
-            change,
-            layer,
-            before.as_ref() != Some(file),
-        )?);
-        paths.retain(|path| before.as_ref().and_then(|it| it.at(path)) == file.at(path));
-
-        for pointer in paths {
-            let layer = layer.clone();
-            set.to_mut().edits.push(match file.at(&pointer).cloned() {
-                Some(value) => Edit::SetPath { layer, pointer, value },
-                None => Edit::UnsetPath { layer, pointer },
-            });
-        }
-    }
-    Ok(set)
-}
-
 /// The layers that a scheduled change replaces, with their values.
-fn files(set: &ChangeSet) -> impl Iterator<Item = (&Layer, &Value)> {
+pub(super) fn files(set: &ChangeSet) -> impl Iterator<Item = (&Layer, &Value)> {
     let whole = scheduled_paths(set).filter(|(_, path, _)| path.steps().is_empty());
     whole.filter_map(|(layer, _, value)| Some((layer, value?)))
 }

@@ -1,0 +1,100 @@
+//! What a scheduled change does to the values of other scheduled changes, and they to its values.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use meridian_access::request::Call;
+use meridian_core::rejection::Rejection;
+
+use super::hints::EXAMINED_MAX;
+use super::sensitive::Sensitive;
+use super::{Detail, Hint, HintKind, Selection, listed, values};
+use crate::change::permissions::program_tokens::to_list_changes;
+use crate::change::waiting::timeline::{Outcome, Overlap};
+use crate::key::Key;
+use crate::layer::Layer;
+use crate::name::ChangeId;
+use crate::reader::{RowReader, Rows as _};
+use crate::row::ChangedRow;
+use crate::value::Value;
+use crate::visibility::{Disclosure, Visibility};
+
+impl Selection<'_> {
+    /// One hint for each other change and outcome, in the layers that the caller may read.
+    pub(super) fn overlapping_schedules(
+        &self,
+        call: Call<'_>,
+        visibility: Visibility<'_>,
+        own: &ChangeId,
+    ) -> Result<Vec<Hint>, Rejection> {
+        let Some(overlaps) = self.impact.map(|impact| &impact.overlaps) else { return Ok(vec![]) };
+        if overlaps.found.is_empty() && !overlaps.is_partial
+            || !visibility.allows_all(&to_list_changes(call.view, call.principal.caller())?)
+        {
+            return Ok(vec![]);
+        }
+
+        let mut groups: BTreeMap<_, Vec<&Overlap>> = BTreeMap::new();
+        for it in &overlaps.found {
+            if visibility.row_disclosure(&Key::Content(it.layer.clone())) == Disclosure::Full {
+                groups.entry((it.outcome, &it.earlier, &it.later, &it.layer)).or_default().push(it);
+            }
+        }
+
+        let mut found = vec![];
+        let is_partial = overlaps.is_partial || groups.len() > EXAMINED_MAX;
+        for ((outcome, earlier, later, layer), group) in groups.into_iter().take(EXAMINED_MAX) {
+            let detail = detail(&RowReader::of(call.view), layer)?;
+            let each: Vec<String> = group.iter().map(|it| value(it, &detail)).collect();
+            let values = format!("{layer}: {}", listed(&each));
+            found.push(hint(outcome, [earlier, later], own, &values));
+        }
+        found.extend(is_partial.then(|| Hint {
+            kind: HintKind::PendingWork,
+            text: "further scheduled changes may set the same values".into(),
+            command: "meridian change list".into(),
+        }));
+        Ok(found)
+    }
+}
+
+fn hint(outcome: Outcome, [earlier, later]: [&ChangeId; 2], own: &ChangeId, values: &str) -> Hint {
+    let [first, second] = [earlier, later].map(|id| {
+        if id == own { "this change".to_owned() } else { format!("the waiting change {id}") }
+    });
+    let (text, command) = match outcome {
+        Outcome::Replaced => (format!("after {first}, {second} will change {values}"), None),
+        Outcome::Kept => {
+            (format!("the file of {second} will not undo what {first} sets in {values}"), None)
+        }
+        Outcome::Conflict => (
+            format!("after {first}, {second} will have a conflict and not change {values}"),
+            Some(format!("meridian change rebase {later}")),
+        ),
+    };
+    Hint { kind: HintKind::Scheduled, text, command: command.unwrap_or_default() }
+}
+
+/// A path with both values, if they may be shown.
+fn value(overlap: &Overlap, detail: &Detail) -> String {
+    let show = |side: &Option<Value>| match side {
+        Some(value) => detail.show(&overlap.path, value),
+        None => "no value".to_owned(),
+    };
+    let (path, [before, after]) =
+        (values::path(&overlap.path), overlap.values.each_ref().map(show));
+    match overlap.outcome {
+        _ if before.is_empty() || after.is_empty() => path,
+        Outcome::Kept => format!("{path} ({before} stays, the file has {after})"),
+        Outcome::Replaced | Outcome::Conflict => format!("{path} ({before} → {after})"),
+    }
+}
+
+/// The end of a sale changes no row yet, so its effect does not say what is sensitive in its layer.
+fn detail(reader: &RowReader<'_>, layer: &Layer) -> Result<Detail, Rejection> {
+    let key = Key::Content(layer.clone());
+    let state = reader.get(&key)?.map(|held| held.row.state.clone());
+    let row = ChangedRow { key: key.encode(), before: state.clone(), after: state };
+    let sensitive = Arc::new(Sensitive::without_effect(reader, &[row]));
+    Ok(Detail::Values.in_document(&layer.document, &sensitive))
+}

@@ -1,0 +1,239 @@
+//! What the scheduled changes of a layer will do to one another's values.
+//!
+//! The differences in a plan are those from the present layer, but a scheduled change meets the
+//! layer that earlier steps have left. So the steps are played in the order of their times:
+//!
+//! ```text
+//!   present     adult: 20, child: 10
+//!   raise       child: 11               a colleague's value
+//!   start       adult: 25               a file with `child: 10`: keeps the value of `raise`
+//!   end         adult: 20               replaces the value of `start`
+//! ```
+//!
+//! The result is only shown to people. It assumes that each step gets its approvals in time.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use meridian_core::rejection::Rejection;
+
+use super::reapply::SamePath;
+use super::scheduled_end::all_waiting;
+use super::{MovedRow, MovedRows, Repetition, scheduled_file};
+use crate::change::WaitingChange;
+use crate::change::description::diff::{Difference, by_element, diff};
+use crate::key::Key;
+use crate::layer::Layer;
+use crate::name::ChangeId;
+use crate::pointer::Pointer;
+use crate::reader::{Draft, RowReader, Rows as _};
+use crate::row::{ChangedRow, Row, RowState as _, WriteStamp};
+use crate::value::Value;
+
+/// The maximum number of layers of a change, and of steps of a layer, that are played.
+const LAYERS_MAX: usize = 5;
+const STEPS_MAX: usize = 20;
+/// A step with more values than this is not played.
+const VALUES_MAX: usize = 1_000;
+
+/// A value that one pending change sets, and for which a later one has another value.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Overlap {
+    pub earlier: ChangeId,
+    pub later: ChangeId,
+    pub layer: Layer,
+    pub path: Pointer,
+    /// The value after the earlier change, and the value in the later one.
+    pub values: [Option<Value>; 2],
+    pub outcome: Outcome,
+}
+
+/// What the later change does to the value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Outcome {
+    /// The later change will not be applied.
+    Conflict,
+    Replaced,
+    /// The later change is a file that does not [undo](scheduled_file) the earlier one.
+    Kept,
+}
+
+/// The overlaps of a scheduled change, and whether all steps of its layers were played.
+#[derive(Clone, Debug, Default)]
+pub struct Overlaps {
+    pub found: Vec<Overlap>,
+    pub is_partial: bool,
+}
+
+/// Finds the overlaps of a scheduled change with earlier and later ones. It need not be stored yet.
+pub(crate) fn overlaps(
+    reader: &RowReader<'_>,
+    change: &WaitingChange,
+) -> Result<Overlaps, Rejection> {
+    // The rules of flags are repeated one by one, and have their own hints.
+    let layers = change.bases.iter().filter_map(|(key, _)| match Key::decode(key)? {
+        Key::Content(layer) if layer.document.as_str() != meridian_flags::DOCUMENT => Some(layer),
+        _ => None,
+    });
+    let layers: Vec<Layer> = layers.collect();
+    let mut overlaps = Overlaps::default();
+    if layers.is_empty() || change.set.scheduled_ms().is_none() {
+        return Ok(overlaps);
+    }
+
+    let reader = RowReader::of(reader.view());
+    let mut all = all_waiting(&reader)?;
+    all.retain(|other| other.set.id != change.set.id);
+    all.push(change.clone());
+
+    let shared = layers.iter().map(|layer| (layer, steps_of(layer, &all)));
+    for (count, (layer, steps)) in shared.filter(|(_, steps)| steps.len() > 1).enumerate() {
+        if count == LAYERS_MAX {
+            overlaps.is_partial = true;
+            break;
+        }
+        let state = reader.get(&Key::Content(layer.clone()))?.map(|held| held.row.state.clone());
+        let mut timeline =
+            Timeline { layer, state, edits: vec![], writers: BTreeMap::new(), found: vec![] };
+        overlaps.is_partial |= steps.len() > STEPS_MAX;
+        for step in steps.into_iter().take(STEPS_MAX) {
+            overlaps.is_partial |= !timeline.play(&reader, step)?;
+        }
+
+        let is_own = |it: &Overlap| [&it.earlier, &it.later].contains(&&change.set.id);
+        overlaps.found.extend(timeline.found.into_iter().filter(is_own));
+    }
+    Ok(overlaps)
+}
+
+/// The scheduled changes of a layer in the order of their times, after the starts that people will
+/// apply by hand.
+fn steps_of<'w>(layer: &Layer, all: &'w [WaitingChange]) -> Vec<&'w WaitingChange> {
+    let key = Key::Content(layer.clone()).encode();
+    let mut steps: Vec<_> =
+        all.iter().filter(|it| it.bases.iter().any(|(row, _)| *row == key)).collect();
+    let followed: BTreeSet<&ChangeId> = steps.iter().flat_map(|it| &it.follows).collect();
+    steps.retain(|it| it.set.scheduled_ms().is_some() || followed.contains(&it.set.id));
+    steps.sort_by_key(|it| (it.set.not_before_ms, it.at_ms));
+    steps
+}
+
+/// A layer after some steps.
+struct Timeline<'t> {
+    layer: &'t Layer,
+    state: Option<Bytes>,
+    /// The steps that have changed the layer, oldest first.
+    edits: Vec<(&'t WaitingChange, ChangedRow)>,
+    /// The last step that has changed each path.
+    writers: BTreeMap<Pointer, &'t ChangeId>,
+    found: Vec<Overlap>,
+}
+
+impl<'t> Timeline<'t> {
+    /// Plays the next step. Returns false if it changes too many values to compare them.
+    fn play(&mut self, reader: &RowReader<'_>, step: &'t WaitingChange) -> Result<bool, Rejection> {
+        let (state, outcome) = match self.state_after(reader, step, SamePath::Conflicts) {
+            Ok(state) => (state, Outcome::Replaced),
+            // The plan of a step reports the conflict that it has already.
+            Err(_) if self.edits.is_empty() => return Ok(true),
+            Err(_) => match self.state_after(reader, step, SamePath::IsReplaced) {
+                Ok(state) => (state, Outcome::Conflict),
+                // It does not fit the configuration, and its own plan says why.
+                Err(_) => return Ok(true),
+            },
+        };
+        let [before, after] = [&self.state, &state].map(|it| it.as_deref().map(Value::decode));
+        let (before, after) = (before.transpose()?, after.transpose()?);
+        let changed: Vec<Difference> =
+            diff(before.as_ref(), after.as_ref()).into_iter().flat_map(by_element).collect();
+        if changed.len() > VALUES_MAX {
+            return Ok(false);
+        }
+
+        self.compare(step, &changed, after.as_ref(), outcome);
+        if outcome != Outcome::Conflict && state != self.state {
+            for Difference { pointer, .. } in changed {
+                self.writers.retain(|at, _| !pointer.is_prefix_of(at));
+                self.writers.insert(pointer, &step.set.id);
+            }
+            let key = Key::Content(self.layer.clone()).encode();
+            let before = std::mem::replace(&mut self.state, state.clone());
+            self.edits.push((step, ChangedRow { key, before, after: state }));
+        }
+        Ok(true)
+    }
+
+    /// Records the overlaps of a step with the earlier ones. `after` is the layer with its changes.
+    fn compare(
+        &mut self,
+        step: &WaitingChange,
+        changed: &[Difference],
+        after: Option<&Value>,
+        outcome: Outcome,
+    ) {
+        let overlap = |earlier: &ChangeId, path: &Pointer, values, outcome| Overlap {
+            earlier: earlier.clone(),
+            later: step.set.id.clone(),
+            layer: self.layer.clone(),
+            path: path.clone(),
+            values,
+            outcome,
+        };
+        let replaced = |earlier, it: &Difference| {
+            overlap(earlier, &it.pointer, [it.before.clone(), it.after.clone()], outcome)
+        };
+        let file = scheduled_file::files(&step.set).find(|(of, _)| *of == self.layer);
+
+        let mut found = vec![];
+        for (written, earlier) in &self.writers {
+            let is_met = |it: &&Difference| {
+                it.pointer.is_prefix_of(written) || written.is_prefix_of(&it.pointer)
+            };
+            found.extend(changed.iter().filter(is_met).map(|it| replaced(earlier, it)));
+
+            if let Some((_, file)) = file
+                && outcome != Outcome::Conflict
+                && let [stays, stated] = [after, Some(file)].map(|it| it?.at(written).cloned())
+                && stays != stated
+            {
+                found.push(overlap(earlier, written, [stays, stated], Outcome::Kept));
+            }
+        }
+
+        // A file without a start has a conflict with edits of any value.
+        if let Some((last, _)) = self.edits.last()
+            && outcome == Outcome::Conflict
+            && found.is_empty()
+        {
+            found.extend(changed.iter().map(|it| replaced(&last.set.id, it)));
+        }
+        found.dedup();
+        self.found.extend(found);
+    }
+
+    /// Repeats a step on the layer with the code that will apply it, as if the earlier steps were
+    /// in the history already.
+    fn state_after(
+        &self,
+        reader: &RowReader<'_>,
+        step: &WaitingChange,
+        same_path: SamePath,
+    ) -> Result<Option<Bytes>, Rejection> {
+        let key = Key::Content(self.layer.clone());
+        let now = WriteStamp { at_ms: step.set.not_before_ms.max(step.at_ms), ..step.stamp() };
+
+        let mut moved = MovedRows::of(reader, step)?;
+        for (earlier, edit) in &self.edits {
+            let base = reader.get(&key)?.map_or(0, |held| held.revision);
+            let was = Some(edit.before.clone());
+            moved.rows.entry(key.encode()).or_insert(MovedRow { base, was });
+            moved.later.add_expected(earlier, edit.clone());
+        }
+
+        let mut draft = Draft::over(reader);
+        draft.set(&key, self.state.clone().map(|state| Row::new(state, vec![now.clone()])));
+        let repetition = Repetition::of(reader, &moved, step, &now)?;
+        repetition.row(&mut draft, &key, &key.encode(), same_path, &now)?;
+        Ok(draft.get(&key)?.map(|held| held.row.state.clone()))
+    }
+}
