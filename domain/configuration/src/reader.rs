@@ -10,7 +10,7 @@
 //!
 //! Therefore a change only conflicts with changes of rows that it depends on; changes of unrelated documents do not
 //! conflict. Only if these comparisons would not fit into a request, the change depends on all documents of the tenant
-//! ([`RowReader::guards`]). A [`ReadSet`] checks on a later view whether the same rows are unchanged: then results that were computed
+//! ([`RowReader::preconditions`]). A [`ReadSet`] checks on a later view whether the same rows are unchanged: then results that were computed
 //! from them are still valid. [`Draft`] overlays a reader with the rows of a change, so that the future state can be
 //! read like the present one.
 
@@ -124,7 +124,7 @@ pub trait Rows {
     -> Result<Vec<(Key, Arc<DecodedRow>)>, Rejection>;
 
     /// The view, for reads that a change does not depend on.
-    fn unguarded(&self) -> &dyn View;
+    fn untracked(&self) -> &dyn View;
 
     /// The [level](meridian_core::level) of the cluster.
     fn level(&self) -> u32;
@@ -354,26 +354,26 @@ impl<'v> RowReader<'v> {
     ///
     /// If they are too many, one comparison for each kind of row notices all writes. It cannot notice that a row was removed. So for
     /// the [recorded](RECORDED) kinds the history must stay as it is, and existing secrets keep their own comparisons.
-    pub fn guards(&self) -> Result<Vec<Compare>, ConfigRejection> {
-        let mut guards = self.comparisons();
-        let key_bytes: usize = guards.iter().map(|guard| guard.range.start.len()).sum();
-        if guards.len() <= limits::CHANGE_GUARDS_MAX && key_bytes <= GUARD_KEY_BYTES_MAX {
-            return Ok(guards);
+    pub fn preconditions(&self) -> Result<Vec<Compare>, ConfigRejection> {
+        let mut compares = self.comparisons();
+        let key_bytes: usize = compares.iter().map(|compare| compare.range.start.len()).sum();
+        if compares.len() <= limits::CHANGE_GUARDS_MAX && key_bytes <= GUARD_KEY_BYTES_MAX {
+            return Ok(compares);
         }
-        guards.retain(|guard| {
-            let is = |kind: RowKind| guard.range.start.first() == Some(&(kind as u8));
-            let exists = guard.relation == Relation::Equal && guard.operand != Operand::Mod(0);
+        compares.retain(|compare| {
+            let is = |kind: RowKind| compare.range.start.first() == Some(&(kind as u8));
+            let exists = compare.relation == Relation::Equal && compare.operand != Operand::Mod(0);
             !RECORDED.into_iter().any(is) && (exists || !is(RowKind::Secret))
         });
-        if guards.len() > limits::CHANGE_GUARDS_MAX {
+        if compares.len() > limits::CHANGE_GUARDS_MAX {
             return Err(ConfigRejection::ChangeTooLarge {
                 what: ChangeLimit::Dependencies,
                 limit: limits::CHANGE_GUARDS_MAX,
             });
         }
         let kinds = RECORDED.into_iter().chain([RowKind::Secret, RowKind::History]);
-        guards.extend(kinds.map(|kind| self.not_written(kind.prefix())));
-        Ok(guards)
+        compares.extend(kinds.map(|kind| self.not_written(kind.prefix())));
+        Ok(compares)
     }
 
     /// Holds if no row with a prefix was written after this view.
@@ -407,7 +407,7 @@ impl Rows for RowReader<'_> {
         self.view.cluster().level()
     }
 
-    fn unguarded(&self) -> &dyn View {
+    fn untracked(&self) -> &dyn View {
         self.read.borrow_mut().incomplete = true;
         self.view
     }
@@ -589,8 +589,8 @@ impl Rows for Draft<'_, '_> {
         self.stored.level()
     }
 
-    fn unguarded(&self) -> &dyn View {
-        self.stored.unguarded()
+    fn untracked(&self) -> &dyn View {
+        self.stored.untracked()
     }
 
     fn spend(&self, bytes: usize) -> Result<(), Rejection> {

@@ -487,7 +487,7 @@ impl FollowForecast {
         };
         state.change = self.change.as_str().into();
         txn.success.push(ROWS.put(state_key(&self.name), state.encode()));
-        txn.compares.extend(reader.guards()?);
+        txn.compares.extend(reader.preconditions()?);
         txn.compares.push(ROWS.unchanged(state_key(&self.name), revision));
         txn.compares.push(ROWS.unchanged(grant_key(&self.name), since));
         Ok(txn)

@@ -243,7 +243,7 @@ fn not_frozen(
     if obstacle(&reader, stored, now_ms)? == Some(Obstacle::Frozen) {
         return Err(RolloutRejection::Frozen.into());
     }
-    Ok(reader.guards()?)
+    Ok(reader.preconditions()?)
 }
 
 fn existing(view: &dyn View, change: &ChangeId) -> Result<StoredRollout, Rejection> {
@@ -387,7 +387,7 @@ impl FeatureWrite for StartRollout {
         };
         stored.note(&caller, now_ms);
         let mut guards = commit.txn.compares;
-        guards.extend(reader.guards()?);
+        guards.extend(reader.preconditions()?);
         let mut ops = stored.store(&caller, now_ms);
         ops.extend(commit.exception);
         Ok(Txn::guarded(guards, ops))

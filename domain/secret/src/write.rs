@@ -473,7 +473,7 @@ impl FeatureWrite for SecretWrite {
             ops = rows::edit_ops(&self.name, &edit, sealed, now);
         }
         ops.extend(more);
-        guards.extend(reader.guards()?);
+        guards.extend(reader.preconditions()?);
         Ok(Txn::guarded(guards, ops))
     }
 
@@ -638,7 +638,7 @@ impl FeatureWrite for SetDetection {
         }
         let now = stamp(call)?;
         let op = rows::write_row(&key, self.mode.map(|mode| RowState::encode(&mode)), now);
-        Ok(Txn::guarded(reader.guards()?, vec![op]))
+        Ok(Txn::guarded(reader.preconditions()?, vec![op]))
     }
 
     fn is_heavy(&self) -> bool {

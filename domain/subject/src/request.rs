@@ -221,7 +221,7 @@ impl FeatureWrite for EraseSubject {
         ops.push(record::put(&erasure));
         let mut guards =
             vec![rows::subject_unchanged(self.id, revision), record::unchanged(erasure.number, 0)];
-        guards.extend(reader.guards()?);
+        guards.extend(reader.preconditions()?);
         guards.extend(removal.guards);
         Ok(Txn::guarded(guards, ops))
     }

@@ -156,7 +156,7 @@ pub fn withdraw(call: Call<'_>, change: &ChangeId) -> Result<Txn, Rejection> {
     check_no_rollout(&reader, change)?;
     read_waiting(&reader, change)?;
     let ops = withdrawals(view, std::slice::from_ref(change), &author(call)?, now_ms);
-    guarded_txn(&reader, ops, &[])
+    conditional_txn(&reader, ops, &[])
 }
 
 pub(super) fn withdrawals(
@@ -427,7 +427,7 @@ fn commit(
     if waiting.is_none() && by.now_ms < set.not_before_ms {
         return Err(not_yet(set, by.now_ms));
     }
-    let key_guards = secret::key_guards(reader.view(), set, waiting.is_some())?;
+    let key_preconditions = secret::key_preconditions(reader.view(), set, waiting.is_some())?;
 
     let now = stamp(by.author, by.now_ms, &set.id);
     let (draft, impact) = valid_draft(reader, set, waiting.map(|(_, it)| it), by.may_see, &now)?;
@@ -441,11 +441,11 @@ fn commit(
     let mut items = changed_rows(&draft)?;
     let mut ops =
         [row_ops(reader, &draft)?, layer_states::store(&draft, &mut items, &now)?].concat();
-    let (mut more_guards, more_ops) =
+    let (mut more_preconditions, more_ops) =
         PreparedWrite::rest(&set.prepared_parts().collect::<Vec<_>>());
     ops.extend(more_ops);
     if set.prepared().is_none() {
-        more_guards.extend(key_guards);
+        more_preconditions.extend(key_preconditions);
         ops.extend(secret::value_ops(reader, &draft, set)?);
     }
 
@@ -489,8 +489,8 @@ fn commit(
         ops.push(Op::put(Space::ACCESS, raw_keys::marker(), set.id.as_str().to_owned().into()));
     }
 
-    let mut txn = guarded_txn(reader, ops, &impact.raw.keys)?;
-    txn.compares.extend(more_guards);
+    let mut txn = conditional_txn(reader, ops, &impact.raw.keys)?;
+    txn.compares.extend(more_preconditions);
     segment::mark_used(&draft, by.now_ms, &mut txn)?;
     Ok(PlannedCommit { txn, effects: impact.effects, exception })
 }
@@ -659,7 +659,7 @@ fn propose(
     set.check_level(reader.view().cluster().level(), true)?;
     rollback::check_times(&set.edits, now_ms)?;
     let set = &revert::with_revisions(reader, set)?;
-    let key_guards = secret::key_guards(reader.view(), set, is_rebased)?;
+    let key_preconditions = secret::key_preconditions(reader.view(), set, is_rebased)?;
     let key = Key::Waiting(set.id.clone());
     let mut remarks = vec![];
     if let Ok((held, previous)) = read_waiting_row(reader, &set.id) {
@@ -690,9 +690,9 @@ fn propose(
     let intentions = rule_intention::of(&draft, set)?;
     let waiting = WaitingChange { remarks, intentions, ..as_waiting(reader, set, &now, &items)? };
     let row = Row::new(waiting.encode(), vec![now]);
-    let mut txn = guarded_txn(reader, vec![put(&key, &row)], &[])?;
+    let mut txn = conditional_txn(reader, vec![put(&key, &row)], &[])?;
     txn.success.extend(withdrawals(reader.view(), &earlier, caller, now_ms));
-    txn.compares.extend(key_guards);
+    txn.compares.extend(key_preconditions);
     segment::mark_used(&draft, now_ms, &mut txn)?;
     Ok(txn)
 }
@@ -775,7 +775,7 @@ fn approve(
     // They say when the change was proposed and approved by the others (`standing`).
     stamps.extend(review::dated_stamps(&held));
     let row = Row::new(waiting.encode(), stamps);
-    guarded_txn(reader, vec![put(&Key::Waiting(change.clone()), &row)], &[])
+    conditional_txn(reader, vec![put(&Key::Waiting(change.clone()), &row)], &[])
 }
 
 fn put(key: &Key, row: &Row) -> Op {
@@ -787,12 +787,12 @@ fn delete(key: &Key) -> Op {
 }
 
 /// Creates the transaction of a plan. It succeeds only if no row that was read has changed, and no raw key in `raw`.
-fn guarded_txn(
+fn conditional_txn(
     reader: &RowReader<'_>,
     ops: Vec<Op>,
     raw: &[(KeySelector, KeyBindingState)],
 ) -> Result<Txn, Rejection> {
-    let mut compares = reader.guards()?;
+    let mut compares = reader.preconditions()?;
     compares.extend(raw.iter().map(|(keys, _)| Compare {
         space: Space::RAW,
         range: keys.range(),

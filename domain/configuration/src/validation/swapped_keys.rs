@@ -46,8 +46,8 @@ pub fn check(
     let [first, second] = views.map(RowReader::of);
     let mut one = check_keys(&first, &second, &keys, bindings_move)?;
     let mut other = check_keys(&second, &first, &keys, bindings_move)?;
-    one.extend(first.guards()?);
-    other.extend(second.guards()?);
+    one.extend(first.preconditions()?);
+    other.extend(second.preconditions()?);
     Ok([one, other])
 }
 

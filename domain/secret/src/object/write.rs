@@ -462,7 +462,7 @@ impl FeatureWrite for ObjectWrite {
         self.check(&state)?;
         let key = ObjectRecord::key(&self.path, self.environment.as_ref());
         let stored = state.record();
-        let mut compares = reader.guards()?;
+        let mut compares = reader.preconditions()?;
         compares.push(
             Space::SECRET.unchanged(key.clone(), stored.map_or(0, |(_, revision)| *revision)),
         );

@@ -50,7 +50,7 @@ metric!(MISSING_RECORDS: IntGauge = register_int_gauge!(
     "Number of audit records in parts that this member has not fetched yet, or has lost."
 ));
 
-/// Reports audit records that are missing on this member, or cannot be sealed.
+/// Reports audit records that are missing on this member, or cannot be written into parts.
 pub fn check_audit_parts(pipeline: &Pipeline) {
     let (parts, references) = (pipeline.store.audit_parts(), references(&pipeline.store));
     let gaps = references.iter().flat_map(|reference| parts.gaps(reference));

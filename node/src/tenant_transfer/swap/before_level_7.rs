@@ -30,7 +30,7 @@ use super::{Swap, write_in};
 const ATTEMPTS_MAX: usize = 5;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
-/// Writes `intent` with the operations of the transactions, but without their guards.
+/// Writes `intent` with the operations of the transactions, but without their preconditions.
 pub(super) async fn write(
     swap: &Swap<'_>,
     mut ctx: RequestContext,

@@ -5,7 +5,7 @@
 //!   many               configuration | 200 keys | 200 keys | ..      each with the position
 //! ```
 //!
-//! The entry has a guarded transaction for each tenant, with all that belongs to the step: record,
+//! The entry has a conditional transaction for each tenant, with all that belongs to the step: record,
 //! exception, stops, secrets, sets of segment keys, origins and position. If a guard fails, the
 //! step is planned again.
 
@@ -174,9 +174,9 @@ impl Swap<'_> {
             [(); 2].map(|()| Side { txn: Txn::guarded(vec![], vec![]), staging: vec![] })
         };
 
-        let guards = swapped_keys::check([first, second], &validated)?;
-        for (side, guards) in sides.iter_mut().zip(guards) {
-            side.txn.compares.extend(guards);
+        let preconditions = swapped_keys::check([first, second], &validated)?;
+        for (side, preconditions) in sides.iter_mut().zip(preconditions) {
+            side.txn.compares.extend(preconditions);
         }
 
         for ((Side { txn, staging }, tenant), (own, other)) in

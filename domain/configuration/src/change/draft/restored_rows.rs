@@ -111,7 +111,7 @@ pub fn plan(
     ops.extend(layer_states::store(&draft, &mut items, stamp)?);
     let record = Record { reason: reason.into(), ..Record::of(&stamp.author, &passage, items) };
     ops.extend(record::ops(&draft, &record, &passage, stamp)?);
-    Ok(Txn::guarded(reader.guards()?, ops))
+    Ok(Txn::guarded(reader.preconditions()?, ops))
 }
 
 /// Adds a row of configuration with its reference rows. Returns whether it is valid.

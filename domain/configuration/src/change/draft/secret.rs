@@ -234,12 +234,12 @@ fn missing_value() -> ConfigRejection {
     ConfigRejection::Incomplete { what: "the sealed value of a secret" }
 }
 
-/// The guards under which the sealed values of a change can be stored, and its secrets can be deleted.
+/// The preconditions under which the sealed values of a change can be stored, and its secrets can be deleted.
 ///
 /// A value that was just sealed must have the present keys of the tenant; otherwise it is sealed again. A value that waited for
 /// approval can have an older key, which exists as long as a waiting change needs it ([`keys_in_use`]), unless the tenant
 /// destroyed all its keys.
-pub(crate) fn key_guards(
+pub(crate) fn key_preconditions(
     view: &dyn View,
     set: &ChangeSet,
     has_waited: bool,
@@ -248,10 +248,10 @@ pub(crate) fn key_guards(
         Edit::RemoveSecret { name, .. } => Some(rows::not_rotated(name)),
         _ => None,
     });
-    let mut guards: Vec<Compare> = removed.collect();
+    let mut preconditions: Vec<Compare> = removed.collect();
     let mut secrets = set.secrets().peekable();
     if secrets.peek().is_none() {
-        return Ok(guards);
+        return Ok(preconditions);
     }
     // Zero if there are no keys.
     let (created, changed) = rows::keys_revisions(view)?.unwrap_or_default();
@@ -267,8 +267,8 @@ pub(crate) fn key_guards(
             return Err(SecretRejection::OtherKeys.into());
         }
     }
-    guards.push(rows::keys_unchanged(changed));
-    Ok(guards)
+    preconditions.push(rows::keys_unchanged(changed));
+    Ok(preconditions)
 }
 
 /// The keys that encrypt values in waiting changes. They must not be destroyed.

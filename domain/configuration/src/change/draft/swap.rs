@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   rows that [move](crate::exchange)   written by apply, which compares the tenants
-//!   stops and secrets that arrive       \  a guarded transaction in the same log entry,
+//!   stops and secrets that arrive       \  a conditional transaction in the same log entry,
 //!   the record, the exception           /  at the same revision
 //!   large states of the record          staged in earlier entries; nothing refers to them yet
 //! ```
@@ -57,13 +57,13 @@ pub fn plan(
     let (one, other) =
         (plan_side(&first, &second, stamp, reason)?, plan_side(&second, &first, stamp, reason)?);
 
-    // Each plan has read both tenants, so the guards are only complete now.
-    let guarded = |reader: &RowReader<'_>, (ops, staging)| {
+    // Each plan has read both tenants, so the preconditions are only complete now.
+    let side = |reader: &RowReader<'_>, (ops, staging)| {
         // Only its record shows that a row was removed.
         reader.depend_on(RowKind::History.prefix());
-        Ok::<_, Rejection>(Side { txn: Txn::guarded(reader.guards()?, ops), staging })
+        Ok::<_, Rejection>(Side { txn: Txn::guarded(reader.preconditions()?, ops), staging })
     };
-    Ok([guarded(&first, one)?, guarded(&second, other)?])
+    Ok([side(&first, one)?, side(&second, other)?])
 }
 
 fn plan_side(
@@ -79,7 +79,7 @@ fn plan_side(
         return Ok(Default::default());
     }
 
-    // Below level 7 the record follows the swap without guards, so its states must exist already.
+    // Below level 7 the record follows the swap without preconditions, so its states must exist already.
     let is_small = items.iter().map(state_bytes).sum::<usize>() <= STATES_BYTES_MAX;
     let (mut ops, staging) = if is_small && own.level() >= level::ATOMIC_SWAPS {
         (layer_states::store(&draft, &mut items, stamp)?, vec![])
@@ -230,6 +230,6 @@ impl LeaderWrite for StageStates {
         for item in &self.items {
             ops.extend(layer_states::stage(&reader, &mut item.clone(), &self.stamp)?);
         }
-        Ok(Txn::guarded(reader.guards()?, ops))
+        Ok(Txn::guarded(reader.preconditions()?, ops))
     }
 }

@@ -230,7 +230,7 @@ pub(super) fn generated_id(
 
 /// Adds operations to a transaction, and makes it depend on what the guard has read.
 fn with_more(mut txn: Txn, reader: &RowReader<'_>, ops: Vec<Op>) -> Result<Txn, Rejection> {
-    txn.compares.extend(reader.guards()?);
+    txn.compares.extend(reader.preconditions()?);
     txn.success.extend(ops);
     Ok(Txn::guarded(txn.compares, txn.success))
 }

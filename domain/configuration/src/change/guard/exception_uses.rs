@@ -238,7 +238,7 @@ impl FeatureWrite for ReviewException {
             ops.push(Space::CONFIG.delete(key.encode()));
             ops.push(Space::CONFIG.put(reviewed.encode(), row.encode()));
         }
-        Ok(Txn::guarded(reader.guards()?, ops))
+        Ok(Txn::guarded(reader.preconditions()?, ops))
     }
 
     fn is_heavy(&self) -> bool {

@@ -31,7 +31,7 @@ pub(crate) fn undoes_last_edits(
             wanted.insert(bytes, (key, state));
         }
     }
-    let (view, mut is_undone) = (draft.unguarded(), true);
+    let (view, mut is_undone) = (draft.untracked(), true);
     for past in history::before(view, Revision::MAX, None)?.take(RECORDS_MAX) {
         for item in &past?.record.items {
             let Some((key, state)) = wanted.get(&item.key) else { continue };

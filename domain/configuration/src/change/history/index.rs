@@ -136,7 +136,7 @@ pub(crate) struct HistoryIndex<'v> {
 impl<'v> HistoryIndex<'v> {
     /// Reads all keys of the history if the view has no cache, or if this is the first use.
     pub(crate) fn of(rows: &'v impl Rows) -> Result<Self, Rejection> {
-        Self::of_view(rows.unguarded())
+        Self::of_view(rows.untracked())
     }
 
     pub(crate) fn of_view(view: &'v dyn View) -> Result<Self, Rejection> {

@@ -406,10 +406,10 @@ pub(crate) fn rewrite(
     let Some(Key::LayerState(_, last)) = rows.last().and_then(|row| Key::decode(&row.key)) else {
         return Ok(None);
     };
-    let mut guards: Vec<_> =
+    let mut preconditions: Vec<_> =
         rows.iter().map(|row| Space::CONFIG.unchanged(row.key.clone(), row.mod_revision)).collect();
-    guards.push(Space::CONFIG.unchanged(row_key(layer, next_number(last)), 0));
-    Ok(is_changed.then(|| Txn::guarded(guards, ops)))
+    preconditions.push(Space::CONFIG.unchanged(row_key(layer, next_number(last)), 0));
+    Ok(is_changed.then(|| Txn::guarded(preconditions, ops)))
 }
 
 /// A stub with the checksum of its [rewritten](rewrite) state, if that differs. The old one would confirm a guess of the removed value.

@@ -239,7 +239,7 @@ pub fn changed_after(
 
 /// The record of a change.
 pub fn find(rows: &impl Rows, change: &ChangeId) -> Result<HistoryEntry, Rejection> {
-    find_unloaded(rows, change)?.loaded(rows.unguarded())
+    find_unloaded(rows, change)?.loaded(rows.untracked())
 }
 
 /// As [`find`], for those who need no states of layers.
@@ -270,7 +270,7 @@ pub fn revision_of(rows: &impl Rows, view: &dyn View, when: &When) -> Result<Rev
     let revision = match when {
         When::Now => current,
         When::Revision(revision) => *revision,
-        When::Time(at_ms) => revision_at(rows.unguarded(), *at_ms)?,
+        When::Time(at_ms) => revision_at(rows.untracked(), *at_ms)?,
         When::Label(name) => {
             let found = rows.state::<LabelState>(&Key::Label(name.clone()))?;
             let found = found.ok_or_else(|| ConfigRejection::NotFound {
@@ -355,7 +355,7 @@ pub fn check_retained(rows: &impl Rows, revision: Revision) -> Result<(), Reject
 
     // A limit that was reverted can have removed records, too.
     let key = Key::Retention.encode();
-    if has_limit || !RowHistory::after(rows.unguarded(), 0)?.keys(&key).is_empty() {
+    if has_limit || !RowHistory::after(rows.untracked(), 0)?.keys(&key).is_empty() {
         return Err(ConfigRejection::HistoryExpired { begins }.into());
     }
     Ok(())
@@ -367,7 +367,7 @@ pub fn states_at(
     revision: Revision,
 ) -> Result<BTreeMap<Bytes, Option<Bytes>>, Rejection> {
     check_retained(rows, revision)?;
-    let changed = PastRows::at(rows.unguarded(), revision)?.changed_rows(&KeyRange::all())?;
+    let changed = PastRows::at(rows.untracked(), revision)?.changed_rows(&KeyRange::all())?;
     Ok(changed.into_iter().map(|(key, row)| (key, row.map(|row| row.state))).collect())
 }
 

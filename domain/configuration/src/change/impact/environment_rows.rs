@@ -59,7 +59,7 @@ pub(crate) fn keys(
     kind: RowKind,
     environment: &Environment,
 ) -> Result<BTreeSet<Key>, Rejection> {
-    let (reader, view) = (draft.stored(), draft.unguarded());
+    let (reader, view) = (draft.stored(), draft.untracked());
     reader.depend_on(kind.prefix());
     let is_own = |bytes: &[u8]| {
         RowKind::of(bytes) == Some(kind) && bytes.ends_with(environment.as_str().as_bytes())

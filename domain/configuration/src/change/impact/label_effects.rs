@@ -86,7 +86,7 @@ fn compare(
     environments: &BTreeSet<Option<Environment>>,
     request: &Request<'_>,
 ) -> Result<DocumentEffects, Rejection> {
-    let view = draft.unguarded();
+    let view = draft.untracked();
     let oldest = from.min(to.unwrap_or(from));
     let history = RowHistory::after(view, oldest)?;
     let old = PastState::pinned(view, from)?;

@@ -451,7 +451,7 @@ impl Impact {
     ) -> Result<Self, Rejection> {
         let edited = changed_rows(draft)?;
         let others = if self.is_partial {
-            sensitive::bound_heirs(draft.unguarded(), &edited)?
+            sensitive::bound_heirs(draft.untracked(), &edited)?
         } else {
             vec![]
         };

@@ -323,7 +323,7 @@ impl Side<'_> {
             new.filter(|edit| edit.name == *name).filter_map(|edit| edit.value.as_ref()).last();
         let sealed = match new.filter(|it| it.id == version.id) {
             Some(new) => Some(new.sealed.clone()),
-            None => sealed_value(self.rows.unguarded(), name, version.number)?,
+            None => sealed_value(self.rows.untracked(), name, version.number)?,
         };
         let bytes = sealed.map_or(0, |sealed| sealed.len());
         self.check.spend(2 + bytes / 256);

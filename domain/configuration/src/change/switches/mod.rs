@@ -412,7 +412,7 @@ pub(super) fn has_place(draft: &Draft<'_, '_>, switch: &Switch) -> Result<bool, 
 
 /// Whether the programs on one of the newest labels have the flag of a switch.
 pub fn is_on_label(draft: &Draft<'_, '_>, switch: &Switch) -> Result<bool, Rejection> {
-    let view = draft.unguarded();
+    let view = draft.untracked();
     let mut revisions = past_state::labels(view)?.into_keys().rev().take(LABELS_MAX);
     Ok(revisions.any(|revision| {
         PastState::with_present_secrets(view, revision)

@@ -41,7 +41,7 @@ pub fn reason(experiment: &str, metric: &str, variant: &str) -> String {
 }
 
 /// Whether a record is that of a guardrail's change. Users cannot write as the system.
-pub(crate) fn is_stop(record: &Record) -> bool {
+pub(crate) fn is_by_guardrail(record: &Record) -> bool {
     *record.author == *Principal::System.name() && record.reason.ends_with(REASON_END)
 }
 

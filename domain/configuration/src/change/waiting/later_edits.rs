@@ -66,13 +66,14 @@ impl<'v> LaterEdits<'v> {
         let mut found = Self { view: reader.view(), edits: BTreeMap::new(), begins: 0 };
         let Some(&oldest) = since.values().min() else { return Ok(found) };
 
-        let history = RowHistory::after(reader.unguarded(), oldest)?;
+        let history = RowHistory::after(reader.untracked(), oldest)?;
         for position in
             history.positions(since.keys()).into_iter().rev().take_while(|it| it.revision > oldest)
         {
             let Some(past) = history.entry(position)? else { continue };
             let (revision, not_before_ms) = (past.revision, past.record.not_before_ms);
-            let stop_reason = guardrail_stops::is_stop(&past.record).then_some(past.record.reason);
+            let stop_reason =
+                guardrail_stops::is_by_guardrail(&past.record).then_some(past.record.reason);
             for item in past.record.items {
                 if since.get(&item.key).is_some_and(|since| revision > *since) {
                     let (edits, author) = (

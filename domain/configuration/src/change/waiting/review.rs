@@ -136,7 +136,7 @@ impl FeatureWrite for AddRemark {
         // The stamps say when others have proposed and approved it (`standing`).
         let row = Row::new(waiting.encode(), dated_stamps(&held));
         let put = Op::put(Space::CONFIG, Key::Waiting(self.change.clone()).encode(), row.encode());
-        Ok(Txn::guarded(reader.guards()?, vec![put]))
+        Ok(Txn::guarded(reader.preconditions()?, vec![put]))
     }
 }
 

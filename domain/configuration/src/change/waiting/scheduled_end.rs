@@ -195,7 +195,7 @@ pub(crate) fn removes_future_values(
     Ok(missing.is_empty())
 }
 
-/// The waiting changes, without a guard. A damaged row must not hold up the others.
+/// The waiting changes, without a precondition on them. A damaged row must not hold up the others.
 pub(crate) fn all_waiting(reader: &RowReader<'_>) -> Result<Vec<WaitingChange>, Rejection> {
     let rows = reader.peek(&RowKind::Waiting.prefix(), false)?;
     Ok(rows.iter().filter_map(|(_, held)| held.state().ok()).collect())
