@@ -302,7 +302,7 @@ features! {
     /// The record of a member has its settings. Older members cannot read it.
     MEMBER_SETTINGS = 8, "the comparison of the members' settings: until then, each member applies its own quota";
 
-    /// The approval of a scheduled change covers single elements of lists, and the values of a file. Older members would not count it.
+    /// The approval of a scheduled change covers single elements of lists. Older members would not count it.
     APPROVED_ELEMENTS = 8, "approvals of scheduled changes that outlast an edit of another element of their list";
 }
 

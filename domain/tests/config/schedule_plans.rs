@@ -143,6 +143,42 @@ fn files_keep_their_approvals_when_they_uncover_or_keep_an_inherited_value() {
 }
 
 #[test]
+fn the_approval_of_a_file_does_not_cover_a_removal_that_had_no_effect() {
+    let mut fixture = ferry();
+    fixture.break_glass("ann", file([20, 10, 7])).unwrap();
+    fixture.schedule_approved("sam", 1, "tidy", file([21, 10, 0]));
+    fixture.break_glass("eve", vec![unset("shop/limits@defaults", "/bike")]).unwrap();
+    assert_eq!(fixture.apply_an_hour_later("tidy"), "APPROVAL_NEEDED");
+}
+
+#[test]
+fn the_end_of_a_sale_that_began_by_hand_ignores_a_pending_change_of_a_colleague() {
+    let mut fixture = ferry();
+    fixture.schedule_approved("sam", 2, "end", file(REGULAR));
+    fixture.schedule_by("eve", 1, "raise", vec![path(PROD, "/child", "11")]);
+    fixture.break_glass("sam", vec![path(PROD, "/adult", "25")]).unwrap();
+
+    fixture.tenant.now_ms += HOUR_MS;
+    assert_eq!(fixture.apply_an_hour_later("end"), "accepted");
+    fixture.approve_plan("bob", "raise");
+    assert_eq!(fixture.apply_an_hour_later("raise"), "accepted");
+    assert_eq!(fixture.fares(), [20, 11, 7]);
+}
+
+#[test]
+fn a_plan_says_when_the_other_steps_are_too_large_to_compare() {
+    let large = |value: u32| {
+        let members: Vec<String> = (0..3_000).map(|at| format!(r#""v{at}":{value}"#)).collect();
+        vec![content(PROD, &format!("{{{}}}", members.join(",")))]
+    };
+    let mut fixture = ferry();
+    fixture.schedule_by("sam", 1, "first", large(1));
+    fixture.schedule_by("sam", 2, "second", large(2));
+    let notes = fixture.notes("second");
+    assert!(notes.iter().any(|it| it.starts_with("further scheduled changes")), "{notes:?}");
+}
+
+#[test]
 fn a_plan_names_the_scheduled_values_that_it_replaces_keeps_or_conflicts_with() {
     let mut fixture = ferry();
     fixture.schedule_by("sam", 1, "raise", file([20, 11, 0]));
@@ -196,7 +232,7 @@ struct Step {
 
 fn steps() -> impl Strategy<Value = Vec<Step>> {
     let among = |fares: &'static [u32]| prop::sample::select(fares);
-    let fares = [among(&[20, 20, 25, 28]), among(&[10, 10, 11]), among(&[0, 0, 8])];
+    let fares = [among(&[20, 20, 25, 28]), among(&[10, 10, 11]), among(&[0, 0, 0, 0, 8])];
     let author = prop::sample::select(&["sam", "sam", "eve"][..]);
     let proposed_after = prop::sample::select(&[0, 0, 0, 1, 2][..]);
     let step =
@@ -242,8 +278,8 @@ proptest! {
 
             let (id, mut expected) = (format!("s{hour}"), fixture.fares());
             let promise = announced.remove(&hour).unwrap();
-            // An approval does not cover an inherited value that a later proposal has made visible.
-            if promise.fares.get("bike") == Some(&7) {
+            // An approval ends if a later proposal decides whether an inherited value is uncovered.
+            if steps[hour].fares[2] == 0 && steps[..hour].iter().any(|it| it.fares[2] != 0) {
                 fixture.tenant.now_ms += HOUR_MS;
                 fixture.approve_plan("bob", &id);
                 fixture.tenant.now_ms -= HOUR_MS;

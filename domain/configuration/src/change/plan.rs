@@ -35,6 +35,7 @@ use crate::change::permissions::reauthorization::{self, Mandate};
 use crate::change::set::ChangeSet;
 use crate::change::switches::{kill_switch, needless_stop};
 use crate::change::waiting::reapply::SamePath;
+use crate::change::waiting::timeline::Overlaps;
 use crate::change::waiting::{
     self, overdue_steps, review, rule_intention, scheduled_end, timeline,
 };
@@ -354,7 +355,9 @@ pub fn dry_run(call: Call<'_>, set: &ChangeSet) -> Result<DryRun, Rejection> {
             None => &as_waiting(&reader, set, &now, &items)?,
         };
         scheduled_end::anticipate(&mut impact, &reader, waiting, &now, AFFECTED_VALUES_MAX)?;
-        impact.overlaps = timeline::overlaps(&reader, waiting)?;
+        // The notes about other changes must not fail a plan.
+        let unknown = Overlaps { is_partial: true, ..Overlaps::default() };
+        impact.overlaps = timeline::overlaps(&reader, waiting).unwrap_or(unknown);
     }
     let restrictions = protection::restrictions(&draft, &impact, now_ms)?;
     let tally = match &stored {

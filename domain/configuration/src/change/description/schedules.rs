@@ -9,6 +9,7 @@ use meridian_core::rejection::Rejection;
 use super::hints::EXAMINED_MAX;
 use super::sensitive::Sensitive;
 use super::{Detail, Hint, HintKind, Selection, listed, values};
+use crate::change::impact::Impact;
 use crate::change::permissions::program_tokens::to_list_changes;
 use crate::change::waiting::timeline::{Outcome, Overlap};
 use crate::key::Key;
@@ -27,7 +28,7 @@ impl Selection<'_> {
         visibility: Visibility<'_>,
         own: &ChangeId,
     ) -> Result<Vec<Hint>, Rejection> {
-        let Some(overlaps) = self.impact.map(|impact| &impact.overlaps) else { return Ok(vec![]) };
+        let Some(Impact { overlaps, sensitive, .. }) = self.impact else { return Ok(vec![]) };
         if overlaps.found.is_empty() && !overlaps.is_partial
             || !visibility.allows_all(&to_list_changes(call.view, call.principal.caller())?)
         {
@@ -44,8 +45,10 @@ impl Selection<'_> {
         let mut found = vec![];
         let is_partial = overlaps.is_partial || groups.len() > EXAMINED_MAX;
         for ((outcome, earlier, later, layer), group) in groups.into_iter().take(EXAMINED_MAX) {
-            let detail = detail(&RowReader::of(call.view), layer)?;
-            let each: Vec<String> = group.iter().map(|it| value(it, &detail)).collect();
+            // The change itself can mark a value as sensitive.
+            let details = [&present_sensitive(&RowReader::of(call.view), layer)?, sensitive]
+                .map(|it| Detail::Values.in_document(&layer.document, it));
+            let each: Vec<String> = group.iter().map(|it| value(it, &details)).collect();
             let values = format!("{layer}: {}", listed(&each));
             found.push(hint(outcome, [earlier, later], own, &values));
         }
@@ -76,9 +79,12 @@ fn hint(outcome: Outcome, [earlier, later]: [&ChangeId; 2], own: &ChangeId, valu
 }
 
 /// A path with both values, if they may be shown.
-fn value(overlap: &Overlap, detail: &Detail) -> String {
+fn value(overlap: &Overlap, details: &[Detail; 2]) -> String {
     let show = |side: &Option<Value>| match side {
-        Some(value) => detail.show(&overlap.path, value),
+        Some(value) => match details.each_ref().map(|it| it.show(&overlap.path, value)) {
+            [shown, also] if shown == also => shown,
+            _ => String::new(),
+        },
         None => "no value".to_owned(),
     };
     let (path, [before, after]) =
@@ -91,10 +97,9 @@ fn value(overlap: &Overlap, detail: &Detail) -> String {
 }
 
 /// The end of a sale changes no row yet, so its effect does not say what is sensitive in its layer.
-fn detail(reader: &RowReader<'_>, layer: &Layer) -> Result<Detail, Rejection> {
+fn present_sensitive(reader: &RowReader<'_>, layer: &Layer) -> Result<Arc<Sensitive>, Rejection> {
     let key = Key::Content(layer.clone());
     let state = reader.get(&key)?.map(|held| held.row.state.clone());
     let row = ChangedRow { key: key.encode(), before: state.clone(), after: state };
-    let sensitive = Arc::new(Sensitive::without_effect(reader, &[row]));
-    Ok(Detail::Values.in_document(&layer.document, &sensitive))
+    Ok(Arc::new(Sensitive::without_effect(reader, &[row])))
 }

@@ -26,7 +26,7 @@ use crate::change::impact::{AFFECTED_VALUES_MAX, Effect, Impact, impact_within};
 use crate::change::permissions::reauthorization;
 use crate::change::set::{ChangeSet, Edit};
 use crate::change::waiting::reapply::SamePath;
-use crate::change::waiting::{self, scheduled_end};
+use crate::change::waiting::{self, scheduled_end, scheduled_file};
 use crate::change::{Approval, WaitingChange};
 use crate::format::json;
 use crate::layer::{Labels, Target};
@@ -42,13 +42,13 @@ use crate::visibility::{Disclosure, Visibility};
 /// The beginning of a SHA-256 hash of the differences in an environment.
 type Digest = [u8; 16];
 
-/// How a digest treats the lists and files of a scheduled change.
+/// How much of a changed list a digest covers.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Granularity {
+enum Lists {
     Whole,
-    /// It covers only the changed elements of a list, and a file states its values like single edits.
-    /// The end of a sale must outlast the correction of another price, but not a move of its own element.
-    ByValue,
+    /// Only the changed elements, if the change is scheduled. The end of a sale must outlast the
+    /// correction of another price, but not a move of its own element.
+    ByElement,
 }
 
 /// What an approver has seen. If that includes results of flags, a second record of the same approver
@@ -169,13 +169,14 @@ impl SeenEffect {
         let after = Resolver::new(draft);
         let has_results = draft.stored().view().cluster().level() >= level::FLAG_RESULTS;
         let has_elements = draft.stored().view().cluster().level() >= level::APPROVED_ELEMENTS;
-        let form = if has_elements { Granularity::ByValue } else { Granularity::Whole };
-        let set = &waiting.set;
+        let (set, with_paths) = (&waiting.set, scheduled_file::as_paths(draft.stored(), waiting)?);
+        let (stated, lists) =
+            if has_elements { (&*with_paths, Lists::ByElement) } else { (set, Lists::Whole) };
         let (mut complete, mut values) = (BTreeMap::new(), BTreeMap::new());
         for name in names {
             let is_permitted = may_approve(draft, impact, principal, &name)?;
             let of_values = is_permitted
-                .then(|| digest(impact, &impact.anticipated, set, &name, form, &|_| true));
+                .then(|| digest(impact, &impact.anticipated, stated, &name, lists, &|_| true));
             let results =
                 (is_permitted && has_results).then(|| approved_results(&after, impact, set, &name));
             complete.insert(name.clone(), of_values.map(|it| with_results(it, results.flatten())));
@@ -230,13 +231,14 @@ impl Tally {
         }
 
         // Approvals from before level 8 have whole lists and files, and those from before level 6 only the values.
-        let forms = [Granularity::ByValue, Granularity::Whole];
+        let with_paths = scheduled_file::as_paths(&RowReader::of(view), waiting)?;
+        let forms = [(&*with_paths, Lists::ByElement), (&waiting.set, Lists::Whole)];
 
         for (environment, _) in &restrictions.approvals {
             let scope = Scope::of(draft, impact, environment)?;
             let results = approved_results(&after, impact, &waiting.set, environment);
-            let of = |anticipated, form| {
-                digest(impact, anticipated, &waiting.set, environment, form, &|_| true)
+            let of = |anticipated, (stated, lists)| {
+                digest(impact, anticipated, stated, environment, lists, &|_| true)
             };
             let of_values = forms.map(|form| of(&impact.anticipated, form));
             let of_sale = forms.map(|form| of(&ahead.anticipated, form));
@@ -310,7 +312,7 @@ pub fn effect_hash(
             .then(|| flag_digest::of_effects(impact, environment, &is_shown));
         hash.update([environment.as_str().as_bytes(), b"\0"].concat());
         let of_values =
-            digest(impact, &impact.anticipated, set, environment, Granularity::Whole, &is_shown);
+            digest(impact, &impact.anticipated, set, environment, Lists::Whole, &is_shown);
         hash.update(with_results(of_values, results.flatten()));
     }
     hex(hash.finalize())
@@ -347,7 +349,7 @@ fn digest(
     anticipated: &[Effect],
     set: &ChangeSet,
     environment: &Environment,
-    form: Granularity,
+    lists: Lists,
     is_shown: &dyn Fn(&Effect) -> bool,
 ) -> Digest {
     let is_here = |place: &Option<Environment>| place.as_ref() == Some(environment);
@@ -355,13 +357,12 @@ fn digest(
     let effects = impact.effects.iter().chain(anticipated);
     for effect in effects.filter(|it| is_here(&it.target.environment) && is_shown(it)) {
         // The rules of a flag depend on one another.
-        let has_elements = form == Granularity::ByValue
+        let has_elements = lists == Lists::ByElement
             && set.scheduled_ms().is_some()
             && effect.document.as_str() != meridian_flags::DOCUMENT;
         let split = |whole| if has_elements { by_element(whole) } else { vec![whole] };
         for Difference { pointer, after, .. } in effect.differences().into_iter().flat_map(split) {
-            if effect.label.is_some()
-                || !is_scheduled_value(set, form, effect, &pointer, after.as_ref())
+            if effect.label.is_some() || !is_scheduled_value(set, effect, &pointer, after.as_ref())
             {
                 // The number of a new version of a secret is only final when it is stored.
                 let after = after.map(|after| without_versions(&json::write(&after)));
@@ -412,21 +413,14 @@ fn extent(variants: &[(Option<Region>, Labels)], targets: &[&Target]) -> String 
 /// no difference yet. What it only uncovers, refers to or merges can be changed by others after the approval.
 fn is_scheduled_value(
     set: &ChangeSet,
-    form: Granularity,
     effect: &Effect,
     at: &Pointer,
     after: Option<&Value>,
 ) -> bool {
-    let root = Pointer::root();
     let states_it = |edit: &Edit| {
         let (layer, pointer, value) = match edit {
             Edit::SetPath { layer, pointer, value } => (layer, pointer, Some(value)),
             Edit::UnsetPath { layer, pointer } => (layer, pointer, None),
-            Edit::SetContent { layer, content, .. }
-                if form == Granularity::ByValue && edit.flag_layer().is_none() =>
-            {
-                (layer, &root, Some(content))
-            }
             _ => return false,
         };
         let mut below = at.steps().iter().skip(pointer.steps().len());

@@ -12,8 +12,8 @@ use meridian_core::level;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::Revision;
 
-use crate::change::draft::set_path;
-use crate::change::impact::touched::{Touched, TouchedValue};
+use crate::change::draft::{set_layer, set_path};
+use crate::change::impact::touched::{NewValue, Touched, TouchedValue};
 use crate::change::impact::{Effect, Impact, impact_within};
 use crate::change::set::ChangeSet;
 use crate::change::waiting::named_list::Layered;
@@ -25,6 +25,7 @@ use crate::name::ChangeId;
 use crate::pointer::Pointer;
 use crate::reader::{Draft, RowReader, Rows as _};
 use crate::row::WriteStamp;
+use crate::source::Content;
 use crate::value::Value;
 
 /// The maximum number of changes that one follows. Edits of further ones are a conflict.
@@ -114,9 +115,16 @@ pub(crate) fn has_other_start(
             || start.set.scheduled_ms().is_some_and(|at_ms| at_ms < end.set.not_before_ms)
                 && start.bases.iter().any(|(key, base)| *key == layer && *base < revision)
     };
-    let own = waiting::scheduled_paths(&end.set);
-    let own: Vec<_> =
-        own.map(|(layer, path, value)| TouchedValue::of(layer, &path, value)).collect();
+    let own = waiting::scheduled_paths(&end.set).flat_map(|(layer, path, value)| {
+        match &written.after {
+            // A file only ends the values that the write has changed.
+            NewValue::Set(content) if written.path.steps().is_empty() && path == written.path => {
+                TouchedValue::between(layer, Some(content), value)
+            }
+            _ => vec![TouchedValue::of(layer, &path, value)],
+        }
+    });
+    let own: Vec<TouchedValue> = own.collect();
     let planned = all.iter().filter(was_planned).filter(|start| !is_applied(&start.set.id));
     let mut values = planned.flat_map(|start| Touched::of_edits(reader, &start.set.edits).values);
     Ok(values.any(|it| it.contradicts(written) && own.iter().any(|own| own.contradicts(&it))))
@@ -136,24 +144,24 @@ pub(crate) fn anticipate(
         return Ok(());
     }
 
+    // Only the difference matters, and not whether the value is valid. A path may have no place for
+    // a text before the start, such as one below a number. The guard demands its approvals at the
+    // time of the change.
+    let other = Value::text(&format!("the value until {}", set.id));
     let mut started = Draft::over(reader);
     for (layer, path, wanted) in waiting::scheduled_paths(set) {
-        let paths = if path.steps().is_empty()
-            && let Some(file) = scheduled_file::of_layer(reader, change, layer)?
-        {
-            file.paths(reader)?.into_iter().map(|path| (file.content.at(&path), path)).collect()
-        } else {
-            vec![(wanted, path)]
-        };
-        for (wanted, path) in paths.into_iter().filter(|(_, path)| !path.steps().is_empty()) {
-            let own = stored(reader, layer, &path)?;
-            if own.as_ref() == wanted || own.is_none() && inherits(reader, layer, &path, wanted) {
-                // Only the difference matters, and not whether the value is valid.
-                let other = Value::text(&format!("the value until {}", set.id));
-                // A path may have no place for a text before the start, such as one below a number.
-                // The guard demands its approvals at the time of the change.
-                set_path(&mut started, layer, &path, &other, now).ok();
+        let paths = unchanged_paths(reader, change, layer, &path, wanted)?;
+        if !path.steps().is_empty() {
+            for path in &paths {
+                set_path(&mut started, layer, path, &other, now).ok();
             }
+        } else if !paths.is_empty() {
+            // A file can have thousands of them, so its layer is written only once.
+            let mut value = stored(reader, layer, &path)?.unwrap_or_else(Value::empty);
+            for path in &paths {
+                value.set_at(path, other.clone());
+            }
+            set_layer(&mut started, layer, Some(Content { value, source: None }), now).ok();
         }
     }
 
@@ -165,10 +173,37 @@ pub(crate) fn anticipate(
     Ok(())
 }
 
-/// Whether a layer inherits a value. Approvals of flags have [their own rule](crate::change::guard::approvals).
-fn inherits(reader: &RowReader<'_>, layer: &Layer, at: &Pointer, value: Option<&Value>) -> bool {
-    layer.document.as_str() != meridian_flags::DOCUMENT
-        && Layered::now(&Draft::over(reader), layer, None).is_ok_and(|it| it.inherited(at) == value)
+/// The paths that a scheduled edit or file stands for, and that have its values already.
+fn unchanged_paths(
+    reader: &RowReader<'_>,
+    change: &WaitingChange,
+    layer: &Layer,
+    path: &Pointer,
+    wanted: Option<&Value>,
+) -> Result<Vec<Pointer>, Rejection> {
+    let held = reader.get(&Key::Content(layer.clone()))?;
+    let present = held.map(|held| held.content()).transpose()?;
+    let own = |at: &Pointer| present.as_deref().and_then(|it| it.at(at));
+
+    // Approvals of flags have their own rule for inherited values.
+    let lower = Layered::now(&Draft::over(reader), layer, None).ok();
+    let lower = lower.filter(|_| layer.document.as_str() != meridian_flags::DOCUMENT);
+    let has = |at: &Pointer, value: Option<&Value>| {
+        own(at) == value
+            || own(at).is_none() && lower.as_ref().is_some_and(|it| it.inherited(at) == value)
+    };
+
+    if !path.steps().is_empty() {
+        return Ok(has(path, wanted).then(|| path.clone()).into_iter().collect());
+    }
+    let Some(file) = scheduled_file::of_layer(reader, change, layer)? else { return Ok(vec![]) };
+    let mut paths = file.undone_paths(reader)?;
+    paths.retain(|at| has(at, file.content.at(at)));
+
+    // An earlier step has set these since the proposal, and their approval must outlast that.
+    paths.extend(file.differences().into_iter().filter(|at| own(at) == file.content.at(at)));
+    paths.retain(|at| !at.steps().is_empty());
+    Ok(paths)
 }
 
 /// Whether a change removes values that do not exist yet, and that waiting changes will set.

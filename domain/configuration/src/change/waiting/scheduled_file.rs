@@ -5,6 +5,8 @@
 //! A file therefore also stands for the paths of the steps that it undoes. These are chosen at its
 //! proposal ([`undone_steps`]), and stored by name.
 
+use std::borrow::Cow;
+
 use meridian_core::rejection::Rejection;
 
 use super::later_edits::LaterEdits;
@@ -41,27 +43,30 @@ impl File<'_> {
         self.change.follows.contains(step) && (self.is_only_end() || self.change.has_author(author))
     }
 
-    /// The same for a change that still waits. An end that was proposed before its start cannot name it.
+    /// The same for a change that still waits. An end that was proposed before its start cannot
+    /// name it, and stands for its author's earlier steps.
     pub fn will_undo(&self, step: &WaitingChange) -> bool {
-        let is_earlier = step.set.not_before_ms < self.change.set.not_before_ms;
+        let is_own_step = self.change.has_author(&step.author)
+            && step.set.scheduled_ms().is_some_and(|at_ms| at_ms < self.change.set.not_before_ms);
         self.undoes(&step.set.id, &step.author)
-            || self.is_only_end() && self.change.follows.is_empty() && is_earlier
+            || self.is_only_end() && self.change.follows.is_empty() && is_own_step
     }
 
-    fn differences(&self) -> Vec<Pointer> {
-        diff(self.before.as_ref(), Some(self.content)).into_iter().map(|it| it.pointer).collect()
+    /// The paths in which it differs from the layer of its proposal.
+    pub fn differences(&self) -> Vec<Pointer> {
+        let found = diff(self.before.as_ref(), Some(self.content)).into_iter();
+        found.flat_map(by_element).map(|it| it.pointer).collect()
     }
 
-    fn is_only_end(&self) -> bool {
-        self.before.as_ref() == Some(self.content)
-    }
-
-    /// Its own differences, and the paths of the steps that it undoes, whether they still wait or not.
-    pub fn paths(&self, reader: &RowReader<'_>) -> Result<Vec<Pointer>, Rejection> {
+    /// The paths of the steps that it undoes, whether they still wait or not.
+    pub fn undone_paths(&self, reader: &RowReader<'_>) -> Result<Vec<Pointer>, Rejection> {
         let reader = RowReader::of(reader.view());
-        let mut paths = self.differences();
-        paths.extend(MovedRows::of(&reader, self.change)?.later.paths_of_steps(self)?);
-        for step in all_waiting(&reader)?.iter().filter(|it| self.will_undo(it)) {
+        let mut paths = MovedRows::of(&reader, self.change)?.later.paths_of_steps(self)?;
+
+        let key = Key::Content(self.layer.clone()).encode();
+        let mut steps = all_waiting(&reader)?;
+        steps.retain(|it| self.will_undo(it) && it.bases.iter().any(|(row, _)| *row == key));
+        for step in &steps {
             if let Some(file) = of_layer(&reader, step, self.layer)? {
                 paths.extend(file.differences());
             } else {
@@ -75,6 +80,10 @@ impl File<'_> {
             return Ok(self.content.leaves().into_iter().map(|(path, _)| path).collect());
         }
         Ok(paths)
+    }
+
+    fn is_only_end(&self) -> bool {
+        self.before.as_ref() == Some(self.content)
     }
 }
 
@@ -194,6 +203,30 @@ pub(super) fn restated_paths(
     let is_start_ahead = now_ms < change.set.not_before_ms
         && all_waiting(reader)?.iter().any(|other| change.follows.contains(&other.set.id));
     Ok(if is_start_ahead { vec![] } else { vec![root] })
+}
+
+/// The edits of a change, with an edit for each path to which a file gives its earlier value again.
+/// An approval then covers these values, like those of any other scheduled path.
+pub(crate) fn as_paths<'c>(
+    reader: &RowReader<'_>,
+    change: &'c WaitingChange,
+) -> Result<Cow<'c, ChangeSet>, Rejection> {
+    let mut set = Cow::Borrowed(&change.set);
+    for (layer, _) in files(&change.set) {
+        let Some(file) = of_layer(reader, change, layer)? else { continue };
+        let mut paths = vec![Pointer::root()];
+        paths.extend(file.undone_paths(reader)?);
+        paths.retain(|at| file.before.as_ref().and_then(|it| it.at(at)) == file.content.at(at));
+
+        for pointer in paths {
+            let layer = layer.clone();
+            set.to_mut().edits.push(match file.content.at(&pointer).cloned() {
+                Some(value) => Edit::SetPath { layer, pointer, value },
+                None => Edit::UnsetPath { layer, pointer },
+            });
+        }
+    }
+    Ok(set)
 }
 
 /// The layers that a scheduled change replaces, with their values.

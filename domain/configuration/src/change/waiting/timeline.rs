@@ -18,6 +18,7 @@ use bytes::Bytes;
 use meridian_core::rejection::Rejection;
 
 use super::reapply::SamePath;
+use super::review::standing_objections;
 use super::scheduled_end::all_waiting;
 use super::{MovedRow, MovedRows, Repetition, scheduled_file};
 use crate::change::WaitingChange;
@@ -33,8 +34,9 @@ use crate::value::Value;
 /// The maximum number of layers of a change, and of steps of a layer, that are played.
 const LAYERS_MAX: usize = 5;
 const STEPS_MAX: usize = 20;
-/// A step with more values than this is not played.
-const VALUES_MAX: usize = 1_000;
+/// The bytes that the steps of a layer may decode. For each of its values, a step can decode the
+/// layer before and after each earlier step.
+const DECODED_BYTES_MAX: usize = 32 << 20;
 
 /// A value that one pending change sets, and for which a later one has another value.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -92,12 +94,18 @@ pub(crate) fn overlaps(
             overlaps.is_partial = true;
             break;
         }
-        let state = reader.get(&Key::Content(layer.clone()))?.map(|held| held.row.state.clone());
-        let mut timeline =
-            Timeline { layer, state, edits: vec![], writers: BTreeMap::new(), found: vec![] };
+        let mut timeline = Timeline::new(&reader, layer)?;
         overlaps.is_partial |= steps.len() > STEPS_MAX;
         for step in steps.into_iter().take(STEPS_MAX) {
-            overlaps.is_partial |= !timeline.play(&reader, step)?;
+            // Somebody must act before a declined or overruled change can take effect.
+            if !standing_objections(reader.view(), step)?.is_empty() {
+                continue;
+            }
+            if !timeline.reserve(&reader, step)? {
+                overlaps.is_partial = true;
+                break;
+            }
+            timeline.play(&reader, step)?;
         }
 
         let is_own = |it: &Overlap| [&it.earlier, &it.later].contains(&&change.set.id);
@@ -126,29 +134,49 @@ struct Timeline<'t> {
     edits: Vec<(&'t WaitingChange, ChangedRow)>,
     /// The last step that has changed each path.
     writers: BTreeMap<Pointer, &'t ChangeId>,
+    decoded_bytes: usize,
     found: Vec<Overlap>,
 }
 
 impl<'t> Timeline<'t> {
-    /// Plays the next step. Returns false if it changes too many values to compare them.
-    fn play(&mut self, reader: &RowReader<'_>, step: &'t WaitingChange) -> Result<bool, Rejection> {
-        let (state, outcome) = match self.state_after(reader, step, SamePath::Conflicts) {
+    fn new(reader: &RowReader<'_>, layer: &'t Layer) -> Result<Self, Rejection> {
+        let state = reader.get(&Key::Content(layer.clone()))?.map(|held| held.row.state.clone());
+        let (edits, writers, found) = Default::default();
+        Ok(Self { layer, state, edits, writers, decoded_bytes: 0, found })
+    }
+
+    /// Counts the work of the next step. Returns false if it is too much.
+    fn reserve(&mut self, reader: &RowReader<'_>, step: &WaitingChange) -> Result<bool, Rejection> {
+        let file = scheduled_file::of_layer(reader, step, self.layer)?;
+        let own = file.map_or(step.set.edits.len(), |it| it.differences().len());
+        let states = self.edits.iter().flat_map(|(_, it)| it.before.iter().chain(&it.after));
+        let bytes: usize = states.chain(&self.state).map(Bytes::len).sum();
+
+        let work = bytes.saturating_mul(own + self.writers.len());
+        self.decoded_bytes = self.decoded_bytes.saturating_add(work);
+        Ok(self.decoded_bytes <= DECODED_BYTES_MAX)
+    }
+
+    /// Plays the next step.
+    fn play(&mut self, reader: &RowReader<'_>, step: &'t WaitingChange) -> Result<(), Rejection> {
+        let due_ms = step.set.not_before_ms.max(step.at_ms);
+        let at_its_time = |same_path| self.state_after(reader, step, same_path, due_ms);
+        let (state, outcome) = match at_its_time(SamePath::Conflicts) {
             Ok(state) => (state, Outcome::Replaced),
-            // The plan of a step reports the conflict that it has already.
-            Err(_) if self.edits.is_empty() => return Ok(true),
-            Err(_) => match self.state_after(reader, step, SamePath::IsReplaced) {
-                Ok(state) => (state, Outcome::Conflict),
-                // It does not fit the configuration, and its own plan says why.
-                Err(_) => return Ok(true),
-            },
+            Err(_) => {
+                // The plan of a step reports a problem that it has without the earlier ones.
+                let alone = Self::new(reader, self.layer)?;
+                let fits = alone.state_after(reader, step, SamePath::Conflicts, step.at_ms);
+                match fits.and_then(|_| at_its_time(SamePath::IsReplaced)) {
+                    Ok(state) => (state, Outcome::Conflict),
+                    Err(_) => return Ok(()),
+                }
+            }
         };
         let [before, after] = [&self.state, &state].map(|it| it.as_deref().map(Value::decode));
         let (before, after) = (before.transpose()?, after.transpose()?);
         let changed: Vec<Difference> =
             diff(before.as_ref(), after.as_ref()).into_iter().flat_map(by_element).collect();
-        if changed.len() > VALUES_MAX {
-            return Ok(false);
-        }
 
         self.compare(step, &changed, after.as_ref(), outcome);
         if outcome != Outcome::Conflict && state != self.state {
@@ -160,7 +188,7 @@ impl<'t> Timeline<'t> {
             let before = std::mem::replace(&mut self.state, state.clone());
             self.edits.push((step, ChangedRow { key, before, after: state }));
         }
-        Ok(true)
+        Ok(())
     }
 
     /// Records the overlaps of a step with the earlier ones. `after` is the layer with its changes.
@@ -218,9 +246,10 @@ impl<'t> Timeline<'t> {
         reader: &RowReader<'_>,
         step: &WaitingChange,
         same_path: SamePath,
+        at_ms: u64,
     ) -> Result<Option<Bytes>, Rejection> {
         let key = Key::Content(self.layer.clone());
-        let now = WriteStamp { at_ms: step.set.not_before_ms.max(step.at_ms), ..step.stamp() };
+        let now = WriteStamp { at_ms, ..step.stamp() };
 
         let mut moved = MovedRows::of(reader, step)?;
         for (earlier, edit) in &self.edits {
