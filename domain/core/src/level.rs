@@ -304,6 +304,9 @@ features! {
 
     /// The approval of a scheduled change covers single elements of lists. Older members would not count it.
     APPROVED_ELEMENTS = 8, "approvals of scheduled changes that outlast an edit of another element of their list";
+
+    /// A scheduled revert of a change that still waits. Older members could neither plan nor apply it.
+    PLANNED_REVERTS = 8, "scheduled reverts of changes that are not applied yet";
 }
 
 /// The highest level that this program supports.

@@ -7,6 +7,7 @@ use meridian_configuration::change::plan::read_waiting;
 use meridian_configuration::change::set::ChangeSet;
 use meridian_configuration::change::waiting::problems::{self, Blocker};
 use meridian_configuration::change::waiting::review::blocking_objection;
+use meridian_configuration::change::waiting::scheduled_file;
 use meridian_configuration::change::{ChangeOperation, ConfigIntent, WaitingChange};
 use meridian_configuration::key::{Key, RowKind};
 use meridian_configuration::name::ChangeId;
@@ -75,7 +76,9 @@ fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rejection> {
     let mut found = vec![];
     for (position, waiting) in all.iter().enumerate() {
         let id = &waiting.set.id;
-        let touched = Touched::of_waiting(&reader, waiting);
+        let is_near = matches!(scope, Scope::Near(_)) && position < PLANNED_MAX;
+        let exact = is_near.then(|| scheduled_file::touched(&reader, waiting).ok()).flatten();
+        let touched = exact.unwrap_or_else(|| Touched::of_waiting(&reader, waiting));
         let trouble = match &halts {
             Some(halts) => trouble(call, waiting, &touched, halts, position < PLANNED_MAX)?,
             None => None,

@@ -28,6 +28,7 @@ mod limits;
 mod oracle;
 mod outcomes;
 mod pending;
+mod planned_reverts;
 mod raw;
 mod reserve;
 mod rollbacks;

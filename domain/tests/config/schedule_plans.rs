@@ -16,7 +16,7 @@ type Fares = [u32; 3];
 
 const REGULAR: Fares = [20, 10, 0];
 
-fn file(fares: Fares) -> Vec<Edit> {
+pub(super) fn file(fares: Fares) -> Vec<Edit> {
     let own = NAMES.iter().zip(fares).filter(|(_, fare)| *fare != 0);
     let own: Vec<String> = own.map(|(name, fare)| format!(r#""{name}":{fare}"#)).collect();
     vec![content(
@@ -29,7 +29,7 @@ fn file(fares: Fares) -> Vec<Edit> {
 }
 
 /// Regular fares that need one approval.
-fn ferry() -> ConfigFixture {
+pub(super) fn ferry() -> ConfigFixture {
     let mut fixture = ConfigFixture::with_newest_level();
     fixture.commit("ann", vec![path("shop/limits@defaults", "/bike", "7")]).unwrap();
     fixture.commit("ann", file(REGULAR)).unwrap();
@@ -46,18 +46,24 @@ struct Promise {
 }
 
 impl ConfigFixture {
-    fn fares(&self) -> Fares {
+    pub(super) fn fares(&self) -> Fares {
         let limits = self.get("shop/limits", "prod").unwrap();
         let limits: serde_json::Value = serde_json::from_str(&limits).unwrap();
         NAMES.map(|name| u32::try_from(limits[name].as_u64().unwrap()).unwrap())
     }
 
-    fn schedule_approved(&mut self, author: &str, hour: u64, id: &str, edits: Vec<Edit>) {
+    pub(super) fn schedule_approved(
+        &mut self,
+        author: &str,
+        hour: u64,
+        id: &str,
+        edits: Vec<Edit>,
+    ) {
         self.schedule_by(author, hour, id, edits);
         self.approve_plan("bob", id);
     }
 
-    fn notes(&self, id: &str) -> Vec<String> {
+    pub(super) fn notes(&self, id: &str) -> Vec<String> {
         self.plan(&change_id(id)).description.hints.into_iter().map(|hint| hint.text).collect()
     }
 
@@ -68,7 +74,7 @@ impl ConfigFixture {
         let mut fares = BTreeMap::new();
         for name in NAMES {
             let stated = statements.iter().find(|it| it.fact.part == format!("/{name}"));
-            let own = notes.iter().filter(|note| note.contains("this change will change"));
+            let own = notes.iter().filter(|note| note.contains(", this change will change"));
             let noted = own.filter_map(|note| note.split_once(&format!("/{name} (")));
             let mut noted = noted.filter_map(|(_, rest)| rest.split_once(')')?.0.split_once("→ "));
             let fare = noted.next().map(|it| it.1).or(stated.map(|it| it.fact.after.as_str()));
@@ -185,8 +191,10 @@ fn a_plan_names_the_scheduled_values_that_it_replaces_keeps_or_conflicts_with() 
     fixture.schedule_by("eve", 2, "bikes", vec![path(PROD, "/bike", "8")]);
     fixture.schedule_by("sam", 4, "start", file([25, 10, 0]));
     let layer = "shop/limits at environment/prod";
+    let mut notes = fixture.notes("start");
+    notes.sort();
     assert_eq!(
-        fixture.notes("start"),
+        notes,
         [
             format!(
                 "after the waiting change raise, this change will change {layer}: /child (11 → 10)"
@@ -206,6 +214,37 @@ fn a_plan_names_the_scheduled_values_that_it_replaces_keeps_or_conflicts_with() 
              {layer}: /adult (22 → 25)"
         )]
     );
+}
+
+#[test]
+fn the_plans_say_when_an_end_is_due_before_its_start() {
+    for edits in
+        [|fare| file([fare, 10, 0]), |fare: u32| vec![path(PROD, "/adult", &fare.to_string())]]
+    {
+        let mut fixture = ferry();
+        fixture.schedule_by("sam", 1, "start", edits(6));
+        fixture.schedule_by("sam", 2, "end", edits(20));
+        fixture.schedule_by("sam", 3, "start", edits(6));
+        for id in ["start", "end"] {
+            let notes = fixture.notes(id).join("\n");
+            assert!(notes.contains("will change nothing, because it is due before"), "{notes}");
+        }
+    }
+}
+
+#[test]
+fn an_edit_during_a_sale_is_told_of_the_file_of_its_end_only_for_the_same_value() {
+    let mut fixture = ferry();
+    fixture.schedule_approved("sam", 1, "start", file([6, 10, 0]));
+    fixture.schedule_approved("sam", 2, "end", file(REGULAR));
+    assert_eq!(fixture.apply_an_hour_later("start"), "accepted");
+    fixture.break_glass("eve", vec![path(PROD, "/child", "11")]).unwrap();
+
+    for (at, count) in [("/child", 0), ("/adult", 1)] {
+        let set = ChangeSet::new(change_id("edit"), vec![path(PROD, at, "12")]);
+        fixture.operation("eve", ChangeOperation::Propose(set)).unwrap();
+        assert_eq!(fixture.work_near(&change_id("edit")).len(), count, "{at}");
+    }
 }
 
 #[test]

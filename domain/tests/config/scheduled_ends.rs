@@ -619,5 +619,5 @@ fn the_plan_of_an_end_says_what_it_will_do() {
     let mut fixture = ConfigFixture::with_newest_level();
     fixture.schedule_in(2, "end", vec![path(PROD, "/max", "100")]);
     let sentences = fixture.plan(&change_id("end")).description.sentences(1);
-    assert!(sentences[0].starts_with("restores the present values"), "{sentences:?}");
+    assert!(sentences[0].starts_with("changes nothing now"), "{sentences:?}");
 }

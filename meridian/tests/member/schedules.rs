@@ -67,6 +67,46 @@ async fn neither_does_a_sale_that_is_a_rule_of_a_flag() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_editor_ends_a_sale_with_a_revert_that_is_approved_in_advance() {
+    let secured = SecuredMember::start().await;
+    let editor = &*join(&secured, "ed", &["meridian:editor/shop"]).await;
+    let stranger = &*join(&secured, "st", &["meridian:editor/blog"]).await;
+    let approver = &*join(&secured, "ap", &["meridian:approver/shop"]).await;
+    let lines = [
+        "env create prod",
+        "app create shop",
+        "config set shop/prices /rate 100",
+        "env change prod --approvals 1",
+    ];
+    run_all(&secured, &lines).await;
+
+    let start =
+        "config set shop/prices /rate 80 --env prod --apply-when-approved --propose=sale-start";
+    let end = |time| format!("change revert sale-start --not-before {time} --propose=sale-end");
+    let steps = [
+        (editor, start, "ok"),
+        (stranger, &*end("1h"), "denied"),
+        (editor, &*end("1h"), "ok /rate (80 → no value)"),
+        (approver, "change plan sale-end", "ok needs 1 approval"),
+        (editor, "change withdraw sale-start", "ok its scheduled revert sale-end is withdrawn"),
+        (editor, start, "ok"),
+        (editor, &*end("15s"), "ok"),
+        (approver, "change approve sale-end", "ok"),
+        (approver, "change approve sale-start", "ok"),
+    ];
+    expect(&secured, &steps).await;
+
+    wait_for_the_end(&secured).await;
+    let root = &*secured.root;
+    let steps = [
+        (root, "config history", "ok sale-start"),
+        (root, "config get shop/prices --env prod", "ok rate: 100"),
+    ];
+    expect(&secured, &steps).await;
+    secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn ends_that_restore_the_present_state_can_be_scheduled() {
     let secured = SecuredMember::start().await;
     let lines = [
@@ -88,7 +128,7 @@ async fn ends_that_restore_the_present_state_can_be_scheduled() {
     let steps = [
         (root, "change plan price-end", needs),
         (root, "change plan share-end", needs),
-        (root, "change plan price-end", "ok restores the present values"),
+        (root, "change plan price-end", "ok changes nothing now"),
     ];
     expect(&secured, &steps).await;
     secured.member.stop().await;

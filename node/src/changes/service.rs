@@ -12,7 +12,7 @@ use meridian_delivery::service::audience::ask;
 use meridian_delivery::service::instances::running::add_running_revisions;
 use meridian_documents::changes::{Changes, Purpose, ReceivedChange, stored_hash};
 use meridian_documents::context::for_change;
-use meridian_domain::change::description::of_abandoned;
+use meridian_domain::change::description::{of_abandoned, of_withdrawn};
 use meridian_domain::change::draft::restatement::restated;
 use meridian_domain::change::guard::exception_uses::ReviewException;
 use meridian_domain::change::history::applied_files::{AppliedFile, AppliedFiles};
@@ -106,6 +106,19 @@ impl ChangeApi {
         let Ok(tenant) = self.pipeline.tenant(ctx).await else { return vec![] };
         let waiting = read_waiting(&RowReader::of(&tenant.view()), change);
         waiting.iter().filter_map(|it| of_abandoned(&it.set)).map(description::hint).collect()
+    }
+
+    /// The same about the scheduled changes that belong to a change.
+    async fn hints_if_withdrawn(
+        &self,
+        ctx: &RequestContext,
+        change: &ChangeId,
+    ) -> Vec<v1::EffectHint> {
+        let Ok(tenant) = self.pipeline.tenant(ctx).await else { return vec![] };
+        let view = tenant.view();
+        let reader = RowReader::of(&view);
+        let hints = read_waiting(&reader, change).and_then(|it| of_withdrawn(&reader, &it));
+        hints.into_iter().flatten().map(description::hint).collect()
     }
 
     /// Commits or proposes a change. Returns the result of the write, and warnings about credentials.
@@ -453,7 +466,8 @@ impl ChangeService for ChangeApi {
     ) -> Answer<WithdrawChangeResponse> {
         let ctx = self.pipeline.context(&request)?;
         let change = parse_id(&request.into_inner().id)?;
-        let hints = self.hints_if_abandoned(&ctx, &change).await;
+        let mut hints = self.hints_if_abandoned(&ctx, &change).await;
+        hints.extend(self.hints_if_withdrawn(&ctx, &change).await);
         let revision = self.write(ctx, ChangeOperation::Withdraw { change }).await?;
         Ok(Response::new(WithdrawChangeResponse { revision, hints }))
     }

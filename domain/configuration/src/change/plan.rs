@@ -37,7 +37,7 @@ use crate::change::switches::{kill_switch, needless_stop};
 use crate::change::waiting::reapply::SamePath;
 use crate::change::waiting::timeline::Overlaps;
 use crate::change::waiting::{
-    self, overdue_steps, review, rule_intention, scheduled_end, timeline,
+    self, overdue_steps, planned_revert, review, rule_intention, scheduled_end, timeline,
 };
 use crate::change::{Approval, ChangeOperation, ConfigIntent, WaitingChange};
 use crate::key::{Key, KeySelector};
@@ -166,8 +166,15 @@ pub(super) fn withdrawals(
     caller: &str,
     now_ms: u64,
 ) -> Vec<Op> {
-    let mut ops: Vec<Op> = changes.iter().map(|it| delete(&Key::Waiting(it.clone()))).collect();
-    if !changes.is_empty() && view.cluster().level() >= level::WITHDRAWAL_MESSAGES {
+    if changes.is_empty() {
+        return vec![];
+    }
+
+    // A revert that remains has nothing to undo, and raises an alert at its time.
+    let reverts = planned_revert::of_starts(&RowReader::of(view), changes).unwrap_or_default();
+    let all = changes.iter().chain(reverts.iter().map(|it| &it.set.id));
+    let mut ops: Vec<Op> = all.map(|it| delete(&Key::Waiting(it.clone()))).collect();
+    if view.cluster().level() >= level::WITHDRAWAL_MESSAGES {
         let stamps = changes.iter().take(1).map(|it| stamp(caller, now_ms, it)).collect();
         ops.push(put(&Key::Withdrawal, &Row::new(bytes::Bytes::new(), stamps)));
     }
@@ -692,6 +699,9 @@ fn propose(
     };
     let intentions = rule_intention::of(&draft, set)?;
     let waiting = WaitingChange { remarks, intentions, ..as_waiting(reader, set, &now, &items)? };
+    if reader.get(&key)?.is_some() {
+        planned_revert::check_correction(reader, &waiting)?;
+    }
     let row = Row::new(waiting.encode(), vec![now]);
     let mut txn = conditional_txn(reader, vec![put(&key, &row)], &[])?;
     txn.success.extend(withdrawals(reader.view(), &earlier, caller, now_ms));
@@ -714,8 +724,10 @@ fn as_waiting(
     }
 
     // The end of a sale changes no row yet, but must notice later edits of its value.
-    for (layer, ..) in waiting::scheduled_paths(set) {
-        let key = Key::Content(layer.clone());
+    let start = planned_revert::waiting_start(reader, set);
+    let of_start = start.iter().flat_map(planned_revert::layers).filter_map(|key| Key::decode(key));
+    let named = waiting::scheduled_paths(set).map(|(layer, ..)| Key::Content(layer.clone()));
+    for key in named.chain(of_start) {
         if let Err(at) = bases.binary_search_by(|(known, _)| known.cmp(&key.encode())) {
             bases.insert(at, (key.encode(), reader.get(&key)?.map_or(0, |held| held.revision)));
         }
@@ -732,7 +744,10 @@ fn as_waiting(
         intentions: vec![],
         follows: vec![],
     };
-    waiting.follows = scheduled_end::followed(reader, &waiting)?;
+    waiting.follows = match &start {
+        Some(start) => vec![start.set.id.clone()],
+        None => scheduled_end::followed(reader, &waiting)?,
+    };
     Ok(waiting)
 }
 
@@ -742,6 +757,9 @@ fn draft_proposal(
     set: &ChangeSet,
     now: &WriteStamp,
 ) -> Result<(), Rejection> {
+    if let Some(start) = planned_revert::waiting_start(draft.stored(), set) {
+        return planned_revert::check(draft.stored(), &start.set, set);
+    }
     if scheduled_end::removes_future_values(draft.stored(), set)? {
         draft.not_before_ms = set.not_before_ms;
     }

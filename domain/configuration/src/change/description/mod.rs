@@ -73,6 +73,7 @@ use meridian_core::text::counted;
 
 pub use self::access::AccessFact;
 pub use self::detail::Detail;
+pub use self::schedules::of_withdrawn;
 pub use self::selection::Selection;
 pub use self::served::still_off;
 pub use self::terraform::of_abandoned;

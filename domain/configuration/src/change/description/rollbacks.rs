@@ -32,6 +32,7 @@ use crate::change::history::row_history::RowHistory;
 use crate::change::history::{self, past_difference, recent_activity};
 use crate::change::impact::Effect;
 use crate::change::impact::affected_documents::{DocumentName, Focus};
+use crate::change::plan::read_waiting;
 use crate::change::set::Edit;
 use crate::key::{self, Key, RowKind};
 use crate::layer::{Layer, Place};
@@ -61,6 +62,7 @@ pub(super) fn hints(
 ) -> Vec<Hint> {
     let present = RowReader::of(view);
     let each = edits.iter().filter_map(|edit| match edit {
+        Edit::Revert { change, .. } if read_waiting(&present, change).is_ok() => None,
         Edit::Revert { change, .. } => Some(of_revert(selection, &present, visibility, change)),
         _ => Some(of_rollback(selection, &present, visibility, Rollback::of(edit)?)),
     });

@@ -1,6 +1,5 @@
 //! What a scheduled change does to the values of other scheduled changes, and they to its values.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use meridian_access::request::Call;
@@ -9,8 +8,11 @@ use meridian_core::rejection::Rejection;
 use super::hints::EXAMINED_MAX;
 use super::sensitive::Sensitive;
 use super::{Detail, Hint, HintKind, Selection, listed, values};
+use crate::change::WaitingChange;
 use crate::change::impact::Impact;
 use crate::change::permissions::program_tokens::to_list_changes;
+use crate::change::waiting::planned_revert;
+use crate::change::waiting::scheduled_end::all_waiting;
 use crate::change::waiting::timeline::{Outcome, Overlap};
 use crate::key::Key;
 use crate::layer::Layer;
@@ -35,10 +37,16 @@ impl Selection<'_> {
             return Ok(vec![]);
         }
 
-        let mut groups: BTreeMap<_, Vec<&Overlap>> = BTreeMap::new();
-        for it in &overlaps.found {
-            if visibility.row_disclosure(&Key::Content(it.layer.clone())) == Disclosure::Full {
-                groups.entry((it.outcome, &it.earlier, &it.later, &it.layer)).or_default().push(it);
+        // In the order of time.
+        let mut groups: Vec<(_, Vec<&Overlap>)> = vec![];
+        let is_readable = |it: &&Overlap| {
+            visibility.row_disclosure(&Key::Content(it.layer.clone())) == Disclosure::Full
+        };
+        for it in overlaps.found.iter().filter(is_readable) {
+            let key = (it.outcome, &it.earlier, &it.later, &it.layer);
+            match groups.iter_mut().find(|(known, _)| *known == key) {
+                Some((_, group)) => group.push(it),
+                None => groups.push((key, vec![it])),
             }
         }
 
@@ -61,6 +69,33 @@ impl Selection<'_> {
     }
 }
 
+/// What the withdrawal of a change means for the scheduled changes that belong to it.
+pub fn of_withdrawn(
+    reader: &RowReader<'_>,
+    change: &WaitingChange,
+) -> Result<Vec<Hint>, Rejection> {
+    let own = &change.set.id;
+    let all = all_waiting(reader)?;
+    let each = all.iter().filter(|other| other.set.not_before_ms != 0).filter_map(|other| {
+        let id = &other.set.id;
+        let (text, command) = if planned_revert::start_of(other) == Some(own) {
+            (format!("its scheduled revert {id} is withdrawn, too"), String::new())
+        } else if change.follows.contains(id) {
+            let text =
+                format!("the waiting change {id} stays scheduled, and {own} no longer follows it");
+            (text, format!("meridian change plan {id}"))
+        } else if other.follows.contains(own) {
+            let text =
+                format!("the waiting change {id}, which was to follow {own}, stays scheduled");
+            (text, format!("meridian change plan {id}"))
+        } else {
+            return None;
+        };
+        Some(Hint { kind: HintKind::Scheduled, text, command })
+    });
+    Ok(each.take(EXAMINED_MAX).collect())
+}
+
 fn hint(outcome: Outcome, [earlier, later]: [&ChangeId; 2], own: &ChangeId, values: &str) -> Hint {
     let [first, second] = [earlier, later].map(|id| {
         if id == own { "this change".to_owned() } else { format!("the waiting change {id}") }
@@ -70,6 +105,12 @@ fn hint(outcome: Outcome, [earlier, later]: [&ChangeId; 2], own: &ChangeId, valu
         Outcome::Kept => {
             (format!("the file of {second} will not undo what {first} sets in {values}"), None)
         }
+        Outcome::NotEnded => (
+            format!(
+                "{first} will change nothing, because it is due before {second} changes {values}"
+            ),
+            None,
+        ),
         Outcome::Conflict => (
             format!("after {first}, {second} will have a conflict and not change {values}"),
             Some(format!("meridian change rebase {later}")),
@@ -92,7 +133,7 @@ fn value(overlap: &Overlap, details: &[Detail; 2]) -> String {
     match overlap.outcome {
         _ if before.is_empty() || after.is_empty() => path,
         Outcome::Kept => format!("{path} ({before} stays, the file has {after})"),
-        Outcome::Replaced | Outcome::Conflict => format!("{path} ({before} → {after})"),
+        _ => format!("{path} ({before} → {after})"),
     }
 }
 

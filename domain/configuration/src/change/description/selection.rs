@@ -148,7 +148,7 @@ impl<'c> Selection<'c> {
         let has_switch = self.rows.iter().any(|(key, ..)| matches!(key, Key::Switch(_)));
         if has_no_effect && !has_switch && settings.is_empty() && !self.has_hidden {
             let head = if self.impact.is_some_and(|it| !it.anticipated.is_empty()) {
-                "restores the present values at its time, if they have changed by then"
+                "changes nothing now, but can change what other changes have set by its time"
             } else {
                 "nothing changes for anybody"
             };

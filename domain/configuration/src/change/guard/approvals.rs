@@ -26,11 +26,12 @@ use crate::change::impact::{AFFECTED_VALUES_MAX, Effect, Impact, impact_within};
 use crate::change::permissions::reauthorization;
 use crate::change::set::{ChangeSet, Edit};
 use crate::change::waiting::reapply::SamePath;
-use crate::change::waiting::{self, scheduled_end, scheduled_file};
+use crate::change::waiting::{self, planned_revert, scheduled_end, scheduled_file};
 use crate::change::{Approval, WaitingChange};
 use crate::format::json;
 use crate::layer::{Labels, Target};
 use crate::name::{Environment, Region};
+use crate::order;
 use crate::pointer::Pointer;
 use crate::reader::{DecodedRow, Draft, RowReader};
 use crate::rejection::ConfigRejection;
@@ -49,6 +50,27 @@ enum Lists {
     /// Only the changed elements, if the change is scheduled. The end of a sale must outlast the
     /// correction of another price, but not a move of its own element.
     ByElement,
+}
+
+/// What a digest leaves out, because an approval covers it whatever happens until the change is due.
+#[derive(Clone, Copy)]
+struct Covered<'a> {
+    /// A scheduled change covers the values that it states.
+    set: &'a ChangeSet,
+    /// See [`planned_revert::undoing_effects`].
+    undoing: &'a [Effect],
+}
+
+impl Covered<'_> {
+    fn has(self, effect: &Effect, at: &Pointer, after: Option<&Value>) -> bool {
+        let is_order = at.steps().last().is_some_and(|step| &**step == order::STEP);
+        let restores = |undoing: &Effect| {
+            (&undoing.application, &undoing.document, &undoing.target.environment)
+                == (&effect.application, &effect.document, &effect.target.environment)
+                && (is_order || undoing.after.as_deref().and_then(|it| it.at(at)) == after)
+        };
+        is_scheduled_value(self.set, effect, at, after) || self.undoing.iter().any(restores)
+    }
 }
 
 /// What an approver has seen. If that includes results of flags, a second record of the same approver
@@ -172,11 +194,13 @@ impl SeenEffect {
         let (set, with_paths) = (&waiting.set, scheduled_file::as_paths(draft.stored(), waiting)?);
         let (stated, lists) =
             if has_elements { (&*with_paths, Lists::ByElement) } else { (set, Lists::Whole) };
+        let undoing = planned_revert::undoing_effects(draft.stored(), waiting, impact)?;
+        let covered = Covered { set: stated, undoing: &undoing };
         let (mut complete, mut values) = (BTreeMap::new(), BTreeMap::new());
         for name in names {
             let is_permitted = may_approve(draft, impact, principal, &name)?;
             let of_values = is_permitted
-                .then(|| digest(impact, &impact.anticipated, stated, &name, lists, &|_| true));
+                .then(|| digest(impact, &impact.anticipated, covered, &name, lists, &|_| true));
             let results =
                 (is_permitted && has_results).then(|| approved_results(&after, impact, set, &name));
             complete.insert(name.clone(), of_values.map(|it| with_results(it, results.flatten())));
@@ -233,12 +257,14 @@ impl Tally {
         // Approvals from before level 8 have whole lists and files, and those from before level 6 only the values.
         let with_paths = scheduled_file::as_paths(&RowReader::of(view), waiting)?;
         let forms = [(&*with_paths, Lists::ByElement), (&waiting.set, Lists::Whole)];
+        let undoing = planned_revert::undoing_effects(&RowReader::of(view), waiting, impact)?;
 
         for (environment, _) in &restrictions.approvals {
             let scope = Scope::of(draft, impact, environment)?;
             let results = approved_results(&after, impact, &waiting.set, environment);
-            let of = |anticipated, (stated, lists)| {
-                digest(impact, anticipated, stated, environment, lists, &|_| true)
+            let of = |anticipated, (set, lists)| {
+                let covered = Covered { set, undoing: &undoing };
+                digest(impact, anticipated, covered, environment, lists, &|_| true)
             };
             let of_values = forms.map(|form| of(&impact.anticipated, form));
             let of_sale = forms.map(|form| of(&ahead.anticipated, form));
@@ -306,13 +332,13 @@ pub fn effect_hash(
             == Disclosure::Full
     };
 
-    let mut hash = hash_of_edits(set);
+    let (mut hash, covered) = (hash_of_edits(set), Covered { set, undoing: &[] });
     for (environment, _) in &restrictions.approvals {
         let results = (level >= level::FLAG_RESULTS)
             .then(|| flag_digest::of_effects(impact, environment, &is_shown));
         hash.update([environment.as_str().as_bytes(), b"\0"].concat());
         let of_values =
-            digest(impact, &impact.anticipated, set, environment, Lists::Whole, &is_shown);
+            digest(impact, &impact.anticipated, covered, environment, Lists::Whole, &is_shown);
         hash.update(with_results(of_values, results.flatten()));
     }
     hex(hash.finalize())
@@ -347,7 +373,7 @@ fn with_results(of_values: Digest, results: Results) -> Digest {
 fn digest(
     impact: &Impact,
     anticipated: &[Effect],
-    set: &ChangeSet,
+    covered: Covered<'_>,
     environment: &Environment,
     lists: Lists,
     is_shown: &dyn Fn(&Effect) -> bool,
@@ -358,12 +384,11 @@ fn digest(
     for effect in effects.filter(|it| is_here(&it.target.environment) && is_shown(it)) {
         // The rules of a flag depend on one another.
         let has_elements = lists == Lists::ByElement
-            && set.scheduled_ms().is_some()
+            && covered.set.scheduled_ms().is_some()
             && effect.document.as_str() != meridian_flags::DOCUMENT;
         let split = |whole| if has_elements { by_element(whole) } else { vec![whole] };
         for Difference { pointer, after, .. } in effect.differences().into_iter().flat_map(split) {
-            if effect.label.is_some() || !is_scheduled_value(set, effect, &pointer, after.as_ref())
-            {
+            if effect.label.is_some() || !covered.has(effect, &pointer, after.as_ref()) {
                 // The number of a new version of a secret is only final when it is stored.
                 let after = after.map(|after| without_versions(&json::write(&after)));
                 let name = (effect.application.clone(), effect.document.clone());

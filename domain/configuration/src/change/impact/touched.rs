@@ -12,6 +12,7 @@ use crate::change::description::diff::diff;
 use crate::change::set::Edit;
 use crate::change::switches::kill_switch::is_off;
 use crate::change::switches::layer_order::share_readers;
+use crate::change::waiting::planned_revert;
 use crate::key::Key;
 use crate::layer::Layer;
 use crate::name::SecretName;
@@ -75,9 +76,11 @@ impl Touched {
         found
     }
 
-    /// The same for a waiting change. Of reverts and secrets, it knows only the rows.
+    /// The same for a waiting change. Of secrets and most reverts, it knows only the rows.
     pub fn of_waiting(reader: &RowReader<'_>, waiting: &WaitingChange) -> Self {
         let mut found = Self::of_edits(reader, &waiting.set.edits);
+        let restored = planned_revert::values(reader, waiting).ok();
+        found.values.extend(restored.filter(|it| it.len() <= VALUES_MAX).unwrap_or_default());
         for key in waiting.bases.iter().filter_map(|(key, _)| Key::decode(key)) {
             match key {
                 Key::Secret(name) => found.secrets.push(name),

@@ -65,6 +65,7 @@ use crate::change::plan::read_waiting;
 use crate::change::set::schema::SchemaEdit;
 use crate::change::set::{ChangeSet, Edit};
 use crate::change::switches::kill_switch;
+use crate::change::waiting::planned_revert;
 use crate::change::{ChangeOperation, draft, history, waiting};
 use crate::key::{Key, RowKind};
 use crate::layer::{Layer, Place};
@@ -340,7 +341,7 @@ fn edits(
     if set.edits.is_empty() {
         required.push(any_key(verb_or(Verb::Write)));
     }
-    let launched = launched(set, part);
+    let (launched, start) = (launched(set, part), planned_revert::waiting_start(reader, set));
     for edit in &set.edits {
         match edit {
             Edit::SetContent { layer, .. } | Edit::SetPath { layer, .. }
@@ -387,6 +388,11 @@ fn edits(
             }
             Edit::RemoveLabel { name } => {
                 required.push(path(verb_or(Verb::Delete), format!("label/{name}")));
+            }
+            Edit::Revert { .. } if start.is_some() => {
+                let (verb, keys) = (verb_or(Verb::Rollback), start.iter().flat_map(|it| &it.bases));
+                let paths = keys.filter_map(|(key, _)| row_path(&Key::decode(key)?));
+                required.extend(paths.map(|at| path(verb, at)).chain([any_key(verb)]));
             }
             Edit::Revert { .. } | Edit::Restore { .. } | Edit::RestorePart { .. } => {
                 going_back(reader, &set.id, edit, part, required);

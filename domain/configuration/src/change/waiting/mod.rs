@@ -16,7 +16,8 @@
 //! | `moved_elements`, `copied_lists` | paths into a list whose elements have moved; copies of a list that has changed |
 //! | `later_switch`, [`guardrail_stops`] | the conflicts with a later kill switch, and with a variant that a guardrail has stopped |
 //! | `overdue_steps` | scheduled steps of one value that are due together |
-//! | `scheduled_end`, `scheduled_file` | the end of a temporary change; a scheduled file, which can be such an end |
+//! | [`planned_revert`] | the end of a temporary change that names its start |
+//! | `scheduled_end`, [`scheduled_file`] | an end that states values; a scheduled file, which can be such an end |
 //! | [`timeline`] | what the scheduled changes of a layer will do to one another's values |
 //! | [`review`] | comments, and reasons for declining a change |
 //! | [`problems`] | why a change cannot take effect |
@@ -29,12 +30,13 @@ pub mod layer_files;
 pub(super) mod moved_elements;
 pub(super) mod named_list;
 pub(super) mod overdue_steps;
+pub mod planned_revert;
 pub mod problems;
 pub(super) mod reapply;
 pub mod review;
 pub(super) mod rule_intention;
 pub(super) mod scheduled_end;
-pub(super) mod scheduled_file;
+pub mod scheduled_file;
 pub mod timeline;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -74,6 +76,9 @@ pub(super) fn apply(
     now: &WriteStamp,
 ) -> Result<(), Rejection> {
     draft.not_before_ms = waiting.set.not_before_ms;
+    if planned_revert::start_of(waiting).is_some() {
+        return planned_revert::apply(draft, waiting, same_path, now);
+    }
     let moved = MovedRows::of(draft.stored(), waiting)?;
 
     // A plan shows what a rebase would do, and not an edit of the element that has the index now.
@@ -208,6 +213,9 @@ pub(super) fn rebased(
     reader: &RowReader<'_>,
     waiting: &WaitingChange,
 ) -> Result<ChangeSet, Rejection> {
+    if planned_revert::start_of(waiting).is_some() {
+        return planned_revert::rebased(reader, waiting);
+    }
     let moved = MovedRows::of(reader, waiting)?;
     let mut set = waiting.set.clone();
     for edit in &mut set.edits {
@@ -272,6 +280,11 @@ pub(crate) fn conflicts(
     let outdated: Vec<String> = outdated.map(|why| why.to_string()).collect();
     if !outdated.is_empty() || waiting.set.prepared().is_some() {
         return Ok(outdated);
+    }
+    if planned_revert::start_of(waiting).is_some() {
+        let applied =
+            apply(&mut Draft::over(reader), waiting, SamePath::Conflicts, &waiting.stamp());
+        return Ok(Vec::from_iter(applied.err().map(|rejection| rejection.to_string())));
     }
 
     let moved = MovedRows::of(reader, waiting)?;

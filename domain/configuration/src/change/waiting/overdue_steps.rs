@@ -6,7 +6,7 @@
 //!
 //! | the later step | the earlier one |
 //! |---|---|
-//! | has the same author, and replaces all of its values and rules | is withdrawn |
+//! | is its [planned revert](planned_revert), or has the same author and replaces all of its values and rules | is withdrawn |
 //! | does so for a step of another author that it [follows](WaitingChange::follows) | is [overruled](Verdict::Overruled) |
 //! | restores one of its values, sets its switch of a flag, or gives one of its rules to nobody | is overruled |
 //! | stops a flag that it edits | waits for the stop, or is overruled if they have a value in common |
@@ -29,7 +29,7 @@ use crate::change::waiting::review::{
     REMARKS_MAX, Remark, Verdict, dated_stamps, standing_objections,
 };
 use crate::change::waiting::rule_intention::RuleIntention;
-use crate::change::waiting::{self, scheduled_end, scheduled_file};
+use crate::change::waiting::{self, planned_revert, scheduled_end, scheduled_file};
 use crate::key::Key;
 use crate::reader::{DecodedRow, RowReader, Rows as _};
 use crate::rejection::ConfigRejection;
@@ -164,6 +164,14 @@ fn fate(
     touched: &Touched,
     later: &WaitingChange,
 ) -> Result<Option<Fate>, Rejection> {
+    // A later step does not say what it finds, so a sale must still end before the next one begins.
+    if planned_revert::start_of(earlier).is_some() {
+        return Ok(None);
+    }
+    if planned_revert::start_of(later) == Some(&earlier.set.id) {
+        return Ok(Some(Fate::Withdrawn));
+    }
+
     // Only the end of a planned pause may cancel a stop; see `later_switch`.
     if later.at_ms < earlier.at_ms && touched.values.iter().any(TouchedValue::switches_off) {
         return Ok(None);

@@ -7,6 +7,8 @@
 //! waiting when the end was proposed, or has been scheduled since. Without such a change, the sale
 //! is started by hand, so the start is the next edit of the value.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
@@ -17,7 +19,8 @@ use crate::change::impact::touched::{NewValue, Touched, TouchedValue};
 use crate::change::impact::{Effect, Impact, impact_within};
 use crate::change::set::ChangeSet;
 use crate::change::waiting::named_list::Layered;
-use crate::change::waiting::scheduled_file;
+use crate::change::waiting::reapply::SamePath;
+use crate::change::waiting::{planned_revert, scheduled_file};
 use crate::change::{WaitingChange, history, waiting};
 use crate::key::{Key, RowKind};
 use crate::layer::Layer;
@@ -139,16 +142,23 @@ pub(crate) fn anticipate(
     now: &WriteStamp,
     values_max: usize,
 ) -> Result<(), Rejection> {
-    let set = &change.set;
-    if set.not_before_ms <= now.at_ms {
+    if change.set.not_before_ms <= now.at_ms {
         return Ok(());
     }
+
+    // A planned revert will change all that its start changes.
+    let mut started = Draft::over(reader);
+    let start = planned_revert::waiting_start(reader, &change.set);
+    if let Some(start) = &start {
+        waiting::apply(&mut started, start, SamePath::IsReplaced, now).ok();
+    }
+    let change = start.as_ref().unwrap_or(change);
+    let set = &change.set;
 
     // Only the difference matters, and not whether the value is valid. A path may have no place for
     // a text before the start, such as one below a number. The guard demands its approvals at the
     // time of the change.
     let other = Value::text(&format!("the value until {}", set.id));
-    let mut started = Draft::over(reader);
     for (layer, path, wanted) in waiting::scheduled_paths(set) {
         let paths = unchanged_paths(reader, change, layer, &path, wanted)?;
         if !path.steps().is_empty() {
@@ -157,7 +167,9 @@ pub(crate) fn anticipate(
             }
         } else if !paths.is_empty() {
             // A file can have thousands of them, so its layer is written only once.
-            let mut value = stored(reader, layer, &path)?.unwrap_or_else(Value::empty);
+            let held = started.get(&Key::Content(layer.clone()))?;
+            let content = held.map(|held| held.content()).transpose()?;
+            let mut value = content.map_or_else(Value::empty, Arc::unwrap_or_clone);
             for path in &paths {
                 value.set_at(path, other.clone());
             }

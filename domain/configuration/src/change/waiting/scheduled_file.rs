@@ -157,6 +157,24 @@ pub(super) fn values(
     Ok(values)
 }
 
+/// What a waiting change will write. Unlike [`Touched::of_waiting`], it omits the values in which a
+/// file only differs because others have edited the layer since, and needs the history for that.
+pub fn touched(reader: &RowReader<'_>, change: &WaitingChange) -> Result<Touched, Rejection> {
+    let mut touched = Touched::of_waiting(reader, change);
+    for (layer, _) in files(&change.set) {
+        // An end without a start undoes any next edit.
+        let file = of_layer(reader, change, layer)?;
+        if let Some(file) = file.filter(|it| !it.is_only_end() || !change.follows.is_empty()) {
+            let paths = [file.differences(), file.undone_paths(reader)?].concat();
+            touched.values.retain(|it| {
+                it.layer != *layer
+                    || paths.iter().any(|at| at.is_prefix_of(&it.path) || it.path.is_prefix_of(at))
+            });
+        }
+    }
+    Ok(touched)
+}
+
 /// Whether a value of a change is in one that another change edits, or contains it.
 ///
 /// A file that adds or removes an element replaces the whole list, although its author has not

@@ -17,18 +17,25 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use meridian_core::rejection::Rejection;
 
+use super::layer_files::reapply_content;
 use super::reapply::SamePath;
 use super::review::standing_objections;
 use super::scheduled_end::all_waiting;
-use super::{MovedRow, MovedRows, Repetition, scheduled_file};
+use super::{
+    MovedRow, MovedRows, Repetition, content_of, planned_revert, put, scheduled_file,
+    scheduled_paths,
+};
 use crate::change::WaitingChange;
 use crate::change::description::diff::{Difference, by_element, diff};
+use crate::change::draft::conflict;
+use crate::change::history;
 use crate::key::Key;
 use crate::layer::Layer;
 use crate::name::ChangeId;
 use crate::pointer::Pointer;
 use crate::reader::{Draft, RowReader, Rows as _};
 use crate::row::{ChangedRow, Row, RowState as _, WriteStamp};
+use crate::source::Content;
 use crate::value::Value;
 
 /// The maximum number of layers of a change, and of steps of a layer, that are played.
@@ -58,6 +65,8 @@ pub enum Outcome {
     Replaced,
     /// The later change is a file that does not [undo](scheduled_file) the earlier one.
     Kept,
+    /// The earlier change states the value that it finds, like an end that comes before its start.
+    NotEnded,
 }
 
 /// The overlaps of a scheduled change, and whether all steps of its layers were played.
@@ -108,8 +117,12 @@ pub(crate) fn overlaps(
             timeline.play(&reader, step)?;
         }
 
-        let is_own = |it: &Overlap| [&it.earlier, &it.later].contains(&&change.set.id);
-        overlaps.found.extend(timeline.found.into_iter().filter(is_own));
+        // What a value ends up as also depends on the steps after the next one.
+        let is_own = |it: &&Overlap| [&it.earlier, &it.later].contains(&&change.set.id);
+        let first = timeline.found.iter().position(|it| is_own(&it)).unwrap_or_default();
+        let own: BTreeSet<_> = timeline.found.iter().filter(is_own).map(|it| &it.path).collect();
+        let rest = timeline.found.iter().skip(first);
+        overlaps.found.extend(rest.filter(|it| own.contains(&it.path)).cloned());
     }
     Ok(overlaps)
 }
@@ -132,6 +145,8 @@ struct Timeline<'t> {
     state: Option<Bytes>,
     /// The steps that have changed the layer, oldest first.
     edits: Vec<(&'t WaitingChange, ChangedRow)>,
+    /// The previous step, if it has changed nothing.
+    idle: Option<&'t WaitingChange>,
     /// The last step that has changed each path.
     writers: BTreeMap<Pointer, &'t ChangeId>,
     decoded_bytes: usize,
@@ -141,8 +156,8 @@ struct Timeline<'t> {
 impl<'t> Timeline<'t> {
     fn new(reader: &RowReader<'_>, layer: &'t Layer) -> Result<Self, Rejection> {
         let state = reader.get(&Key::Content(layer.clone()))?.map(|held| held.row.state.clone());
-        let (edits, writers, found) = Default::default();
-        Ok(Self { layer, state, edits, writers, decoded_bytes: 0, found })
+        let (edits, idle, writers, found) = Default::default();
+        Ok(Self { layer, state, edits, idle, writers, decoded_bytes: 0, found })
     }
 
     /// Counts the work of the next step. Returns false if it is too much.
@@ -179,6 +194,8 @@ impl<'t> Timeline<'t> {
             diff(before.as_ref(), after.as_ref()).into_iter().flat_map(by_element).collect();
 
         self.compare(step, &changed, after.as_ref(), outcome);
+        // Only the next step can be the start that an end has missed.
+        self.idle = changed.is_empty().then_some(step);
         if outcome != Outcome::Conflict && state != self.state {
             for Difference { pointer, .. } in changed {
                 self.writers.retain(|at, _| !pointer.is_prefix_of(at));
@@ -228,6 +245,18 @@ impl<'t> Timeline<'t> {
             }
         }
 
+        if let Some(idle) = self.idle.filter(|_| outcome == Outcome::Replaced) {
+            let stated: Vec<_> = scheduled_paths(&idle.set).collect();
+            let is_stated = |it: &&Difference| {
+                stated
+                    .iter()
+                    .any(|(layer, at, _)| *layer == self.layer && at.is_prefix_of(&it.pointer))
+            };
+            let unended = changed.iter().filter(is_stated);
+            let unended = unended.map(|it| replaced(&idle.set.id, it));
+            found.extend(unended.map(|it| Overlap { outcome: Outcome::NotEnded, ..it }));
+        }
+
         // A file without a start has a conflict with edits of any value.
         if let Some((last, _)) = self.edits.last()
             && outcome == Outcome::Conflict
@@ -248,6 +277,9 @@ impl<'t> Timeline<'t> {
         same_path: SamePath,
         at_ms: u64,
     ) -> Result<Option<Bytes>, Rejection> {
+        if let Some(start) = planned_revert::start_of(step) {
+            return self.state_without(reader, start, same_path);
+        }
         let key = Key::Content(self.layer.clone());
         let now = WriteStamp { at_ms, ..step.stamp() };
 
@@ -264,5 +296,42 @@ impl<'t> Timeline<'t> {
         let repetition = Repetition::of(reader, &moved, step, &now)?;
         repetition.row(&mut draft, &key, &key.encode(), same_path, &now)?;
         Ok(draft.get(&key)?.map(|held| held.row.state.clone()))
+    }
+
+    /// The layer after a revert of a step that was played or applied.
+    fn state_without(
+        &self,
+        reader: &RowReader<'_>,
+        start: &ChangeId,
+        same_path: SamePath,
+    ) -> Result<Option<Bytes>, Rejection> {
+        let key = Key::Content(self.layer.clone());
+        let played = self.edits.iter().filter(|(step, _)| step.set.id == *start);
+        let applied = history::find(reader, start).map(|it| it.record.items).unwrap_or_default();
+        let mut edits = played.map(|(_, edit)| edit).chain(&applied);
+        let Some(edit) = edits.find(|it| it.key == key.encode()) else {
+            return Ok(self.state.clone());
+        };
+
+        let [after, before, present] =
+            [&edit.after, &edit.before, &self.state].map(|it| content_of(it.as_ref()));
+        let sides = [after?, before?, present?];
+        let sides @ [after, before, present] = sides.each_ref().map(Option::as_ref);
+        if let Ok(content) = reapply_content(sides, &[], &|_| false, SamePath::Conflicts) {
+            return Ok(content.map(|content| content.fitted().encode()));
+        }
+
+        let [before, after, present] = [before, after, present].map(|it| Some(it?.value.clone()));
+        let of_start = [before, after];
+        if same_path == SamePath::Conflicts
+            && !planned_revert::is_intact(&of_start, present.as_ref())
+        {
+            return Err(conflict(key.to_string(), 0, None).into());
+        }
+        let ([before, after], mut value) = (of_start, present.unwrap_or_else(Value::empty));
+        for it in diff(before.as_ref(), after.as_ref()).into_iter().flat_map(by_element) {
+            put(&mut value, &it.pointer, it.before);
+        }
+        Ok(Some(Content { value, source: None }.encode()))
     }
 }

@@ -1,0 +1,245 @@
+//! A revert that is scheduled while the change that it undoes still waits: the end of a sale.
+//!
+//! Unlike an [end that states values](super::scheduled_end), it names its start. So it restores
+//! whatever the start has replaced, also after a correction of the start or an earlier price rise.
+//!
+//! | the start | its planned revert |
+//! |---|---|
+//! | was applied | is an ordinary revert; its approval covers the values from before the start |
+//! | still waits when the revert is due | changes nothing, and withdraws the start |
+//! | is withdrawn | is withdrawn, too |
+//! | is proposed again | stays, so the start must stay earlier and within its layers |
+
+use bytes::Bytes;
+use meridian_core::level;
+use meridian_core::rejection::Rejection;
+
+use super::later_edits::LaterEdits;
+use super::moved_elements;
+use super::reapply::SamePath;
+use super::scheduled_end::{all_waiting, stored};
+use crate::change::WaitingChange;
+use crate::change::description::diff::{Difference, by_element, diff};
+use crate::change::draft::apply_edits;
+use crate::change::history::{self, past_impact};
+use crate::change::impact::touched::{NewValue, Touched, TouchedValue};
+use crate::change::impact::{Effect, Impact};
+use crate::change::plan::read_waiting;
+use crate::change::set::{ChangeSet, Edit};
+use crate::key::Key;
+use crate::layer::Layer;
+use crate::name::ChangeId;
+use crate::pointer::Pointer;
+use crate::reader::{Draft, RowReader, Rows as _};
+use crate::rejection::ConfigRejection;
+use crate::row::{RowState as _, WriteStamp};
+use crate::value::Value;
+
+/// The values of a layer before and after a change.
+type Sides = [Option<Value>; 2];
+
+/// The start of a planned revert, whether it still waits or not. Only a planned revert follows the
+/// change that it undoes.
+pub fn start_of(change: &WaitingChange) -> Option<&ChangeId> {
+    reverted(&change.set).filter(|start| change.follows.contains(start))
+}
+
+fn reverted(set: &ChangeSet) -> Option<&ChangeId> {
+    match &set.edits[..] {
+        [Edit::Revert { change, .. }] if *change != set.id => Some(change),
+        _ => None,
+    }
+}
+
+/// The waiting change that a scheduled change reverts, if that is all that it does.
+pub(crate) fn waiting_start(reader: &RowReader<'_>, set: &ChangeSet) -> Option<WaitingChange> {
+    read_waiting(reader, reverted(set).filter(|_| set.scheduled_ms().is_some())?).ok()
+}
+
+/// The planned reverts of some changes.
+pub(crate) fn of_starts(
+    reader: &RowReader<'_>,
+    starts: &[ChangeId],
+) -> Result<Vec<WaitingChange>, Rejection> {
+    let mut all = all_waiting(reader)?;
+    all.retain(|it| start_of(it).is_some_and(|start| starts.contains(start)));
+    Ok(all)
+}
+
+/// Fails if a revert cannot be planned for a start.
+pub(crate) fn check(
+    reader: &RowReader<'_>,
+    start: &ChangeSet,
+    revert: &ChangeSet,
+) -> Result<(), Rejection> {
+    // Flags have kill switches, guardrails and rules that others edit meanwhile.
+    let is_of_documents = |edit: &Edit| {
+        use Edit::{RemoveContent, SetContent, SetPath, UnsetPath};
+        matches!(edit, SetPath { .. } | UnsetPath { .. } | SetContent { .. } | RemoveContent { .. })
+            && edit.flag_layer().is_none()
+    };
+
+    let state = if reader.level() < level::PLANNED_REVERTS {
+        "not applied yet, and its revert can only be scheduled after `meridian upgrade finish`"
+    } else if !start.edits.iter().all(is_of_documents) {
+        "not applied yet, and a revert can only be scheduled in advance for values of documents; \
+         schedule the earlier values instead"
+    } else if start.not_before_ms == 0 {
+        "not scheduled, so its revert cannot be scheduled in advance; give it a time with \
+         --not-before, or revert it after it was applied"
+    } else if start.not_before_ms >= revert.not_before_ms {
+        "not due before its scheduled revert; schedule the revert for a later time first"
+    } else {
+        return Ok(());
+    };
+    Err(ConfigRejection::ChangeState { id: start.id.to_string(), state }.into())
+}
+
+/// Fails if a new proposal of a start does not fit its planned reverts.
+pub(crate) fn check_correction(
+    reader: &RowReader<'_>,
+    start: &WaitingChange,
+) -> Result<(), Rejection> {
+    for revert in of_starts(reader, std::slice::from_ref(&start.set.id))? {
+        check(reader, &start.set, &revert.set)?;
+        if layers(start).any(|key| layers(&revert).all(|known| known != key)) {
+            let state = "to be reverted in other layers than this proposal edits; withdraw its \
+                         scheduled revert first, and schedule it again afterwards";
+            return Err(ConfigRejection::ChangeState { id: start.set.id.to_string(), state }.into());
+        }
+    }
+    Ok(())
+}
+
+/// The keys of the layers that a change edits.
+pub(crate) fn layers(change: &WaitingChange) -> impl Iterator<Item = &Bytes> {
+    let keys = change.bases.iter().map(|(key, _)| key);
+    keys.filter(|key| matches!(Key::decode(key), Some(Key::Content(_))))
+}
+
+/// Applies a planned revert to the present rows.
+pub(super) fn apply(
+    draft: &mut Draft<'_, '_>,
+    revert: &WaitingChange,
+    same_path: SamePath,
+    now: &WriteStamp,
+) -> Result<(), Rejection> {
+    let reader = draft.stored();
+    if let Some(start) = waiting_start(reader, &revert.set) {
+        // Instances have its values already, so it cannot be withdrawn.
+        if reader.get(&Key::Rollout(start.set.id.clone()))?.is_some() {
+            let state = "being rolled out: finish or abort its rollout first";
+            return Err(ConfigRejection::ChangeState { id: start.set.id.to_string(), state }.into());
+        }
+        return Ok(());
+    }
+
+    // An ordinary revert also restores the file of a layer, but takes the elements of lists as a whole.
+    let conflict = match apply_edits(&mut Draft::over(reader), &revert.set.edits, now) {
+        Ok(()) => return apply_edits(draft, &revert.set.edits, now),
+        Err(conflict) => conflict,
+    };
+    let Some(start) = start_of(revert) else { return Err(conflict) };
+    for (layer, sides) in contents(reader, start)? {
+        let present = stored(reader, &layer, &Pointer::root())?;
+        if same_path == SamePath::Conflicts && !is_intact(&sides, present.as_ref()) {
+            return Err(conflict);
+        }
+    }
+    apply_edits(draft, &rebased(reader, revert)?.edits, now)
+}
+
+/// Whether all values that a start has set are still in their places. `sides` are the layer before
+/// and after the start.
+pub(super) fn is_intact([before, after]: &Sides, present: Option<&Value>) -> bool {
+    diff(before.as_ref(), after.as_ref()).into_iter().flat_map(by_element).all(|it| {
+        let place = moved_elements::follow(&it.pointer, after.as_ref(), present);
+        present.and_then(|content| content.at(&it.pointer)) == it.after.as_ref()
+            && place.as_ref() == Some(&it.pointer)
+    })
+}
+
+/// A revert never replaces the edit of somebody else, so its rebase states the earlier values.
+pub(super) fn rebased(
+    reader: &RowReader<'_>,
+    revert: &WaitingChange,
+) -> Result<ChangeSet, Rejection> {
+    let mut set = revert.set.clone();
+    let Some(start) = start_of(revert).filter(|_| waiting_start(reader, &set).is_none()) else {
+        return Ok(set);
+    };
+
+    let revision = history::find_unloaded(reader, start)?.revision;
+    let since = layers(revert).map(|key| (key.clone(), revision)).collect();
+    let later = LaterEdits::of(reader, &since)?;
+    set.edits.clear();
+    for (layer, Difference { pointer, before, .. }) in differences(reader, start)? {
+        let lost = |_| ConfigRejection::ElementLost {
+            path: pointer.to_string(),
+            layer: layer.to_string(),
+        };
+        let moved = later.follow(&layer, &pointer, 0).map_err(lost)?;
+        let pointer = moved.map_or(pointer, |(followed, _)| followed);
+        let present = stored(reader, &layer, &pointer)?;
+        set.edits.extend(match before {
+            Some(value) => Some(Edit::SetPath { layer, pointer, value }),
+            None => present.map(|_| Edit::UnsetPath { layer, pointer }),
+        });
+    }
+    Ok(set)
+}
+
+/// The values that a planned revert will restore. They are unknown until its start was applied.
+pub(crate) fn values(
+    reader: &RowReader<'_>,
+    revert: &WaitingChange,
+) -> Result<Vec<TouchedValue>, Rejection> {
+    let Some(id) = start_of(revert) else { return Ok(vec![]) };
+    if let Some(start) = waiting_start(reader, &revert.set) {
+        let edited = Touched::of_edits(reader, &start.set.edits).values.into_iter();
+        return Ok(edited.map(|it| TouchedValue { after: NewValue::Unknown, ..it }).collect());
+    }
+    let edited = differences(reader, id)?.into_iter();
+    Ok(edited
+        .map(|(layer, it)| TouchedValue::of(&layer, &it.pointer, it.before.as_ref()))
+        .collect())
+}
+
+/// The effects that undo the start of a planned revert; none for any other change. These values
+/// have passed the guard before, so an approval of the revert covers them without naming them.
+pub(crate) fn undoing_effects(
+    reader: &RowReader<'_>,
+    revert: &WaitingChange,
+    impact: &Impact,
+) -> Result<Vec<Effect>, Rejection> {
+    let Some(start) = start_of(revert) else { return Ok(vec![]) };
+    if waiting_start(reader, &revert.set).is_some() {
+        return Ok(impact.anticipated.clone());
+    }
+    let past = past_impact::impact(reader.view(), &history::find(reader, start)?)?;
+    Ok(past.effects.into_iter().map(Effect::reversed).collect())
+}
+
+/// What an applied change did to the values of its layers.
+fn differences(
+    reader: &RowReader<'_>,
+    change: &ChangeId,
+) -> Result<Vec<(Layer, Difference)>, Rejection> {
+    let each = contents(reader, change)?.into_iter().flat_map(|(layer, [before, after])| {
+        let changed = diff(before.as_ref(), after.as_ref()).into_iter().flat_map(by_element);
+        changed.map(move |it| (layer.clone(), it))
+    });
+    Ok(each.collect())
+}
+
+/// The layers that an applied change has edited.
+fn contents(reader: &RowReader<'_>, change: &ChangeId) -> Result<Vec<(Layer, Sides)>, Rejection> {
+    let mut found = vec![];
+    for item in history::find(reader, change)?.record.items {
+        let Some(Key::Content(layer)) = Key::decode(&item.key) else { continue };
+        let [before, after] =
+            [&item.before, &item.after].map(|it| it.as_deref().map(Value::decode));
+        found.push((layer, [before.transpose()?, after.transpose()?]));
+    }
+    Ok(found)
+}

@@ -1,0 +1,212 @@
+//! The end of a sale as a scheduled revert of its start.
+
+use meridian_domain::change::description::of_withdrawn;
+use meridian_domain::change::plan::read_waiting;
+use meridian_domain::time::HOUR_MS;
+
+use super::pending::{FLAGS, PROD, rules};
+use super::schedule_plans::{ferry, file};
+use super::*;
+
+fn revert_of(start: &str) -> Vec<Edit> {
+    vec![Edit::Revert { change: change_id(start), scope: Scope::Values }]
+}
+
+fn fare(name: &str, value: u32) -> Vec<Edit> {
+    vec![path(PROD, &format!("/{name}"), &value.to_string())]
+}
+
+impl ConfigFixture {
+    /// An approved sale from hour 2 to hour 3.
+    fn plan_sale(&mut self, start: Vec<Edit>) {
+        self.schedule_approved("sam", 2, "start", start);
+        self.schedule_approved("sam", 3, "end", revert_of("start"));
+    }
+
+    fn try_schedule(&mut self, hours: u64, id: &str, edits: Vec<Edit>) -> &'static str {
+        let not_before_ms = if hours == 0 { 0 } else { self.tenant.now_ms + hours * HOUR_MS };
+        let set = ChangeSet { not_before_ms, ..ChangeSet::new(change_id(id), edits) };
+        code(self.operation("sam", ChangeOperation::Propose(set)))
+    }
+
+    fn is_waiting(&self, id: &str) -> bool {
+        read_waiting(&RowReader::of(&self.tenant), &change_id(id)).is_ok()
+    }
+}
+
+#[test]
+fn a_planned_revert_restores_what_its_start_has_replaced() {
+    let inherited = vec![path("shop/limits@defaults", "/bike", "9")];
+    for (start, rise, during, after) in [
+        (fare("adult", 6), fare("adult", 22), [6, 10, 7], [22, 10, 7]),
+        (file([6, 10, 0]), fare("child", 11), [6, 11, 7], [20, 11, 7]),
+        (file([6, 5, 3]), file([22, 10, 0]), [6, 5, 3], [22, 10, 7]),
+        (fare("bike", 3), fare("bike", 8), [20, 10, 3], [20, 10, 8]),
+        (fare("bike", 3), inherited, [20, 10, 3], [20, 10, 9]),
+    ] {
+        let (mut fixture, case) = (ferry(), format!("{start:?} {rise:?}"));
+        fixture.plan_sale(start);
+        assert!(!fixture.plan(&change_id("end")).restrictions.approvals.is_empty(), "{case}");
+        fixture.schedule_approved("sam", 1, "rise", rise);
+
+        for (id, fares) in [("rise", None), ("start", Some(during)), ("end", Some(after))] {
+            assert_eq!(fixture.apply_an_hour_later(id), "accepted", "{case} {id}");
+            assert!(fares.is_none_or(|it| it == fixture.fares()), "{case} {id}");
+        }
+    }
+}
+
+#[test]
+fn a_planned_revert_needs_its_approval_and_does_not_cover_new_inherited_values() {
+    for is_approved in [false, true] {
+        let mut fixture = ferry();
+        fixture.schedule_approved("sam", 1, "start", fare("bike", 3));
+        fixture.schedule_by("sam", 2, "end", revert_of("start"));
+        if is_approved {
+            fixture.approve_plan("bob", "end");
+        }
+        assert_eq!(fixture.apply_an_hour_later("start"), "accepted");
+        if is_approved {
+            fixture.break_glass("eve", vec![path("shop/limits@defaults", "/bike", "1")]).unwrap();
+        }
+
+        // This store keeps no earlier revisions, so the past must come from the history.
+        fixture.tenant.compacted = fixture.tenant.revision;
+        assert_eq!(fixture.apply_an_hour_later("end"), "APPROVAL_NEEDED", "{is_approved}");
+        fixture.approve_plan("bob", "end");
+        assert_eq!(fixture.apply_an_hour_later("end"), "accepted", "{is_approved}");
+    }
+}
+
+#[test]
+fn an_edit_during_the_sale_stays_or_is_a_conflict_that_a_rebase_replaces() {
+    for (edit, outcome, after) in [
+        (fare("bike", 8), "accepted", [20, 10, 8]),
+        (fare("adult", 7), "CONFIG_MOVED", [20, 10, 7]),
+    ] {
+        let mut fixture = ferry();
+        fixture.plan_sale(file([6, 5, 0]));
+        fixture.tenant.now_ms += HOUR_MS;
+        assert_eq!(fixture.apply_an_hour_later("start"), "accepted");
+        fixture.break_glass("eve", edit).unwrap();
+
+        let has_conflict = !fixture.plan(&change_id("end")).conflicts.is_empty();
+        assert_eq!(has_conflict, outcome != "accepted");
+        assert_eq!(fixture.apply_an_hour_later("end"), outcome);
+        if has_conflict {
+            fixture.operation("sam", ChangeOperation::Rebase { change: change_id("end") }).unwrap();
+            fixture.approve_plan("bob", "end");
+            assert_eq!(fixture.apply_an_hour_later("end"), "accepted");
+        }
+        assert_eq!(fixture.fares(), after);
+    }
+}
+
+#[test]
+fn a_sale_in_a_list_ends_after_edits_of_the_list_unless_its_element_has_moved() {
+    let (a, new) = (r#"{"n":"a","p":1}"#, r#"{"n":"new","p":3}"#);
+    let b = |price: u32, more: &str| format!(r#"{{"n":"b","p":{price}{more}}}"#);
+    let rooms = |list: &[&str]| vec![path(PROD, "/rooms", &format!("[{}]", list.join(",")))];
+    for (edit, outcome, ended) in [
+        (rooms(&[a, &b(5, r#","q":2"#)]), "accepted", b(9, r#","q":2"#)),
+        (rooms(&[a, &b(5, ""), new]), "accepted", format!("{},{new}", b(9, ""))),
+        (rooms(&[new, a, &b(5, "")]), "CONFIG_MOVED", format!("{a},{}", b(9, ""))),
+    ] {
+        let mut fixture = ConfigFixture::with_newest_level();
+        fixture.commit("ann", rooms(&[a, &b(9, "")])).unwrap();
+        fixture.schedule_in(1, "start", vec![path(PROD, "/rooms/1/p", "5")]);
+        fixture.schedule_in(2, "end", revert_of("start"));
+        assert_eq!(fixture.apply_an_hour_later("start"), "accepted");
+        fixture.commit("eve", edit).unwrap();
+
+        assert_eq!(fixture.apply_an_hour_later("end"), outcome, "{ended}");
+        if outcome != "accepted" {
+            fixture.operation("sam", ChangeOperation::Rebase { change: change_id("end") }).unwrap();
+            assert_eq!(fixture.apply_an_hour_later("end"), "accepted");
+        }
+        let limits = fixture.get("shop/limits", "prod").unwrap();
+        assert!(limits.contains(&ended), "{limits}");
+    }
+}
+
+#[test]
+fn a_corrected_start_keeps_its_end_or_is_refused() {
+    let mut fixture = ferry();
+    fixture.plan_sale(fare("adult", 6));
+    let elsewhere = vec![path("shop/limits@defaults", "/bike", "1")];
+    for (hours, edits) in [(3, fare("adult", 6)), (0, fare("adult", 6)), (2, elsewhere)] {
+        assert_eq!(fixture.try_schedule(hours, "start", edits), "CHANGE_STATE", "{hours}");
+    }
+    assert_eq!(fixture.try_schedule(1, "end", revert_of("start")), "CHANGE_STATE");
+
+    fixture.schedule_approved("sam", 2, "start", fare("child", 4));
+    fixture.tenant.now_ms += HOUR_MS;
+    for (id, fares) in [("start", [20, 4, 7]), ("end", [20, 10, 7])] {
+        assert_eq!((fixture.apply_an_hour_later(id), fixture.fares()), ("accepted", fares));
+    }
+}
+
+#[test]
+fn a_start_that_misses_its_end_is_withdrawn_and_a_withdrawn_start_takes_its_end_along() {
+    let mut fixture = ferry();
+    fixture.plan_sale(fare("adult", 6));
+    fixture.tenant.now_ms += 2 * HOUR_MS;
+    assert_ne!(fixture.apply_an_hour_later("start"), "accepted");
+    assert_eq!(fixture.apply_an_hour_later("end"), "accepted");
+    assert_eq!((fixture.is_waiting("start"), fixture.fares()), (false, [20, 10, 7]));
+
+    let mut fixture = ferry();
+    fixture.plan_sale(fare("adult", 6));
+    let reader = RowReader::of(&fixture.tenant);
+    let [of_start, of_end] = ["start", "end"].map(|id| {
+        let change = read_waiting(&reader, &change_id(id)).unwrap();
+        of_withdrawn(&reader, &change).unwrap().remove(0).text
+    });
+    assert_eq!(of_start, "its scheduled revert end is withdrawn, too");
+    assert!(of_end.starts_with("the waiting change start stays scheduled"), "{of_end}");
+    fixture.operation("sam", ChangeOperation::Withdraw { change: change_id("start") }).unwrap();
+    assert!(!fixture.is_waiting("end"));
+}
+
+#[test]
+fn the_next_sale_can_be_planned_during_the_present_one() {
+    for (author, start) in
+        ["sam", "eve"].into_iter().flat_map(|it| [(it, fare("adult", 6)), (it, file([6, 10, 0]))])
+    {
+        let (mut fixture, case) = (ferry(), format!("{author} {start:?}"));
+        fixture.plan_sale(start.clone());
+        fixture.tenant.now_ms += HOUR_MS;
+        assert_eq!(fixture.apply_an_hour_later("start"), "accepted");
+        fixture.schedule_approved(author, 2, "next", start);
+        fixture.schedule_approved(author, 3, "next-end", revert_of("next"));
+
+        for (id, adult) in [("end", 20), ("next", 6), ("next-end", 20)] {
+            assert_eq!(fixture.apply_an_hour_later(id), "accepted", "{case} {id}");
+            assert_eq!(fixture.fares(), [adult, 10, 7], "{case} {id}");
+        }
+    }
+}
+
+#[test]
+fn the_plan_of_a_rise_shows_what_remains_after_the_sale() {
+    for (end, last) in [(revert_of("start"), 22), (fare("adult", 20), 20)] {
+        let mut fixture = ferry();
+        fixture.schedule_by("sam", 2, "start", fare("adult", 6));
+        fixture.schedule_by("sam", 3, "end", end);
+        fixture.schedule_by("sam", 1, "rise", fare("adult", 22));
+        let notes = fixture.notes("rise");
+        assert!(notes[0].ends_with("(22 → 6)"), "{notes:?}");
+        assert!(notes[1].ends_with(&format!("(6 → {last})")), "{notes:?}");
+    }
+}
+
+#[test]
+fn only_a_scheduled_change_of_documents_can_be_reverted_in_advance() {
+    let mut fixture = ConfigFixture::with_newest_level();
+    fixture.commit("ann", vec![content("shop/flags@defaults", FLAGS)]).unwrap();
+    assert_eq!(fixture.try_schedule(1, "flag", rules(&[("sale", 20)])), "accepted");
+    assert_eq!(fixture.try_schedule(0, "by-hand", fare("adult", 6)), "accepted");
+    for start in ["flag", "by-hand"] {
+        assert_eq!(fixture.try_schedule(2, "end", revert_of(start)), "CHANGE_STATE", "{start}");
+    }
+}
