@@ -47,6 +47,8 @@ pub static KIND: Kind = Kind {
 const DECODED_MAX: usize = 200;
 /// The maximum number of changes that are planned to find out whether they take effect.
 pub(super) const PLANNED_MAX: usize = 50;
+/// The maximum number of changes whose files are compared with the history for the hints of a write.
+const EXACT_MAX: usize = 10;
 /// The maximum number of affected values of a change that is planned for the hints of a write.
 const HINT_VALUES_MAX: usize = 10_000;
 /// The time in which the leader applies a due change that nothing rejects.
@@ -76,8 +78,10 @@ fn pieces(call: Call<'_>, scope: Scope<'_>) -> Result<Vec<Piece>, Rejection> {
     let mut found = vec![];
     for (position, waiting) in all.iter().enumerate() {
         let id = &waiting.set.id;
-        let is_near = matches!(scope, Scope::Near(_)) && position < PLANNED_MAX;
-        let exact = is_near.then(|| scheduled_file::touched(&reader, waiting).ok()).flatten();
+        let is_near = matches!(scope, Scope::Near(_)) && position < EXACT_MAX;
+        let is_wanted = |layer: &_| scope.includes(layer);
+        let exact =
+            is_near.then(|| scheduled_file::touched(&reader, waiting, is_wanted).ok()).flatten();
         let touched = exact.unwrap_or_else(|| Touched::of_waiting(&reader, waiting));
         let trouble = match &halts {
             Some(halts) => trouble(call, waiting, &touched, halts, position < PLANNED_MAX)?,

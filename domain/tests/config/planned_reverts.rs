@@ -188,6 +188,43 @@ fn the_next_sale_can_be_planned_during_the_present_one() {
 }
 
 #[test]
+fn a_sale_that_was_opened_early_by_hand_does_not_stay_unnoticed() {
+    let mut fixture = ferry();
+    fixture.plan_sale(fare("adult", 6));
+    fixture.break_glass("eve", fare("adult", 6)).unwrap();
+    fixture.tenant.now_ms += HOUR_MS;
+    assert_eq!(fixture.apply_an_hour_later("start"), "accepted");
+    assert_eq!(fixture.apply_an_hour_later("end"), "CHANGE_STATE");
+}
+
+#[test]
+fn a_sale_ends_before_one_that_begins_at_the_same_time() {
+    let mut fixture = ferry();
+    fixture.plan_sale(fare("adult", 6));
+    fixture.schedule_by("sam", 3, "a-next", fare("adult", 5));
+
+    let reader = RowReader::of(&fixture.tenant);
+    let [end, next] = ["end", "a-next"].map(|id| read_waiting(&reader, &change_id(id)).unwrap());
+    assert!(end.turn() < next.turn());
+    let notes = fixture.notes("a-next");
+    assert!(notes[0].ends_with("(20 → 5)"), "{notes:?}");
+}
+
+#[test]
+fn an_overdue_start_is_not_skipped_for_a_later_step_while_its_revert_waits() {
+    let mut fixture = ferry();
+    fixture.schedule_approved("sam", 1, "start", fare("adult", 6));
+    fixture.schedule_approved("sam", 2, "lower", fare("adult", 4));
+    fixture.schedule_approved("sam", 9, "end", revert_of("start"));
+
+    fixture.tenant.now_ms += HOUR_MS;
+    for id in ["start", "lower"] {
+        assert_eq!(fixture.apply_an_hour_later(id), "accepted", "{id}");
+    }
+    assert!(!fixture.plan(&change_id("end")).conflicts.is_empty());
+}
+
+#[test]
 fn the_plan_of_a_rise_shows_what_remains_after_the_sale() {
     for (end, last) in [(revert_of("start"), 22), (fare("adult", 20), 20)] {
         let mut fixture = ferry();

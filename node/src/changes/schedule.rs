@@ -178,7 +178,7 @@ async fn in_order(
         return vec![];
     };
     let halts = halts.content;
-    due.sort_by_key(|waiting| waiting.set.not_before_ms);
+    due.sort_by_key(WaitingChange::turn);
     let due = due.into_iter().map(|waiting| (halts.has_missed(&waiting), waiting));
     due.map(|(is_missed, change)| (change, is_missed)).collect()
 }

@@ -116,6 +116,11 @@ pub struct WaitingChange {
 }
 
 impl WaitingChange {
+    /// The order in which due changes are applied. A sale ends before the next one begins.
+    pub fn turn(&self) -> (u64, bool) {
+        (self.set.not_before_ms, waiting::planned_revert::start_of(self).is_none())
+    }
+
     /// Whether one person is behind its author and another one.
     pub(crate) fn has_author(&self, author: &str) -> bool {
         Actor::parse(&self.author).person == Actor::parse(author).person

@@ -697,6 +697,7 @@ fn propose(
         Proposal::New(principal) => superseded(&draft, &impact, principal, set, &items)?,
         Proposal::ForPerson | Proposal::Rebased => vec![],
     };
+    planned_revert::check_superseded(reader, &earlier)?;
     let intentions = rule_intention::of(&draft, set)?;
     let waiting = WaitingChange { remarks, intentions, ..as_waiting(reader, set, &now, &items)? };
     if reader.get(&key)?.is_some() {

@@ -64,12 +64,20 @@ struct Covered<'a> {
 impl Covered<'_> {
     fn has(self, effect: &Effect, at: &Pointer, after: Option<&Value>) -> bool {
         let is_order = at.steps().last().is_some_and(|step| &**step == order::STEP);
-        let restores = |undoing: &Effect| {
-            (&undoing.application, &undoing.document, &undoing.target.environment)
-                == (&effect.application, &effect.document, &effect.target.environment)
-                && (is_order || undoing.after.as_deref().and_then(|it| it.at(at)) == after)
+
+        // The programs of a region or label without a layer of its own had the general values.
+        let general =
+            Target { environment: effect.target.environment.clone(), ..Target::default() };
+        let of = |target: &Target| {
+            self.undoing.iter().find(|it| {
+                (&it.application, &it.document, &it.target)
+                    == (&effect.application, &effect.document, target)
+            })
         };
-        is_scheduled_value(self.set, effect, at, after) || self.undoing.iter().any(restores)
+        let is_restored = of(&effect.target).or_else(|| of(&general)).is_some_and(|undoing| {
+            is_order || undoing.after.as_deref().and_then(|it| it.at(at)) == after
+        });
+        is_restored || is_scheduled_value(self.set, effect, at, after)
     }
 }
 

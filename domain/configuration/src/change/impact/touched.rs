@@ -1,6 +1,6 @@
 //! The values and secrets that something changes: a write, or work that the cluster will do.
 //!
-//! For pending work, only the stored edits are examined. Planning each waiting change would delay
+//! For pending work, only the stored edits are examined, or those of the change that it reverts. Planning each waiting change would delay
 //! the answer to a kill switch.
 
 use std::sync::Arc;

@@ -151,7 +151,9 @@ pub fn write_by(view: &dyn View, operation: &ChangeOperation, caller: Option<&Ca
     if is_allowed(rights, &[any_key(Verb::Reveal)]) {
         parent_secrets::require(&reader, rights, &set, &mut required)?;
     }
-    outbound::require(&reader, rights, &set, &mut required)?;
+    // A planned revert has no effect yet. It concerns the same documents as its start.
+    let start = planned_revert::waiting_start(&reader, &set);
+    outbound::require(&reader, rights, start.as_ref().map_or(&*set, |it| &it.set), &mut required)?;
     Ok(required)
 }
 
@@ -341,7 +343,7 @@ fn edits(
     if set.edits.is_empty() {
         required.push(any_key(verb_or(Verb::Write)));
     }
-    let (launched, start) = (launched(set, part), planned_revert::waiting_start(reader, set));
+    let launched = launched(set, part);
     for edit in &set.edits {
         match edit {
             Edit::SetContent { layer, .. } | Edit::SetPath { layer, .. }
@@ -389,13 +391,8 @@ fn edits(
             Edit::RemoveLabel { name } => {
                 required.push(path(verb_or(Verb::Delete), format!("label/{name}")));
             }
-            Edit::Revert { .. } if start.is_some() => {
-                let (verb, keys) = (verb_or(Verb::Rollback), start.iter().flat_map(|it| &it.bases));
-                let paths = keys.filter_map(|(key, _)| row_path(&Key::decode(key)?));
-                required.extend(paths.map(|at| path(verb, at)).chain([any_key(verb)]));
-            }
             Edit::Revert { .. } | Edit::Restore { .. } | Edit::RestorePart { .. } => {
-                going_back(reader, &set.id, edit, part, required);
+                going_back(reader, set, edit, part, required);
             }
             Edit::Schema(edit) => schema(edit, part, required),
             Edit::SetSecret(edit) => {
@@ -418,19 +415,24 @@ fn edits(
     Ok(())
 }
 
-/// Adds the requirements of a revert or a rollback in the change `id`.
+/// Adds the requirements of a revert or a rollback in a change.
 fn going_back(
     reader: &RowReader<'_>,
-    id: &ChangeId,
+    set: &ChangeSet,
     edit: &Edit,
     part: Part,
     required: &mut Requirements,
 ) {
     let verb = part.verb_or(Verb::Rollback);
+    if let Some(start) = planned_revert::waiting_start(reader, set) {
+        let paths = start.bases.iter().filter_map(|(key, _)| row_path(&Key::decode(key)?));
+        required.extend(paths.map(|at| path(verb, at)).chain([any_key(verb)]));
+        return;
+    }
     match (edit, part) {
         (Edit::Revert { change, .. }, _) => applied_change(reader, change, verb, required),
         (_, Part::Other(Some(Verb::Propose | Verb::ReadMasked))) => {
-            required.extend(rollbacks::on_proposed_rows(reader, id, verb));
+            required.extend(rollbacks::on_proposed_rows(reader, &set.id, verb));
         }
         _ => required.extend(rollbacks::on_present_rows(reader, edit, verb)),
     }
@@ -557,6 +559,11 @@ fn restored(
     }
     let by = WriteStamp { revision: 0, author: "".into(), at_ms: 0, change: set.id.clone() };
     let mut draft = Draft::over(reader);
+    if let Some(start) = planned_revert::waiting_start(reader, set) {
+        draft::apply_each(&mut draft, &start.set.edits, &by).ok();
+        return replaced_references(&draft, required);
+    }
+
     // If the edits are impossible, so is the change: its plan gives the reason.
     if draft::apply_each(&mut draft, &set.edits, &by).is_err() {
         return Ok(());
@@ -583,6 +590,23 @@ fn restored(
             }
             Key::Retention => required.push(path(Verb::Destroy, "history".into())),
             _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// Adds the requirements for the references that a draft removes, and that its revert will restore.
+fn replaced_references(
+    draft: &Draft<'_, '_>,
+    required: &mut Requirements,
+) -> Result<(), Rejection> {
+    let reader = draft.stored();
+    for (key, after) in draft.changed() {
+        let Some(ref key @ Key::Content(ref layer)) = Key::decode(key) else { continue };
+        let Some(before) = reader.get(key)? else { continue };
+        let (before, after) = (before.content()?, after.map(|held| held.content()).transpose()?);
+        if has_new_references(layer, after.as_deref(), &before) {
+            referenced_documents(reader, layer, &before, Part::Author(None), required)?;
         }
     }
     Ok(())

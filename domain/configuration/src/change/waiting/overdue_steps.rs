@@ -155,6 +155,7 @@ fn due(reader: &RowReader<'_>, now_ms: u64) -> Result<Vec<WaitingChange>, Reject
 fn precedes(earlier: &WaitingChange, later: &WaitingChange) -> bool {
     let meant_ms = earlier.set.scheduled_ms().unwrap_or(earlier.at_ms);
     later.set.scheduled_ms().is_some_and(|later_ms| meant_ms < later_ms)
+        || planned_revert::start_of(later) == Some(&earlier.set.id)
 }
 
 /// `None` if `later` does not supersede `earlier`, which touches `touched`.
@@ -164,7 +165,7 @@ fn fate(
     touched: &Touched,
     later: &WaitingChange,
 ) -> Result<Option<Fate>, Rejection> {
-    // A later step does not say what it finds, so a sale must still end before the next one begins.
+    // The revert of the next sale restores what that sale finds, so this one must end first.
     if planned_revert::start_of(earlier).is_some() {
         return Ok(None);
     }
@@ -195,6 +196,11 @@ fn fate(
     if undoing.is_empty() {
         let has_stop = touched.values.iter().any(TouchedValue::switches_off);
         return Ok((stops_flag && !has_stop).then_some(Fate::Delayed));
+    }
+
+    // Without the start, its revert would be withdrawn, and the later step would stay unnoticed.
+    if !planned_revert::of_starts(reader, std::slice::from_ref(&earlier.set.id))?.is_empty() {
+        return Ok(None);
     }
 
     // Files are merged with what they find, so they replace nothing for certain. So are the rules

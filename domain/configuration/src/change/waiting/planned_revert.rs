@@ -111,6 +111,19 @@ pub(crate) fn check_correction(
     Ok(())
 }
 
+/// Fails if a proposal of a directory would withdraw the start of a sale with its end, and so
+/// schedule the sale again without one.
+pub(crate) fn check_superseded(
+    reader: &RowReader<'_>,
+    superseded: &[ChangeId],
+) -> Result<(), Rejection> {
+    let reverts = if superseded.is_empty() { vec![] } else { of_starts(reader, superseded)? };
+    let Some(start) = reverts.iter().find_map(start_of) else { return Ok(()) };
+    let state = "followed by a scheduled revert, which this proposal would not have; withdraw the \
+                 change first, and schedule a revert of the new one";
+    Err(ConfigRejection::ChangeState { id: start.to_string(), state }.into())
+}
+
 /// The keys of the layers that a change edits.
 pub(crate) fn layers(change: &WaitingChange) -> impl Iterator<Item = &Bytes> {
     let keys = change.bases.iter().map(|(key, _)| key);
@@ -134,13 +147,21 @@ pub(super) fn apply(
         return Ok(());
     }
 
+    // Somebody has set its values earlier, and the sale would silently stay.
+    let Some(start) = start_of(revert) else { return Ok(()) };
+    let edited = contents(reader, start)?;
+    if edited.iter().all(|(_, [before, after])| before == after) {
+        let state = "applied, but has changed no value, so its revert has nothing to restore; \
+                     withdraw the revert, and set the regular values yourself";
+        return Err(ConfigRejection::ChangeState { id: start.to_string(), state }.into());
+    }
+
     // An ordinary revert also restores the file of a layer, but takes the elements of lists as a whole.
     let conflict = match apply_edits(&mut Draft::over(reader), &revert.set.edits, now) {
         Ok(()) => return apply_edits(draft, &revert.set.edits, now),
         Err(conflict) => conflict,
     };
-    let Some(start) = start_of(revert) else { return Err(conflict) };
-    for (layer, sides) in contents(reader, start)? {
+    for (layer, sides) in edited {
         let present = stored(reader, &layer, &Pointer::root())?;
         if same_path == SamePath::Conflicts && !is_intact(&sides, present.as_ref()) {
             return Err(conflict);

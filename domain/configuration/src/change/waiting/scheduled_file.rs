@@ -158,10 +158,15 @@ pub(super) fn values(
 }
 
 /// What a waiting change will write. Unlike [`Touched::of_waiting`], it omits the values in which a
-/// file only differs because others have edited the layer since, and needs the history for that.
-pub fn touched(reader: &RowReader<'_>, change: &WaitingChange) -> Result<Touched, Rejection> {
+/// file only differs because others have edited the layer since. That needs the history, so it is done
+/// only for the first file whose layer `is_wanted`.
+pub fn touched(
+    reader: &RowReader<'_>,
+    change: &WaitingChange,
+    is_wanted: impl Fn(&Layer) -> bool,
+) -> Result<Touched, Rejection> {
     let mut touched = Touched::of_waiting(reader, change);
-    for (layer, _) in files(&change.set) {
+    if let Some((layer, _)) = files(&change.set).find(|(layer, _)| is_wanted(layer)) {
         // An end without a start undoes any next edit.
         let file = of_layer(reader, change, layer)?;
         if let Some(file) = file.filter(|it| !it.is_only_end() || !change.follows.is_empty()) {
