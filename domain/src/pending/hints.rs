@@ -132,6 +132,18 @@ impl WorkNearWrite {
         if self.is_applied && !has_switch { CHECKED_MAX } else { 0 }
     }
 
+    /// Whether the write edits a value of a running sale. Its planned revert overwrites nobody's edit.
+    fn blocks_revert(&self, call: Call<'_>, piece: &Piece) -> bool {
+        let is_restored = |own: &TouchedValue| {
+            piece
+                .touched
+                .values
+                .iter()
+                .any(|it| it.layer == own.layer && it.path == own.path && it.contradicts(own))
+        };
+        self.touched.values.iter().any(is_restored) && schedule::ends_running_sale(call, piece)
+    }
+
     /// One hint for each flag that the write switches, and one for all other values of a piece.
     /// `checks` is the number of schedules that may still be planned.
     fn hints(
@@ -180,6 +192,9 @@ impl WorkNearWrite {
             hint
         });
         let rest = (!others.is_empty()).then(|| {
+            if is_applied && hindered.is_empty() && self.blocks_revert(call, piece) {
+                return blocked_revert(piece);
+            }
             let objects = listed(&others);
             let mut hint = hint(piece, "change", &objects, now_ms);
             let may_check = is_applied && hindered.is_empty() && *checks > 0;
@@ -206,6 +221,21 @@ fn blocked(piece: &Piece, blocker: Blocker, objects: &str) -> Hint {
         kind: HintKind::Scheduled,
         text: format!("{} will not change {objects}, because {reason}", piece.title()),
         command: format!("meridian change {command} {}", piece.name),
+    }
+}
+
+fn blocked_revert(piece: &Piece) -> Hint {
+    let objects = listed(&piece.touched.values.iter().map(object).collect());
+    let text = format!(
+        "after this write, {} has a conflict and restores nothing of {objects}; to change a value \
+         for good, schedule it for the time of that revert instead. To let the revert replace this \
+         write, rebase it",
+        piece.title()
+    );
+    Hint {
+        kind: HintKind::Scheduled,
+        text,
+        command: format!("meridian change rebase {}", piece.name),
     }
 }
 

@@ -7,7 +7,7 @@ use meridian_configuration::change::plan::read_waiting;
 use meridian_configuration::change::set::ChangeSet;
 use meridian_configuration::change::waiting::problems::{self, Blocker};
 use meridian_configuration::change::waiting::review::blocking_objection;
-use meridian_configuration::change::waiting::scheduled_file;
+use meridian_configuration::change::waiting::{planned_revert, scheduled_file};
 use meridian_configuration::change::{ChangeOperation, ConfigIntent, WaitingChange};
 use meridian_configuration::key::{Key, RowKind};
 use meridian_configuration::name::ChangeId;
@@ -111,6 +111,14 @@ pub(super) fn needs_person(call: Call<'_>, piece: &Piece) -> Result<bool, Reject
 /// What blocks a change. Fails if its plan is too much work for the hints of a write.
 pub(super) fn blocker(call: Call<'_>, piece: &Piece) -> Result<Option<Blocker>, Rejection> {
     problems::blocker(call.by_system(), &ChangeId::new(&piece.name)?, HINT_VALUES_MAX)
+}
+
+/// Whether a change is the planned revert of a start that has taken effect.
+pub(super) fn ends_running_sale(call: Call<'_>, piece: &Piece) -> bool {
+    let reader = RowReader::of(call.view);
+    let revert = ChangeId::new(&piece.name).ok().and_then(|id| read_waiting(&reader, &id).ok());
+    let start = revert.as_ref().and_then(planned_revert::start_of);
+    start.is_some_and(|start| read_waiting(&reader, start).is_err())
 }
 
 /// Whether the leader would try to apply a change now, and does not only wait for its approvals.

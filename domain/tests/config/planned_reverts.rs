@@ -225,6 +225,74 @@ fn an_overdue_start_is_not_skipped_for_a_later_step_while_its_revert_waits() {
 }
 
 #[test]
+fn the_next_sale_waits_for_an_overdue_end_of_the_same_values() {
+    for (next, waits) in
+        [(fare("adult", 7), true), (file([6, 5, 0]), true), (fare("child", 5), false)]
+    {
+        let mut fixture = ferry();
+        fixture.schedule_approved("sam", 1, "start", fare("adult", 6));
+        fixture.schedule_by("sam", 2, "end", revert_of("start"));
+        fixture.schedule_approved("sam", 3, "next", next);
+        fixture.schedule_approved("sam", 9, "next-end", revert_of("next"));
+        assert_eq!(fixture.apply_an_hour_later("start"), "accepted");
+        assert_eq!(fixture.apply_an_hour_later("end"), "APPROVAL_NEEDED");
+
+        assert_eq!(fixture.apply_an_hour_later("next") == "CHANGE_STATE", waits);
+        fixture.approve_plan("bob", "end");
+        assert_eq!(fixture.apply_an_hour_later("end"), "accepted");
+        assert!(!waits || fixture.apply_an_hour_later("next") == "accepted");
+        fixture.tenant.now_ms += 9 * HOUR_MS;
+        assert_eq!(fixture.apply_an_hour_later("next-end"), "accepted");
+        assert_eq!(fixture.fares(), [20, 10, 7]);
+    }
+}
+
+/// A sale of the adult fare that has begun, and ends in an hour.
+fn running_sale() -> ConfigFixture {
+    let mut fixture = ferry();
+    fixture.plan_sale(file([6, 10, 0]));
+    fixture.tenant.now_ms += HOUR_MS;
+    assert_eq!(fixture.apply_an_hour_later("start"), "accepted");
+    fixture
+}
+
+#[test]
+fn a_file_repeats_the_values_of_a_running_sale_only_if_it_has_a_revert() {
+    for (child, has_revert, adult) in [(5, true, 6), (10, true, 6), (5, false, 20)] {
+        let mut fixture = running_sale();
+        fixture.schedule_by("sam", 2, "next", file([6, child, 0]));
+        if has_revert {
+            fixture.schedule_by("sam", 3, "next-end", revert_of("next"));
+            assert!(!fixture.plan(&change_id("next-end")).restrictions.approvals.is_empty());
+        }
+        assert!(!fixture.plan(&change_id("next")).restrictions.approvals.is_empty());
+        fixture.approve_plan("bob", "next");
+
+        for id in ["end", "next"] {
+            assert_eq!(fixture.apply_an_hour_later(id), "accepted", "{child} {has_revert} {id}");
+        }
+        assert_eq!(fixture.fares(), [adult, child, 7], "{has_revert}");
+    }
+}
+
+#[test]
+fn a_rise_during_a_sale_is_warned_and_can_be_scheduled_for_its_end() {
+    for author in ["sam", "eve"] {
+        let mut fixture = running_sale();
+        let set = ChangeSet::new(change_id("rise"), fare("adult", 22));
+        fixture.operation(author, ChangeOperation::Propose(set)).unwrap();
+        let notes = fixture.work_near(&change_id("rise"));
+        assert!(notes[0].contains("end has a conflict and restores nothing"), "{notes:?}");
+
+        fixture.schedule_approved(author, 1, "rise", fare("adult", 22));
+        for id in ["end", "rise"] {
+            assert_eq!(fixture.apply_an_hour_later(id), "accepted", "{author} {id}");
+        }
+        assert_eq!(fixture.fares(), [22, 10, 7]);
+    }
+}
+
+#[test]
 fn the_plan_of_a_rise_shows_what_remains_after_the_sale() {
     for (end, last) in [(revert_of("start"), 22), (fare("adult", 20), 20)] {
         let mut fixture = ferry();

@@ -201,7 +201,8 @@ fn a_plan_names_the_scheduled_values_that_it_replaces_keeps_or_conflicts_with() 
             ),
             format!(
                 "the file of this change will not undo what the waiting change bikes sets in \
-                 {layer}: /bike (8 stays, the file has no value)"
+                 {layer}: /bike (8 stays, the file has no value); to change such a value, schedule \
+                 it by its path"
             ),
         ]
     );

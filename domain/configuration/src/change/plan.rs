@@ -699,12 +699,15 @@ fn propose(
     };
     planned_revert::check_superseded(reader, &earlier)?;
     let intentions = rule_intention::of(&draft, set)?;
-    let waiting = WaitingChange { remarks, intentions, ..as_waiting(reader, set, &now, &items)? };
+    let mut waiting =
+        WaitingChange { remarks, intentions, ..as_waiting(reader, set, &now, &items)? };
     if reader.get(&key)?.is_some() {
-        planned_revert::check_correction(reader, &waiting)?;
+        planned_revert::correct_start(reader, &mut waiting)?;
     }
     let row = Row::new(waiting.encode(), vec![now]);
-    let mut txn = conditional_txn(reader, vec![put(&key, &row)], &[])?;
+    let ops =
+        std::iter::once(put(&key, &row)).chain(planned_revert::update_start(reader, &waiting)?);
+    let mut txn = conditional_txn(reader, ops.collect(), &[])?;
     txn.success.extend(withdrawals(reader.view(), &earlier, caller, now_ms));
     txn.compares.extend(key_preconditions);
     segment::mark_used(&draft, now_ms, &mut txn)?;

@@ -93,7 +93,17 @@ pub fn of_withdrawn(
         };
         Some(Hint { kind: HintKind::Scheduled, text, command })
     });
-    Ok(each.take(EXAMINED_MAX).collect())
+    let mut found: Vec<Hint> = each.take(EXAMINED_MAX).collect();
+
+    let start = planned_revert::start_of(change);
+    found.extend(start.filter(|id| all.iter().all(|it| it.set.id != **id)).map(|id| Hint {
+        kind: HintKind::Scheduled,
+        text: format!(
+            "nothing will undo the values of {id} now, and a later revert can bring them back"
+        ),
+        command: format!("meridian change show {id}"),
+    }));
+    Ok(found)
 }
 
 fn hint(outcome: Outcome, [earlier, later]: [&ChangeId; 2], own: &ChangeId, values: &str) -> Hint {
@@ -102,9 +112,12 @@ fn hint(outcome: Outcome, [earlier, later]: [&ChangeId; 2], own: &ChangeId, valu
     });
     let (text, command) = match outcome {
         Outcome::Replaced => (format!("after {first}, {second} will change {values}"), None),
-        Outcome::Kept => {
-            (format!("the file of {second} will not undo what {first} sets in {values}"), None)
-        }
+        Outcome::Kept => (
+            format!(
+                "the file of {second} will not undo what {first} sets in {values}; to change such a value, schedule it by its path"
+            ),
+            None,
+        ),
         Outcome::NotEnded => (
             format!(
                 "{first} will change nothing, because it is due before {second} changes {values}"

@@ -51,9 +51,12 @@ struct LaterEdit {
 
 impl LaterEdit {
     fn yields_to(&self, waiting: &WaitingChange) -> bool {
-        let is_known = waiting.has_author(&self.author) || waiting.follows.contains(&self.change);
+        let (due_ms, is_followed) =
+            (waiting.set.not_before_ms, waiting.follows.contains(&self.change));
+        let is_known = is_followed || waiting.has_author(&self.author);
         self.change.is_of_forecast()
-            || is_known && (1..waiting.set.not_before_ms).contains(&self.not_before_ms)
+            || is_known && (1..due_ms).contains(&self.not_before_ms)
+            || is_followed && self.not_before_ms == due_ms
     }
 }
 

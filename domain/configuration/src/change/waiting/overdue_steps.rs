@@ -55,6 +55,7 @@ pub(crate) fn check(
         return Ok(());
     }
     let reader = RowReader::of(reader.view());
+    planned_revert::check_turn(&reader, change)?;
     let touched = Touched::of_waiting(&reader, change);
 
     let all = due(&reader, now_ms)?;

@@ -8,23 +8,30 @@
 //! | was applied | is an ordinary revert; its approval covers the values from before the start |
 //! | still waits when the revert is due | changes nothing, and withdraws the start |
 //! | is withdrawn | is withdrawn, too |
+//! | is due while the revert of an earlier sale is overdue | waits, because the start does |
 //! | is proposed again | stays, so the start must stay earlier and within its layers |
 
+use std::slice;
+
 use bytes::Bytes;
+use meridian_core::key::Space;
 use meridian_core::level;
 use meridian_core::rejection::Rejection;
+use meridian_core::txn::Op;
 
 use super::later_edits::LaterEdits;
 use super::moved_elements;
 use super::reapply::SamePath;
-use super::scheduled_end::{all_waiting, stored};
+use super::review::dated_stamps;
+use super::scheduled_end::{FOLLOWED_MAX, all_waiting, stored};
+use super::scheduled_paths;
 use crate::change::WaitingChange;
 use crate::change::description::diff::{Difference, by_element, diff};
 use crate::change::draft::apply_edits;
 use crate::change::history::{self, past_impact};
 use crate::change::impact::touched::{NewValue, Touched, TouchedValue};
 use crate::change::impact::{Effect, Impact};
-use crate::change::plan::read_waiting;
+use crate::change::plan::{read_waiting, read_waiting_row};
 use crate::change::set::{ChangeSet, Edit};
 use crate::key::Key;
 use crate::layer::Layer;
@@ -32,7 +39,7 @@ use crate::name::ChangeId;
 use crate::pointer::Pointer;
 use crate::reader::{Draft, RowReader, Rows as _};
 use crate::rejection::ConfigRejection;
-use crate::row::{RowState as _, WriteStamp};
+use crate::row::{Row, RowState as _, WriteStamp};
 use crate::value::Value;
 
 /// The values of a layer before and after a change.
@@ -95,18 +102,19 @@ pub(crate) fn check(
     Err(ConfigRejection::ChangeState { id: start.id.to_string(), state }.into())
 }
 
-/// Fails if a new proposal of a start does not fit its planned reverts.
-pub(crate) fn check_correction(
+/// Completes a new proposal of a start. Fails if it does not fit its planned reverts.
+pub(crate) fn correct_start(
     reader: &RowReader<'_>,
-    start: &WaitingChange,
+    start: &mut WaitingChange,
 ) -> Result<(), Rejection> {
-    for revert in of_starts(reader, std::slice::from_ref(&start.set.id))? {
+    for revert in of_starts(reader, slice::from_ref(&start.set.id))? {
         check(reader, &start.set, &revert.set)?;
         if layers(start).any(|key| layers(&revert).all(|known| known != key)) {
             let state = "to be reverted in other layers than this proposal edits; withdraw its \
                          scheduled revert first, and schedule it again afterwards";
             return Err(ConfigRejection::ChangeState { id: start.set.id.to_string(), state }.into());
         }
+        follow_earlier(reader, start)?;
     }
     Ok(())
 }
@@ -122,6 +130,70 @@ pub(crate) fn check_superseded(
     let state = "followed by a scheduled revert, which this proposal would not have; withdraw the \
                  change first, and schedule a revert of the new one";
     Err(ConfigRejection::ChangeState { id: start.to_string(), state }.into())
+}
+
+/// The planned reverts of other sales that are due before a change, and restore one of its paths.
+/// A file has all paths of its layer.
+pub(crate) fn earlier(
+    reader: &RowReader<'_>,
+    change: &WaitingChange,
+) -> Result<Vec<ChangeId>, Rejection> {
+    let reader = RowReader::of(reader.view());
+    let mut reverts = all_waiting(&reader)?;
+    reverts.retain(|it| start_of(it).is_some_and(|start| *start != change.set.id));
+    reverts.retain(|it| it.turn() < change.turn());
+    if reverts.is_empty() {
+        return Ok(vec![]);
+    }
+
+    let mut own = Touched::of_edits(&reader, &change.set.edits).values;
+    let stated = scheduled_paths(&change.set);
+    own.extend(stated.map(|(layer, path, _)| TouchedValue::of(layer, &path, None)));
+    reverts.retain(|revert| {
+        let restored = Touched::of_waiting(&reader, revert).values;
+        restored.iter().any(|it| own.iter().any(|own| own.contains(it) || it.contains(own)))
+    });
+    Ok(reverts.into_iter().map(|it| it.set.id).collect())
+}
+
+/// Fails while a sale must wait for the end of an earlier one. It would replace the values of that
+/// sale, and its own revert would bring them back.
+pub(crate) fn check_turn(reader: &RowReader<'_>, change: &WaitingChange) -> Result<(), Rejection> {
+    if of_starts(reader, slice::from_ref(&change.set.id))?.is_empty()
+        || earlier(reader, change)?.is_empty()
+    {
+        return Ok(());
+    }
+    let state = "held up by the overdue revert of an earlier change of its values; `meridian \
+                 change list` shows why that revert is stuck";
+    Err(ConfigRejection::ChangeState { id: change.set.id.to_string(), state }.into())
+}
+
+/// Lets a start follow the reverts of earlier sales, so that its file sets the values that it
+/// shares with a running sale. A file without a revert must not: it may be a copy of the present layer.
+fn follow_earlier(reader: &RowReader<'_>, start: &mut WaitingChange) -> Result<(), Rejection> {
+    for id in earlier(reader, start)?.into_iter().take(FOLLOWED_MAX) {
+        if !start.follows.contains(&id) {
+            start.follows.push(id);
+        }
+    }
+    Ok(())
+}
+
+/// The operation that does [this](follow_earlier) when the revert of a start is proposed. A start
+/// that is approved already stays as its approvers have seen it.
+pub(crate) fn update_start(
+    reader: &RowReader<'_>,
+    revert: &WaitingChange,
+) -> Result<Option<Op>, Rejection> {
+    let Some(id) = start_of(revert) else { return Ok(None) };
+    let (held, mut start) = read_waiting_row(reader, id)?;
+    let count = start.follows.len();
+    follow_earlier(reader, &mut start)?;
+
+    let row = Row::new(start.encode(), dated_stamps(&held));
+    let is_updated = start.follows.len() > count && start.approvals.is_empty();
+    Ok(is_updated.then(|| Space::CONFIG.put(Key::Waiting(id.clone()).encode(), row.encode())))
 }
 
 /// The keys of the layers that a change edits.

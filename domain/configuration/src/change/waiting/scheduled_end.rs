@@ -32,7 +32,7 @@ use crate::source::Content;
 use crate::value::Value;
 
 /// The maximum number of changes that one follows. Edits of further ones are a conflict.
-const FOLLOWED_MAX: usize = 100;
+pub(super) const FOLLOWED_MAX: usize = 100;
 
 /// The changes of other authors that will edit some of the same values at an earlier time, and the
 /// starts of an end.
@@ -43,15 +43,15 @@ pub(crate) fn followed(
     change: &WaitingChange,
 ) -> Result<Vec<ChangeId>, Rejection> {
     let is_supported = reader.level() >= level::SHARED_SCHEDULES;
-    let Some(due_ms) = change.set.scheduled_ms().filter(|_| is_supported) else {
+    if !is_supported || change.set.scheduled_ms().is_none() {
         return Ok(vec![]);
-    };
+    }
 
     let has_row = |key: &Bytes| change.bases.binary_search_by(|it| it.0.cmp(key)).is_ok();
     let mut all = all_waiting(reader)?;
     all.retain(|other| {
         other.set.id != change.set.id
-            && other.set.scheduled_ms().is_none_or(|at_ms| at_ms < due_ms)
+            && other.turn() < change.turn()
             && other.bases.iter().any(|(key, _)| has_row(key))
     });
 
@@ -65,14 +65,18 @@ pub(crate) fn followed(
     let undone = scheduled_file::undone_steps(&reader, change, &all)?;
     let own = scheduled_file::values(&reader, change)?;
 
-    let is_foreign_step = |other: &WaitingChange| {
+    // The history does not say that a revert at the same time came first on purpose. A file would
+    // undo all of its author's revert.
+    let has_file = scheduled_file::files(&change.set).next().is_some();
+    let must_be_named = |other: &WaitingChange| {
         other.set.scheduled_ms().is_some() && !change.has_author(&other.author)
+            || other.set.not_before_ms == change.set.not_before_ms && !has_file
     };
     all.retain(|other| {
-        !restated.is_empty() || is_foreign_step(other) || undone.contains(&other.set.id)
+        !restated.is_empty() || must_be_named(other) || undone.contains(&other.set.id)
     });
     // The author's own steps are no conflict anyway, so the limit leaves them out first.
-    all.sort_by_key(|other| !is_foreign_step(other));
+    all.sort_by_key(|other| !must_be_named(other));
     let mut followed = vec![];
     for other in all {
         let is_shared = |value: &TouchedValue| {
@@ -80,7 +84,7 @@ pub(crate) fn followed(
         };
         let is_start = |value: &TouchedValue| restated.iter().any(|it| it.contradicts(value));
         if undone.contains(&other.set.id)
-            || is_foreign_step(&other)
+            || must_be_named(&other)
                 && scheduled_file::values(&reader, &other)?.iter().any(is_shared)
             || Touched::of_waiting(&reader, &other).values.iter().any(is_start)
         {

@@ -70,7 +70,7 @@ impl File<'_> {
             if let Some(file) = of_layer(&reader, step, self.layer)? {
                 paths.extend(file.differences());
             } else {
-                let values = Touched::of_edits(&reader, &step.set.edits).values.into_iter();
+                let values = Touched::of_waiting(&reader, step).values.into_iter();
                 paths.extend(values.filter(|it| it.layer == *self.layer).map(|it| it.path));
             }
         }
