@@ -293,6 +293,62 @@ fn a_rise_during_a_sale_is_warned_and_can_be_scheduled_for_its_end() {
 }
 
 #[test]
+fn an_extended_sale_does_not_erase_a_rise_that_was_scheduled_for_its_end() {
+    for (author, is_withdrawn) in [("sam", false), ("eve", false), ("eve", true)] {
+        let mut fixture = running_sale();
+        fixture.schedule_approved(author, 1, "rise", fare("adult", 22));
+        if is_withdrawn {
+            fixture
+                .operation("sam", ChangeOperation::Withdraw { change: change_id("end") })
+                .unwrap();
+        }
+        fixture.schedule_approved("sam", 2, "end", revert_of("start"));
+        assert!(fixture.notes("end")[0].contains("will have a conflict"), "{author}");
+
+        assert_eq!(fixture.apply_an_hour_later("rise"), "accepted", "{author}");
+        assert_eq!(fixture.apply_an_hour_later("end"), "CONFIG_MOVED", "{author}");
+        assert_eq!(fixture.fares(), [22, 10, 7]);
+    }
+}
+
+#[test]
+fn an_edit_before_a_sale_returns_after_it_but_one_after_its_time_wins() {
+    for (start, hours, outcome) in [
+        (fare("adult", 6), 0, "accepted"),
+        (file([6, 10, 0]), 0, "accepted"),
+        (fare("adult", 6), 2, "CONFIG_MOVED"),
+    ] {
+        let mut fixture = ferry();
+        fixture.schedule_approved("sam", 1, "start", start);
+        fixture.schedule_approved("sam", 9, "end", revert_of("start"));
+        fixture.tenant.now_ms += hours * HOUR_MS;
+        fixture.break_glass("eve", fare("adult", 22)).unwrap();
+
+        assert_eq!(fixture.apply_an_hour_later("start"), outcome);
+        assert_eq!(fixture.fares()[0], if outcome == "accepted" { 6 } else { 22 });
+        fixture.tenant.now_ms += 9 * HOUR_MS;
+        assert_eq!((fixture.apply_an_hour_later("end"), fixture.fares()[0]), ("accepted", 22));
+    }
+}
+
+#[test]
+fn the_plan_of_a_default_that_a_sale_hides_says_who_needs_an_approval() {
+    for (hours, note, needs_approval) in
+        [(1, "approve end again", false), (2, "this change is due afterwards", true)]
+    {
+        let mut fixture = ferry();
+        fixture.schedule_approved("sam", 1, "start", fare("bike", 0));
+        fixture.schedule_approved("sam", 3, "end", revert_of("start"));
+        assert_eq!(fixture.apply_an_hour_later("start"), "accepted");
+        fixture.schedule_by("eve", hours, "rise", vec![path("shop/limits@defaults", "/bike", "8")]);
+
+        assert!(fixture.notes("rise").iter().any(|it| it.contains(note)), "{hours}");
+        let needed = fixture.plan(&change_id("rise")).restrictions.approvals;
+        assert!(!needs_approval || !needed.is_empty());
+    }
+}
+
+#[test]
 fn the_plan_of_a_rise_shows_what_remains_after_the_sale() {
     for (end, last) in [(revert_of("start"), 22), (fare("adult", 20), 20)] {
         let mut fixture = ferry();

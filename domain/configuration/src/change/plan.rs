@@ -38,6 +38,7 @@ use crate::change::waiting::reapply::SamePath;
 use crate::change::waiting::timeline::Overlaps;
 use crate::change::waiting::{
     self, overdue_steps, planned_revert, review, rule_intention, scheduled_end, timeline,
+    uncovered_values,
 };
 use crate::change::{Approval, ChangeOperation, ConfigIntent, WaitingChange};
 use crate::key::{Key, KeySelector};
@@ -366,6 +367,7 @@ pub fn dry_run(call: Call<'_>, set: &ChangeSet) -> Result<DryRun, Rejection> {
         let unknown = Overlaps { is_partial: true, ..Overlaps::default() };
         impact.overlaps = timeline::overlaps(&reader, waiting).unwrap_or(unknown);
     }
+    impact.uncovering = uncovered_values::find(&reader, set).unwrap_or_default();
     let restrictions = protection::restrictions(&draft, &impact, now_ms)?;
     let tally = match &stored {
         Some((held, waiting)) => Tally::of(&draft, &impact, &restrictions, held, waiting, now_ms)?,
@@ -748,8 +750,8 @@ fn as_waiting(
         intentions: vec![],
         follows: vec![],
     };
-    waiting.follows = match &start {
-        Some(start) => vec![start.set.id.clone()],
+    waiting.follows = match planned_revert::proposed_start(reader, set)? {
+        Some(start) => vec![start],
         None => scheduled_end::followed(reader, &waiting)?,
     };
     Ok(waiting)

@@ -14,6 +14,7 @@ use crate::change::permissions::program_tokens::to_list_changes;
 use crate::change::waiting::planned_revert;
 use crate::change::waiting::scheduled_end::all_waiting;
 use crate::change::waiting::timeline::{Outcome, Overlap};
+use crate::change::waiting::uncovered_values::Uncovering;
 use crate::key::Key;
 use crate::layer::Layer;
 use crate::name::ChangeId;
@@ -30,8 +31,10 @@ impl Selection<'_> {
         visibility: Visibility<'_>,
         own: &ChangeId,
     ) -> Result<Vec<Hint>, Rejection> {
-        let Some(Impact { overlaps, sensitive, .. }) = self.impact else { return Ok(vec![]) };
-        if overlaps.found.is_empty() && !overlaps.is_partial
+        let Some(Impact { overlaps, uncovering, sensitive, .. }) = self.impact else {
+            return Ok(vec![]);
+        };
+        if overlaps.found.is_empty() && !overlaps.is_partial && uncovering.is_empty()
             || !visibility.allows_all(&to_list_changes(call.view, call.principal.caller())?)
         {
             return Ok(vec![]);
@@ -39,10 +42,10 @@ impl Selection<'_> {
 
         // In the order of time.
         let mut groups: Vec<(_, Vec<&Overlap>)> = vec![];
-        let is_readable = |it: &&Overlap| {
-            visibility.row_disclosure(&Key::Content(it.layer.clone())) == Disclosure::Full
+        let can_read = |layer: &Layer| {
+            visibility.row_disclosure(&Key::Content(layer.clone())) == Disclosure::Full
         };
-        for it in overlaps.found.iter().filter(is_readable) {
+        for it in overlaps.found.iter().filter(|it| can_read(&it.layer)) {
             let key = (it.outcome, &it.earlier, &it.later, &it.layer);
             match groups.iter_mut().find(|(known, _)| *known == key) {
                 Some((_, group)) => group.push(it),
@@ -50,7 +53,8 @@ impl Selection<'_> {
             }
         }
 
-        let mut found = vec![];
+        let uncovering = uncovering.iter().filter(|it| can_read(&it.value.layer));
+        let mut found: Vec<Hint> = uncovering.map(uncovered).collect();
         let is_partial = overlaps.is_partial || groups.len() > EXAMINED_MAX;
         for ((outcome, earlier, later, layer), group) in groups.into_iter().take(EXAMINED_MAX) {
             // The change itself can mark a value as sensitive.
@@ -104,6 +108,21 @@ pub fn of_withdrawn(
         command: format!("meridian change show {id}"),
     }));
     Ok(found)
+}
+
+fn uncovered(Uncovering { revert, environment, value, is_earlier }: &Uncovering) -> Hint {
+    let path = values::path(&value.path);
+    let consequence = if *is_earlier {
+        "this change is due afterwards, and needs the approvals of that environment".to_owned()
+    } else {
+        format!(
+            "if that environment is protected, approve {revert} again after this change, or it will be stuck"
+        )
+    };
+    let text = format!(
+        "{environment} gets this value of {path} once the waiting change {revert} has removed its own; {consequence}"
+    );
+    Hint { kind: HintKind::Scheduled, text, command: format!("meridian change plan {revert}") }
 }
 
 fn hint(outcome: Outcome, [earlier, later]: [&ChangeId; 2], own: &ChangeId, values: &str) -> Hint {

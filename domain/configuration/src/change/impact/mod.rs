@@ -57,6 +57,7 @@ use crate::change::history::past_rows::PastRows;
 use crate::change::history::record::changed_rows;
 use crate::change::waiting::layer_files::diff_with_order;
 use crate::change::waiting::timeline::Overlaps;
+use crate::change::waiting::uncovered_values::Uncovering;
 use crate::key::{Key, RowKind};
 use crate::layer::Target;
 use crate::name::{Application, Document, Environment, RevisionLabel};
@@ -167,6 +168,8 @@ pub struct Impact {
     pub anticipated: Vec<Effect>,
     /// Where a scheduled change meets the values of other ones. Only plans have them.
     pub overlaps: Overlaps,
+    /// The sales whose end will uncover its edits. Only plans have them.
+    pub uncovering: Vec<Uncovering>,
     /// The number of effective documents that were checked.
     pub checked: usize,
     /// The number of those that were resolved. The others have the same layers as one of these.

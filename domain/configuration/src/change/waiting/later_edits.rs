@@ -36,10 +36,14 @@ pub(crate) struct LaterEdits<'v> {
     edits: BTreeMap<Bytes, Vec<LaterEdit>>,
     /// The revision of the oldest available record; zero if there is none.
     begins: Revision,
+    /// The waiting change may replace the edits before this time, because its
+    /// [planned revert](super::planned_revert) will restore them.
+    pub(super) restored_before_ms: u64,
 }
 
 struct LaterEdit {
     revision: Revision,
+    at_ms: u64,
     author: Box<str>,
     not_before_ms: u64,
     change: ChangeId,
@@ -66,7 +70,8 @@ impl<'v> LaterEdits<'v> {
         reader: &RowReader<'v>,
         since: &BTreeMap<Bytes, Revision>,
     ) -> Result<Self, Rejection> {
-        let mut found = Self { view: reader.view(), edits: BTreeMap::new(), begins: 0 };
+        let mut found =
+            Self { view: reader.view(), edits: BTreeMap::new(), begins: 0, restored_before_ms: 0 };
         let Some(&oldest) = since.values().min() else { return Ok(found) };
 
         let history = RowHistory::after(reader.untracked(), oldest)?;
@@ -85,6 +90,7 @@ impl<'v> LaterEdits<'v> {
                     );
                     edits.push(LaterEdit {
                         revision,
+                        at_ms: past.at_ms,
                         author,
                         not_before_ms,
                         change: past.change.clone(),
@@ -102,6 +108,7 @@ impl<'v> LaterEdits<'v> {
     pub fn add_expected(&mut self, change: &WaitingChange, item: ChangedRow) {
         let edit = LaterEdit {
             revision: self.view.revision() + 1,
+            at_ms: change.set.not_before_ms,
             author: change.author.clone(),
             not_before_ms: change.set.scheduled_ms().unwrap_or(0),
             change: change.set.id.clone(),
@@ -137,7 +144,11 @@ impl<'v> LaterEdits<'v> {
     pub fn yield_to(&self, waiting: &WaitingChange, layer: &Bytes, path: &Pointer) -> bool {
         let mut edits = self.of_path(layer, path).peekable();
         edits.peek().is_some()
-            && edits.all(|edit| edit.yields_to(waiting) || self.is_ignored_by(waiting, edit, path))
+            && edits.all(|edit| {
+                edit.yields_to(waiting)
+                    || edit.at_ms < self.restored_before_ms
+                    || self.is_ignored_by(waiting, edit, path)
+            })
     }
 
     /// Whether a change that restores the value of its proposal may replace all edits of a path:
@@ -148,6 +159,10 @@ impl<'v> LaterEdits<'v> {
             edits.filter(|it| !it.change.is_of_forecast() && !self.is_ignored_by(end, it, path));
         let edits: Vec<_> = edits.collect();
         let Some((first, steps)) = edits.split_last() else { return true };
+        if edits.iter().all(|edit| edit.at_ms < self.restored_before_ms) && !path.steps().is_empty()
+        {
+            return true;
+        }
         if !steps.iter().all(|step| step.yields_to(end)) {
             return false;
         }

@@ -19,6 +19,7 @@
 //! | [`planned_revert`] | the end of a temporary change that names its start |
 //! | `scheduled_end`, [`scheduled_file`] | an end that states values; a scheduled file, which can be such an end |
 //! | [`timeline`] | what the scheduled changes of a layer will do to one another's values |
+//! | [`uncovered_values`] | edits that reach an environment only when a sale ends there |
 //! | [`review`] | comments, and reasons for declining a change |
 //! | [`problems`] | why a change cannot take effect |
 
@@ -38,6 +39,7 @@ pub(super) mod rule_intention;
 pub(super) mod scheduled_end;
 pub mod scheduled_file;
 pub mod timeline;
+pub mod uncovered_values;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -376,7 +378,10 @@ impl<'v> MovedRows<'v> {
                 moved.insert(bytes, base);
             }
         }
-        let later = LaterEdits::of(reader, &moved)?;
+        let mut later = LaterEdits::of(reader, &moved)?;
+        if !moved.is_empty() {
+            later.restored_before_ms = planned_revert::restored_before_ms(reader, waiting)?;
+        }
         let mut rows = BTreeMap::new();
         for (bytes, base) in moved {
             let was = later.state_at(&bytes, base)?;

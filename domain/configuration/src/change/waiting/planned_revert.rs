@@ -23,7 +23,7 @@ use super::later_edits::LaterEdits;
 use super::moved_elements;
 use super::reapply::SamePath;
 use super::review::dated_stamps;
-use super::scheduled_end::{FOLLOWED_MAX, all_waiting, stored};
+use super::scheduled_end::{FOLLOWED_MAX, all_waiting, stored, waiting_with};
 use super::scheduled_paths;
 use crate::change::WaitingChange;
 use crate::change::description::diff::{Difference, by_element, diff};
@@ -63,14 +63,37 @@ pub(crate) fn waiting_start(reader: &RowReader<'_>, set: &ChangeSet) -> Option<W
     read_waiting(reader, reverted(set).filter(|_| set.scheduled_ms().is_some())?).ok()
 }
 
+/// The start of a change that is proposed as a planned revert: one that waits, or a running one
+/// whose end is moved to another time.
+pub(crate) fn proposed_start(
+    reader: &RowReader<'_>,
+    set: &ChangeSet,
+) -> Result<Option<ChangeId>, Rejection> {
+    let Some(start) = reverted(set).filter(|_| set.scheduled_ms().is_some()) else {
+        return Ok(None);
+    };
+    let is_planned = waiting_start(reader, set).is_some()
+        || !of_starts(reader, slice::from_ref(start))?.is_empty();
+    Ok(is_planned.then(|| start.clone()))
+}
+
 /// The planned reverts of some changes.
 pub(crate) fn of_starts(
     reader: &RowReader<'_>,
     starts: &[ChangeId],
 ) -> Result<Vec<WaitingChange>, Rejection> {
-    let mut all = all_waiting(reader)?;
+    let mut all = waiting_with(reader, &starts.iter().map(ChangeId::as_str).collect())?;
     all.retain(|it| start_of(it).is_some_and(|start| starts.contains(start)));
     Ok(all)
+}
+
+/// The time of a start that has a planned revert; otherwise zero.
+pub(super) fn restored_before_ms(
+    reader: &RowReader<'_>,
+    change: &WaitingChange,
+) -> Result<u64, Rejection> {
+    let Some(due_ms) = change.set.scheduled_ms() else { return Ok(0) };
+    Ok(if of_starts(reader, slice::from_ref(&change.set.id))?.is_empty() { 0 } else { due_ms })
 }
 
 /// Fails if a revert cannot be planned for a start.
@@ -187,7 +210,7 @@ pub(crate) fn update_start(
     revert: &WaitingChange,
 ) -> Result<Option<Op>, Rejection> {
     let Some(id) = start_of(revert) else { return Ok(None) };
-    let (held, mut start) = read_waiting_row(reader, id)?;
+    let Ok((held, mut start)) = read_waiting_row(reader, id) else { return Ok(None) };
     let count = start.follows.len();
     follow_earlier(reader, &mut start)?;
 

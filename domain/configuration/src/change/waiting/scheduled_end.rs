@@ -7,6 +7,7 @@
 //! waiting when the end was proposed, or has been scheduled since. Without such a change, the sale
 //! is started by hand, so the start is the next edit of the value.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -17,10 +18,10 @@ use meridian_core::revision::Revision;
 use crate::change::draft::{set_layer, set_path};
 use crate::change::impact::touched::{NewValue, Touched, TouchedValue};
 use crate::change::impact::{Effect, Impact, impact_within};
-use crate::change::set::ChangeSet;
+use crate::change::set::{ChangeSet, Edit};
 use crate::change::waiting::named_list::Layered;
 use crate::change::waiting::reapply::SamePath;
-use crate::change::waiting::{planned_revert, scheduled_file};
+use crate::change::waiting::{planned_revert, scheduled_file, uncovered_values};
 use crate::change::{WaitingChange, history, waiting};
 use crate::key::{Key, RowKind};
 use crate::layer::Layer;
@@ -43,7 +44,9 @@ pub(crate) fn followed(
     change: &WaitingChange,
 ) -> Result<Vec<ChangeId>, Rejection> {
     let is_supported = reader.level() >= level::SHARED_SCHEDULES;
-    if !is_supported || change.set.scheduled_ms().is_none() {
+    // A revert undoes one change, and not the steps that others have scheduled since.
+    let is_revert = change.set.edits.iter().all(|edit| matches!(edit, Edit::Revert { .. }));
+    if !is_supported || is_revert || change.set.scheduled_ms().is_none() {
         return Ok(vec![]);
     }
 
@@ -150,6 +153,9 @@ pub(crate) fn anticipate(
         return Ok(());
     }
 
+    let uncovering = uncovered_values::find(reader, &change.set)?.into_iter();
+    found.reached.extend(uncovering.filter(|it| it.is_earlier).map(|it| Some(it.environment)));
+
     // A planned revert will change all that its start changes.
     let mut started = Draft::over(reader);
     let start = planned_revert::waiting_start(reader, &change.set);
@@ -250,6 +256,20 @@ pub(crate) fn removes_future_values(
 pub(crate) fn all_waiting(reader: &RowReader<'_>) -> Result<Vec<WaitingChange>, Rejection> {
     let rows = reader.peek(&RowKind::Waiting.prefix(), false)?;
     Ok(rows.iter().filter_map(|(_, held)| held.state().ok()).collect())
+}
+
+/// The same, but only those that may name one of these changes or documents. Decoding a change
+/// parses its contents, so the others are skipped by their bytes.
+pub(super) fn waiting_with(
+    reader: &RowReader<'_>,
+    names: &BTreeSet<&str>,
+) -> Result<Vec<WaitingChange>, Rejection> {
+    let rows = RowReader::of(reader.view()).peek(&RowKind::Waiting.prefix(), false)?;
+    let named = rows.iter().filter(|(_, held)| {
+        let text = String::from_utf8_lossy(&held.row.state);
+        names.iter().any(|name| text.contains(name))
+    });
+    Ok(named.filter_map(|(_, held)| held.state().ok()).collect())
 }
 
 pub(super) fn stored(

@@ -284,6 +284,7 @@ impl<'t> Timeline<'t> {
         let now = WriteStamp { at_ms, ..step.stamp() };
 
         let mut moved = MovedRows::of(reader, step)?;
+        moved.later.restored_before_ms = planned_revert::restored_before_ms(reader, step)?;
         for (earlier, edit) in &self.edits {
             let base = reader.get(&key)?.map_or(0, |held| held.revision);
             let was = Some(edit.before.clone());
