@@ -195,6 +195,10 @@ fn a_sale_that_was_opened_early_by_hand_does_not_stay_unnoticed() {
     fixture.tenant.now_ms += HOUR_MS;
     assert_eq!(fixture.apply_an_hour_later("start"), "accepted");
     assert_eq!(fixture.apply_an_hour_later("end"), "CHANGE_STATE");
+
+    fixture.schedule_approved("sam", 1, "other", fare("child", 5));
+    fixture.schedule_approved("sam", 2, "other-end", revert_of("other"));
+    assert_eq!(fixture.apply_an_hour_later("other"), "accepted");
 }
 
 #[test]
@@ -244,6 +248,94 @@ fn the_next_sale_waits_for_an_overdue_end_of_the_same_values() {
         fixture.tenant.now_ms += 9 * HOUR_MS;
         assert_eq!(fixture.apply_an_hour_later("next-end"), "accepted");
         assert_eq!(fixture.fares(), [20, 10, 7]);
+    }
+}
+
+#[test]
+fn the_next_sale_also_waits_for_an_end_that_states_values() {
+    for (end, is_rebased) in [(revert_of("start"), true), (fare("adult", 20), false)] {
+        let mut fixture = ferry();
+        fixture.schedule_approved("sam", 1, "start", fare("adult", 6));
+        fixture.schedule_by("sam", 2, "end", end);
+        fixture.schedule_approved("sam", 3, "next", fare("adult", 7));
+        fixture.schedule_approved("sam", 9, "next-end", revert_of("next"));
+        assert_eq!(fixture.apply_an_hour_later("start"), "accepted");
+        for adult in [8, 9].into_iter().filter(|_| is_rebased) {
+            fixture.break_glass("eve", fare("adult", adult)).unwrap();
+            fixture.operation("sam", ChangeOperation::Rebase { change: change_id("end") }).unwrap();
+        }
+
+        fixture.tenant.now_ms += HOUR_MS;
+        assert_eq!(fixture.apply_an_hour_later("next"), "CHANGE_STATE", "{is_rebased}");
+        fixture.approve_plan("bob", "end");
+        for id in ["end", "next"] {
+            assert_eq!(fixture.apply_an_hour_later(id), "accepted", "{is_rebased} {id}");
+        }
+        fixture.tenant.now_ms += 9 * HOUR_MS;
+        assert_eq!(fixture.apply_an_hour_later("next-end"), "accepted", "{is_rebased}");
+        assert_eq!(fixture.fares(), [20, 10, 7]);
+    }
+}
+
+#[test]
+fn a_sale_does_not_skip_an_overdue_rise() {
+    let mut fixture = ferry();
+    fixture.schedule_approved("sam", 1, "rise", fare("adult", 22));
+    fixture.schedule_approved("sam", 2, "start", fare("adult", 6));
+    fixture.schedule_approved("sam", 5, "end", revert_of("start"));
+
+    fixture.tenant.now_ms += 2 * HOUR_MS;
+    for (id, adult) in [("rise", 22), ("start", 6), ("end", 22)] {
+        assert_eq!((fixture.apply_an_hour_later(id), fixture.fares()[0]), ("accepted", adult));
+    }
+}
+
+#[test]
+fn a_start_does_not_hide_the_edits_of_a_list() {
+    let list = |first: &str, second: &str| format!(r#"[{{"n":{first}}},{{"n":{second}}}]"#);
+    let (a, b, sale) = (r#""a","p":1"#, r#""b","p":9"#, r#""b","p":5"#);
+    let as_file = vec![content(PROD, &format!(r#"{{"rooms":{}}}"#, list(a, sale)))];
+    let as_list = vec![path(PROD, "/rooms", &list(a, sale))];
+    for start in [as_file, as_list] {
+        for edited in [list(b, a), list(a, r#""b","p":9,"q":2"#)] {
+            let mut fixture = ConfigFixture::with_newest_level();
+            fixture.commit("ann", vec![path(PROD, "/rooms", &list(a, b))]).unwrap();
+            fixture.schedule_in(1, "start", start.clone());
+            fixture.schedule_in(2, "end", revert_of("start"));
+            fixture.commit("eve", vec![path(PROD, "/rooms", &edited)]).unwrap();
+
+            assert_eq!(fixture.apply_an_hour_later("start"), "CONFIG_MOVED", "{start:?} {edited}");
+        }
+    }
+}
+
+#[test]
+fn an_edit_that_was_taken_back_does_not_block_a_sale() {
+    let mut fixture = ferry();
+    fixture.plan_sale(fare("adult", 6));
+    for adult in [22, 20] {
+        fixture.break_glass("eve", fare("adult", adult)).unwrap();
+    }
+
+    fixture.tenant.now_ms += HOUR_MS;
+    for (id, adult) in [("start", 6), ("end", 20)] {
+        assert_eq!((fixture.apply_an_hour_later(id), fixture.fares()[0]), ("accepted", adult));
+    }
+}
+
+#[test]
+fn a_file_for_the_time_of_the_end_changes_only_its_differences() {
+    for author in ["sam", "eve"] {
+        let mut fixture = ferry();
+        fixture.plan_sale(file([6, 5, 0]));
+        fixture.tenant.now_ms += HOUR_MS;
+        assert_eq!(fixture.apply_an_hour_later("start"), "accepted");
+        fixture.schedule_approved(author, 1, "rise", file([22, 5, 0]));
+
+        for id in ["end", "rise"] {
+            assert_eq!(fixture.apply_an_hour_later(id), "accepted", "{author} {id}");
+        }
+        assert_eq!(fixture.fares(), [22, 10, 7], "{author}");
     }
 }
 

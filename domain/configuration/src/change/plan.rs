@@ -673,9 +673,10 @@ fn propose(
     let set = &revert::with_revisions(reader, set)?;
     let key_preconditions = secret::key_preconditions(reader.view(), set, is_rebased)?;
     let key = Key::Waiting(set.id.clone());
-    let mut remarks = vec![];
+    let (mut remarks, mut followed) = (vec![], vec![]);
     if let Ok((held, previous)) = read_waiting_row(reader, &set.id) {
         check_author(reader.view(), &held, &previous, caller)?;
+        followed.clone_from(&previous.follows);
         remarks = review::of_earlier_proposal(previous, set);
     }
     if history::find_unloaded(reader, &set.id).is_ok() {
@@ -703,6 +704,9 @@ fn propose(
     let intentions = rule_intention::of(&draft, set)?;
     let mut waiting =
         WaitingChange { remarks, intentions, ..as_waiting(reader, set, &now, &items)? };
+    if is_rebased {
+        planned_revert::keep_applied_starts(reader, &followed, &mut waiting);
+    }
     if reader.get(&key)?.is_some() {
         planned_revert::correct_start(reader, &mut waiting)?;
     }

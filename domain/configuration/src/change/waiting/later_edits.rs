@@ -19,7 +19,7 @@ use crate::change::waiting::guardrail_stops::{self, GuardrailStop};
 use crate::change::waiting::named_list::Layered;
 use crate::change::waiting::reapply::has_same_parents;
 use crate::change::waiting::scheduled_file::File;
-use crate::change::waiting::{moved_elements, scheduled_end};
+use crate::change::waiting::{moved_elements, scheduled_end, scheduled_paths};
 use crate::key::Key;
 use crate::layer::{Layer, Place};
 use crate::name::ChangeId;
@@ -54,6 +54,10 @@ struct LaterEdit {
 }
 
 impl LaterEdit {
+    fn is_undone_by(&self, file: &File<'_>) -> bool {
+        file.undoes(&self.change, &self.author, self.not_before_ms)
+    }
+
     fn yields_to(&self, waiting: &WaitingChange) -> bool {
         let (due_ms, is_followed) =
             (waiting.set.not_before_ms, waiting.follows.contains(&self.change));
@@ -146,9 +150,23 @@ impl<'v> LaterEdits<'v> {
         edits.peek().is_some()
             && edits.all(|edit| {
                 edit.yields_to(waiting)
-                    || edit.at_ms < self.restored_before_ms
+                    || self.is_restored(waiting, edit, path)
                     || self.is_ignored_by(waiting, edit, path)
             })
+    }
+
+    /// Whether a start may hide an edit of a path until its planned revert. It must not replace a
+    /// list or an element that its author has not named: it would hide other values than its own.
+    fn is_restored(&self, start: &WaitingChange, edit: &LaterEdit, path: &Pointer) -> bool {
+        if edit.at_ms >= self.restored_before_ms {
+            return false;
+        }
+        let Ok(sides) = self.contents(edit) else { return false };
+        let is_list = |at: &Pointer| {
+            sides.iter().flatten().any(|side| matches!(side.at(at), Some(Value::List(_))))
+        };
+        let is_named = scheduled_paths(&start.set).any(|(_, named, _)| named == *path);
+        !is_list(path) && (is_named || !moved_elements::possible_lists(path).any(|it| is_list(&it)))
     }
 
     /// Whether a change that restores the value of its proposal may replace all edits of a path:
@@ -159,8 +177,7 @@ impl<'v> LaterEdits<'v> {
             edits.filter(|it| !it.change.is_of_forecast() && !self.is_ignored_by(end, it, path));
         let edits: Vec<_> = edits.collect();
         let Some((first, steps)) = edits.split_last() else { return true };
-        if edits.iter().all(|edit| edit.at_ms < self.restored_before_ms) && !path.steps().is_empty()
-        {
+        if edits.iter().all(|edit| self.is_restored(end, edit, path)) && !path.steps().is_empty() {
             return true;
         }
         if !steps.iter().all(|step| step.yields_to(end)) {
@@ -185,14 +202,14 @@ impl<'v> LaterEdits<'v> {
     /// Whether a layer has edits, and a file undoes all of them.
     pub fn are_all_steps(&self, file: &File<'_>) -> bool {
         let edits = self.edits.get(&Key::Content(file.layer.clone()).encode());
-        edits.is_some_and(|all| all.iter().all(|edit| file.undoes(&edit.change, &edit.author)))
+        edits.is_some_and(|all| all.iter().all(|edit| edit.is_undone_by(file)))
     }
 
     /// The paths that were edited by the steps which a file undoes.
     pub fn paths_of_steps(&self, file: &File<'_>) -> Result<Vec<Pointer>, Rejection> {
         let edits = self.edits.get(&Key::Content(file.layer.clone()).encode());
         let mut paths = vec![];
-        for step in edits.into_iter().flatten().filter(|it| file.undoes(&it.change, &it.author)) {
+        for step in edits.into_iter().flatten().filter(|it| it.is_undone_by(file)) {
             let [before, after] = self.contents(step)?;
             let differences = diff(before.as_ref(), after.as_ref()).into_iter();
             paths.extend(differences.flat_map(by_element).map(|it| it.pointer));
@@ -263,7 +280,7 @@ impl<'v> LaterEdits<'v> {
     }
 
     /// Whether the latest edit of a path of a layer was made by hand, or was scheduled for a later
-    /// time than a waiting change. The steps of forecasts do not count.
+    /// time than a waiting change. The steps of forecasts do not count, nor do edits that a revert restores.
     pub fn is_last_written_out_of_turn(
         &self,
         waiting: &WaitingChange,
@@ -274,7 +291,9 @@ impl<'v> LaterEdits<'v> {
             self.of_path(layer, path).find(|edit| !self.is_ignored_by(waiting, edit, path));
         latest.is_some_and(|it| {
             let earlier = ChangeSet::WHEN_APPROVED + 1..=waiting.set.not_before_ms;
-            !earlier.contains(&it.not_before_ms) && !it.change.is_of_forecast()
+            !earlier.contains(&it.not_before_ms)
+                && !it.change.is_of_forecast()
+                && it.at_ms >= self.restored_before_ms
         })
     }
 

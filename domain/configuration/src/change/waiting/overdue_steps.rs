@@ -199,8 +199,9 @@ fn fate(
         return Ok((stops_flag && !has_stop).then_some(Fate::Delayed));
     }
 
-    // Without the start, its revert would be withdrawn, and the later step would stay unnoticed.
-    if !planned_revert::of_starts(reader, std::slice::from_ref(&earlier.set.id))?.is_empty() {
+    // Without an earlier start, its revert would be withdrawn, and the later step would stay
+    // unnoticed. A later start replaces nothing for good, because its revert restores what it finds.
+    if planned_revert::exists_for(reader, earlier)? || planned_revert::exists_for(reader, later)? {
         return Ok(None);
     }
 

@@ -8,7 +8,7 @@
 //! | was applied | is an ordinary revert; its approval covers the values from before the start |
 //! | still waits when the revert is due | changes nothing, and withdraws the start |
 //! | is withdrawn | is withdrawn, too |
-//! | is due while the revert of an earlier sale is overdue | waits, because the start does |
+//! | is due while the end of an earlier sale is overdue | waits, because the start does |
 //! | is proposed again | stays, so the start must stay earlier and within its layers |
 
 use std::slice;
@@ -22,9 +22,9 @@ use meridian_core::txn::Op;
 use super::later_edits::LaterEdits;
 use super::moved_elements;
 use super::reapply::SamePath;
-use super::review::dated_stamps;
+use super::review::{Verdict, dated_stamps};
 use super::scheduled_end::{FOLLOWED_MAX, all_waiting, stored, waiting_with};
-use super::scheduled_paths;
+use super::{scheduled_file, scheduled_paths};
 use crate::change::WaitingChange;
 use crate::change::description::diff::{Difference, by_element, diff};
 use crate::change::draft::apply_edits;
@@ -87,13 +87,21 @@ pub(crate) fn of_starts(
     Ok(all)
 }
 
+/// Whether a change has a planned revert.
+pub(super) fn exists_for(
+    reader: &RowReader<'_>,
+    change: &WaitingChange,
+) -> Result<bool, Rejection> {
+    Ok(!of_starts(reader, slice::from_ref(&change.set.id))?.is_empty())
+}
+
 /// The time of a start that has a planned revert; otherwise zero.
 pub(super) fn restored_before_ms(
     reader: &RowReader<'_>,
     change: &WaitingChange,
 ) -> Result<u64, Rejection> {
     let Some(due_ms) = change.set.scheduled_ms() else { return Ok(0) };
-    Ok(if of_starts(reader, slice::from_ref(&change.set.id))?.is_empty() { 0 } else { due_ms })
+    Ok(if exists_for(reader, change)? { due_ms } else { 0 })
 }
 
 /// Fails if a revert cannot be planned for a start.
@@ -155,47 +163,63 @@ pub(crate) fn check_superseded(
     Err(ConfigRejection::ChangeState { id: start.to_string(), state }.into())
 }
 
-/// The planned reverts of other sales that are due before a change, and restore one of its paths.
+/// The ends of other sales that are due before a change, and restore one of its paths. Besides
+/// planned reverts, these are the steps that follow another change, such as a rebased revert.
 /// A file has all paths of its layer.
-pub(crate) fn earlier(
+fn earlier_ends(
     reader: &RowReader<'_>,
     change: &WaitingChange,
-) -> Result<Vec<ChangeId>, Rejection> {
+) -> Result<Vec<WaitingChange>, Rejection> {
     let reader = RowReader::of(reader.view());
-    let mut reverts = all_waiting(&reader)?;
-    reverts.retain(|it| start_of(it).is_some_and(|start| *start != change.set.id));
-    reverts.retain(|it| it.turn() < change.turn());
-    if reverts.is_empty() {
+    let mut ends = all_waiting(&reader)?;
+    ends.retain(|it| !it.follows.is_empty() && !it.follows.contains(&change.set.id));
+    ends.retain(|it| it.set.id != change.set.id && it.turn() < change.turn());
+    ends.retain(|it| it.objections().all(|objection| objection.verdict != Verdict::Overruled));
+    if ends.is_empty() {
         return Ok(vec![]);
     }
 
     let mut own = Touched::of_edits(&reader, &change.set.edits).values;
     let stated = scheduled_paths(&change.set);
     own.extend(stated.map(|(layer, path, _)| TouchedValue::of(layer, &path, None)));
-    reverts.retain(|revert| {
-        let restored = Touched::of_waiting(&reader, revert).values;
+    ends.retain(|end| {
+        // `Touched` has the whole layer for a revert of no value, or of very many.
+        let restored = start_of(end).and_then(|_| values(&reader, end).ok());
+        let restored = restored.unwrap_or_else(|| Touched::of_waiting(&reader, end).values);
         restored.iter().any(|it| own.iter().any(|own| own.contains(it) || it.contains(own)))
     });
-    Ok(reverts.into_iter().map(|it| it.set.id).collect())
+    Ok(ends)
 }
 
 /// Fails while a sale must wait for the end of an earlier one. It would replace the values of that
 /// sale, and its own revert would bring them back.
 pub(crate) fn check_turn(reader: &RowReader<'_>, change: &WaitingChange) -> Result<(), Rejection> {
-    if of_starts(reader, slice::from_ref(&change.set.id))?.is_empty()
-        || earlier(reader, change)?.is_empty()
-    {
+    if !exists_for(reader, change)? || earlier_ends(reader, change)?.is_empty() {
         return Ok(());
     }
-    let state = "held up by the overdue revert of an earlier change of its values; `meridian \
-                 change list` shows why that revert is stuck";
+    let state = "held up by the overdue end of an earlier change of its values; `meridian change \
+                 list` shows why that end is stuck";
     Err(ConfigRejection::ChangeState { id: change.set.id.to_string(), state }.into())
+}
+
+/// Keeps a rebased end recognisable: it states values now, and its start no longer waits.
+pub(crate) fn keep_applied_starts(
+    reader: &RowReader<'_>,
+    previous: &[ChangeId],
+    rebased: &mut WaitingChange,
+) {
+    // A file would undo the changes that it follows.
+    if rebased.follows.is_empty() && scheduled_file::files(&rebased.set).next().is_none() {
+        let applied = previous.iter().filter(|id| history::find_unloaded(reader, id).is_ok());
+        rebased.follows.extend(applied.cloned());
+    }
 }
 
 /// Lets a start follow the reverts of earlier sales, so that its file sets the values that it
 /// shares with a running sale. A file without a revert must not: it may be a copy of the present layer.
 fn follow_earlier(reader: &RowReader<'_>, start: &mut WaitingChange) -> Result<(), Rejection> {
-    for id in earlier(reader, start)?.into_iter().take(FOLLOWED_MAX) {
+    let reverts = earlier_ends(reader, start)?.into_iter().filter(|it| start_of(it).is_some());
+    for id in reverts.map(|it| it.set.id).take(FOLLOWED_MAX) {
         if !start.follows.contains(&id) {
             start.follows.push(id);
         }

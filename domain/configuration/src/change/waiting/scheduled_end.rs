@@ -68,12 +68,10 @@ pub(crate) fn followed(
     let undone = scheduled_file::undone_steps(&reader, change, &all)?;
     let own = scheduled_file::values(&reader, change)?;
 
-    // The history does not say that a revert at the same time came first on purpose. A file would
-    // undo all of its author's revert.
-    let has_file = scheduled_file::files(&change.set).next().is_some();
+    // The history does not say that a revert at the same time came first on purpose.
     let must_be_named = |other: &WaitingChange| {
         other.set.scheduled_ms().is_some() && !change.has_author(&other.author)
-            || other.set.not_before_ms == change.set.not_before_ms && !has_file
+            || other.set.not_before_ms == change.set.not_before_ms
     };
     all.retain(|other| {
         !restated.is_empty() || must_be_named(other) || undone.contains(&other.set.id)

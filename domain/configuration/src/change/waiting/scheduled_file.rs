@@ -11,7 +11,7 @@ use meridian_core::rejection::Rejection;
 
 use super::later_edits::LaterEdits;
 use super::scheduled_end::{all_waiting, stored};
-use super::{MovedRows, content_at_proposal, scheduled_paths};
+use super::{MovedRows, content_at_proposal, planned_revert, scheduled_paths};
 use crate::change::WaitingChange;
 use crate::change::description::diff::{by_element, diff};
 use crate::change::impact::touched::{NewValue, Touched, TouchedValue};
@@ -34,13 +34,18 @@ pub(crate) struct File<'c> {
     pub content: &'c Value,
     /// The values of the layer when the change was proposed.
     before: Option<Value>,
+    /// Whether the change has a planned revert.
+    is_temporary: bool,
 }
 
 impl File<'_> {
     /// Whether it takes over all paths of another change. A file with differences of its own also
     /// follows the steps of other authors, but only in the values that both change.
-    pub fn undoes(&self, step: &ChangeId, author: &str) -> bool {
-        self.change.follows.contains(step) && (self.is_only_end() || self.change.has_author(author))
+    pub fn undoes(&self, step: &ChangeId, author: &str, not_before_ms: u64) -> bool {
+        // A step at the same time is the revert of a sale, whose values must not return for good.
+        let is_own_plan = self.change.has_author(author)
+            && (not_before_ms != self.change.set.not_before_ms || self.is_temporary);
+        self.change.follows.contains(step) && (self.is_only_end() || is_own_plan)
     }
 
     /// The same for a change that still waits. An end that was proposed before its start cannot
@@ -48,7 +53,7 @@ impl File<'_> {
     pub fn will_undo(&self, step: &WaitingChange) -> bool {
         let is_own_step = self.change.has_author(&step.author)
             && step.set.scheduled_ms().is_some_and(|at_ms| at_ms < self.change.set.not_before_ms);
-        self.undoes(&step.set.id, &step.author)
+        self.undoes(&step.set.id, &step.author, step.set.not_before_ms)
             || self.is_only_end() && self.change.follows.is_empty() && is_own_step
     }
 
@@ -97,7 +102,8 @@ pub(super) fn of_layer<'c>(
         return Ok(None);
     };
     let before = content_at_proposal(reader, change, &Key::Content(layer.clone()))?;
-    Ok(Some(File { change, layer, content, before }))
+    let is_temporary = !change.follows.is_empty() && planned_revert::exists_for(reader, change)?;
+    Ok(Some(File { change, layer, content, before, is_temporary }))
 }
 
 /// Which of the `earlier` changes the files of a change undo.
@@ -205,7 +211,8 @@ pub(super) fn restated_paths(
         return Ok(vec![]);
     };
     let before = before.map(|it| it.value.clone());
-    let file = File { change, layer, content: &after.value, before };
+    let is_temporary = later.restored_before_ms != 0;
+    let file = File { change, layer, content: &after.value, before, is_temporary };
     let is_only_end = matches!(sides, [Some(before), Some(after)] if before.value == after.value
         && (before.source == after.source || !change.follows.is_empty()));
 
