@@ -278,6 +278,81 @@ fn the_next_sale_also_waits_for_an_end_that_states_values() {
 }
 
 #[test]
+fn a_sale_waits_for_a_rebased_end_of_the_same_time_and_for_one_that_was_scheduled_late() {
+    for is_rebased in [true, false] {
+        let mut fixture = ferry();
+        fixture.schedule_approved("sam", 1, "start", fare("adult", 6));
+        assert!(!is_rebased || fixture.try_schedule(2, "end", revert_of("start")) == "accepted");
+        assert_eq!(fixture.apply_an_hour_later("start"), "accepted");
+        if !is_rebased {
+            fixture.schedule_by("sam", 1, "end", fare("adult", 20));
+        }
+        fixture.schedule_approved("sam", if is_rebased { 1 } else { 2 }, "next", fare("adult", 7));
+        fixture.schedule_approved("sam", 9, "next-end", revert_of("next"));
+        if is_rebased {
+            fixture.break_glass("eve", fare("adult", 8)).unwrap();
+            fixture.operation("sam", ChangeOperation::Rebase { change: change_id("end") }).unwrap();
+        }
+
+        fixture.tenant.now_ms += HOUR_MS;
+        assert_eq!(fixture.apply_an_hour_later("next"), "CHANGE_STATE", "{is_rebased}");
+        fixture.approve_plan("bob", "end");
+        for id in ["end", "next"] {
+            assert_eq!(fixture.apply_an_hour_later(id), "accepted", "{is_rebased} {id}");
+        }
+        fixture.tenant.now_ms += 9 * HOUR_MS;
+        assert_eq!(fixture.apply_an_hour_later("next-end"), "accepted", "{is_rebased}");
+        assert_eq!(fixture.fares(), [20, 10, 7]);
+    }
+}
+
+#[test]
+fn a_sale_in_a_list_can_be_extended_after_an_edit_of_another_field_of_its_element() {
+    let mut fixture = ConfigFixture::with_newest_level();
+    fixture.commit("ann", vec![path(PROD, "/rooms", r#"[{"n":"b","p":9,"q":1}]"#)]).unwrap();
+    fixture.schedule_in(1, "start", vec![path(PROD, "/rooms/0/p", "5")]);
+    fixture.schedule_in(2, "end", revert_of("start"));
+    assert_eq!(fixture.apply_an_hour_later("start"), "accepted");
+    fixture.commit("eve", vec![path(PROD, "/rooms/0/q", "2")]).unwrap();
+
+    fixture.schedule_in(2, "end", revert_of("start"));
+    assert_ne!(fixture.apply_an_hour_later("end"), "accepted");
+    assert_eq!(fixture.apply_an_hour_later("end"), "accepted");
+    let limits = fixture.get("shop/limits", "prod").unwrap();
+    assert!(limits.contains(r#"[{"n":"b","p":9,"q":2}]"#), "{limits}");
+}
+
+#[test]
+fn a_start_does_not_hide_the_edits_of_a_list_in_an_object() {
+    let hotel = |rooms: &str| vec![path(PROD, "/hotel", &format!(r#"{{"rooms":{rooms}}}"#))];
+    let mut fixture = ConfigFixture::with_newest_level();
+    fixture.commit("ann", hotel("[9]")).unwrap();
+    fixture.schedule_in(1, "start", hotel("[5]"));
+    fixture.schedule_in(2, "end", revert_of("start"));
+    fixture.commit("eve", hotel("[9,3]")).unwrap();
+
+    assert_eq!(fixture.apply_an_hour_later("start"), "CONFIG_MOVED");
+}
+
+#[test]
+fn a_sale_does_not_wait_for_other_values_or_for_a_sale_that_has_not_begun() {
+    for (stuck, has_revert) in [(fare("child", 11), false), (fare("adult", 5), true)] {
+        let mut fixture = ferry();
+        fixture.schedule_by("eve", 1, "stuck", stuck);
+        if has_revert {
+            fixture.schedule_by("eve", 9, "stuck-end", revert_of("stuck"));
+        }
+        fixture.plan_sale(file([6, 10, 0]));
+
+        fixture.tenant.now_ms += HOUR_MS;
+        for (id, adult) in [("start", 6), ("end", 20)] {
+            assert_eq!(fixture.apply_an_hour_later(id), "accepted", "{has_revert} {id}");
+            assert_eq!(fixture.fares(), [adult, 10, 7]);
+        }
+    }
+}
+
+#[test]
 fn a_sale_does_not_skip_an_overdue_rise() {
     let mut fixture = ferry();
     fixture.schedule_approved("sam", 1, "rise", fare("adult", 22));
@@ -325,15 +400,20 @@ fn an_edit_that_was_taken_back_does_not_block_a_sale() {
 
 #[test]
 fn a_file_for_the_time_of_the_end_changes_only_its_differences() {
-    for author in ["sam", "eve"] {
+    for (author, ends_early) in [("sam", false), ("eve", false), ("sam", true), ("eve", true)] {
         let mut fixture = ferry();
-        fixture.plan_sale(file([6, 5, 0]));
-        fixture.tenant.now_ms += HOUR_MS;
+        fixture.schedule_approved("sam", 1, "start", file([6, 5, 0]));
+        fixture.schedule_approved("sam", 3, "end", revert_of("start"));
         assert_eq!(fixture.apply_an_hour_later("start"), "accepted");
-        fixture.schedule_approved(author, 1, "rise", file([22, 5, 0]));
+        fixture.schedule_approved(author, 2, "rise", file([22, 5, 0]));
+        if ends_early {
+            fixture.schedule_approved("sam", 1, "end", revert_of("start"));
+        } else {
+            fixture.tenant.now_ms += HOUR_MS;
+        }
 
         for id in ["end", "rise"] {
-            assert_eq!(fixture.apply_an_hour_later(id), "accepted", "{author} {id}");
+            assert_eq!(fixture.apply_an_hour_later(id), "accepted", "{author} {ends_early} {id}");
         }
         assert_eq!(fixture.fares(), [22, 10, 7], "{author}");
     }

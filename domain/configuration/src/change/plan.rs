@@ -673,10 +673,9 @@ fn propose(
     let set = &revert::with_revisions(reader, set)?;
     let key_preconditions = secret::key_preconditions(reader.view(), set, is_rebased)?;
     let key = Key::Waiting(set.id.clone());
-    let (mut remarks, mut followed) = (vec![], vec![]);
+    let mut remarks = vec![];
     if let Ok((held, previous)) = read_waiting_row(reader, &set.id) {
         check_author(reader.view(), &held, &previous, caller)?;
-        followed.clone_from(&previous.follows);
         remarks = review::of_earlier_proposal(previous, set);
     }
     if history::find_unloaded(reader, &set.id).is_ok() {
@@ -704,16 +703,14 @@ fn propose(
     let intentions = rule_intention::of(&draft, set)?;
     let mut waiting =
         WaitingChange { remarks, intentions, ..as_waiting(reader, set, &now, &items)? };
-    if is_rebased {
-        planned_revert::keep_applied_starts(reader, &followed, &mut waiting);
-    }
     if reader.get(&key)?.is_some() {
         planned_revert::correct_start(reader, &mut waiting)?;
     }
     let row = Row::new(waiting.encode(), vec![now]);
-    let ops =
-        std::iter::once(put(&key, &row)).chain(planned_revert::update_start(reader, &waiting)?);
-    let mut txn = conditional_txn(reader, ops.collect(), &[])?;
+    let mut ops = vec![put(&key, &row)];
+    ops.extend(planned_revert::update_start(reader, &waiting)?);
+    ops.extend(planned_revert::detach_files(reader, &waiting)?);
+    let mut txn = conditional_txn(reader, ops, &[])?;
     txn.success.extend(withdrawals(reader.view(), &earlier, caller, now_ms));
     txn.compares.extend(key_preconditions);
     segment::mark_used(&draft, now_ms, &mut txn)?;
@@ -769,6 +766,9 @@ fn draft_proposal(
 ) -> Result<(), Rejection> {
     if let Some(start) = planned_revert::waiting_start(draft.stored(), set) {
         return planned_revert::check(draft.stored(), &start.set, set);
+    }
+    if let Some(revert) = planned_revert::moved_by(draft.stored(), set)? {
+        return planned_revert::apply(draft, &revert, SamePath::Conflicts, now);
     }
     if scheduled_end::removes_future_values(draft.stored(), set)? {
         draft.not_before_ms = set.not_before_ms;

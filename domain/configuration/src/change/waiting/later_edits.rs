@@ -150,14 +150,14 @@ impl<'v> LaterEdits<'v> {
         edits.peek().is_some()
             && edits.all(|edit| {
                 edit.yields_to(waiting)
-                    || self.is_restored(waiting, edit, path)
+                    || self.may_hide(waiting, edit, path)
                     || self.is_ignored_by(waiting, edit, path)
             })
     }
 
     /// Whether a start may hide an edit of a path until its planned revert. It must not replace a
     /// list or an element that its author has not named: it would hide other values than its own.
-    fn is_restored(&self, start: &WaitingChange, edit: &LaterEdit, path: &Pointer) -> bool {
+    fn may_hide(&self, start: &WaitingChange, edit: &LaterEdit, path: &Pointer) -> bool {
         if edit.at_ms >= self.restored_before_ms {
             return false;
         }
@@ -165,8 +165,13 @@ impl<'v> LaterEdits<'v> {
         let is_list = |at: &Pointer| {
             sides.iter().flatten().any(|side| matches!(side.at(at), Some(Value::List(_))))
         };
+        let [before, after] = sides.each_ref().map(|side| side.as_ref()?.at(path));
+        let mut edited = diff(before, after).into_iter().flat_map(|it| [it.before, it.after]);
+        let edits_list = edited.any(|value| matches!(value, Some(Value::List(_))));
         let is_named = scheduled_paths(&start.set).any(|(_, named, _)| named == *path);
-        !is_list(path) && (is_named || !moved_elements::possible_lists(path).any(|it| is_list(&it)))
+        !is_list(path)
+            && !edits_list
+            && (is_named || !moved_elements::possible_lists(path).any(|it| is_list(&it)))
     }
 
     /// Whether a change that restores the value of its proposal may replace all edits of a path:
@@ -177,7 +182,7 @@ impl<'v> LaterEdits<'v> {
             edits.filter(|it| !it.change.is_of_forecast() && !self.is_ignored_by(end, it, path));
         let edits: Vec<_> = edits.collect();
         let Some((first, steps)) = edits.split_last() else { return true };
-        if edits.iter().all(|edit| self.is_restored(end, edit, path)) && !path.steps().is_empty() {
+        if edits.iter().all(|edit| self.may_hide(end, edit, path)) && !path.steps().is_empty() {
             return true;
         }
         if !steps.iter().all(|step| step.yields_to(end)) {
@@ -280,7 +285,8 @@ impl<'v> LaterEdits<'v> {
     }
 
     /// Whether the latest edit of a path of a layer was made by hand, or was scheduled for a later
-    /// time than a waiting change. The steps of forecasts do not count, nor do edits that a revert restores.
+    /// time than a waiting change. The steps of forecasts do not count, nor do edits that a revert
+    /// restores.
     pub fn is_last_written_out_of_turn(
         &self,
         waiting: &WaitingChange,

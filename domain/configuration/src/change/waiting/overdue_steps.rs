@@ -200,7 +200,8 @@ fn fate(
     }
 
     // Without an earlier start, its revert would be withdrawn, and the later step would stay
-    // unnoticed. A later start replaces nothing for good, because its revert restores what it finds.
+    // unnoticed. A later start replaces nothing for good, because its revert restores what it
+    // finds.
     if planned_revert::exists_for(reader, earlier)? || planned_revert::exists_for(reader, later)? {
         return Ok(None);
     }

@@ -8,7 +8,7 @@
 //! | was applied | is an ordinary revert; its approval covers the values from before the start |
 //! | still waits when the revert is due | changes nothing, and withdraws the start |
 //! | is withdrawn | is withdrawn, too |
-//! | is due while the end of an earlier sale is overdue | waits, because the start does |
+//! | is due while an earlier step of its values is overdue | waits, because the start does |
 //! | is proposed again | stays, so the start must stay earlier and within its layers |
 
 use std::slice;
@@ -69,12 +69,8 @@ pub(crate) fn proposed_start(
     reader: &RowReader<'_>,
     set: &ChangeSet,
 ) -> Result<Option<ChangeId>, Rejection> {
-    let Some(start) = reverted(set).filter(|_| set.scheduled_ms().is_some()) else {
-        return Ok(None);
-    };
-    let is_planned = waiting_start(reader, set).is_some()
-        || !of_starts(reader, slice::from_ref(start))?.is_empty();
-    Ok(is_planned.then(|| start.clone()))
+    let is_planned = waiting_start(reader, set).is_some() || moved_by(reader, set)?.is_some();
+    Ok(reverted(set).filter(|_| is_planned).cloned())
 }
 
 /// The planned reverts of some changes.
@@ -163,62 +159,59 @@ pub(crate) fn check_superseded(
     Err(ConfigRejection::ChangeState { id: start.to_string(), state }.into())
 }
 
-/// The ends of other sales that are due before a change, and restore one of its paths. Besides
-/// planned reverts, these are the steps that follow another change, such as a rebased revert.
-/// A file has all paths of its layer.
-fn earlier_ends(
+/// The scheduled changes that are due before a change, and edit one of its values for good.
+fn earlier_steps(
     reader: &RowReader<'_>,
     change: &WaitingChange,
 ) -> Result<Vec<WaitingChange>, Rejection> {
     let reader = RowReader::of(reader.view());
-    let mut ends = all_waiting(&reader)?;
-    ends.retain(|it| !it.follows.is_empty() && !it.follows.contains(&change.set.id));
-    ends.retain(|it| it.set.id != change.set.id && it.turn() < change.turn());
-    ends.retain(|it| it.objections().all(|objection| objection.verdict != Verdict::Overruled));
-    if ends.is_empty() {
+    // A rebased revert has lost its early turn, but the next sale still names it.
+    let is_earlier = |step: &WaitingChange| {
+        step.turn() < change.turn()
+            || step.turn() == change.turn() && change.follows.contains(&step.set.id)
+    };
+    let all = all_waiting(&reader)?;
+    let mut steps: Vec<_> = all.iter().collect();
+    steps.retain(|it| it.set.scheduled_ms().is_some() && it.set.id != change.set.id);
+    steps.retain(|it| is_earlier(it) && !it.follows.contains(&change.set.id));
+    steps.retain(|it| it.objections().all(|objection| objection.verdict != Verdict::Overruled));
+    let starts: Vec<_> = all.iter().filter_map(start_of).collect();
+    steps.retain(|it| !starts.contains(&&it.set.id));
+    if steps.is_empty() {
         return Ok(vec![]);
     }
 
-    let mut own = Touched::of_edits(&reader, &change.set.edits).values;
-    let stated = scheduled_paths(&change.set);
-    own.extend(stated.map(|(layer, path, _)| TouchedValue::of(layer, &path, None)));
-    ends.retain(|end| {
+    let edited = Touched::of_edits(&reader, &change.set.edits).values;
+    let stated =
+        scheduled_paths(&change.set).map(|(of, path, _)| TouchedValue::of(of, &path, None));
+    let stated: Vec<_> = stated.collect();
+    steps.retain(|step| {
         // `Touched` has the whole layer for a revert of no value, or of very many.
-        let restored = start_of(end).and_then(|_| values(&reader, end).ok());
-        let restored = restored.unwrap_or_else(|| Touched::of_waiting(&reader, end).values);
-        restored.iter().any(|it| own.iter().any(|own| own.contains(it) || it.contains(own)))
+        let restored = start_of(step).and_then(|_| values(&reader, step).ok());
+        // A file can repeat the values of a running sale, so it meets each revert in its layer.
+        let stated = stated.iter().filter(|it| restored.is_some() || !it.path.steps().is_empty());
+        let own: Vec<_> = edited.iter().chain(stated).collect();
+        let theirs = restored.unwrap_or_else(|| Touched::of_waiting(&reader, step).values);
+        theirs.iter().any(|it| own.iter().any(|own| own.contains(it) || it.contains(own)))
     });
-    Ok(ends)
+    Ok(steps.into_iter().cloned().collect())
 }
 
-/// Fails while a sale must wait for the end of an earlier one. It would replace the values of that
-/// sale, and its own revert would bring them back.
+/// Fails while a sale must wait for an earlier step, such as the end of another sale. Otherwise its
+/// revert would bring back the values from before that step.
 pub(crate) fn check_turn(reader: &RowReader<'_>, change: &WaitingChange) -> Result<(), Rejection> {
-    if !exists_for(reader, change)? || earlier_ends(reader, change)?.is_empty() {
+    if !exists_for(reader, change)? || earlier_steps(reader, change)?.is_empty() {
         return Ok(());
     }
-    let state = "held up by the overdue end of an earlier change of its values; `meridian change \
-                 list` shows why that end is stuck";
+    let state = "held up by an earlier scheduled change of its values; `meridian change list` \
+                 shows why that one is overdue";
     Err(ConfigRejection::ChangeState { id: change.set.id.to_string(), state }.into())
-}
-
-/// Keeps a rebased end recognisable: it states values now, and its start no longer waits.
-pub(crate) fn keep_applied_starts(
-    reader: &RowReader<'_>,
-    previous: &[ChangeId],
-    rebased: &mut WaitingChange,
-) {
-    // A file would undo the changes that it follows.
-    if rebased.follows.is_empty() && scheduled_file::files(&rebased.set).next().is_none() {
-        let applied = previous.iter().filter(|id| history::find_unloaded(reader, id).is_ok());
-        rebased.follows.extend(applied.cloned());
-    }
 }
 
 /// Lets a start follow the reverts of earlier sales, so that its file sets the values that it
 /// shares with a running sale. A file without a revert must not: it may be a copy of the present layer.
 fn follow_earlier(reader: &RowReader<'_>, start: &mut WaitingChange) -> Result<(), Rejection> {
-    let reverts = earlier_ends(reader, start)?.into_iter().filter(|it| start_of(it).is_some());
+    let reverts = earlier_steps(reader, start)?.into_iter().filter(|it| start_of(it).is_some());
     for id in reverts.map(|it| it.set.id).take(FOLLOWED_MAX) {
         if !start.follows.contains(&id) {
             start.follows.push(id);
@@ -243,6 +236,47 @@ pub(crate) fn update_start(
     Ok(is_updated.then(|| Space::CONFIG.put(Key::Waiting(id.clone()).encode(), row.encode())))
 }
 
+/// The operations that detach files from a revert which is moved to an earlier time. A file for the
+/// time of an end names it only to keep the order. A file for a later time would undo it.
+pub(crate) fn detach_files(
+    reader: &RowReader<'_>,
+    revert: &WaitingChange,
+) -> Result<Vec<Op>, Rejection> {
+    let id = &revert.set.id;
+    if reverted(&revert.set).is_none() {
+        return Ok(vec![]);
+    }
+
+    let mut ops = vec![];
+    for other in waiting_with(&RowReader::of(reader.view()), &[id.as_str()].into())? {
+        let Some((layer, _)) = scheduled_file::files(&other.set).next() else { continue };
+        let is_later = revert.set.not_before_ms < other.set.not_before_ms;
+        if !is_later || !other.follows.contains(id) || !other.has_author(&revert.author) {
+            continue;
+        }
+        if scheduled_file::of_layer(reader, &other, layer)?.is_some_and(|it| it.is_permanent_edit())
+        {
+            let (held, mut file) = read_waiting_row(reader, &other.set.id)?;
+            file.follows.retain(|followed| followed != id);
+            let row = Row::new(file.encode(), dated_stamps(&held));
+            ops.push(Space::CONFIG.put(Key::Waiting(file.set.id).encode(), row.encode()));
+        }
+    }
+    Ok(ops)
+}
+
+/// The planned revert that a proposal moves to another time while its start is running.
+pub(crate) fn moved_by(
+    reader: &RowReader<'_>,
+    set: &ChangeSet,
+) -> Result<Option<WaitingChange>, Rejection> {
+    let Some(start) = reverted(set).filter(|_| set.scheduled_ms().is_some()) else {
+        return Ok(None);
+    };
+    let planned = of_starts(reader, slice::from_ref(start))?.pop();
+    Ok(planned.map(|revert| WaitingChange { set: set.clone(), ..revert }))
+}
+
 /// The keys of the layers that a change edits.
 pub(crate) fn layers(change: &WaitingChange) -> impl Iterator<Item = &Bytes> {
     let keys = change.bases.iter().map(|(key, _)| key);
@@ -250,7 +284,7 @@ pub(crate) fn layers(change: &WaitingChange) -> impl Iterator<Item = &Bytes> {
 }
 
 /// Applies a planned revert to the present rows.
-pub(super) fn apply(
+pub(crate) fn apply(
     draft: &mut Draft<'_, '_>,
     revert: &WaitingChange,
     same_path: SamePath,

@@ -87,6 +87,11 @@ impl File<'_> {
         Ok(paths)
     }
 
+    /// Whether it has differences of its own, and no planned revert.
+    pub(super) fn is_permanent_edit(&self) -> bool {
+        !self.is_only_end() && !self.is_temporary
+    }
+
     fn is_only_end(&self) -> bool {
         self.before.as_ref() == Some(self.content)
     }
