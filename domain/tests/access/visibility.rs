@@ -504,6 +504,35 @@ fn a_search_continues_after_the_last_document() {
 }
 
 #[test]
+fn a_revert_in_an_edited_list_needs_read_on_what_becomes_visible_again() {
+    for (regular, is_refused) in [("${ref:vault/keys#/db}", true), ("plain", false)] {
+        let mut fixture =
+            VisibilityFixture::open(&[("read propose rollback", "environment/prod/shop")]);
+        fixture.tenant.level = meridian_domain::level::NEWEST;
+        let page = |text: &str, size: u32| {
+            let list = format!(r#"{{"rows":[{{"text":"{text}","size":{size}}}]}}"#);
+            vec![content("shop/page@environment/prod", &list)]
+        };
+        fixture.commit("root", page(regular, 1)).unwrap();
+        let now_ms = fixture.tenant.now_ms;
+        let start = ChangeSet { not_before_ms: now_ms + 1_000, ..fixture.set(page("sale", 1)) };
+        let change = start.id.clone();
+        let revert = vec![Edit::Revert { change: change.clone(), scope: ChangeScope::Values }];
+        let end = ChangeSet { not_before_ms: now_ms + 9_000, ..fixture.set(revert.clone()) };
+        for set in [start, end] {
+            fixture.operation("root", ChangeOperation::Propose(set)).unwrap();
+        }
+        fixture.tenant.now_ms += 1_000;
+        fixture.operation("root", ChangeOperation::Apply { change }).unwrap();
+        fixture.commit("root", page("sale", 2)).unwrap();
+
+        let early_end = ChangeSet { not_before_ms: now_ms + 5_000, ..fixture.set(revert) };
+        let outcome = fixture.operation("eve", ChangeOperation::Propose(early_end));
+        assert_eq!((is_forbidden(&outcome), outcome.is_ok()), (is_refused, !is_refused));
+    }
+}
+
+#[test]
 fn undoing_needs_read_on_what_becomes_visible_again() {
     let mut fixture = VisibilityFixture::open(&[("read", "environment/prod/shop")]);
     let operator = |fixture: &mut VisibilityFixture, name: &str| {

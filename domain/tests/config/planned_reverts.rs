@@ -278,30 +278,37 @@ fn the_next_sale_also_waits_for_an_end_that_states_values() {
 }
 
 #[test]
-fn a_sale_waits_for_a_rebased_end_of_the_same_time_and_for_one_that_was_scheduled_late() {
-    for is_rebased in [true, false] {
-        let mut fixture = ferry();
+fn a_sale_waits_for_a_rebased_end_and_for_one_that_was_scheduled_late() {
+    for (is_rebased, hours, next, during) in [
+        (true, 1, fare("adult", 7), [7, 10, 7]),
+        (true, 2, file([6, 5, 0]), [6, 5, 7]),
+        (false, 1, fare("adult", 7), [7, 10, 7]),
+        (false, 2, fare("adult", 7), [7, 10, 7]),
+    ] {
+        let (mut fixture, case) = (ferry(), format!("{is_rebased} {hours}"));
         fixture.schedule_approved("sam", 1, "start", fare("adult", 6));
         assert!(!is_rebased || fixture.try_schedule(2, "end", revert_of("start")) == "accepted");
         assert_eq!(fixture.apply_an_hour_later("start"), "accepted");
         if !is_rebased {
             fixture.schedule_by("sam", 1, "end", fare("adult", 20));
         }
-        fixture.schedule_approved("sam", if is_rebased { 1 } else { 2 }, "next", fare("adult", 7));
-        fixture.schedule_approved("sam", 9, "next-end", revert_of("next"));
+        fixture.schedule_by("sam", hours, "a-next", next);
+        fixture.schedule_approved("sam", 9, "next-end", revert_of("a-next"));
+        fixture.approve_plan("bob", "a-next");
         if is_rebased {
             fixture.break_glass("eve", fare("adult", 8)).unwrap();
             fixture.operation("sam", ChangeOperation::Rebase { change: change_id("end") }).unwrap();
         }
 
         fixture.tenant.now_ms += HOUR_MS;
-        assert_eq!(fixture.apply_an_hour_later("next"), "CHANGE_STATE", "{is_rebased}");
+        assert_eq!(fixture.apply_an_hour_later("a-next"), "CHANGE_STATE", "{case}");
         fixture.approve_plan("bob", "end");
-        for id in ["end", "next"] {
-            assert_eq!(fixture.apply_an_hour_later(id), "accepted", "{is_rebased} {id}");
+        for id in ["end", "a-next"] {
+            assert_eq!(fixture.apply_an_hour_later(id), "accepted", "{case} {id}");
         }
+        assert_eq!(fixture.fares(), during, "{case}");
         fixture.tenant.now_ms += 9 * HOUR_MS;
-        assert_eq!(fixture.apply_an_hour_later("next-end"), "accepted", "{is_rebased}");
+        assert_eq!(fixture.apply_an_hour_later("next-end"), "accepted", "{case}");
         assert_eq!(fixture.fares(), [20, 10, 7]);
     }
 }

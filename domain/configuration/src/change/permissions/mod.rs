@@ -565,7 +565,7 @@ fn restored(
     }
 
     // If the edits are impossible, so is the change: its plan gives the reason.
-    if draft::apply_each(&mut draft, &set.edits, &by).is_err() {
+    if planned_revert::apply_for_permissions(&mut draft, set, &by).is_err() {
         return Ok(());
     }
     for (key, after) in draft.changed() {

@@ -21,10 +21,10 @@ use meridian_core::requirement::{Requirement, Requirements};
 use meridian_core::verb::Verb;
 
 use crate::authors::contributions;
-use crate::change::draft;
 use crate::change::impact::affected_documents::{AffectedDocuments, Extent};
 use crate::change::impact::affected_environments::Sides;
 use crate::change::set::{ChangeSet, Edit};
+use crate::change::waiting::planned_revert;
 use crate::key;
 use crate::layer::{Place, Target};
 use crate::name::{Document, Environment, SecretName};
@@ -95,7 +95,7 @@ pub(crate) fn require(
     let by = WriteStamp { revision: 0, author: "".into(), at_ms: 0, change: set.id.clone() };
     let mut draft = Draft::over(reader);
     // If the edits are impossible, so is the change: its plan gives the reason.
-    if draft::apply_each(&mut draft, &set.edits, &by).is_err() {
+    if planned_revert::apply_for_permissions(&mut draft, set, &by).is_err() {
         return Ok(());
     }
     let before = Resolver::new(reader).with_values_max(VALUES_MAX);

@@ -158,7 +158,9 @@ impl<'v> LaterEdits<'v> {
     /// Whether a start may hide an edit of a path until its planned revert. It must not replace a
     /// list or an element that its author has not named: it would hide other values than its own.
     fn may_hide(&self, start: &WaitingChange, edit: &LaterEdit, path: &Pointer) -> bool {
-        if edit.at_ms >= self.restored_before_ms {
+        // The start has waited for the steps up to its own time, so they can be late.
+        let earlier = ChangeSet::WHEN_APPROVED + 1..=self.restored_before_ms;
+        if edit.at_ms >= self.restored_before_ms && !earlier.contains(&edit.not_before_ms) {
             return false;
         }
         let Ok(sides) = self.contents(edit) else { return false };

@@ -27,7 +27,7 @@ use super::scheduled_end::{FOLLOWED_MAX, all_waiting, stored, waiting_with};
 use super::{scheduled_file, scheduled_paths};
 use crate::change::WaitingChange;
 use crate::change::description::diff::{Difference, by_element, diff};
-use crate::change::draft::apply_edits;
+use crate::change::draft::{apply_each, apply_edits};
 use crate::change::history::{self, past_impact};
 use crate::change::impact::touched::{NewValue, Touched, TouchedValue};
 use crate::change::impact::{Effect, Impact};
@@ -159,21 +159,16 @@ pub(crate) fn check_superseded(
     Err(ConfigRejection::ChangeState { id: start.to_string(), state }.into())
 }
 
-/// The scheduled changes that are due before a change, and edit one of its values for good.
+/// The scheduled changes that are due no later than a start, and edit one of its values for good.
 fn earlier_steps(
     reader: &RowReader<'_>,
     change: &WaitingChange,
 ) -> Result<Vec<WaitingChange>, Rejection> {
     let reader = RowReader::of(reader.view());
-    // A rebased revert has lost its early turn, but the next sale still names it.
-    let is_earlier = |step: &WaitingChange| {
-        step.turn() < change.turn()
-            || step.turn() == change.turn() && change.follows.contains(&step.set.id)
-    };
     let all = all_waiting(&reader)?;
     let mut steps: Vec<_> = all.iter().collect();
     steps.retain(|it| it.set.scheduled_ms().is_some() && it.set.id != change.set.id);
-    steps.retain(|it| is_earlier(it) && !it.follows.contains(&change.set.id));
+    steps.retain(|it| it.turn() <= change.turn() && !it.follows.contains(&change.set.id));
     steps.retain(|it| it.objections().all(|objection| objection.verdict != Verdict::Overruled));
     let starts: Vec<_> = all.iter().filter_map(start_of).collect();
     steps.retain(|it| !starts.contains(&&it.set.id));
@@ -188,8 +183,9 @@ fn earlier_steps(
     steps.retain(|step| {
         // `Touched` has the whole layer for a revert of no value, or of very many.
         let restored = start_of(step).and_then(|_| values(&reader, step).ok());
-        // A file can repeat the values of a running sale, so it meets each revert in its layer.
-        let stated = stated.iter().filter(|it| restored.is_some() || !it.path.steps().is_empty());
+        // A file can repeat the values of a running sale, so it meets each end in its layer.
+        let is_end = restored.is_some() || change.follows.contains(&step.set.id);
+        let stated = stated.iter().filter(|it| is_end || !it.path.steps().is_empty());
         let own: Vec<_> = edited.iter().chain(stated).collect();
         let theirs = restored.unwrap_or_else(|| Touched::of_waiting(&reader, step).values);
         theirs.iter().any(|it| own.iter().any(|own| own.contains(it) || it.contains(own)))
@@ -242,8 +238,9 @@ pub(crate) fn detach_files(
     reader: &RowReader<'_>,
     revert: &WaitingChange,
 ) -> Result<Vec<Op>, Rejection> {
+    // A proposal of a directory replaces the files of its owner anyway.
     let id = &revert.set.id;
-    if reverted(&revert.set).is_none() {
+    if reverted(&revert.set).is_none() || !revert.set.owner.is_empty() {
         return Ok(vec![]);
     }
 
@@ -275,6 +272,19 @@ pub(crate) fn moved_by(
     };
     let planned = of_starts(reader, slice::from_ref(start))?.pop();
     Ok(planned.map(|revert| WaitingChange { set: set.clone(), ..revert }))
+}
+
+/// Applies all that a change may write, to find the permissions for it. A planned revert can succeed
+/// where its plain edit has a conflict.
+pub(crate) fn apply_for_permissions(
+    draft: &mut Draft<'_, '_>,
+    set: &ChangeSet,
+    now: &WriteStamp,
+) -> Result<(), Rejection> {
+    match moved_by(draft.stored(), set)? {
+        Some(revert) => apply(draft, &revert, SamePath::IsReplaced, now),
+        None => apply_each(draft, &set.edits, now),
+    }
 }
 
 /// The keys of the layers that a change edits.

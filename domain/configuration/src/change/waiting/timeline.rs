@@ -135,7 +135,9 @@ fn steps_of<'w>(layer: &Layer, all: &'w [WaitingChange]) -> Vec<&'w WaitingChang
         all.iter().filter(|it| it.bases.iter().any(|(row, _)| *row == key)).collect();
     let followed: BTreeSet<&ChangeId> = steps.iter().flat_map(|it| &it.follows).collect();
     steps.retain(|it| it.set.scheduled_ms().is_some() || followed.contains(&it.set.id));
-    steps.sort_by(|a, b| (a.turn(), &a.set.id).cmp(&(b.turn(), &b.set.id)));
+    // A start waits for the other steps of its time.
+    let starts: BTreeSet<&ChangeId> = all.iter().filter_map(planned_revert::start_of).collect();
+    steps.sort_by_key(|&it| (it.turn(), starts.contains(&it.set.id), &it.set.id));
     steps
 }
 
