@@ -85,7 +85,10 @@ def rejected_token(run: Run) -> None:
         return adapter, ["state" in answer for answer in answers]
 
     of_running, of_stopped = run.folder("running"), run.folder("stopped")
-    start(of_running)
+    running, _ = start(of_running)
+    # Only a stream says that a document has no secrets. Until it has done so, an SDK must assume that there are some.
+    store.put(run.limits, {"max_items": 2})
+    running.wait_for("changed", 3.0, value={"max_items": 2, "countries": []})
     stopped, _ = start(of_stopped)
     wait_for_files(of_running, 3)
     wait_for_files(of_stopped, 3)
