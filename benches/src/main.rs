@@ -15,6 +15,7 @@ mod access;
 mod cluster;
 mod error;
 mod figures;
+mod floor;
 mod frames;
 mod http_load;
 mod load;
@@ -61,6 +62,9 @@ pub struct Arguments {
     /// Compare with this earlier Meridian binary instead of etcd, and fail if a figure has lost a fifth.
     #[arg(long, conflicts_with_all = ["etcd", "only"])]
     earlier: Option<PathBuf>,
+    /// Compare a row of puts with its floor instead of etcd: a server that only has TLS, gRPC and the flushes of three logs.
+    #[arg(long, conflicts_with_all = ["etcd", "only", "earlier", "plain"])]
+    floor: bool,
     /// Compare clusters without TLS, authentication, audit, encryption and backups.
     #[arg(long)]
     plain: bool,
@@ -92,8 +96,8 @@ impl Arguments {
 
 #[tokio::main]
 async fn main() -> std::process::ExitCode {
-    if let Some(held) = rows::streams::hold_if_asked().await {
-        return match held {
+    if let Some(ended) = rows::streams::hold_if_asked().await.or(floor::serve_if_asked().await) {
+        return match ended {
             Ok(()) => std::process::ExitCode::SUCCESS,
             Err(error) => {
                 eprintln!("stopped: {error}");
@@ -147,6 +151,7 @@ async fn run(arguments: &Arguments) -> Result<(), error::BenchError> {
     std::fs::create_dir_all(&arguments.dir)?;
     let other = match arguments.only {
         Some(Product::Meridian) => None,
+        _ if arguments.floor => Some("the floor".into()),
         _ => Some(cluster::version(arguments.earlier.as_ref().unwrap_or(&arguments.etcd))?),
     };
     let (mut report, mut losses) = (Report::new(other), vec![]);
@@ -190,7 +195,11 @@ async fn measure(
     sides.retain(|(_, product, _)| arguments.only.is_none_or(|only| only == *product));
     for run in 0..arguments.runs {
         for (side, product, arguments) in &sides {
-            report.add(row, *side, rows::run(row, *product, arguments).await?);
+            let figures = match side {
+                Side::Other if arguments.floor => rows::run_on_floor(row, arguments).await?,
+                _ => rows::run(row, *product, arguments).await?,
+            };
+            report.add(row, *side, figures);
         }
         println!("{} run {}/{}: {}", row.name, run + 1, arguments.runs, report.latest(row));
         // The order alternates, so that changes in the speed of the machine affect both sides equally.

@@ -14,7 +14,7 @@ use crate::rows::Row;
 #[derive(Clone, Copy)]
 pub enum Side {
     Meridian,
-    /// etcd, or an earlier version.
+    /// etcd, an earlier version, or the floor.
     Other,
 }
 

@@ -13,7 +13,7 @@ use meridian_proto::etcdserverpb::kv_client::KvClient;
 use meridian_proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use test_support::launcher::Process;
 
-use self::production::Setup;
+pub use self::production::Setup;
 use crate::access::{Access, Channel};
 use crate::error::BenchError;
 use crate::{Arguments, process};
@@ -37,13 +37,13 @@ pub struct Cluster {
 }
 
 /// The addresses of a member.
-struct Urls {
-    client: String,
+pub struct Urls {
+    pub client: String,
     peer: String,
 }
 
 impl Urls {
-    fn new(scheme: &str) -> Self {
+    pub fn new(scheme: &str) -> Self {
         // `meridian init` uses the next port for peers.
         let port = test_support::ports::consecutive(2);
         let url = |port| format!("{scheme}://127.0.0.1:{port}");
@@ -93,7 +93,7 @@ pub fn version(etcd: &Path) -> Result<String, BenchError> {
 
 /// Waits until the disk has finished the work of the previous run: just removing its files can delay flushes of the
 /// next run by hundreds of milliseconds.
-fn wait_for_idle_disk(dir: &Path) -> Result<(), BenchError> {
+pub fn wait_for_idle_disk(dir: &Path) -> Result<(), BenchError> {
     Command::new("sync").arg("-f").arg(dir).status()?;
     std::thread::sleep(Duration::from_secs(1));
     Ok(())

@@ -51,9 +51,14 @@ impl Setup {
         Ok(())
     }
 
+    /// The folder with the certificates and settings of a member.
+    pub fn member_folder(&self, i: usize) -> PathBuf {
+        self.folder.join(format!("m{i}"))
+    }
+
     /// Does the work of a member's `install.sh` within the folder of the run. Returns the file with its settings.
     pub fn install(&self, i: usize, data: &Path) -> Result<String, BenchError> {
-        let folder = self.folder.join(format!("m{i}")).display().to_string();
+        let folder = self.member_folder(i).display().to_string();
         let file = format!("{folder}/node.toml");
         fs::write(&file, fs::read_to_string(&file)?.replace("/etc/meridian", &folder))?;
 
@@ -66,7 +71,7 @@ impl Setup {
 
     /// The flags with which a member of etcd uses the certificates.
     pub fn etcd_flags(&self, i: usize) -> [(&'static str, String); 5] {
-        let file = |name| self.folder.join(format!("m{i}/{name}")).display().to_string();
+        let file = |name| self.member_folder(i).join(name).display().to_string();
         [
             ("--cert-file", file("tls.crt")),
             ("--key-file", file("tls.key")),

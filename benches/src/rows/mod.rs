@@ -539,3 +539,11 @@ pub async fn run(
         Kind::TenantSwap => recovery::tenant_swap(product, arguments).await,
     }
 }
+
+/// Runs one row once on its floor.
+pub async fn run_on_floor(row: &Row, arguments: &Arguments) -> Result<Figures, BenchError> {
+    match row.kind {
+        Kind::Load(load) if load.is_put() => throughput::on_floor(load, arguments).await,
+        _ => Err(BenchError::new(format!("{} has no floor; choose rows of puts", row.name))),
+    }
+}

@@ -13,8 +13,9 @@ use crate::access::Access;
 use crate::cluster::{Cluster, Product, usage};
 use crate::error::BenchError;
 use crate::figures::Figures;
-use crate::load;
+use crate::floor::Floor;
 use crate::wire::{Connection, PreparedCall};
+use crate::{load, process};
 
 /// The number of different keys.
 const KEYS: u64 = 10_000;
@@ -66,6 +67,10 @@ impl Load {
     pub const fn txn(clients: usize) -> Self {
         Self { clients, operation: Operation::Txn }
     }
+
+    pub fn is_put(self) -> bool {
+        matches!(self.operation, Operation::Put | Operation::LargePut)
+    }
 }
 
 pub async fn run(
@@ -93,6 +98,15 @@ pub async fn on_cluster(
     let (cpu_us, switches) = (cluster.cpu_clock(), cluster.switch_clock());
     let used = move || Ok([cpu_us()?, switches()?]);
     let access = cluster.access().clone();
+    load::on_one_thread(move || generate(load, urls, access, used, seconds)).await
+}
+
+/// Runs a load of puts on the floor.
+pub async fn on_floor(load: Load, arguments: &Arguments) -> Result<Figures, BenchError> {
+    let floor = Floor::start(arguments).await?;
+    let urls = vec![floor.url.clone(); load.clients.min(CONNECTIONS_MAX)];
+    let (pid, access, seconds) = (floor.pid()?, floor.access.clone(), arguments.seconds());
+    let used = move || Ok([process::cpu_us(pid)?, process::switches(pid)?]);
     load::on_one_thread(move || generate(load, urls, access, used, seconds)).await
 }
 
