@@ -350,6 +350,9 @@ fn brief() -> tokio::time::Instant {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_other_voter_is_asked_for_its_term_and_unreachable_ones_are_returned() {
     let mut cluster = Cluster::start(3).await;
+    // A follower that has not received the first entry has no member list, and counts as unreachable.
+    cluster.member(cluster.leader().await).put("k", "v").await.unwrap();
+    cluster.converge().await;
     let lossy = cluster.follower().await;
     let leader = cluster.leader().await;
     let term = cluster.replica(leader).status().term;
