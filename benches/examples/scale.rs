@@ -20,7 +20,7 @@ use std::collections::BinaryHeap;
 
 use clap::Parser;
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 /// The measured constants.
 struct Measured {

@@ -54,8 +54,13 @@ impl Access {
         let mut roots = RootCertStore::empty();
         roots.add(authority.map_err(io::Error::other)?).map_err(io::Error::other)?;
 
-        let mut config =
-            ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+        let mut config = ClientConfig::builder_with_provider(
+            rustls::crypto::aws_lc_rs::default_provider().into(),
+        )
+        .with_safe_default_protocol_versions()
+        .map_err(|error| BenchError::new(error.to_string()))?
+        .with_root_certificates(roots)
+        .with_no_client_auth();
         config.alpn_protocols = vec![protocol.into()];
         // Each connection stands for another program, which has no earlier session.
         config.resumption = rustls::client::Resumption::disabled();

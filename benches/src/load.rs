@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use hdrhistogram::Histogram;
-use rand::RngCore;
+use rand::Rng;
 
 use crate::error::BenchError;
 use crate::process;

@@ -384,7 +384,7 @@ impl Budget {
 
     /// Adds a token for a successful call.
     pub(crate) fn earn(&self) {
-        let _ = self.tokens.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |tokens| {
+        let _ = self.tokens.try_update(Ordering::Relaxed, Ordering::Relaxed, |tokens| {
             (tokens < Self::FULL).then_some(tokens + 1)
         });
     }
@@ -396,7 +396,7 @@ impl Budget {
 
     fn spend_at(&self, now: Instant) -> bool {
         let take = |tokens: u32| tokens.checked_sub(Self::RETRY);
-        if self.tokens.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok() {
+        if self.tokens.try_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok() {
             return true;
         }
 

@@ -11,7 +11,7 @@
 # Every setting is a variable. The image starts in production mode, which needs certificates: docs/operations.md has a complete
 # command.
 # The version in rust-toolchain.toml; with another one, rustup would need a second toolchain.
-FROM rust:1.95.0-bookworm AS build
+FROM rust:1.100.1-bookworm AS build
 WORKDIR /src
 COPY . .
 # Shown by `meridian --version` and the status of members.

@@ -164,7 +164,7 @@ pub fn files(data: &[u8]) {
 
     let path = dir.join("00000001.rows");
     let mut file = disk.content(&path).expect("the first file");
-    for change in changes.chunks_exact(3) {
+    for change in changes.as_chunks::<3>().0 {
         let at = usize::from(u16::from_le_bytes([change[0], change[1]])) % file.len();
         file[at] ^= change[2];
     }

@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
 use rand::rngs::SmallRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 /// The queue of a short link must still hold the packets of a moment without a processor.
 const QUEUE_TIME_MIN: Duration = Duration::from_millis(50);

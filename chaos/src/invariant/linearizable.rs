@@ -208,7 +208,7 @@ mod tests {
     #[test]
     fn the_search_agrees_with_trying_every_order() {
         use rand::rngs::StdRng;
-        use rand::{Rng, SeedableRng};
+        use rand::{RngExt, SeedableRng};
         let mut random = StdRng::seed_from_u64(1);
         let (mut good, mut bad) = (0, 0);
         for _ in 0..3_000 {

@@ -157,7 +157,7 @@ mod tests {
     #[test]
     fn the_search_agrees_with_trying_every_order() {
         use rand::rngs::StdRng;
-        use rand::{Rng, SeedableRng};
+        use rand::{RngExt, SeedableRng};
         let mut random = StdRng::seed_from_u64(2);
         let (mut good, mut bad) = (0, 0);
         for _ in 0..2_000 {

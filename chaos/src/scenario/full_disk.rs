@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use meridian_proto::etcdserverpb as pb;
 use meridian_proto::etcdserverpb::kv_client::KvClient;
-use rand::Rng;
+use rand::RngExt;
 use tonic::Code;
 
 use super::{Outcome, ScenarioContext, pause};

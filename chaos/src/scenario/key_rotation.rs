@@ -19,7 +19,7 @@ use meridian_proto::api::v1::{
     PutSecretRequest, RemoveKeySlotRequest, RotateRootKeyRequest, RotateSecretKeysRequest,
     RotateStorageKeysRequest, add_key_slot_request,
 };
-use rand::Rng as _;
+use rand::RngExt as _;
 use tokio::task::JoinSet;
 use tonic::Request;
 use tonic::metadata::{Ascii, MetadataValue};

@@ -1,6 +1,6 @@
 //! Faults of every kind, one after the other. Disk and clock faults affect only Meridian.
 
-use rand::Rng;
+use rand::RngExt;
 
 use super::{Outcome, ScenarioContext, pause};
 use crate::cluster::ClusterError;

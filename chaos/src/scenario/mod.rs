@@ -228,6 +228,6 @@ impl Scenario {
 
 /// A random pause between two faults.
 async fn pause(random: &mut StdRng) {
-    let ms = rand::Rng::random_range(random, 500..4_000);
+    let ms = rand::RngExt::random_range(random, 500..4_000);
     tokio::time::sleep(Duration::from_millis(ms)).await;
 }

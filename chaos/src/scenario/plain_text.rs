@@ -16,7 +16,7 @@ use meridian_proto::api::v1::secret_service_client::SecretServiceClient;
 use meridian_proto::api::v1::{GetSecretRequest, PutSecretRequest};
 use meridian_proto::etcdserverpb as pb;
 use meridian_proto::etcdserverpb::kv_client::KvClient;
-use rand::Rng as _;
+use rand::RngExt as _;
 use tokio::task::JoinSet;
 
 use super::{Outcome, ScenarioContext, backup, pause};

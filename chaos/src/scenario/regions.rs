@@ -17,7 +17,7 @@ use meridian_proto::api::v1::placement_service_client::PlacementServiceClient;
 use meridian_proto::api::v1::{PlacementPolicy, SetPlacementRequest};
 use meridian_proto::etcdserverpb as pb;
 use meridian_proto::etcdserverpb::kv_client::KvClient;
-use rand::Rng as _;
+use rand::RngExt as _;
 use tokio::task::JoinSet;
 use tonic::Code;
 use tonic::transport::Channel;

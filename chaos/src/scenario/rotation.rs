@@ -16,7 +16,7 @@ use meridian_proto::api::v1::{
     GetSecretRequest, RotationPolicy, SetRotationRequest, ShowRotationRequest,
 };
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};

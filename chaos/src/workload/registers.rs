@@ -13,7 +13,7 @@ use meridian_proto::etcdserverpb::kv_client::KvClient;
 use meridian_proto::etcdserverpb::request_op::Request as Op;
 use meridian_proto::etcdserverpb::response_op::Response as OpResponse;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use tonic::Request;
 use tonic::transport::Channel;
 

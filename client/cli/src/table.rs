@@ -20,7 +20,7 @@ pub(crate) fn format(header: &[&str], rows: &[Vec<String>], width: Option<u16>) 
     let rows = rows.iter().map(|row| row.iter().map(|cell| shorten(cell)).collect());
     let rows: &[Vec<String>] = &rows.collect::<Vec<_>>();
     let mut table = Table::new();
-    table.load_preset(UTF8_FULL_CONDENSED);
+    table.load_style(UTF8_FULL_CONDENSED);
     table.set_header(header);
     table.add_rows(rows);
     let widths = table.column_max_content_widths();

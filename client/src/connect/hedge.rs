@@ -64,13 +64,13 @@ impl Hedges {
         };
         self.p95_us.store(estimate.max(1), Ordering::Relaxed);
         let add = |saved: u32| (saved < SAVED_MAX).then_some(saved + 1);
-        let _ = self.saved.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add);
+        let _ = self.saved.try_update(Ordering::Relaxed, Ordering::Relaxed, add);
     }
 
     /// Takes one hedge. Returns false if there is none.
     fn spend(&self) -> bool {
         let take = |saved: u32| saved.checked_sub(READS_PER_HEDGE);
-        self.saved.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
+        self.saved.try_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
     }
 }
 

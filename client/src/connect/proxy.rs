@@ -32,7 +32,7 @@ fn is_exception(exceptions: &str, endpoint: &Uri) -> bool {
     let port = format!(":{}", endpoint.port_u16().unwrap_or(443));
     let is_named = |host: &str| {
         let any_proxy = Matcher::builder().all("http://proxy");
-        any_proxy.no(host.trim_matches(['[', ']'])).build().intercept(endpoint).is_none()
+        any_proxy.no(host.trim_matches(['[', ']'])).build_lossy().intercept(endpoint).is_none()
     };
     let mut each = exceptions.split(',').map(str::trim);
     each.any(|it| it == "*" || it.strip_suffix(&port).is_some_and(is_named))
@@ -84,7 +84,7 @@ mod tests {
 
     #[test]
     fn a_proxy_is_used_for_other_hosts_with_tls() {
-        let proxies = Matcher::builder().all("http://proxy:3128").no("inside.test").build();
+        let proxies = Matcher::builder().all("http://proxy:3128").no("inside.test").build_lossy();
         let is_used = |endpoint: &str| {
             through(&proxies, &endpoint.parse().unwrap(), HttpConnector::new()).is_some()
         };
@@ -98,7 +98,7 @@ mod tests {
         ] {
             assert!(!is_used(direct), "{direct}");
         }
-        let other = Matcher::builder().all("socks5://proxy:1080").build();
+        let other = Matcher::builder().all("socks5://proxy:1080").build_lossy();
         let endpoint = "https://member.test:2379".parse().unwrap();
         assert!(through(&other, &endpoint, HttpConnector::new()).is_none());
     }

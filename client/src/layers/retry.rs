@@ -61,7 +61,7 @@ impl Counted {
         let budget = &parameters.retry_budget;
         let share = flight.requests.load(Ordering::Relaxed) as f64 * budget.budget_percent / 100.0;
         let limit = (share as usize).max(budget.min_retry_concurrency as usize);
-        let permit = flight.retries.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |now| {
+        let permit = flight.retries.try_update(Ordering::Relaxed, Ordering::Relaxed, |now| {
             (now < limit).then_some(now + 1)
         });
         permit.ok()?;

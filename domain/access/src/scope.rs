@@ -20,7 +20,7 @@
 
 use bytes::Bytes;
 use meridian_core::key::{KeyRange, RangeEnd, Space, prefix_end};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 /// The space of permissions on a tenant as a whole: compaction, policy, audit. Contains no keys.
 pub const TENANT_WIDE: Space = Space(254);
@@ -169,23 +169,27 @@ impl Scope {
     }
 
     /// The intervals of the scope; two for a path. For a glob, the interval that contains all possible matches.
-    pub fn regions(&self) -> SmallVec<[Region; 2]> {
-        let found: SmallVec<[Region; 2]> = match self {
-            Self::Tenant => smallvec![Region::Tenant],
-            Self::Cluster => smallvec![Region::In(CLUSTER_WIDE, Interval::all())],
-            Self::Keys { space, range } => smallvec![Region::In(*space, Interval::of(range))],
-            Self::Prefix { space, prefix } => smallvec![Region::In(*space, with_prefix(prefix))],
+    pub fn regions(&self) -> SmallVec<Region, 2> {
+        let found: SmallVec<Region, 2> = match self {
+            Self::Tenant => SmallVec::from([Region::Tenant]),
+            Self::Cluster => SmallVec::from([Region::In(CLUSTER_WIDE, Interval::all())]),
+            Self::Keys { space, range } => {
+                SmallVec::from([Region::In(*space, Interval::of(range))])
+            }
+            Self::Prefix { space, prefix } => {
+                SmallVec::from([Region::In(*space, with_prefix(prefix))])
+            }
             Self::Path { space, path } => {
                 let mut below = path.to_vec();
                 below.push(b'/');
-                smallvec![
+                SmallVec::from([
                     Region::In(*space, Interval::point(path)),
                     Region::In(*space, with_prefix(&below)),
-                ]
+                ])
             }
             Self::Glob { space, pattern } => {
                 let literal = pattern.split(|byte| *byte == b'*').next();
-                smallvec![Region::In(*space, with_prefix(literal.unwrap_or_default()))]
+                SmallVec::from([Region::In(*space, with_prefix(literal.unwrap_or_default()))])
             }
         };
         found

@@ -75,7 +75,7 @@ impl Delta {
     fn push_matches(&mut self, offset: usize, old: &[u8], mut new: &[u8]) {
         // Configuration repeats itself, so only a block that occurs once says where a part comes from.
         let mut places: HashMap<&[u8], Option<usize>> = HashMap::new();
-        for (number, block) in old.chunks_exact(BLOCK_BYTES).enumerate() {
+        for (number, block) in old.as_chunks::<BLOCK_BYTES>().0.iter().enumerate() {
             places.entry(block).and_modify(|at| *at = None).or_insert(Some(number * BLOCK_BYTES));
         }
 
@@ -161,7 +161,7 @@ impl Delta {
 const STRIDE_BYTES: usize = 256;
 
 fn common_start(one: &[u8], other: &[u8]) -> usize {
-    let strides = one.chunks_exact(STRIDE_BYTES).zip(other.chunks_exact(STRIDE_BYTES));
+    let strides = one.as_chunks::<STRIDE_BYTES>().0.iter().zip(other.as_chunks::<STRIDE_BYTES>().0);
     let known = strides.take_while(|(a, b)| a == b).count() * STRIDE_BYTES;
     let [one, other] = [one, other].map(|it| it.split_at(known).1.iter());
     known + one.zip(other).take_while(|(a, b)| a == b).count()

@@ -35,7 +35,7 @@ pub enum Target {
 }
 
 /// The requirements of one request. Most requests have one or two.
-pub type Requirements = SmallVec<[Requirement; 4]>;
+pub type Requirements = SmallVec<Requirement, 4>;
 
 /// Stands for a key that the caller of a denied request may not see.
 pub const HIDDEN_KEY: &[u8] = b"(hidden)";

@@ -133,7 +133,7 @@ pub fn minor_digits(currency: &str) -> usize {
 pub fn distribute(amount: Money, weights: &[u128]) -> Vec<Money> {
     let amount = amount.0.clamp(-AMOUNT_MAX, AMOUNT_MAX);
     let sum = weights.iter().fold(0_u128, |sum, weight| sum.saturating_add(*weight));
-    let shift = (u128::BITS - sum.leading_zeros()).saturating_sub(WEIGHT_BITS);
+    let shift = sum.bit_width().saturating_sub(WEIGHT_BITS);
     let mut scaled: Vec<i128> = weights.iter().map(|weight| (weight >> shift) as i128).collect();
     if scaled.iter().all(|weight| *weight == 0) {
         scaled.fill(1);

@@ -22,6 +22,7 @@
 //!
 //! An interrupted restore is never mistaken for a member: see [`crate::partial`].
 
+use std::io::Read as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::{fs, io};
@@ -445,7 +446,11 @@ pub(crate) fn begin_log(directory: &Directory, member: u64) -> Result<(), Fault>
 
 /// The SHA-256 of a file.
 fn hash_of(path: &Path) -> io::Result<[u8; 32]> {
-    let mut hash = Sha256::new();
-    io::copy(&mut fs::File::open(path)?, &mut hash)?;
+    let (mut file, mut hash) = (fs::File::open(path)?, Sha256::new());
+    let mut buffer = Vec::new();
+    while file.by_ref().take(1 << 20).read_to_end(&mut buffer)? > 0 {
+        hash.update(&buffer);
+        buffer.clear();
+    }
     Ok(hash.finalize().into())
 }

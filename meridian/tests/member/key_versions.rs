@@ -7,7 +7,7 @@ use bytes::Bytes;
 use meridian_client::versions::{DiffKeysRequest, KeyHistoryRequest, RestoreKeysRequest};
 use meridian_client::{Client, Keys, Options, Put};
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::json;
 
 use crate::command_line::{run, run_with_input};

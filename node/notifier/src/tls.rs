@@ -2,18 +2,18 @@
 
 use std::sync::Arc;
 
+pub use meridian_outbound::tls_settings;
 use meridian_outbound::{Outbound, add_authorities};
+use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
-use rustls::{ClientConfig, RootCertStore};
 use tokio_rustls::TlsConnector;
 
 use crate::Failure;
 
 /// TLS that trusts the [`authorities`] for `ca_file`.
 pub fn connector(ca_file: &str) -> Result<TlsConnector, Failure> {
-    let config = ClientConfig::builder().with_root_certificates(authorities(ca_file)?);
-    Ok(TlsConnector::from(Arc::new(config.with_no_client_auth())))
+    Ok(TlsConnector::from(Arc::new(tls_settings(authorities(ca_file)?))))
 }
 
 /// The authorities of a PEM file. If `ca_file` is empty, those of the system and of `--outbound-ca-file`.

@@ -251,7 +251,7 @@ pub async fn watch(shared: Arc<Shared>, status: Arc<LocalStatus>) {
     *shared.signals.lock() = Signals::default();
     tokio::time::sleep(START_DELAY).await;
     let mut survey = ClusterSurvey::default();
-    for round in 0_usize.. {
+    for round in 0..usize::MAX {
         if round.is_multiple_of(ROUNDS) {
             survey = ClusterSurvey::collect(&shared, &status).await;
         }

@@ -46,7 +46,7 @@ use meridian_proto::api::v1::{
     TokenizeResponse, UndeleteSecretKeysRequest, UndeleteSecretKeysResponse, UndeleteSecretRequest,
     UndeleteSecretResponse, UnlockSecretKeysRequest, UnlockSecretKeysResponse,
 };
-use rand::Rng as _;
+use rand::RngExt as _;
 use tonic::{Request, Response};
 use zeroize::Zeroizing;
 

@@ -66,7 +66,7 @@ pub async fn raise_to<M: LocalMember>(member: &M, level: u32) -> Result<(), M::E
 /// Random bytes. In the simulator they come from the seed, so that a run can be repeated.
 fn random_bytes() -> [u8; 32] {
     let mut bytes = [0; 32];
-    for part in bytes.chunks_exact_mut(8) {
+    for part in bytes.as_chunks_mut::<8>().0 {
         part.copy_from_slice(&random::number().to_be_bytes());
     }
     bytes

@@ -10,7 +10,7 @@ mod authorities;
 mod proxies;
 
 use std::fmt;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use rustls::{ClientConfig, RootCertStore};
 use serde::{Deserialize, Serialize};
@@ -101,7 +101,7 @@ impl Outbound {
     /// The base of an HTTP client that uses the proxies and trusts these authorities. It follows no redirects: only the settings
     /// determine where requests go.
     pub fn client(&self, authorities: RootCertStore) -> reqwest::ClientBuilder {
-        let tls = ClientConfig::builder().with_root_certificates(authorities).with_no_client_auth();
+        let tls = tls_settings(authorities);
         let builder = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none());
         self.proxies
             .configure(builder.tls_backend_preconfigured(tls).user_agent("meridian").http1_only())
@@ -137,4 +137,14 @@ impl Outbound {
         };
         cause + &self.proxies.remark(target)
     }
+}
+
+/// The TLS settings of a client that trusts these authorities, and has no certificate.
+#[expect(clippy::expect_used, reason = "the default provider supports the default versions")]
+pub fn tls_settings(authorities: impl Into<Arc<RootCertStore>>) -> ClientConfig {
+    ClientConfig::builder_with_provider(rustls::crypto::aws_lc_rs::default_provider().into())
+        .with_safe_default_protocol_versions()
+        .expect("the provider has cipher suites for TLS 1.2 and 1.3")
+        .with_root_certificates(authorities.into())
+        .with_no_client_auth()
 }

@@ -64,7 +64,7 @@ impl Proxies {
         let rules = rules.collect::<Result<_, String>>()?;
         let matcher =
             Matcher::builder().http(http.unwrap_or_default()).https(https.unwrap_or_default());
-        Ok(Self { matcher: matcher.no(direct).build(), rules })
+        Ok(Self { matcher: matcher.no(direct).build_lossy(), rules })
     }
 
     pub(crate) fn configure(&self, mut builder: ClientBuilder) -> ClientBuilder {

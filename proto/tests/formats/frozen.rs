@@ -41,7 +41,8 @@ fn frozen(file: &str) -> BTreeMap<String, Vec<u8>> {
 }
 
 fn from_hex(hex: &str) -> Vec<u8> {
-    let digits = hex.as_bytes().chunks_exact(2).map(|pair| std::str::from_utf8(pair).unwrap());
+    let digits =
+        hex.as_bytes().as_chunks::<2>().0.iter().map(|pair| std::str::from_utf8(pair).unwrap());
     digits.map(|pair| u8::from_str_radix(pair, 16).unwrap()).collect()
 }
 

@@ -40,7 +40,7 @@ impl<T> Histogram<T> {
 
     /// Records a value `count` times.
     pub fn record_n(&mut self, value: u64, count: u64) {
-        let bucket = (u64::BITS - value.leading_zeros()) as usize;
+        let bucket = value.bit_width() as usize;
         if let Some(total) = self.counts.get_mut(bucket) {
             *total = total.saturating_add(count);
         }

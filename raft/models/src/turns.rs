@@ -112,7 +112,10 @@ pub mod time {
     ///
     /// # Errors
     /// Never.
-    pub async fn timeout_at<F: Future>(_: Instant, future: F) -> Result<F::Output, ()> {
+    pub async fn timeout_at<F: Future>(
+        _: Instant,
+        future: F,
+    ) -> Result<F::Output, std::convert::Infallible> {
         Ok(future.await)
     }
 

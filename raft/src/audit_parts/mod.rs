@@ -35,7 +35,7 @@ const PRUNED_PARTS_MAX: usize = 64;
 /// Runs until the task is dropped.
 pub async fn maintain(store: Store, snapshots: Snapshots, machine: SharedMachine) {
     let mut is_migrated = false;
-    for round in 1u64.. {
+    for round in 1..=u64::MAX {
         sleep_about(INTERVAL).await;
         if store.cluster().level() < level::AUDIT_PARTS {
             continue;

@@ -34,39 +34,24 @@ pub async fn connect(authority: &str, _number: usize) -> std::io::Result<TcpStre
 /// The random number generator of the simulation.
 pub struct SimulatedRng;
 
-impl rand::RngCore for SimulatedRng {
-    fn next_u32(&mut self) -> u32 {
-        meridian_simulated::random::any() as u32
+impl rand::TryRng for SimulatedRng {
+    type Error = Infallible;
+
+    fn try_next_u32(&mut self) -> Result<u32, Infallible> {
+        Ok(meridian_simulated::random::any() as u32)
     }
 
-    fn next_u64(&mut self) -> u64 {
-        meridian_simulated::random::any()
+    fn try_next_u64(&mut self) -> Result<u64, Infallible> {
+        Ok(meridian_simulated::random::any())
     }
 
-    fn fill_bytes(&mut self, bytes: &mut [u8]) {
+    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Infallible> {
         for chunk in bytes.chunks_mut(8) {
             let number = meridian_simulated::random::any().to_le_bytes();
             for (to, from) in chunk.iter_mut().zip(number) {
                 *to = from;
             }
         }
-    }
-}
-
-/// The same for openraft, which uses another version of the trait.
-impl rand_core::TryRng for SimulatedRng {
-    type Error = Infallible;
-
-    fn try_next_u32(&mut self) -> Result<u32, Infallible> {
-        Ok(rand::RngCore::next_u32(self))
-    }
-
-    fn try_next_u64(&mut self) -> Result<u64, Infallible> {
-        Ok(rand::RngCore::next_u64(self))
-    }
-
-    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Infallible> {
-        rand::RngCore::fill_bytes(self, bytes);
         Ok(())
     }
 }
@@ -76,12 +61,12 @@ pub fn random<T>() -> T
 where
     StandardUniform: Distribution<T>,
 {
-    rand::Rng::random(&mut SimulatedRng)
+    rand::RngExt::random(&mut SimulatedRng)
 }
 
 /// As `rand::random_range`.
 pub fn random_range<T: SampleUniform>(range: impl SampleRange<T>) -> T {
-    rand::Rng::random_range(&mut SimulatedRng, range)
+    rand::RngExt::random_range(&mut SimulatedRng, range)
 }
 
 /// The time on the clock of the simulated machine that continues while the machine is suspended.

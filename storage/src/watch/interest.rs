@@ -19,7 +19,7 @@ use crate::random::HashMap;
 pub(super) type WatcherId = u32;
 
 /// The watchers of a key or a range.
-pub(super) type IndexedWatchers = SmallVec<[IndexedWatcher; 1]>;
+pub(super) type IndexedWatchers = SmallVec<IndexedWatcher, 1>;
 
 const NO_PUT: u32 = 1 << 31;
 const NO_DELETE: u32 = 1 << 30;

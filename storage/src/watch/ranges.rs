@@ -81,7 +81,7 @@ impl Ranges {
 
     /// Passes the watchers of every range that contains `key` to `each`.
     pub(super) fn containing<'a>(&'a self, key: &[u8], mut each: impl FnMut(&'a IndexedWatchers)) {
-        let mut open = smallvec::SmallVec::<[u32; 64]>::new();
+        let mut open = smallvec::SmallVec::<u32, 64>::new();
         open.push(self.root);
         while let Some(at) = open.pop() {
             if at == NIL {

@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -84,7 +84,7 @@ fn command_lines(seed: u64) -> Vec<Step> {
     let Commands { topics, stories, choices, .. } = &*COMMANDS;
     let random = &mut StdRng::seed_from_u64(seed);
     let topic = topics.values().cycle().nth(seed as usize).unwrap();
-    let mut names: Vec<_> = topic.choose_multiple(random, STORIES_OF_TOPIC).collect();
+    let mut names: Vec<_> = topic.sample(random, STORIES_OF_TOPIC).collect();
     names.extend(stories.keys().collect::<Vec<_>>().choose(random));
 
     let usual: Vec<_> = choices.values().map(|all| all.choose(random).unwrap()).collect();

@@ -16,7 +16,7 @@ use meridian_proto::etcdserverpb::kv_client::KvClient;
 use meridian_proto::record::audit;
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use tonic::transport::Channel;
 use tonic::{Code, Request, Status};
 

@@ -14,7 +14,7 @@ use meridian_client::config::api;
 use meridian_client::{Client, Error, Options};
 use meridian_proto::etcdserverpb as pb;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use crate::healing::processes::{Processes, TIMEOUT};

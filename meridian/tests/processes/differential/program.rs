@@ -4,7 +4,7 @@ use bytes::Bytes;
 use meridian_proto::etcdserverpb as pb;
 use meridian_proto::etcdserverpb::compare::TargetUnion;
 use meridian_proto::etcdserverpb::request_op::Request;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 /// A request of a program.

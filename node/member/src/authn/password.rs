@@ -28,7 +28,8 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use argon2::password_hash::{PasswordHash, PasswordHasher, PasswordVerifier, SaltString};
+use argon2::password_hash::phc::PasswordHash;
+use argon2::password_hash::{PasswordHasher, PasswordVerifier};
 use argon2::{Algorithm, Argon2, Params, Version};
 use meridian_store::name::TenantId;
 use parking_lot::{Condvar, Mutex};
@@ -194,9 +195,8 @@ impl Passwords {
         password: String,
     ) -> Result<Box<str>, PasswordError> {
         self.run(owner, move || {
-            let salt = SaltString::encode_b64(&rand::random::<[u8; 16]>());
-            let salt = salt.map_err(|_| PasswordError::Broken)?;
-            let hash = argon2()?.hash_password(password.as_bytes(), &salt);
+            let salt = rand::random::<[u8; 16]>();
+            let hash = argon2()?.hash_password_with_salt(password.as_bytes(), &salt);
             Ok(hash.map_err(|_| PasswordError::Broken)?.to_string().into())
         })
         .await

@@ -20,7 +20,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit as _, Mac};
 use meridian_store::access::key::SecretKey;
 use meridian_store::access::sign_in::SignInId;
 use meridian_store::actor::OtherNames;

@@ -9,7 +9,7 @@ use std::task::{Context, Poll};
 use meridian_notifier::address::Address;
 use meridian_notifier::secret_file;
 use meridian_notifier::targets::{PostgreSql as Settings, SslMode};
-use meridian_notifier::tls::authorities;
+use meridian_notifier::tls::{authorities, tls_settings};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
@@ -17,7 +17,7 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
-use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use rustls::{DigitallySignedStruct, RootCertStore, SignatureScheme};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_postgres::tls::{ChannelBinding, TlsConnect, TlsStream};
@@ -35,9 +35,7 @@ pub struct Tls {
 impl Tls {
     pub fn new(settings: &Settings, address: &Address) -> Result<Self, Failure> {
         let roots = Arc::new(authorities(&settings.ca_file)?);
-        let mut config = ClientConfig::builder()
-            .with_root_certificates(Arc::clone(&roots))
-            .with_no_client_auth();
+        let mut config = tls_settings(Arc::clone(&roots));
         let provider = Arc::clone(config.crypto_provider());
 
         if !settings.ca_file.is_empty() {

@@ -211,7 +211,7 @@ impl<'c> Round<'c> {
         v: usize,
     ) -> Result<Self, CryptoFailure> {
         let largest = radix.pow(v as u32) - 1;
-        let bits = (u128::BITS - largest.leading_zeros()) as usize;
+        let bits = largest.bit_width() as usize;
         let mut first = [0; BLOCK_BYTES];
         let fields: [&[u8]; 4] = [
             &[1, 2, 1, 0, 0, radix as u8],

@@ -12,7 +12,7 @@ use super::sorted::{Item, Sorted};
 use super::{Child, Entry, Inner, LeafEntry, Node, Tree, Weight};
 
 /// The inner nodes above a leaf. Up to six levels (16^6 leaves) are stored without an allocation.
-type Path<'a, E> = SmallVec<[std::slice::Iter<'a, Child<E>>; 6]>;
+type Path<'a, E> = SmallVec<std::slice::Iter<'a, Child<E>>, 6>;
 
 /// The entries that an iterator returns. Subtrees without matching entries are skipped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -16,7 +16,7 @@
 
 use std::time::Duration;
 
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit as _, Mac};
 use http::{HeaderMap, HeaderName, HeaderValue, header};
 use meridian_member::authn::unix_ms;
 use meridian_member::settings::{audit as settings, secret};

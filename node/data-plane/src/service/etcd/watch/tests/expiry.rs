@@ -26,8 +26,7 @@ struct Expiry {
 impl Source for Expiring {
     fn may_watch(&self, _: &KeyRange, _: bool) -> Result<(), Rejection> {
         let left = &self.state.checks_left;
-        let used =
-            left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1));
+        let used = left.try_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1));
         used.map(drop).map_err(|_| Rejection::InvalidToken)
     }
 
