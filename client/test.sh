@@ -69,7 +69,7 @@ fi
 
 python3 -m venv "$scratch/python"
 export PATH=$scratch/python/bin:$PATH
-pip install --quiet --disable-pip-version-check mypy==2.5.0 ruff==0.17.8 cryptography openfeature-sdk pydantic hvac python-dotenv pyyaml
+pip install --quiet --disable-pip-version-check mypy==2.5.0 ruff==0.17.9 cryptography openfeature-sdk pydantic hvac python-dotenv pyyaml
 
 checks=()
 for language in "${languages[@]}"; do

@@ -1,6 +1,6 @@
 module git.example.com/meridian.git/client/go/benchmark
 
-go 1.25.0
+go 1.27.0
 
 replace git.example.com/meridian.git/client/go => ../
 

@@ -84,7 +84,7 @@ export class Settings {
     /** The token. Its file may have been replaced, so only calls that start together share one read. */
     token(): string | undefined;
     /** The certificates. While their files are being replaced, the known ones stay in use. */
-    tls(): import("tls").SecureContextOptions;
+    tls(): import("node:tls").SecureContextOptions;
     #private;
 }
 /**

@@ -63,7 +63,7 @@ def get(port: int, path: str) -> Any:
             connection.request("GET", path)
             response = connection.getresponse()
             return json.load(response) if response.status == 200 else None
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             return None
 
 

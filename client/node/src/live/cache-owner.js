@@ -200,7 +200,7 @@ class OwnFile {
     try {
       return this.#tenancy.owner(await this.#folder.records());
     } catch (error) {
-      throw new Error(`${this.#folder.path}: ${/** @type {Error} */ (error).message}`);
+      throw new Error(`${this.#folder.path}: ${/** @type {Error} */ (error).message}`, { cause: error });
     }
   }
 

@@ -40,7 +40,7 @@ def _of_token(token: str) -> str:
         claims = json.loads(base64.urlsafe_b64decode(token.split(".")[1] + "=="))
         values = [claims.get(name, "") for name in ("iss", "sub", "aud")]
         return " ".join(["jwt", *(",".join(value) if isinstance(value, list) else value for value in values)])
-    except (AttributeError, IndexError, TypeError, ValueError):
+    except AttributeError, IndexError, TypeError, ValueError:
         return ""
 
 

@@ -124,7 +124,7 @@ class Tenancy:
     def _claim(self) -> str:
         try:
             claim = claim_of(self._settings)
-        except (OSError, ValueError):
+        except OSError, ValueError:
             # The file is being replaced.
             if self._first_claim is None:
                 raise
@@ -158,7 +158,7 @@ class OwnFile:
         """The files of the states of all tenants."""
         try:
             return self._folder.state_paths()
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return []
 
     def states(self) -> list["OwnFile"]:

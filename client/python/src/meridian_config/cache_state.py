@@ -140,7 +140,7 @@ def _read_stored(file: OwnFile) -> tuple[Entry | None, dict[str, Any]]:
     try:
         entry = file.read()
         return entry, json.loads(entry.text) if entry else {}
-    except (CacheError, ValueError):
+    except CacheError, ValueError:
         return None, {}
 
 

@@ -27,7 +27,7 @@ class Differences:
         """Returns the whole text, or ends the stream."""
         try:
             return _assemble(difference, base.encode())
-        except (ValueError, TypeError, KeyError):
+        except ValueError, TypeError, KeyError:
             self._has_failed = True
             message = "a difference does not fit its document; asking for whole documents"
             log.info(message)

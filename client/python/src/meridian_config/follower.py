@@ -94,7 +94,7 @@ class Follower(ABC):
             try:
                 self._keep_open(pid)
                 return
-            except (GeneratorExit, KeyboardInterrupt):
+            except GeneratorExit, KeyboardInterrupt:
                 raise
             except BaseException as error:
                 # Parsers and checks of the program run here, and can raise even `SystemExit`.

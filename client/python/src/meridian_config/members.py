@@ -420,7 +420,7 @@ def cluster_of(headers: Mapping[str, str]) -> tuple[int, int] | None:
     """Epoch and id of the cluster that has answered. None for an agent that has not reached a member yet."""
     try:
         return int(headers.get("meridian-epoch") or 0), int(headers["meridian-cluster"], 16)
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return None
 
 

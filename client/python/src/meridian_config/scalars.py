@@ -94,7 +94,7 @@ def to_scalar(value: Any, target: type, place: Place) -> Any:
         raise mismatch(place, expected, value)
     try:
         return read(value)
-    except (ValueError, ArithmeticError, re.error):
+    except ValueError, ArithmeticError, re.error:
         # The original error contains the value, so it must not appear in a stack trace.
         rejected = InvalidDocument.at(place, f"expected {expected}")
     raise rejected

@@ -1,6 +1,6 @@
 module external-secrets
 
-go 1.26.5
+go 1.27.0
 
 require (
 	github.com/external-secrets/external-secrets/apis v0.0.0

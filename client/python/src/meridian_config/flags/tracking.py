@@ -52,7 +52,7 @@ class Tracking:
         try:
             details = {} if value is None else {"details": {"value": to_json(value)}}
             is_valid = value is None or math.isfinite(value)
-        except (InvalidContext, TypeError, ValueError, OverflowError):
+        except InvalidContext, TypeError, ValueError, OverflowError:
             is_valid = False
         if is_valid:
             self.add({"name": name} | details, context)

@@ -39,7 +39,7 @@ class CachedKeys:
             return {entry.key: entry for entry in map(entry_of, json.loads(stored.text)["kvs"])}, stored.revision
         except cache.CacheError as error:
             self._map.cache_trouble = str(error)
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             self._map.cache_trouble = "the file has no keys"
         log.warning("%s: the cached keys are not used: %s", self._map.name, self._map.cache_trouble)
         return None

@@ -66,7 +66,7 @@ def write_with_lease(
 
     try:
         result = yield from write(expiring)
-    except (InvalidArgument, TypeError):
+    except InvalidArgument, TypeError:
         yield from discard()
         raise
     except MeridianError as error:

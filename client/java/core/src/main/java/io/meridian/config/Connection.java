@@ -24,9 +24,8 @@ import javax.net.ssl.SSLSocket;
 /**
  * An HTTP/1.1 connection with one member, for one request after another.
  *
- * <p>{@code java.net.http} of Java 17 cannot be closed: each client would leave a thread and sockets until the garbage collector finds
- * it. It has no time limit for the next bytes of a stream, and can neither ping nor replace a frozen HTTP/2 connection.
- * Here, {@link #close} ends a blocked read at once.
+ * <p>{@code java.net.http} has no time limit for the next bytes of a stream, and can neither ping nor replace a frozen HTTP/2
+ * connection. Here, {@link #close} ends a blocked read at once.
  */
 final class Connection implements Closeable {
   /** The part of the answer before its body. */

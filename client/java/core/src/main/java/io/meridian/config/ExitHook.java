@@ -41,8 +41,7 @@ final class ExitHook {
 
   /** Other managers ignore filters, or would print the entry. */
   private static boolean isStatusLogged() {
-    return Runtime.version().feature() >= 21
-        && ModuleLayer.boot().findModule("java.logging").isPresent()
+    return ModuleLayer.boot().findModule("java.logging").isPresent()
         && System.getProperty("java.util.logging.manager") == null;
   }
 

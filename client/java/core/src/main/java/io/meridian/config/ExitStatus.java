@@ -4,7 +4,7 @@ import java.util.logging.Filter;
 import java.util.logging.Level;
 import java.util.logging.Logger;
 
-/** The status of {@code System.exit}. Shutdown hooks do not get it, but Java 21 and later log it before they start the hooks. */
+/** The status of {@code System.exit}. Shutdown hooks do not get it, but the JVM logs it before it starts the hooks. */
 final class ExitStatus {
   /** A logger without a reference would lose its settings. */
   private final Logger logger = Logger.getLogger(Runtime.class.getName());
