@@ -7,19 +7,18 @@ import { fileURLToPath } from 'node:url';
 import { svelte } from '@sveltejs/vite-plugin-svelte';
 import { defineConfig } from 'vite';
 
-import { licences } from './licences';
+import { licences } from './licences.ts';
 
 const file = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 
-/** Libraries change rarely: each group has its own file. */
-function chunkOf(id: string): string | undefined {
-  if (/node_modules\/(@codemirror|@lezer|@marijn|crelt|style-mod|w3c-keyname)\//.test(id)) return 'codemirror';
-  if (/node_modules\/(svelte|esm-env|clsx)\//.test(id)) return 'svelte';
+/** Libraries change rarely: each group has its own file. A group takes the imports of its modules, unless an earlier one has them. */
+const groups = [
+  { name: 'codemirror', test: /node_modules\/(@codemirror|@lezer|@marijn|crelt|style-mod|w3c-keyname)\// },
+  { name: 'svelte', test: /node_modules\/(svelte|esm-env|clsx)\// },
   // The shared worker needs only these modules.
-  if (/\/src\/hub\/(?!worker)/.test(id)) return 'feed';
-  if (/\/src\/(api|parts)\//.test(id)) return 'parts';
-  return undefined;
-}
+  { name: 'feed', test: /\/src\/hub\/(?!worker)/ },
+  { name: 'parts', test: /\/src\/(api|parts)\// },
+];
 
 export default defineConfig({
   base: './',
@@ -33,13 +32,13 @@ export default defineConfig({
     modulePreload: { polyfill: false },
     reportCompressedSize: false,
     chunkSizeWarningLimit: 1000,
-    rollupOptions: {
+    rolldownOptions: {
       input: { index: file('index.html'), hub: file('src/hub/worker.ts') },
       output: {
         entryFileNames: '[name].js',
         chunkFileNames: '[name].js',
         assetFileNames: '[name][extname]',
-        manualChunks: chunkOf,
+        codeSplitting: { groups },
       },
     },
   },

@@ -1,2 +1,2 @@
-const i=["firing","acknowledged","silenced","pending","resolved"],t={firing:"bad",acknowledged:"warning",resolved:"good"},o=s=>t[s]??"neutral",a=({annotations:s,name:e})=>s.summary||s.description||e,c=s=>s.slice(0,12),r=({labels:s})=>Object.entries(s).map(([e,n])=>`${e}=${JSON.stringify(n)}`).join(`
-`),d=s=>/^https?:\/\//i.test(s);export{i as S,c as a,d as i,r as m,a as s,o as t};
+var e=[`firing`,`acknowledged`,`silenced`,`pending`,`resolved`],t={firing:`bad`,acknowledged:`warning`,resolved:`good`},n=e=>t[e]??`neutral`,r=({annotations:e,name:t})=>e.summary||e.description||t,i=e=>e.slice(0,12),a=({labels:e})=>Object.entries(e).map(([e,t])=>`${e}=${JSON.stringify(t)}`).join(`
+`),o=e=>/^https?:\/\//i.test(e);export{r as a,i,o as n,n as o,a as r,e as t};

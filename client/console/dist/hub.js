@@ -1,1 +1,1 @@
-import{H as c}from"./feed.js";const t=new c,s=globalThis;s.onconnect=n=>{const o=n.ports[0];o&&t.connect(o)};
+import{t}from"./feed.js";var e=new t,n=globalThis;n.onconnect=t=>{let n=t.ports[0];n&&e.connect(n)};

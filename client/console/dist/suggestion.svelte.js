@@ -1,1 +1,1 @@
-import{b as n}from"./svelte.js";function a(s,o){let e=!1;n(()=>{const t=s();if(!t||e)return;e=!0;const[r,f]=t;r&&!f&&o(r)})}export{a as s};
+import{$ as e}from"./svelte.js";function t(t,n){let r=!1;e(()=>{let e=t();if(!e||r)return;r=!0;let[i,a]=e;i&&!a&&n(i)})}export{t};

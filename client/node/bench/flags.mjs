@@ -46,7 +46,7 @@ function nextUser() {
 
 /** @param {Project} project */
 async function openLaunchDarkly(project) {
-  project.install(['@launchdarkly/node-server-sdk@9.13.7']);
+  project.install(['@launchdarkly/node-server-sdk@9.16.4']);
   const split = { variations: [25_000, 75_000].map((weight, variation) => ({ variation, weight })) };
   const rules = [
     ...CONDITIONS.map(({ attribute, op, values }) => ({

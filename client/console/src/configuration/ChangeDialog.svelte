@@ -63,7 +63,7 @@
 </script>
 
 {#snippet content()}
-  <div class="columns" class:page={isInPage}>
+  <div class={['columns', { page: isInPage }]}>
     <!-- svelte-ignore a11y_no_static_element_interactions (the keys are those of the fields) -->
     {#if children && !isDone}<div class="form" onkeydown={press}>{@render children()}</div>{/if}
     <div class="form effect" bind:this={review}>

@@ -125,7 +125,7 @@
     <Hints of={hints} />
   </div>
 {:else}
-  <div class="plan" class:brief={isBrief}>
+  <div class={['plan', { brief: isBrief }]}>
     <Sentences of={plan.description} limit={isWhole ? Infinity : SENTENCES_SHOWN} isLarge hasExamples />
     <Unreached of={plan.unreached ?? []} {onfollow} />
     <Hints of={hints} />

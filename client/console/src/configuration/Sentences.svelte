@@ -28,10 +28,10 @@
 </script>
 
 {#if all.length > 0}
-  <div class="sentences" class:large={isLarge}>
+  <div class={['sentences', { large: isLarge }]}>
     {#each shown as one, place (place)}
-      {@const parts = around(one)}
-      <p class="data" class:example={isExample(one)} class:loss={one.action === 'deleted' || one.action === 'disabled'}>
+      {const parts = $derived(around(one))}
+      <p class={['data', { example: isExample(one), loss: one.action === 'deleted' || one.action === 'disabled' }]}>
         {#if parts}{visible(parts[0])}<bdi class="before">{visible(one.before)}</bdi> → <bdi class="after">{visible(one.after)}</bdi>{visible(parts[1])}{:else}{visible(one.text)}{/if}
       </p>
     {/each}

@@ -43,8 +43,8 @@
 
 <ol>
   {#each changes as change, place (change.revision)}
-    {@const { page, undo } = addressesOf(change)}
-    {@const day = date(change.unix_ms)}
+    {const { page, undo } = $derived(addressesOf(change))}
+    {const day = $derived(date(change.unix_ms))}
     <li>
       {#if day !== date(changes[place - 1]?.unix_ms ?? 0)}<p class="day muted">{day}</p>{/if}
       <div class="entry">

@@ -41,7 +41,7 @@
   }
 </script>
 
-<button class="button small" class:quiet={!isNamed} type="button" onclick={copy} aria-label="Copy {what}" title="Copy {what}">
+<button class={['button small', { quiet: !isNamed }]} type="button" onclick={copy} aria-label="Copy {what}" title="Copy {what}">
   <Icon name="copy" />{#if isNamed}Copy {what}{/if}
   <span aria-live="polite">{result}</span>
 </button>

@@ -38,7 +38,7 @@
   });
 </script>
 
-<dialog bind:this={dialog} class:wide aria-labelledby={id} oncancel={cancel} onclose={() => isShown && onclose()}>
+<dialog bind:this={dialog} class={{ wide }} aria-labelledby={id} oncancel={cancel} onclose={() => isShown && onclose()}>
   <header>
     <h2 {id} class="data" tabindex="-1" bind:this={heading}>{title}</h2>
     <button class="button quiet small" type="button" aria-label="Close" onclick={onclose}>

@@ -38,7 +38,7 @@
 <ul>
   {#if sides && of.length > 0}<li class="short muted" aria-hidden="true"><span></span><span class="data">− {sides[0]}</span><span class="data">+ {sides[1]}</span></li>{/if}
   {#each of.slice(0, shown) as one (one.path)}
-    <li class:short={!one.lines?.length && isShort(one.before) && isShort(one.after)}>
+    <li class={{ short: !one.lines?.length && isShort(one.before) && isShort(one.after) }}>
       <code class="data path">{visible(one.path) || '/'}</code>
       {#if one.lines?.length}
         <FileLines of={one.lines} />

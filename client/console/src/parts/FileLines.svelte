@@ -14,7 +14,7 @@
 {#if of.length > 0}
   <div>
     {#each of as line, place (place)}
-      {@const { kind, sign, word } = MARKS[line.mark] ?? { kind: 'muted', sign: '', word: '' }}
+      {const { kind, sign, word } = $derived(MARKS[line.mark] ?? { kind: 'muted', sign: '', word: '' })}
       <pre class="data difference {kind}"><span aria-hidden="true">{sign}</span><span class="unseen">{word}</span>{visible(line.text)}</pre>
     {/each}
   </div>

@@ -112,7 +112,7 @@
       <div role="group" aria-label={group.title}>
         <div class="muted heading" aria-hidden="true">{group.title}</div>
         {#each group.entries as entry, index (index)}
-          {@const number = (starts[place] ?? 0) + index}
+          {const number = $derived((starts[place] ?? 0) + index)}
           <!-- svelte-ignore a11y_click_events_have_key_events (the field handles the keys) -->
           <div
             id="{id}-{number}"

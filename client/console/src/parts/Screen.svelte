@@ -22,7 +22,7 @@
 
 <svelte:head><title>{tab.waiting > 0 ? `(${tab.waiting}) ` : ''}{title} · Meridian</title></svelte:head>
 
-<div class="screen" class:fills>
+<div class={['screen', { fills }]}>
   <header>
     <h1 class="data" tabindex="-1">{title}</h1>
     {#if actions}<div class="row actions main-actions">{@render actions()}</div>{/if}

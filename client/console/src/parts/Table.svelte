@@ -41,6 +41,6 @@
 </script>
 
 <!-- svelte-ignore a11y_no_noninteractive_tabindex (the arrow keys scroll it) -->
-<div bind:this={frame} class="table" class:pinned tabindex={scrolls ? 0 : undefined} role={scrolls ? 'group' : undefined} aria-label={scrolls ? 'Table' : undefined}>
+<div bind:this={frame} class={['table', { pinned }]} tabindex={scrolls ? 0 : undefined} role={scrolls ? 'group' : undefined} aria-label={scrolls ? 'Table' : undefined}>
   {@render children()}
 </div>

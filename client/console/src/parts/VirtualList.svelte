@@ -102,8 +102,7 @@
       {#each rows as index (index)}
         <div
           id="{id}-{index}"
-          class="item"
-          class:active={index === active}
+          class={['item', { active: index === active }]}
           role="option"
           aria-selected={index === chosen}
           aria-posinset={index + 1}

@@ -52,8 +52,7 @@
   <p class="none muted">No environment applies here</p>
 {:else if environment.all?.length}
   <button
-    class="environment"
-    class:isProtected
+    class={['environment', { isProtected }]}
     type="button"
     aria-haspopup="dialog"
     aria-label="Environment: {router.environment || 'defaults'}{isProtected ? ', protected' : ''}"

@@ -93,7 +93,7 @@
 
   <div class="environment"><EnvironmentSwitch /></div>
 
-  <div id="navigation" class:isOpen>
+  <div id="navigation" class={{ isOpen }}>
     <button class="find" type="button" onclick={onfind}>
       <Icon name="search" /><span>Find</span><kbd class="keyboard">Ctrl K</kbd>
     </button>
@@ -101,11 +101,11 @@
     <nav aria-label="Screens">
       <ul>
         {#each sections as { section, first } (section.title)}
-          {@const waiting = waitingIn(section)}
+          {const waiting = $derived(waitingIn(section))}
           <li>
             <a href={router.to(first)} aria-current={section === sectionOf(router.screen) ? 'true' : undefined} onclick={() => (isOpen = false)}>
               <Icon name={section.icon} />{section.title}
-              {#if waiting}<span class="waiting" class:firing={section.title === 'Alerts'} title={waiting.text}><span aria-hidden="true">{count(waiting.count)}</span><span class="unseen">{waiting.text}</span></span>{/if}
+              {#if waiting}<span class={['waiting', { firing: section.title === 'Alerts' }]} title={waiting.text}><span aria-hidden="true">{count(waiting.count)}</span><span class="unseen">{waiting.text}</span></span>{/if}
             </a>
           </li>
         {/each}

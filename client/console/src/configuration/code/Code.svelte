@@ -41,7 +41,7 @@
 
 <div class="form">
   {#if connection.access.state !== 'open'}
-    {@const note = `For 30 days, it reads the values, flags and secrets of ${application} in ${environment || 'the defaults'}, and nothing else.`}
+    {const note = $derived(`For 30 days, it reads the values, flags and secrets of ${application} in ${environment || 'the defaults'}, and nothing else.`)}
     {@render step('Issue a token, or ask an administrator to do so', token, 'command for a token', note)}
   {/if}
   {@render step('Say where Meridian is', variables, 'variables')}

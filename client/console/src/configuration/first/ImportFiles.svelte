@@ -75,7 +75,7 @@
     {#if files.length > 0}
       <Loaded of={existing}>
         {#snippet children(found)}
-          {@const converted = convert(found)}
+          {const converted = $derived(convert(found))}
           {#if !isWhole}
             <div class="fields">
               <ApplicationField bind:value={fields.application} applications={found.applications} />

@@ -5,9 +5,10 @@
 //   documents/APPLICATION/DOCUMENT/          defaults.yaml, environment/prod.toml, ..; `_all` stands for all applications
 //   kill-switches.yaml                       see `killSwitches.ts`
 
-import { load, YAMLException } from 'js-yaml';
+import { YAMLException } from 'js-yaml';
 
 import type { Application, Document, Edit, Environment, Layer } from '../../api/configuration';
+import { readYaml } from './yaml';
 
 /** A file that the user selected. Its path begins inside the directory. */
 export interface SourceFile {
@@ -65,7 +66,7 @@ export const isIgnored = (path: string): boolean => path.split('/').some((part) 
 /** The content of a list. */
 function read({ path, text }: SourceFile): unknown {
   try {
-    return load(text);
+    return readYaml(text);
   } catch (error) {
     const line = error instanceof YAMLException && error.mark ? `line ${error.mark.line + 1}: ` : '';
     throw new FileProblem(path, `${line}${error instanceof YAMLException ? error.reason : String(error)}`);

@@ -1,9 +1,10 @@
 // The values of a document's file, for an import that must add to them. Numbers keep their text.
 
-import { DEFAULT_SCHEMA, load, Type } from 'js-yaml';
+import { defineScalarTag, NOT_RESOLVED } from 'js-yaml';
 
 import { isJson, RawJson, read } from '../../api/json';
 import { nameOf, type SourceFile } from './files';
+import { readYaml, STANDARD } from './yaml';
 
 type Members = Record<string, unknown>;
 
@@ -13,16 +14,16 @@ class Literal extends RawJson {
 }
 
 /** The server reads dates, `0644`, `0b1`, telephone numbers and `123e4567` as strings. */
-const SCHEMA = DEFAULT_SCHEMA.extend({
-  implicit: [
-    new Type('tag:yaml.org,2002:int', {
-      kind: 'scalar',
-      resolve: (text: string) => Number.isFinite(Number(text)) && !/^([-+]?0[\dbBXO]|\+\d{7,}$)/.test(text),
-      construct: (text: string) => new Literal(isJson(text) ? text : String(Number(text))),
-    }),
-    ...['float', 'timestamp'].map((name) => new Type(`tag:yaml.org,2002:${name}`, { kind: 'scalar', resolve: () => false })),
-  ],
-});
+const isNumber = (text: string): boolean => text !== '' && Number.isFinite(Number(text)) && !/^([-+]?0[\dbBXO]|\+\d{7,}$)/.test(text);
+
+const SCHEMA = STANDARD.withTags(
+  defineScalarTag('tag:yaml.org,2002:int', {
+    implicit: true,
+    resolve: (text) => (isNumber(text) ? new Literal(isJson(text) ? text : String(Number(text))) : NOT_RESOLVED),
+    identify: () => false,
+  }),
+  defineScalarTag('tag:yaml.org,2002:float', { resolve: () => NOT_RESOLVED, identify: () => false }),
+);
 
 export const isObject = (value: unknown): value is Members => !!value && typeof value === 'object' && !Array.isArray(value) && !(value instanceof RawJson);
 
@@ -30,7 +31,7 @@ export const isObject = (value: unknown): value is Members => !!value && typeof 
 export function valuesOf({ path, text }: SourceFile): Members | undefined {
   const { format } = nameOf(path);
   try {
-    const content = format === 'json' ? read(text) : format === 'yaml' ? (load(text, { schema: SCHEMA }) ?? {}) : undefined;
+    const content = format === 'json' ? read(text) : format === 'yaml' ? (readYaml(text, SCHEMA) ?? {}) : undefined;
     return isObject(content) ? content : undefined;
   } catch {
     // The server accepts more, and reports real errors with their line.

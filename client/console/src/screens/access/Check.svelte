@@ -65,7 +65,7 @@
 
   <Loaded of={decision}>
     {#snippet children(data)}
-      {@const isAllowed = data.grant?.effect === 'EFFECT_ALLOW' || (data.allowed && data.enforced)}
+      {const isAllowed = $derived(data.grant?.effect === 'EFFECT_ALLOW' || (data.allowed && data.enforced))}
       <section class="card form" aria-live="polite">
         <p class="answer">
           <State tone={isAllowed ? 'good' : 'bad'}><strong>{isAllowed ? 'Yes' : 'No'}</strong></State>

@@ -17,7 +17,7 @@
 </script>
 
 {#each tokens as { id, holder, fate } (id)}
-  {@const [tone, text] = FATES[fate] ?? ['neutral', fate]}
+  {const [tone, text] = $derived(FATES[fate] ?? (['neutral', fate] as const))}
   <p class="data"><State {tone}>The token {id} of {holder} {text}.</State></p>
 {/each}
 {#if of.tokens_count > tokens.length}<p class="muted">It also affects {plural(of.tokens_count - tokens.length, 'other token')}.</p>{/if}

@@ -72,9 +72,9 @@
 
 {#snippet grants(held: Held[], count: number, isGained: boolean)}
   {#each grouped(held) as { first: one, scopes }, place (place)}
-    {@const isDenied = one.grant?.effect === 'EFFECT_DENY'}
-    {@const word = isGained ? (isDenied ? 'is denied' : 'gains') : isDenied ? 'is no longer denied' : 'loses'}
-    {@const isLess = isGained === isDenied}
+    {const isDenied = $derived(one.grant?.effect === 'EFFECT_DENY')}
+    {const word = $derived(isGained ? (isDenied ? 'is denied' : 'gains') : isDenied ? 'is no longer denied' : 'loses')}
+    {const isLess = $derived(isGained === isDenied)}
     <li class="data {isLess ? 'removed' : 'added'}">
       <span aria-hidden="true">{isLess ? '−' : '+'}</span>
       <strong>{word}</strong>
@@ -95,7 +95,7 @@
   {:else}
     <Loaded of={preview}>
       {#snippet children(data)}
-        {@const changed = data.subjects.filter((one) => one.gained_count + one.lost_count > 0)}
+        {const changed = $derived(data.subjects.filter((one) => one.gained_count + one.lost_count > 0))}
         {#if changed.length === 0}
           <p><State tone="neutral">Nobody gains or loses permissions.</State></p>
         {:else}

@@ -5,6 +5,10 @@
   import ScopeFields from './ScopeFields.svelte';
 
   let { grant = $bindable() }: { grant: GrantDraft } = $props();
+
+  function choose(verb: string, isChosen: boolean): void {
+    grant.verbs = scopeKindOf(grant.kind).verbs.filter((one) => (one === verb ? isChosen : grant.verbs.includes(one)));
+  }
 </script>
 
 <label class="field">
@@ -17,7 +21,7 @@
 <ScopeFields bind:kind={grant.kind} bind:place={grant.place} isForGrant />
 <div class="row" role="group" aria-label="Verbs">
   {#each scopeKindOf(grant.kind).verbs as verb (verb)}
-    <label class="verb"><input type="checkbox" value={verb} bind:group={grant.verbs} />{verb}</label>
+    <label class="verb"><input type="checkbox" value={verb} bind:checked={() => grant.verbs.includes(verb), (isChosen) => choose(verb, isChosen)} />{verb}</label>
   {/each}
 </div>
 

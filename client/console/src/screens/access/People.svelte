@@ -49,7 +49,7 @@
   {/snippet}
   {#snippet head()}<th>Identities</th><th>State</th><th><span class="unseen">Actions</span></th>{/snippet}
   {#snippet row(person)}
-    {@const action = person.disabled ? 'Enable' : 'Disable'}
+    {const action = $derived(person.disabled ? 'Enable' : 'Disable')}
     <td class="data">
       {#each person.identities as { identity, display_name: shown, unlink_requested_by: requester } (identity)}
         <div>{shown ? `${shown} (${identity})` : identity}{requester ? `, which ${requester} asks to unlink` : ''}</div>

@@ -44,7 +44,7 @@
   <Loaded of={found}>
     {#snippet children(data)}
       {#if data.alert}
-        {@const one = data.alert}
+        {const one = $derived(data.alert)}
         <div class="stack">
           <section class="form">
             <p><State tone={toneOf(one.state)}><strong>{one.state}</strong></State> <span class="data">{one.severity}</span></p>

@@ -59,7 +59,7 @@
 {#if ownLevels.length > 0}
   <Part title="Service levels">
     {#each ownLevels as one (one.name)}
-      {@const [tone, text] = levelState(one)}
+      {const [tone, text] = $derived(levelState(one))}
       <p class="data"><a href={router.to('service-levels', { of: one.name })}>{one.name}</a>: {promise(one)}, <State {tone}>{text}</State></p>
     {/each}
   </Part>
@@ -68,7 +68,7 @@
 {#if ownForecasts.length > 0}
   <Part title="Forecasts">
     {#each ownForecasts as one (one.name)}
-      {@const [tone, text] = forecastState(one)}
+      {const [tone, text] = $derived(forecastState(one))}
       <p class="data"><a href={router.to('forecasts', { of: one.name })}>{one.name}</a>: <State {tone}>{text}</State></p>
     {/each}
   </Part>

@@ -50,7 +50,7 @@
       {/snippet}
       {#snippet head()}<th>Application</th><th>Description</th><th class="wide">Documents</th>{/snippet}
       {#snippet row({ name, state })}
-        {@const own = documentsOf.get(name) ?? []}
+        {const own = $derived(documentsOf.get(name) ?? [])}
         <td><a class="strong data" href={router.to('applications', { app: name })}>{name}</a></td>
         <td class="data muted">{state?.description}</td>
         <td class="data documents">

@@ -64,12 +64,12 @@
     <tr>
       <td class="mono data"><span class="muted">{document}</span>{visible(path)}</td>
       {#each columns as column (column)}
-        {@const leaf = cellOf(path, column)}
+        {const leaf = $derived(cellOf(path, column))}
         <td class="data">
           {#if typeof leaf === 'string'}<span class="muted">{leaf}</span>
           {:else}
-            {@const isOwn = placeOf(leaf) === (column ? `environment/${column}` : 'defaults')}
-            <a class="mono" class:strong={isOwn} class:muted={!isOwn} title="Set in {placeOf(leaf)}" href={address({ env: column, path })}>{short(textOf(leaf))}</a>
+            {const isOwn = $derived(placeOf(leaf) === (column ? `environment/${column}` : 'defaults'))}
+            <a class={['mono', { strong: isOwn, muted: !isOwn }]} title="Set in {placeOf(leaf)}" href={address({ env: column, path })}>{short(textOf(leaf))}</a>
           {/if}
         </td>
       {/each}

@@ -52,13 +52,13 @@
 <Screen {title} command={command('change', 'show', id)}>
   {#snippet actions()}
     {#if sources.length > 0 && mayPromote.is('write', 'propose')}
-      <button class="button" class:primary={hasNextStage} type="button" onclick={() => router.change({ do: 'promote' })}>Promote…</button>
+      <button class={['button', { primary: hasNextStage }]} type="button" onclick={() => router.change({ do: 'promote' })}>Promote…</button>
     {/if}
     {#if found && mayLabel.is('write', 'propose')}
       <a class="button" href={router.to('changes', { view: 'labels', do: 'new', revision: String(found.revision) })}>Label this revision…</a>
     {/if}
     {#if found && may.is('rollback', 'propose')}
-      <button class="button" class:primary={!hasNextStage && !isOpen} type="button" onclick={() => router.change({ do: 'undo' })}>Undo this change…</button>
+      <button class={['button', { primary: !hasNextStage && !isOpen }]} type="button" onclick={() => router.change({ do: 'undo' })}>Undo this change…</button>
     {/if}
   {/snippet}
 

@@ -52,7 +52,7 @@
 {#if asked === 'new'}
   <NewLabel names={(labels.data ?? []).map((one) => one.name)} onclose={close} />
 {:else if asked === 'remove'}
-  {@const name = router.get('of')}
+  {const name = $derived(router.get('of'))}
   <ChangeDialog title="Remove the label {name}" edits={[{ remove_label: name }]} name="remove label {name}" onclose={close} />
 {:else if asked === 'back' && chosen}
   <Rollback title="Set values back to {chosen.name}" revision={chosen.revision} suggestion="Back to {chosen.name}" onclose={close} />

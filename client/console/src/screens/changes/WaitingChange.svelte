@@ -103,11 +103,11 @@
     <!-- Buttons are disabled instead of removed. Otherwise an action of somebody else would move another one under the pointer. -->
     {#if plan.data}
       {#if may.approve && !isOwn}
-        <button class="button" class:primary={canApprove && !isComplete} type="button" disabled={isBusy || !canApprove} onclick={() => act('approve')}>Approve</button>
+        <button class={['button', { primary: canApprove && !isComplete }]} type="button" disabled={isBusy || !canApprove} onclick={() => act('approve')}>Approve</button>
         <button class="button" type="button" disabled={isBusy || !canDecline} onclick={() => router.change({ do: 'decline' })}>Decline…</button>
       {/if}
       {#if may.apply}
-        <button class="button" class:primary={canApply} type="button" disabled={isBusy || !canApply} onclick={() => act('apply')}>Apply</button>
+        <button class={['button', { primary: canApply }]} type="button" disabled={isBusy || !canApply} onclick={() => act('apply')}>Apply</button>
         <button class="button" type="button" disabled={isBusy || !canApply} onclick={() => router.change({ do: 'rollout' })}>Roll out…</button>
       {/if}
       {#if may.propose}
@@ -127,7 +127,7 @@
     {#if !isGone}
       <Loaded of={plan}>
         {#snippet children(data)}
-          {@const path = changePath(data.items)}
+          {const path = $derived(changePath(data.items))}
           <div class="stack">
             {#if canApprove && deniedEnvironments(data)}
               <p class="data"><State tone="warning">Your approval will not count for {deniedEnvironments(data)}: you may not approve everything that changes there.</State></p>

@@ -40,8 +40,8 @@
 
 <ul>
   {#each sorted.slice(0, shown) as change (change.id)}
-    {@const verb = nextVerb(change)}
-    {@const path = changePath(change.items)}
+    {const verb = $derived(nextVerb(change))}
+    {const path = $derived(changePath(change.items))}
     <li>
       <div class="text">
         <p class="data"><a class="strong" href={router.to('changes', { waiting: change.id })}>{change.reason || `Change ${change.id}`}</a></p>

@@ -29,7 +29,7 @@
 <Screen title="Cluster" command={command('status')}>
   <!-- `Loaded` would add a second warning above older data. -->
   {#if cluster.data}
-    {@const data = cluster.data}
+    {const data = $derived(cluster.data)}
     <div class="stack">
       {#if isSilent}
         <section class="answer">
@@ -44,7 +44,7 @@
         <Verdict verdict={data.verdict} />
       {/if}
 
-      <section class="part" class:isOutdated={isSilent} aria-label="Regions and members">
+      <section class={['part', { isOutdated: isSilent }]} aria-label="Regions and members">
         <Topology cluster={data} />
         {#if data.members.length === 1}
           <p class="muted">
@@ -55,14 +55,14 @@
       </section>
 
       {#if data.activity}
-        <section class="part" class:isOutdated={isSilent}>
+        <section class={['part', { isOutdated: isSilent }]}>
           <h2>Last minutes</h2>
           {#if data.members.some((one) => !one.answered)}<p class="muted">Writes through members that do not answer are missing.</p>{/if}
           <Charts activity={data.activity} />
         </section>
       {/if}
 
-      <section class="part" class:isOutdated={isSilent}>
+      <section class={['part', { isOutdated: isSilent }]}>
         <h2>Members</h2>
         <Members members={data.members} />
         <dl class="facts">

@@ -9,7 +9,7 @@
   const STORE = 'M17 18.5c0-3.3 14-3.3 14 0s-14 3.3-14 0v11c0 3.3 14 3.3 14 0v-11M17 24c0 3.3 14 3.3 14 0';
 </script>
 
-<svg viewBox="0 0 48 48" class:isLeader class:isLearner={member.role === 'ROLE_LEARNER'} class:isSilent={!member.answered} aria-hidden="true">
+<svg viewBox="0 0 48 48" class={{ isLeader, isLearner: member.role === 'ROLE_LEARNER', isSilent: !member.answered }} aria-hidden="true">
   {#if isLeader}<circle class="halo" cx="24" cy="24" r="24" />{/if}
   <circle class="body" cx="24" cy="24" r="19" />
   <path d={isLeader ? STAR : member.answered ? STORE : CROSS} />

@@ -19,7 +19,7 @@
     </thead>
     <tbody>
       {#each regionsOf(members).flatMap((region) => region.members) as one (one.id)}
-        {@const { tone, text } = stateOf(one)}
+        {const { tone, text } = $derived(stateOf(one))}
         <tr>
           <td>
             <div class="strong data">{nameOf(one)}</div>
@@ -33,7 +33,7 @@
           <td class="data">{[one.region, one.zone].filter(Boolean).join(' / ') || 'none'}</td>
           <td>{one.version || 'unknown'}</td>
           {#each [count(one.lag_entries), size(one.disk_bytes), size(one.memory_bytes), duration(one.uptime_seconds)] as figure, place (place)}
-            <td class="number" class:muted={!one.answered}>{one.answered ? figure : 'unknown'}</td>
+            <td class={['number', { muted: !one.answered }]}>{one.answered ? figure : 'unknown'}</td>
           {/each}
         </tr>
       {/each}

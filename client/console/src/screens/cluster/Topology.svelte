@@ -37,29 +37,29 @@
 </script>
 
 <div bind:clientWidth={availablePx}>
-  <div class:isRow style:max-width={isRow ? `${columnPx * members.length}px` : undefined}>
+  <div class={{ isRow }} style:max-width={isRow ? `${columnPx * members.length}px` : undefined}>
     {#if isRow}
       <svg class="arcs" height={ARCS_PX} aria-hidden="true">
         {#each members as one, place (one.id)}
-          {#if origin >= 0 && place !== origin}<path class:isSilent={!one.answered} d={arcTo(place)} />{/if}
+          {#if origin >= 0 && place !== origin}<path class={{ isSilent: !one.answered }} d={arcTo(place)} />{/if}
         {/each}
       </svg>
     {/if}
     <ul class="regions" aria-label="Regions">
       {#each regions as region (region.name)}
-        <li class="region" class:isSilent={region.members.every((one) => !one.answered)} style:--members={region.members.length}>
+        <li class={['region', { isSilent: region.members.every((one) => !one.answered) }]} style:--members={region.members.length}>
           <p class="title data"><span class="strong">{region.name || 'No region'}</span> <span class="muted">{summaryOf(region.members)}</span></p>
           <ul class="members">
             {#each region.members as one (one.id)}
-              {@const { tone, text } = stateOf(one)}
-              {@const isLeader = one.answered && one.id === cluster.leader_id}
+              {const { tone, text } = $derived(stateOf(one))}
+              {const isLeader = $derived(one.answered && one.id === cluster.leader_id)}
               <li class="member">
                 <MemberSymbol member={one} {isLeader} />
                 <div class="texts">
-                  <p class="data"><span class="strong">{nameOf(one)}</span> <span class="tag" class:isLeader>{roleOf(one)}</span></p>
+                  <p class="data"><span class="strong">{nameOf(one)}</span> <span class={['tag', { isLeader }]}>{roleOf(one)}</span></p>
                   <p><State {tone}>{text}</State>{#if one.answered}<span class="muted">, {lagOf(one)}</span>{/if}</p>
                 </div>
-                <p class="trip" class:isSilent={!one.answered}>
+                <p class={['trip', { isSilent: !one.answered }]}>
                   {#if one.id === cluster.responder_id}this member
                   {:else if one.answered && one.round_trip_ms !== undefined}{milliseconds(one.round_trip_ms)} <span class="muted">round trip</span>
                   {:else}not reached{/if}

@@ -22,7 +22,7 @@
   const nextStep = $derived(verdict.next_step ? sentence(verdict.next_step).split('`') : []);
 </script>
 
-<section class="verdict {tone}" class:answer={!isBrief} class:isProblem={tone === 'warning' || tone === 'bad'} aria-label="Health status">
+<section class={['verdict', tone, { answer: !isBrief, isProblem: tone === 'warning' || tone === 'bad' }]} aria-label="Health status">
   <!-- Only the state is announced: the cause can contain a time, which changes with each request. -->
   <p role="status"><State {tone}><strong>{isBrief ? `Cluster: ${title.toLowerCase()}` : title}</strong></State></p>
   <p class="data">

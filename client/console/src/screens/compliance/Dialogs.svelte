@@ -32,7 +32,7 @@
 </script>
 
 {#if result && action === 'end-exception'}
-  {@const { control, environment } = result}
+  {const { control, environment } = $derived(result)}
   <Action
     title="Stop accepting {control}{environment ? ` in ${environment}` : ''}"
     action="Stop accepting it"
@@ -45,9 +45,9 @@
     <p class="muted">The control counts as failed again.</p>
   </Action>
 {:else if result && (isAttested || action === 'except')}
-  {@const { control, environment } = result}
-  {@const item = isAttested ? itemOf(result) : ''}
-  {@const [owner, text, expires] = [fields.owner.trim(), fields.text.trim(), fields.expires]}
+  {const { control, environment } = $derived(result)}
+  {const item = $derived(isAttested ? itemOf(result) : '')}
+  {const [owner, text, expires] = $derived([fields.owner.trim(), fields.text.trim(), fields.expires])}
   <Action
     title="{isAttested ? 'Confirm' : 'Accept'} {control}{environment ? ` in ${environment}` : ''}"
     action={isAttested ? 'Confirm it' : 'Accept it until then'}

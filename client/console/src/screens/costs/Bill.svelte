@@ -65,7 +65,7 @@
           <thead><tr><th>Day (UTC)</th><th>Share of the requests</th>{#each usageRows(tenant.usage) as [what] (what)}<th class="number">{what}</th>{/each}</tr></thead>
           <tbody>
             {#each tenant.days as { start_unix_ms: start, usage } (start)}
-              {@const share = usage ? (usage.reads + usage.writes) / Math.max(requestsOf(tenant), 1) : 0}
+              {const share = $derived(usage ? (usage.reads + usage.writes) / Math.max(requestsOf(tenant), 1) : 0)}
               <tr>
                 <td>{day.format(start)}</td>
                 <td><Gauge {share} />{Math.round(100 * share)} %</td>

@@ -42,8 +42,8 @@
   {/snippet}
   <Loaded of={costs}>
     {#snippet children(data)}
-      {@const tenants = data.tenants.filter((one) => one.name.includes(filter)).toSorted((a, b) => Number(b.total) - Number(a.total) || requestsOf(b) - requestsOf(a))}
-      {@const requests = data.tenants.reduce((sum, one) => sum + requestsOf(one), 0)}
+      {const tenants = $derived(data.tenants.filter((one) => one.name.includes(filter)).toSorted((a, b) => Number(b.total) - Number(a.total) || requestsOf(b) - requestsOf(a)))}
+      {const requests = $derived(data.tenants.reduce((sum, one) => sum + requestsOf(one), 0))}
       <div class="stack">
         <section class="form">
           {#if data.currency}
@@ -75,7 +75,7 @@
               </thead>
               <tbody>
                 {#each tenants.slice(0, shown) as one (one.number)}
-                  {@const share = data.currency ? shareOf(one.total, data.total) : requestsOf(one) / Math.max(requests, 1)}
+                  {const share = $derived(data.currency ? shareOf(one.total, data.total) : requestsOf(one) / Math.max(requests, 1))}
                   <tr>
                     <td class="data"><a class="strong" href={router.with({ of: selectorOf(one, data) })}>{one.name}</a>{#if one.deleted}<span class="muted"> deleted</span>{/if}</td>
                     {#if data.currency}<td class="number">{money(one.total, data.currency)}</td>{/if}
@@ -83,7 +83,7 @@
                     {#if data.currency}
                       <td class="share">
                         {#if one.budget}
-                          {@const used = one.budget.used_percent}
+                          {const used = $derived(one.budget.used_percent)}
                           <Gauge share={used / 100} tone={used >= 100 ? 'bad' : used >= 80 ? 'warning' : 'good'} />{Math.round(used)} % of {money(one.budget.amount, data.currency)}
                           {#if one.budget.limited_to_requests_per_second > 0}<div><State tone="warning">limited to {one.budget.limited_to_requests_per_second} requests/s</State></div>{/if}
                         {:else}<span class="muted">none</span>{/if}

@@ -48,6 +48,6 @@
 </div>
 
 {#if copied}
-  {@const [from, to] = copied}
+  {const [from, to] = $derived(copied)}
   <CopyValues {application} {document} {from} {to} onclose={() => router.change({ do: undefined, to: undefined })} />
 {/if}

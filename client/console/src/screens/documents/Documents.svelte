@@ -72,7 +72,7 @@
     <Document application={router.get('app') === ALL ? '' : router.get('app')} document={router.get('doc')} />
   {/key}
 {:else if router.get('schema')}
-  {@const schema = router.get('schema')}
+  {const schema = $derived(router.get('schema'))}
   {#key `${router.tenant} ${schema}`}<Schema name={schema === '+' ? '' : schema} />{/key}
 {:else}
   <Screen title="Documents" command={isSchemas ? command('schema', 'list') : command('config', 'list')}>
@@ -127,7 +127,7 @@
                       </th>
                     </tr>
                     {#each group as one (one.document)}
-                      {@const last = newest(one.layers)}
+                      {const last = $derived(newest(one.layers))}
                       <tr>
                         <td><a class="data" href={addressOf(one)}>{one.document}</a></td>
                         <td class="places">

@@ -59,8 +59,8 @@
             <tr>
               <th scope="row" class="mono data">{visible(leaf.path) || '/'}</th>
               {#each columns(data) as layer (key(layer))}
-                {@const one = said(leaf, layer)}
-                <td class="mono data" class:counts={one?.counts}>
+                {const one = $derived(said(leaf, layer))}
+                <td class={['mono data', { counts: one?.counts }]}>
                   {#if one}{visible(one.value) || '(hidden)'}{#if one.counts}<span class="unseen"> in force</span>{/if}{/if}
                 </td>
               {/each}

@@ -92,7 +92,7 @@
   {#if leaf.path}<WaitingHere {application} {document} path={leaf.path} />{/if}
   <ol>
     {#each layers as said (`${said.layer.application} ${said.layer.place} ${said.path}`)}
-      <li class:overridden={!said.counts}>
+      <li class={{ overridden: !said.counts }}>
         <State tone={said === decisive ? 'good' : 'neutral'}>{meaning(said)}</State>
         <code class="data value">{shownValue(said)}</code>
         <span class="data">

@@ -90,7 +90,7 @@
             <li class="row data">
               {#if addressOf(one)}<a href={addressOf(one)}>{boundText(one)}</a>{:else}{boundText(one)}{/if}
               {#if one.layer && may.is('bind', 'proposeBinding')}
-                {@const key = keyOf(one.layer)}
+                {const key = $derived(keyOf(one.layer))}
                 <button class="button quiet small" type="button" aria-label="Remove {boundText(one)}" onclick={() => router.change({ do: 'unbind', of: key })}>Remove</button>
               {/if}
             </li>

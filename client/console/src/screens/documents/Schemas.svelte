@@ -27,7 +27,7 @@
   {/snippet}
   {#snippet head()}<th>Schema</th><th class="number">Version</th><th class="wide">Checks</th><th>Last change</th>{/snippet}
   {#snippet row(one)}
-    {@const bound = (bindings.data ?? []).filter((binding) => isBoundTo(binding, one.name)).map(boundText)}
+    {const bound = $derived((bindings.data ?? []).filter((binding) => isBoundTo(binding, one.name)).map(boundText))}
     <td><a class="strong data" href={router.to('documents', { schema: one.name })}>{one.name}</a></td>
     <td class="number">{one.latest}</td>
     <td class="data">{bound.slice(0, BOUND_MAX).join(', ') || 'nothing yet'}{bound.length > BOUND_MAX ? ` and ${bound.length - BOUND_MAX} more` : ''}</td>

@@ -103,7 +103,7 @@
 
 <Loaded of={explained}>
   {#snippet children(data)}
-    {@const rows = arrange(data.leaves)}
+    {const rows = $derived(arrange(data.leaves))}
     {#if others.length > 0}
       <p class="tools muted">
         These values apply without an environment. Others apply in
@@ -127,19 +127,19 @@
             {#if !leaf}
               <tbody><tr><th colspan="4" scope="rowgroup" class="mono data" style:padding-left="{18 + 16 * depth}px">{visible(name)}</th></tr></tbody>
             {:else}
-              {@const from = origin(leaf)}
-              {@const isOpen = open === leaf.path}
-              <tbody class:isOpen>
+              {const from = $derived(origin(leaf))}
+              {const isOpen = $derived(open === leaf.path)}
+              <tbody class={{ isOpen }}>
                 <!-- svelte-ignore a11y_click_events_have_key_events, a11y_no_noninteractive_element_interactions (the button does the same) -->
                 <tr class="leaf" onclick={(event) => click(event, leaf.path)}>
                   <td style:padding-left="{16 * depth}px">
                     <button class="toggle mono data" type="button" aria-expanded={isOpen} aria-label={visible(leaf.path) || '/'} onclick={() => toggle(leaf.path)} {@attach isOpen && arrive}>
-                      <Icon name="chevron" /><span class:long={!isOpen}>{visible(name)}</span>
+                      <Icon name="chevron" /><span class={{ long: !isOpen }}>{visible(name)}</span>
                     </button>
                     {#if description(leaf.path)}<div class="description muted data">{description(leaf.path)}</div>{/if}
                   </td>
                   <td>
-                    <span class="mono data strong" class:long={!isOpen}>{visible(leaf.value ?? 'removed')}</span>
+                    <span class={['mono data strong', { long: !isOpen }]}>{visible(leaf.value ?? 'removed')}</span>
                     {#if !isOpen && (leaf.value?.length ?? 0) > LONG_CHARS}<button class="button quiet small all" type="button" onclick={() => toggle(leaf.path)}>Show all</button>{/if}
                   </td>
                   <td><span class="tag">{from?.layer.place ?? 'unknown'}</span></td>

@@ -74,7 +74,7 @@
 </div>
 
 {#if router.get('do') === 'copy' && environment && against}
-  {@const [application = '', document = ''] = router.get('of').split('/')}
-  {@const [from, to] = router.get('to') === against ? [environment, against] : [against, environment]}
+  {const [application = '', document = ''] = $derived(router.get('of').split('/'))}
+  {const [from, to] = $derived(router.get('to') === against ? [environment, against] : [against, environment])}
   <CopyValues {application} {document} {from} {to} onclose={() => router.change({ do: undefined, of: undefined, to: undefined })} />
 {/if}

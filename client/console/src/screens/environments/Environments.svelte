@@ -99,8 +99,8 @@
               <thead><tr><th>Environment</th><th>Protection</th><th>Profiles</th><th class="wide">Description</th><th><span class="unseen">Actions</span></th></tr></thead>
               <tbody>
                 {#each found as { environment, depth } (environment.name)}
-                  {@const freeze = freezeOf(environment)}
-                  {@const protector = chosen.protectorOf(environment)}
+                  {const freeze = $derived(freezeOf(environment))}
+                  {const protector = $derived(chosen.protectorOf(environment))}
                   <tr>
                     <td>
                       <span class="name" style:padding-left="{depth * 20}px">

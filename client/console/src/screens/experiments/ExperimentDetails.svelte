@@ -60,7 +60,7 @@
     <a class="button quiet" href={router.to('experiments')}>All experiments</a>
     {#if experiment && may.is('write')}
       {#each OFFERED[experiment.phase] as verb (verb)}
-        <button class="button" class:danger={verb === 'remove'} type="button" onclick={() => router.change({ do: verb })}>{ACTIONS[verb].action}…</button>
+        <button class={['button', { danger: verb === 'remove' }]} type="button" onclick={() => router.change({ do: verb })}>{ACTIONS[verb].action}…</button>
       {/each}
     {/if}
   {/snippet}
@@ -68,7 +68,7 @@
   <Loaded of={found}>
     {#snippet children(data)}
       {#if data.experiment}
-        {@const one = data.experiment}
+        {const one = $derived(data.experiment)}
         <div class="stack">
           <section class="form">
             <p class="data"><State tone={toneOf(one.phase)}><strong>{one.phase}</strong></State>{one.definition?.hypothesis ? ` ${one.definition.hypothesis}` : ''}</p>

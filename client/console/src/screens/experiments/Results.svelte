@@ -33,8 +33,8 @@
 <section class="form">
   <h2>Results{report.mismatch ? ', not comparable' : ''}</h2>
   {#each report.metrics as metric (metric.name)}
-    {@const definition = metricOf(metric.name)}
-    {@const shown = bars(metric)}
+    {const definition = $derived(metricOf(metric.name))}
+    {const shown = $derived(bars(metric))}
     <div class="form">
       <h3 class="data">
         {metric.name}
@@ -55,7 +55,7 @@
               <td colspan="5" class="muted">the control</td>
             </tr>
             {#each metric.comparisons as one (one.variant)}
-              {@const bar = shown.get(one.variant)}
+              {const bar = $derived(shown.get(one.variant))}
               <tr>
                 <td class="data strong">{one.variant}</td>
                 <td class="number">{metric.values[one.variant] === undefined ? 'none yet' : valueText(metric.values[one.variant] ?? 0, definition)}</td>

@@ -57,8 +57,8 @@
   }
 </script>
 
-<fieldset class:group={onremove}>
-  <legend class:unseen={onremove}>{onremove ? 'Group of conditions' : 'Condition'}</legend>
+<fieldset class={{ group: onremove }}>
+  <legend class={{ unseen: onremove }}>{onremove ? 'Group of conditions' : 'Condition'}</legend>
   {#if condition.json}
     <div class="head">
       <label class="field">
@@ -81,7 +81,7 @@
         {#if isGroup(part)}
           <ConditionFields condition={part} {segments} onremove={() => remove(place)} />
         {:else}
-          {@const { value: kind, subject = 'Attribute' } = COMPARISONS[part.comparison] ?? { value: 'scalar' }}
+          {const { value: kind, subject = 'Attribute' } = $derived(COMPARISONS[part.comparison] ?? { value: 'scalar', subject: undefined })}
           <div class="test">
             {#if hasSubject(part.comparison)}
               <label><span>{subject}</span><input class="input" bind:value={part.attribute} placeholder={subject === 'Attribute' ? 'country' : ''} autocapitalize="none" spellcheck="false" /></label>
@@ -116,8 +116,8 @@
               </label>
             {:else if kind === 'none'}<span></span>
             {:else}
-              {@const placeholder = PLACEHOLDERS[part.comparison] ?? PLACEHOLDERS[kind]}
-              <div class="value" class:list={kind === 'list'}>
+              {const placeholder = $derived(PLACEHOLDERS[part.comparison] ?? PLACEHOLDERS[kind])}
+              <div class={['value', { list: kind === 'list' }]}>
                 {#if kind === 'list'}<Items bind:value={part.value} {placeholder} />
                 {:else}
                   <label><span>Value</span><input class="input" bind:value={part.value} {placeholder} onpaste={(event) => paste(event, part, place)} spellcheck="false" /></label>

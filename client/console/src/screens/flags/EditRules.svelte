@@ -90,12 +90,12 @@
     {:else}
       <ol>
         {#each fields.rules as rule, at (rule.id)}
-          {@const label = rule.name || `rule ${at + 1}`}
+          {const label = $derived(rule.name || `rule ${at + 1}`)}
           <li class="rule">
             <div class="head">
               <button class="toggle" type="button" aria-expanded={open === rule.id} onclick={() => (open = open === rule.id ? undefined : rule.id)}>
                 <Icon name="chevron" />
-                <span class="data"><strong>{rule.name}</strong> <span class:muted={!!rule.name || !!faults[at]}>{summary(rule, faults[at] ?? '')}</span></span>
+                <span class="data"><strong>{rule.name}</strong> <span class={{ muted: !!rule.name || !!faults[at] }}>{summary(rule, faults[at] ?? '')}</span></span>
               </button>
               <div class="controls">
                 <label><input type="checkbox" bind:checked={rule.enables} aria-label="Use {label}" />Use</label>

@@ -62,14 +62,14 @@
 </script>
 
 <div class="stack">
-  <section class="card state" class:disabled={isDisabled(flag)}>
+  <section class={['card state', { disabled: isDisabled(flag) }]}>
     <div class="answer data">
       <p class="muted">In {where} {#if isPublic(flag)}<span class="tag">public: web pages get its results</span>{/if}</p>
       <State tone={isDisabled(flag) ? 'bad' : toneOf(of)}><strong>{stateText(of)}</strong></State>
       {#if isDisabled(flag)}<Switcher {application} {environment} {name} {flag} />{/if}
     </div>
     <!-- On a phone, a kill switch below the form would look like its button. -->
-    <div class="row" class:main-actions={action !== 'rules'}>
+    <div class={['row', { 'main-actions': action !== 'rules' }]}>
       {#if isDisabled(flag)}
         {#if mayChange && !flag.killed}<button class="button primary" type="button" onclick={() => router.change({ do: 'on' })}>Enable in {where}…</button>{/if}
         <!-- A rollout or a region can still have the feature. -->
@@ -78,7 +78,7 @@
         <button class="button kill" type="button" onclick={() => router.change({ do: 'off' })}><Icon name="power" />Disable in {where}…</button>
       {/if}
       {#if mayChange && !flag.killed}
-        <button class="button" class:primary={isDormant && action !== 'rules'} type="button" onclick={() => router.change({ do: 'rollout' })}>Roll out…</button>
+        <button class={['button', { primary: isDormant && action !== 'rules' }]} type="button" onclick={() => router.change({ do: 'rollout' })}>Roll out…</button>
         {#if isBoolean && !isDisabled(flag) && !isLaunched}
           <button class="button" type="button" onclick={() => router.change({ do: 'rollout', share: '100' })}>On for everybody…</button>
         {/if}
@@ -132,8 +132,8 @@
               <tr><td class="muted">individual</td><td class="data">{user}</td><td class="data">{variant}</td></tr>
             {/each}
             {#each flag.rules ?? [] as rule (rule.name)}
-              {@const shares = splitOf(rule, clock.now)}
-              {@const next = nextStep(rule, clock.now)}
+              {const shares = $derived(splitOf(rule, clock.now))}
+              {const next = $derived(nextStep(rule, clock.now))}
               <tr>
                 <td class={isNamed(rule) ? 'data strong' : 'muted'}>{isNamed(rule) ? rule.name : 'unnamed'}{rule.enabled === false ? ' (skipped)' : ''}</td>
                 <td class="data">{audienceOf(rule)}</td>
@@ -146,7 +146,7 @@
                   {#if shares.length > 1 || (shares[0]?.share ?? 1) < 1}
                     <svg viewBox="0 0 100 8" preserveAspectRatio="none" aria-hidden="true">
                       {#each shares as one, index (one.variant)}
-                        <rect x={100 * shares.slice(0, index).reduce((sum, before) => sum + before.share, 0)} width={100 * one.share} height="8" class:even={index % 2 === 1} />
+                        <rect x={100 * shares.slice(0, index).reduce((sum, before) => sum + before.share, 0)} width={100 * one.share} height="8" class={{ even: index % 2 === 1 }} />
                       {/each}
                     </svg>
                   {/if}
@@ -172,7 +172,7 @@
         <thead><tr><th>Variant</th><th class="wide">Value</th><th class="number">Evaluations</th><th class="number">Share</th></tr></thead>
         <tbody>
           {#each Object.entries(flag.variants) as [variant, value] (variant)}
-            {@const number = used?.variants.find((one) => one.variant === variant)?.count ?? 0}
+            {const number = $derived(used?.variants.find((one) => one.variant === variant)?.count ?? 0)}
             <tr>
               <td class="data strong">{variant}</td>
               <td class="mono data">{write(value)}</td>

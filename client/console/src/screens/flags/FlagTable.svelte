@@ -87,15 +87,15 @@
       <thead>
         <tr>
           <th>Flag</th>
-          {#each columns as name (name)}<th class="data" class:chosen={name === router.environment}>{name || 'defaults'}</th>{/each}
+          {#each columns as name (name)}<th class={['data', { chosen: name === router.environment }]}>{name || 'defaults'}</th>{/each}
           <th class="use">Recent use</th>
         </tr>
       </thead>
       <tbody>
         {#each found.slice(0, shown) as row (keyOf(row))}
-          {@const { application, name, any } = row}
-          {@const use = usage.data?.get(application)}
-          {@const last = use?.last.get(name)}
+          {const { application, name, any } = $derived(row)}
+          {const use = $derived(usage.data?.get(application))}
+          {const last = $derived(use?.last.get(name))}
           <tr>
             <td class="data">
               {#if hasApplications}<a class="muted" href={router.to('flags', { app: application })}>{application}</a><span class="muted slash">/</span>{/if}<a class="strong" href={address(row, router.environment)}>{name}</a>
@@ -104,8 +104,8 @@
               {#if isExpired(any)}<div><State tone="warning">expired {any.expires}</State></div>{/if}
             </td>
             {#each columns as environment (environment)}
-              {@const here = row.cells.get(environment)}
-              <td class="data" class:minor={environment !== router.environment && columns.includes(router.environment)}>
+              {const here = $derived(row.cells.get(environment))}
+              <td class={['data', { minor: environment !== router.environment && columns.includes(router.environment) }]}>
                 {#if here}
                   <div class="cell">
                     <Toggle

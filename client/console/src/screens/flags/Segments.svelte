@@ -53,7 +53,7 @@
       <thead><tr><th>Segment</th><th class="wide">Who is in it</th><th>Used by</th><th><span class="unseen">Actions</span></th></tr></thead>
       <tbody>
         {#each segments.slice(0, shown) as [name, segment] (name)}
-          {@const using = users(name)}
+          {const using = $derived(users(name))}
           <tr>
             <td class="data"><strong>{name}</strong>{#if segment.description}<div class="muted">{segment.description}</div>{/if}</td>
             <td class="data">{who(segment)}</td>
@@ -78,7 +78,7 @@
 {#if asked === 'new'}
   <EditSegment {application} {environment} name="" names={Object.keys(definitions.segments)} {revision} onclose={close} />
 {:else if edited}
-  {@const name = router.get('of')}
+  {const name = $derived(router.get('of'))}
   {#key name}
     <WithStored {application} {environment} path={segmentPathOf(name)} shown={edited}>
       {#snippet children(before, base)}

@@ -57,7 +57,7 @@
 <Dialog {title} {onclose}>
   <div class="form">
     {#if isAlready}
-      {@const stamp = switcher.data}
+      {const stamp = $derived(switcher.data)}
       <p class="data" role="status">
         <State tone="good"><strong>Already {enables ? 'enabled' : 'disabled'} in {everywhere && enables ? 'all environments without a switch of their own' : where}</strong></State>{#if stamp}, by
           <bdi>{authorOf(stamp)}</bdi>, <When unixMs={stamp.unix_ms} />. <a href={router.to('changes', { applied: stamp.change })}>Show why</a>{/if}

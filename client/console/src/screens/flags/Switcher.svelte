@@ -21,7 +21,7 @@
 </script>
 
 {#if switched.data}
-  {@const { stamp, change } = switched.data}
+  {const { stamp, change } = $derived(switched.data)}
   <p class="data">
     Disabled by <bdi class="strong">{authorOf(stamp)}</bdi>, <When unixMs={stamp.unix_ms} />{#if change}: <a href={router.to('changes', { applied: change.id })}>{change.reason || 'without a reason'}</a>{/if}
   </p>

@@ -118,12 +118,12 @@
                   <tr>
                     <td class="data">{person.name}{#if typesOf(person)}<div class="muted">{typesOf(person)}</div>{/if}</td>
                     {#each found as one (one.place)}
-                      {@const last = (one.then ?? one.now)[row]}
+                      {const last = $derived((one.then ?? one.now)[row])}
                       <td class="data">
                         {#if isMoved(one, row)}<span class="muted">{resultText(one.now[row])} →</span> <State tone="pending"><strong>{resultText(last)}</strong></State>
                         {:else}<strong>{resultText(last)}</strong>{/if}
                         {#if last && !('error' in last)}
-                          {@const isOwn = one.place === environment}
+                          {const isOwn = $derived(one.place === environment)}
                           <details><summary class="muted">{subjectOf(deciding(last), isOwn)}</summary>{@render steps(last, isOwn)}</details>
                         {/if}
                       </td>

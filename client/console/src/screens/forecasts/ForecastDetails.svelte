@@ -42,9 +42,9 @@
   {/snippet}
   <Loaded of={details}>
     {#snippet children(data)}
-      {@const forecast = data.forecast}
-      {@const [tone, text] = stateOf(forecast)}
-      {@const ahead = data.points.filter((one) => one.measured == null && one.expected != null).slice(0, AHEAD)}
+      {const forecast = $derived(data.forecast)}
+      {const [tone, text] = $derived(stateOf(forecast))}
+      {const ahead = $derived(data.points.filter((one) => one.measured == null && one.expected != null).slice(0, AHEAD))}
       <div class="stack">
         <section class="form">
           <p class="data"><State {tone}><strong>{text}</strong></State>{#if forecast.problem}: {forecast.problem}{/if}</p>
@@ -58,9 +58,9 @@
         </section>
 
         {#if data.points.length > 0}
-          {@const [from, until] = [day.format(data.points[0]?.start_unix_ms), day.format(data.points.at(-1)?.start_unix_ms)]}
-          {@const now = data.points.findLast((one) => one.measured != null)?.start_unix_ms}
-          {@const highest = highestOf(data.points)}
+          {const [from, until] = $derived([day.format(data.points[0]?.start_unix_ms), day.format(data.points.at(-1)?.start_unix_ms)])}
+          {const now = $derived(data.points.findLast((one) => one.measured != null)?.start_unix_ms)}
+          {const highest = $derived(highestOf(data.points))}
           <section class="form">
             <h2>History and forecast</h2>
             <LineChart

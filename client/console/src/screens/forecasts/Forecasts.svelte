@@ -28,7 +28,7 @@
       {/snippet}
       {#snippet head()}<th>Forecast</th><th>State</th><th class="wide">Accuracy</th><th class="number">Replicas needed</th><th class="number">Configured</th><th>The cluster may</th>{/snippet}
       {#snippet row(one)}
-        {@const [tone, text] = stateOf(one)}
+        {const [tone, text] = $derived(stateOf(one))}
         <td class="data"><a class="strong" href={router.with({ of: one.name })}>{one.name}</a></td>
         <td class="data"><State {tone}>{text}</State>{#if one.problem}<div class="muted">{one.problem}</div>{/if}</td>
         <td>{qualityOf(one)}</td>

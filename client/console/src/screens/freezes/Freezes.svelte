@@ -72,7 +72,7 @@
 </Screen>
 
 {#if asked === 'remove'}
-  {@const name = router.get('of')}
+  {const name = $derived(router.get('of'))}
   <ChangeDialog title="Remove the freeze window {name}" edits={[{ remove_freeze: name }]} name="remove freeze {name}" onclose={close} />
 {:else if asked === 'new' || (asked === 'edit' && edited)}
   <EditFreeze freeze={asked === 'new' ? undefined : edited} {environments} onclose={close} />

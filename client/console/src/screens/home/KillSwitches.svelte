@@ -58,7 +58,7 @@
     <Loaded of={flags}>
       {#snippet children()}
         {#each shown as one (`${one.application}/${one.name}`)}
-          {@const { application, name, flag, mayDisable } = one}
+          {const { application, name, flag, mayDisable } = $derived(one)}
           <div class="flag">
             <p class="data">
               <a class="strong" href={router.to('flags', { app: application, flag: name })}>{application}/{name}</a><br />

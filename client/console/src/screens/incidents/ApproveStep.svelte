@@ -48,7 +48,7 @@
   <Loaded of={plans}>
     {#snippet children(found)}
       {#each steps as one, place (one.id)}
-        {@const plan = found.get(one.id)}
+        {const plan = $derived(found.get(one.id))}
         <section class="form">
           <h3 class="data">{place > 0 ? 'Then ' : ''}{one.id} <span class="muted">{one.description}</span></h3>
           {#if plan}<PlanView {plan} isWhole />

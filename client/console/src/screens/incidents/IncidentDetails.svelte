@@ -74,9 +74,9 @@
   <Loaded of={found}>
     {#snippet children(data)}
       {#if data.incident}
-        {@const one = data.incident}
-        {@const acknowledge = target(one.acknowledge_within_ms, one.started_unix_ms, one.acknowledged_unix_ms, clock.now)}
-        {@const mitigate = target(one.mitigate_within_ms, one.started_unix_ms, one.mitigated_unix_ms, clock.now)}
+        {const one = $derived(data.incident)}
+        {const acknowledge = $derived(target(one.acknowledge_within_ms, one.started_unix_ms, one.acknowledged_unix_ms, clock.now))}
+        {const mitigate = $derived(target(one.mitigate_within_ms, one.started_unix_ms, one.mitigated_unix_ms, clock.now))}
         <div class="stack">
           <dl class="facts">
             <div><dt>Status</dt><dd><State tone={toneOf(one.status)}>{one.status}</State></dd></div>

@@ -106,7 +106,7 @@
 
   <Loaded of={page}>
     {#snippet children(data)}
-      {@const rows = sorted(data.instances)}
+      {const rows = $derived(sorted(data.instances))}
       {#if data.instances.length === 0 && data.unreported_count === 0 && !data.next}
         <Empty of="instance"
           title={application || filter || pattern ? 'No instance matches' : `No instance uses a document${environment ? ` in ${environment}` : ''}`}

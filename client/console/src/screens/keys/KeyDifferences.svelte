@@ -40,7 +40,7 @@
         <p class="muted">The key was {kindOf(one)}.</p>
       {/if}
       {#if isComparable(one.before) && isComparable(one.after)}
-        {@const lines = differingLines(valueOf(one.before), valueOf(one.after))}
+        {const lines = $derived(differingLines(valueOf(one.before), valueOf(one.after)))}
         <FileLines of={lines.slice(0, LINES_SHOWN)} />
         {#if lines.length > LINES_SHOWN}<p class="muted">{plural(lines.length - LINES_SHOWN, 'more line differs', 'more lines differ')}.</p>{/if}
       {:else}

@@ -59,8 +59,8 @@
       {#if versions.length > 1}<p class="muted">Choose two versions to compare them.</p>{/if}
       <ol aria-label="Versions">
         {#each versions as version, place (version.revision)}
-          {@const point = readableAt(version)}
-          {@const isCurrent = before === 0 && place === 0}
+          {const point = $derived(readableAt(version))}
+          {const isCurrent = $derived(before === 0 && place === 0)}
           <li>
             <span class="points">
               <input

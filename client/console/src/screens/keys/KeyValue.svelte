@@ -168,7 +168,7 @@
         <div><dt>Lease</dt><dd class="mono">{found.lease || 'none'}</dd></div>
       </dl>
       {#if !isEditing}
-        <pre class="value data" class:isEmpty={found.value === ''}>{found.value === '' ? 'The value is empty.' : shown}</pre>
+        <pre class={['value data', { isEmpty: found.value === '' }]}>{found.value === '' ? 'The value is empty.' : shown}</pre>
         {#if found.value.length > shownBytes}
           <p class="muted">
             These are the first {size(shownBytes)}.
@@ -200,7 +200,7 @@
 
 <!-- Outside of the data: what the user has typed stays, also if the key can no longer be read. -->
 {#if draft !== undefined && isEditing}
-  {@const { text: typed, base } = draft}
+  {const { text: typed, base } = $derived(draft)}
   {#if typed.length > FIELD_CHARS_MAX}
     <Editor
       bind:text={() => typed, (changed) => (draft = { text: changed, base })}

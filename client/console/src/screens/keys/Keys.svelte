@@ -108,7 +108,7 @@
   <div role="status">
     {#if restored?.place === place}<p class="note data"><State tone={restored.tone}>{restored.text}</State></p>{/if}
   </div>
-  <div class="parts" class:hasChosen={chosen !== undefined}>
+  <div class={['parts', { hasChosen: chosen !== undefined }]}>
     <div class="list">
       {#if level?.problem}<ProblemNote problem={level.problem} />{/if}
       {#if text && level && !level.isLoading && level.find(fromText(text)) < 0}
@@ -124,7 +124,7 @@
           {takesFocus}
         >
           {#snippet row(index)}
-            {@const entry = level?.row(index)}
+            {const entry = $derived(level?.row(index))}
             {#if entry}
               <Icon name={entry.keys > 0 ? 'folder' : 'keys'} />
               <span class="mono name">{readable(text ? entry.name : entry.name.slice(prefix.length)) || '(empty)'}</span>

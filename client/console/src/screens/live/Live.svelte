@@ -127,7 +127,7 @@
   <figure>
     <svg viewBox="0 0 {SECONDS * 4} 32" preserveAspectRatio="none" role="img" aria-label="Changes per second in the last minute">
       {#each rates as rate, place (place)}
-        <rect x={place * 4} width="3" y={32 - Math.max((rate / peak) * 32, rate > 0 ? 1 : 0.5)} height="32" class:none={rate === 0} />
+        <rect x={place * 4} width="3" y={32 - Math.max((rate / peak) * 32, rate > 0 ? 1 : 0.5)} height="32" class={{ none: rate === 0 }} />
       {/each}
     </svg>
     <figcaption class="muted">{count(rates.at(-1) ?? 0)} per second, at most {count(Math.max(...rates))} in the last minute</figcaption>

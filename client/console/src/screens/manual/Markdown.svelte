@@ -24,7 +24,7 @@
     {:else if token.type === 'codespan'}
       <code>{token.text}</code>
     {:else if token.type === 'link'}
-      {@const href = addressOf(page, token.href)}
+      {const href = $derived(addressOf(page, token.href))}
       {#if !href}{@render content(token.tokens)}
       {:else if href.startsWith('#')}<a {href} onclick={() => href === location.hash && onrepeat()}>{@render content(token.tokens)}</a>
       {:else}<a {href} target="_blank" rel="noreferrer">{@render content(token.tokens)}</a>{/if}

@@ -111,7 +111,7 @@
   <Loaded of={found}>
     {#snippet children(data)}
       {#if data}
-        {@const left = secondsLeft(data, clock.now)}
+        {const left = $derived(secondsLeft(data, clock.now))}
         <div class="stack">
           <section aria-live="polite">
             <p><State tone={toneOf(data.status)}><strong class="now data">{data.status}, {progress(data)}</strong></State></p>
@@ -172,7 +172,7 @@
                   <thead><tr><th class="number">Step</th><th>Instances</th><th class="wide">Until the next step</th><th>State</th></tr></thead>
                   <tbody>
                     {#each data.plan.steps as step, index (index)}
-                      {@const state = stateOf(index, data)}
+                      {const state = $derived(stateOf(index, data))}
                       <tr aria-current={index + 1 === data.step ? 'step' : undefined}>
                         <td class="number">{index + 1}</td>
                         <td class="data strong">{audience(step)}</td>

@@ -50,8 +50,7 @@
   <label class="field">
     <span>Content of a .env file</span>
     <textarea
-      class="input"
-      class:masked={!isShown && text !== ''}
+      class={['input', { masked: !isShown && text !== '' }]}
       rows="6"
       bind:value={text}
       placeholder={'DB_PASSWORD=…\nAPI_KEY="…"'}

@@ -123,7 +123,7 @@
             {/if}
           </div>
           {#if rotation}
-            {@const every = intervalText(rotation.policy?.interval_seconds ?? 0)}
+            {const every = $derived(intervalText(rotation.policy?.interval_seconds ?? 0))}
             <p class="data">
               {#if rotation.paused}<State tone="warning">paused</State>
               {:else if rotation.next_unix_ms > 0}Every {every.number} {every.unit}, next <When unixMs={rotation.next_unix_ms} />
@@ -136,7 +136,7 @@
           <h2>Used by</h2>
           <ul>
             {#each data.used_by as document (document)}
-              {@const [, app, doc] = /^([^/\s]+)\/([^/\s]+)$/.exec(document) ?? []}
+              {const [, app, doc] = $derived(/^([^/\s]+)\/([^/\s]+)$/.exec(document) ?? [])}
               <li class="data">{#if app && doc}<a href={router.to('documents', { app, doc })}>{document}</a>{:else}{document}{/if}</li>
             {:else}<li class="muted">No document that you may see refers to <code>{'${secret:'}{name.replace(/@.*/, '')}{'}'}</code>.</li>{/each}
           </ul>
@@ -149,7 +149,7 @@
 {#if asked === 'put' && secret.data}
   <PutSecret {name} onclose={finish} />
 {:else if asked === 'copy' || asked === 'rename'}
-  {@const [from, place] = parts(name)}
+  {const [from, place] = $derived(parts(name))}
   <TransferDialog
     kind="secret"
     {from}

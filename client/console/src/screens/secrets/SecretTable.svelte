@@ -47,7 +47,7 @@
 </script>
 
 {#snippet own(name: string, place: string)}
-  {@const version = currentOf(stored.get(fullName(name, place)) as Secret)}
+  {const version = $derived(currentOf(stored.get(fullName(name, place)) as Secret))}
   <a href={addressOf(name, place)} aria-label="version {version?.number} of {fullName(name, place)}">version {version?.number}</a>
   <div class="muted"><When unixMs={version?.created_unix_ms ?? 0} /></div>
 {/snippet}
@@ -64,7 +64,7 @@
             <td><a class="strong data" href={router.to('secrets', { name: fullName(name, firstPlace(name)) })}>{name}</a></td>
             <td>{#if stored.has(name)}{@render own(name, '')}{:else}<span class="muted">none</span>{/if}</td>
             {#each columns as column (column)}
-              {@const source = sourceOf(name, column)}
+              {const source = $derived(sourceOf(name, column))}
               <td class="data">
                 {#if source === column}{@render own(name, column)}
                 {:else if source !== undefined}<span class="muted">from {source || 'the defaults'}</span>

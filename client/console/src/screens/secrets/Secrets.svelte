@@ -89,8 +89,8 @@
         {/snippet}
         {#snippet head()}<th>Secret</th><th>Current version</th><th>Age</th><th>Next rotation</th><th>Changed by</th><th><span class="unseen">Actions</span></th>{/snippet}
         {#snippet row(secret)}
-          {@const current = currentOf(secret)}
-          {@const rotation = rotations.data?.get(secret.name)}
+          {const current = $derived(currentOf(secret))}
+          {const rotation = $derived(rotations.data?.get(secret.name))}
           <td><a class="strong data" href={router.to('secrets', { name: secret.name })}>{secret.name}</a></td>
           <td>{current ? `version ${current.number}` : 'none yet'}</td>
           <td>{#if current}<When unixMs={current.created_unix_ms} />{/if}</td>

@@ -49,7 +49,7 @@
 {:else}
   <label class="field">
     <span>Value</span>
-    <textarea class="input" class:masked={!isShown} rows="4" bind:value={typed} onpaste={paste} autocomplete="off" autocapitalize="none" spellcheck="false"></textarea>
+    <textarea class={['input', { masked: !isShown }]} rows="4" bind:value={typed} onpaste={paste} autocomplete="off" autocapitalize="none" spellcheck="false"></textarea>
   </label>
 {/if}
 <div class="row">

@@ -24,8 +24,8 @@
   {/snippet}
   {#snippet head()}<th class="wide">Key figure</th><th class="number">Value</th><th class="number">Target</th><th>State</th><th>Owner</th><th>Evidence</th>{/snippet}
   {#snippet row(one)}
-    {@const [tone, text] = stateOf(one)}
-    {@const evidence = evidenceOf(one)}
+    {const [tone, text] = $derived(stateOf(one))}
+    {const evidence = $derived(evidenceOf(one))}
     <td class="data">
       <span class="strong">{one.title || one.key}</span>
       <div class="muted">{one.application ? `${one.application}${one.environment ? ` in ${one.environment}` : ''}` : 'the whole store'}</div>

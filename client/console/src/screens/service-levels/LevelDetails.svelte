@@ -26,9 +26,9 @@
   {#snippet tools()}<a href={router.with({ of: undefined })}>All service levels</a>{/snippet}
   <Loaded of={details}>
     {#snippet children(data)}
-      {@const level = data.service_level}
-      {@const [tone, text] = stateOf(level)}
-      {@const budget = budgetByDay(data)}
+      {const level = $derived(data.service_level)}
+      {const [tone, text] = $derived(stateOf(level))}
+      {const budget = $derived(budgetByDay(data))}
       <div class="stack">
         <section class="form">
           <p class="data"><State {tone}><strong>{text}</strong></State>{#if level.action}: {actionOf(level)}{/if}</p>
@@ -70,7 +70,7 @@
               </table>
             </Table>
             {#if data.source?.endpoint}
-              {@const source = data.source}
+              {const source = $derived(data.source)}
               <p class="data">
                 To count a day again, evaluate these queries at its end, at the endpoint <bdi>{source.endpoint}</bdi>. All events:
                 <code>{source.total_query}</code>, {source.counts_bad ? 'others' : 'good ones'}: <code>{source.part_query}</code>

@@ -59,7 +59,7 @@
         {/snippet}
         {#snippet head()}<th>Objective</th><th class="wide">Promise</th><th class="number">Reached</th><th>Error budget left</th><th>State</th>{/snippet}
         {#snippet row(one)}
-          {@const [tone, text] = stateOf(one)}
+          {const [tone, text] = $derived(stateOf(one))}
           <td class="data"><a class="strong" href={router.with({ of: one.name })}>{one.name}</a>{#if one.service && one.service !== one.application}<div class="muted">{one.service}</div>{/if}</td>
           <td class="data">{promise(one)}</td>
           <td class="number">{one.reached == null ? 'none yet' : percent(one.reached)}{#if one.unmeasured_ms}<div class="muted">{unmeasured(one)} not measured</div>{/if}</td>

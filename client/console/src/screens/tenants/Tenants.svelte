@@ -47,7 +47,7 @@
       <th class="number">Revision</th><th>Created</th><th><span class="unseen">Actions</span></th>
     {/snippet}
     {#snippet row(tenant)}
-      {@const share = shareOf(tenant)}
+      {const share = $derived(shareOf(tenant))}
       <td>
         <a class="strong data" href={router.to('keys', { tenant: tenant.name })}>{tenant.name}</a>
         {#if tenant.incomplete}<State tone="warning">restore not finished</State>
@@ -55,7 +55,7 @@
       </td>
       <td>
         {#if share > 0}
-          <span class="bar" class:isHigh={share >= WARNING}><span style:width="{Math.min(100 * share, 100)}%"></span></span>
+          <span class={['bar', { isHigh: share >= WARNING }]}><span style:width="{Math.min(100 * share, 100)}%"></span></span>
           {#if share >= WARNING}<State tone="warning">{Math.round(share * 100)} %</State>
           {:else}<span>{Math.round(share * 100)} %</span>{/if}
         {:else}<span class="muted">no limit</span>{/if}
