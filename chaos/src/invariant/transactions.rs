@@ -95,11 +95,11 @@ mod tests {
     fn transaction(read: &str, write: &str, started: Time, ended: Time) -> Transaction {
         let pairs = |text: &str| -> Vec<(usize, Option<Bytes>)> {
             let words: Vec<&str> = text.split_whitespace().collect();
-            let pair = |two: &[&str]| {
+            let pair = |two: &[&str; 2]| {
                 let value = (two[1] != "-").then(|| Bytes::copy_from_slice(two[1].as_bytes()));
                 (two[0].parse().unwrap_or(0), value)
             };
-            words.chunks_exact(2).map(pair).collect()
+            words.as_chunks::<2>().0.iter().map(pair).collect()
         };
         let (indexes, found) = pairs(read).into_iter().unzip();
         let write = pairs(write).into_iter();
