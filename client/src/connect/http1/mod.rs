@@ -159,15 +159,25 @@ impl Http1Fallback {
         }
 
         // An error can also come from the proxy itself, so it proves nothing.
-        let kind = headers.get(CONTENT_TYPE).map(HeaderValue::as_bytes).unwrap_or_default();
-        if kind.starts_with(b"application/grpc") && !headers.contains_key(Status::GRPC_STATUS) {
-            if response.version() < Version::HTTP_2 {
-                // Only the status of the answer is lost.
-                let reason = "this version of the member needs it (a write may have succeeded)";
-                return Err(needs_http2(reason));
-            }
-            self.origin.passes_http2.store(true, Ordering::Relaxed);
+        if headers.contains_key(Status::GRPC_STATUS) {
+            return Ok(response);
         }
+
+        // A proxy's own page counts as a lost answer, so the call continues at another endpoint.
+        let kind = headers.get(CONTENT_TYPE).map(HeaderValue::as_bytes).unwrap_or_default();
+        if !kind.starts_with(b"application/grpc") {
+            let status = response.status();
+            return Err(
+                format!("the answer with the HTTP status {status} is not from a member").into()
+            );
+        }
+
+        if response.version() < Version::HTTP_2 {
+            // Only the status of the answer is lost.
+            let reason = "this version of the member needs it (a write may have succeeded)";
+            return Err(needs_http2(reason));
+        }
+        self.origin.passes_http2.store(true, Ordering::Relaxed);
         Ok(response)
     }
 }
