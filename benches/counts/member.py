@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 import socket
 import subprocess
 import sys
@@ -16,7 +17,7 @@ sys.path.append(str(Path(__file__).resolve().parents[2] / "chaos/python"))
 import launcher
 from wire import PATIENCE_SECONDS
 
-ALLOCATORS = ("mi_malloc_aligned", "mi_zalloc_aligned", "mi_realloc_aligned")
+ALLOCATOR = re.compile(r"mi_(w?[mz]alloc|rez?alloc)(_small|_aligned)?")
 # These depend on the order in which threads run, or are system calls only under valgrind. `syscall` is for futexes, `write` wakes the
 # runtime, and `read` is the interposer's; sockets and files use other functions. Without the C library, the program only reads a clock.
 UNSTEADY_CALLS = ("syscall", "read", "write", "epoll_pwait", "sched_yield", "clock_gettime", "madvise")
@@ -72,7 +73,9 @@ def _read_profile(path: Path, program: Path) -> Counter[str]:
         elif kind == "cfn":
             called = value
         elif kind == "calls":
-            counts["allocations"] += int(value.split()[0]) if called in ALLOCATORS else 0
+            # The functions of the allocator also call each other.
+            if ALLOCATOR.fullmatch(called) and not function.startswith("mi_"):
+                counts["allocations"] += int(value.split()[0])
             # The cost of the called function, which has lines of its own.
             next(lines)
         elif line[:1].isdigit():

@@ -86,7 +86,7 @@ func TestInvalidDocumentKeepsTheLastGoodValue(t *testing.T) {
 	for content, path := range map[string]string{
 		`{"max_items": "confidential"}`:      "/max_items",
 		`{"countries": []}`:                  "/max_items",
-		`{"max_items": 1, "countries": [1]}`: "/countries",
+		`{"max_items": 1, "countries": [1]}`: "/countries/0",
 		`{"max_items": -1}`:                  "",
 	} {
 		server.SetDocument("shop/limits", content)

@@ -73,7 +73,7 @@ fn frequent_errors_of_yaml_say_what_to_write() {
         ("port=8080\n", "--format"),
         ("password: p@ss: word\n", "in quotes"),
         ("user: @ann\n", "in quotes"),
-        ("port:\t8080\n", "not a tab"),
+        ("ports:\t- 8080\n", "not a tab"),
     ] {
         let fault = Format::Yaml.read(text.as_bytes()).unwrap_err();
         assert!(fault.why.contains(repair), "{text}: {fault}");

@@ -5,6 +5,11 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
+import tls from 'node:tls';
+
+// grpc-js sends the host as the server name, which Node rejects for an IP address. The certificate is still checked against it.
+const { connect } = tls;
+tls.connect = ({ servername, ...options }, ...rest) => connect({ ...options, host: servername }, ...rest);
 
 const { Etcd3 } = createRequire(`${process.argv[2]}/`)('etcd3');
 const client = new Etcd3({

@@ -72,8 +72,8 @@ fn the_frames_of_a_request_do_not_change_its_result() {
     let cases = [
         (framed(b"k", b"v"), Ok(framed(b"k", b"vv"))),
         (framed(b"k", &[7; 72]), Ok(framed(b"k", &[7; 144]))),
-        // tonic ignores further messages.
-        ([framed(b"k", b"v"), framed(b"l", b"w")].concat(), Ok(framed(b"k", b"vv"))),
+        // A second message must not be dropped silently.
+        ([framed(b"k", b"v"), framed(b"l", b"w")].concat(), Err(Code::Internal)),
         (framed(b"", b""), Err(Code::InvalidArgument)),
         (framed(b"k", &[7; 73]), Err(Code::OutOfRange)),
         (framed(&[7; REQUEST_BYTES], b""), Err(Code::OutOfRange)),
