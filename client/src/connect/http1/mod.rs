@@ -17,7 +17,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::header::{CONTENT_TYPE, USER_AGENT};
-use http::{HeaderName, HeaderValue, Request, Response, Uri, Version};
+use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, Uri, Version};
 use http_body_util::{BodyExt as _, Full};
 use hyper_util::client::legacy::Client as HttpClient;
 use hyper_util::rt::TokioExecutor;
@@ -84,13 +84,14 @@ impl Fallback for Http1Fallback {
 
             // The request may have to be sent twice.
             let (mut head, content) = request.into_parts();
+            let expects_grpc = is_grpc(&head.headers);
             head.headers.insert(TRAILERS, HeaderValue::from_static("body"));
             let request = Request::from_parts(head, Full::new(content.collect().await?.to_bytes()));
             let response = match self.try_http2(&mut http2, request.clone().map(Body::new)).await? {
                 Some(response) => response,
                 None => self.send_http1(request).await?,
             };
-            self.accept(response)
+            self.accept(response, expects_grpc)
         })
     }
 }
@@ -151,7 +152,11 @@ impl Http1Fallback {
     }
 
     /// Notes by which protocol the request has reached the server, and returns plain gRPC.
-    fn accept(&self, response: Response<Body>) -> Result<Response<Body>, StdError> {
+    fn accept(
+        &self,
+        response: Response<Body>,
+        expects_grpc: bool,
+    ) -> Result<Response<Body>, StdError> {
         let headers = response.headers();
         if headers.contains_key(TRAILERS) {
             self.origin.converts_to_http1.store(true, Ordering::Relaxed);
@@ -163,13 +168,18 @@ impl Http1Fallback {
             return Ok(response);
         }
 
-        // A proxy's own page counts as a lost answer, so the call continues at another endpoint.
-        let kind = headers.get(CONTENT_TYPE).map(HeaderValue::as_bytes).unwrap_or_default();
-        if !kind.starts_with(b"application/grpc") {
-            let status = response.status();
-            return Err(
-                format!("the answer with the HTTP status {status} is not from a member").into()
-            );
+        match (is_grpc(headers), expects_grpc) {
+            (true, _) => {}
+            // Health checks and forwarded requests are plain HTTP.
+            (false, false) => return Ok(response),
+            // A proxy's own page counts as a lost answer, so the call continues at another endpoint.
+            (false, true) => {
+                let status = response.status();
+                return Err(format!(
+                    "the answer with the HTTP status {status} is not from a member"
+                )
+                .into());
+            }
         }
 
         if response.version() < Version::HTTP_2 {
@@ -180,6 +190,10 @@ impl Http1Fallback {
         self.origin.passes_http2.store(true, Ordering::Relaxed);
         Ok(response)
     }
+}
+
+fn is_grpc(headers: &HeaderMap) -> bool {
+    headers.get(CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
 }
 
 /// Whether the client of the method at this path sends a stream of messages.
