@@ -213,9 +213,8 @@ class Run:
         """An address at which no member answers. Its port is reserved, so that no other program does either."""
         reserved = socket.socket()
         self.finally_call(reserved.close)
-        port = self.clusters.ports.take()
-        reserved.bind(("127.0.0.1", port))
-        return f"http://127.0.0.1:{port}"
+        reserved.bind(("127.0.0.1", 0))
+        return f"http://127.0.0.1:{reserved.getsockname()[1]}"
 
     def agent(
         self,

@@ -130,10 +130,12 @@ fn a_full_journal_rejects_reads_before_denials_and_drops_nothing() {
     };
     assert!(matches!(behind, AppendError::Bytes { .. }), "{behind}");
     let answered = loop {
+        // Queued records count twice, so only a rejection with an empty queue lasts.
+        let is_flushed = log.status().durable == taken;
         match log.append(a_record(&name), Priority::BeforeResponse, Box::new(|_| {})) {
             Ok(()) => taken += 1,
-            Err(AppendError::Queue) => std::thread::yield_now(),
-            Err(full) => break full,
+            Err(full) if is_flushed => break full,
+            Err(_) => std::thread::yield_now(),
         }
     };
     assert!(matches!(answered, AppendError::Bytes { .. }), "{answered}");
