@@ -26,9 +26,11 @@ async fn a_member_without_a_part_of_the_audit_trail_is_ready_but_not_complete() 
         meridian(&cluster, i, &save).await.ok();
     }
 
-    // Only a member that is down has the part now.
+    // Only a member that is down has the part now. A killed one could still have the records in its
+    // last flushed state, and would seal them again.
     for i in 0..3 {
-        cluster.kill(i);
+        cluster.signal(i, rustix::process::Signal::TERM);
+        cluster.end(i).await;
     }
     for i in [0, 1] {
         for part in std::fs::read_dir(cluster.members[i].data.join("audit-parts")).unwrap() {
