@@ -146,6 +146,7 @@ impl TestTenant {
         assert_eq!(plan.guards.rules_revision, Some(self.rules_revision));
         match &plan.command {
             Command::Txn(txn) => Ok(self.apply(txn)),
+            Command::Sequence(steps) => Ok(steps.iter().all(|step| self.apply(&step.txn))),
             _ => Ok(true),
         }
     }

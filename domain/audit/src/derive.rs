@@ -101,7 +101,8 @@ fn describe_command(
             (AuditAction::Compact, Verb::TenantCompact, object)
         }
         Command::Admin(command) => return describe_admin_command(command),
-        Command::LeaseCheckpoint { .. } => return None,
+        // Each step of a sequence is recorded as a transaction.
+        Command::Sequence(_) | Command::LeaseCheckpoint { .. } => return None,
     })
 }
 

@@ -1,27 +1,31 @@
 //! The rows of a tenant after a transaction that is only planned.
 
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 
 use bytes::Bytes;
 
 use crate::key::{KeyRange, Space};
-use crate::kv::{KeyValue, Range, RangeReply};
+use crate::kv::{KeyValue, Order, Range, RangeReply, RevisionBounds};
 use crate::rejection::Rejection;
 use crate::revision::Revision;
 use crate::txn::Op;
-use crate::view::{Overlay, View};
+use crate::view::{CachedRow, Overlay, RowCache, View};
 
-/// A view with planned operations. It answers reads of the present state in key order.
+/// A view with planned operations. It sorts the present state only by key.
 pub struct After<'v> {
     view: &'v dyn View,
     /// Written values by space and key.
     rows: BTreeMap<(u8, Bytes), Bytes>,
     deleted: Vec<(Space, KeyRange)>,
+    /// The indexes of the base must not learn of planned rows.
+    derived: OnceLock<CachedRow>,
 }
 
 impl<'v> After<'v> {
     pub fn new(view: &'v dyn View, ops: &[Op]) -> Self {
-        let mut after = Self { view, rows: BTreeMap::new(), deleted: vec![] };
+        let mut after =
+            Self { view, rows: BTreeMap::new(), deleted: vec![], derived: OnceLock::new() };
         for op in ops {
             match op {
                 Op::Put(put) => {
@@ -55,8 +59,30 @@ impl<'v> After<'v> {
         self.deleted.iter().any(|(other, _)| *other == space)
     }
 
+    /// Whether the transaction writes or deletes a key of a range.
+    pub fn changes(&self, space: Space, range: &KeyRange) -> bool {
+        let overlaps = |own: &KeyRange| own.contains(&range.start) || range.contains(&own.start);
+        self.written_in(space, range).next().is_some()
+            || self.deleted.iter().any(|(other, own)| *other == space && overlaps(own))
+    }
+
+    fn written_in<'a>(
+        &'a self,
+        space: Space,
+        range: &'a KeyRange,
+    ) -> impl Iterator<Item = (&'a Bytes, &'a Bytes)> {
+        let rows = self.rows.range((space.0, range.start.clone())..);
+        rows.take_while(move |((other, key), _)| *other == space.0 && range.contains(key))
+            .map(|((_, key), value)| (key, value))
+    }
+
     fn is_deleted(&self, space: Space, key: &Bytes) -> bool {
         self.deleted.iter().any(|(other, range)| *other == space && range.contains(key))
+    }
+
+    /// The cache of the base, if it may have the rows of a revision.
+    fn cache_for(&self, revision: Revision) -> Option<&dyn RowCache> {
+        self.view.row_cache().filter(|_| revision <= self.view.revision())
     }
 }
 
@@ -69,24 +95,29 @@ impl Overlay for After<'_> {
         self.view.revision() + 1
     }
 
+    fn cache(&self) -> Option<&dyn RowCache> {
+        Some(self)
+    }
+
     fn read(&self, range: &Range) -> Result<RangeReply, Rejection> {
-        let space = range.space;
-        let is_past = (1..=self.view.revision()).contains(&range.revision);
-        if is_past || (self.written(space).next().is_none() && !self.deletes(space)) {
+        if (1..=self.view.revision()).contains(&range.revision) {
             return self.view.range(range);
         }
-        let own = self.rows.range((space.0, range.range.start.clone())..);
-        let own =
-            own.take_while(|((other, key), _)| *other == space.0 && range.range.contains(key));
+        let (space, present) = (range.space, Range { revision: 0, ..range.clone() });
+        if !self.changes(space, &range.range) {
+            return self.view.range(&present);
+        }
+
         // Rows that the transaction hides must not count for the limit.
-        let all = Range { limit: 0, count_only: false, ..range.clone() };
+        let bounds = RevisionBounds::default();
+        let all = Range { limit: 0, count_only: false, page_bytes: 0, bounds, ..present };
         let mut rows: BTreeMap<Bytes, KeyValue> = BTreeMap::new();
         for row in self.view.range(&all)?.kvs {
             if !self.is_deleted(space, &row.key) {
                 rows.insert(row.key.clone(), row);
             }
         }
-        for ((_, key), value) in own {
+        for (key, value) in self.written_in(space, &range.range) {
             let before = rows.get(key);
             let (create_revision, version) =
                 before.map_or((self.revision(), 0), |row| (row.create_revision, row.version));
@@ -101,13 +132,32 @@ impl Overlay for After<'_> {
             };
             rows.insert(key.clone(), row);
         }
-        let count = rows.len();
+
+        let count = rows.len() as i64;
+        let mut kvs: Vec<_> = rows.into_values().filter(|row| range.bounds.admit(row)).collect();
+        if range.order == Order::Descend {
+            kvs.reverse();
+        }
         let limit = usize::try_from(range.limit).ok().filter(|limit| *limit > 0);
         let limit = if range.count_only { 0 } else { limit.unwrap_or(usize::MAX) };
-        Ok(RangeReply {
-            kvs: rows.into_values().take(limit).collect(),
-            more: !range.count_only && count > limit,
-            count: count as i64,
-        })
+        let more = !range.count_only && kvs.len() > limit;
+        kvs.truncate(limit);
+        Ok(RangeReply { kvs, more, count })
+    }
+}
+
+impl RowCache for After<'_> {
+    fn get(&self, space: Space, key: &Bytes, revision: Revision) -> Option<CachedRow> {
+        self.cache_for(revision)?.get(space, key, revision)
+    }
+
+    fn insert(&self, space: Space, key: &Bytes, revision: Revision, bytes: usize, row: CachedRow) {
+        if let Some(cache) = self.cache_for(revision) {
+            cache.insert(space, key, revision, bytes, row);
+        }
+    }
+
+    fn derived(&self) -> &OnceLock<CachedRow> {
+        &self.derived
     }
 }

@@ -60,6 +60,9 @@ pub struct Guards {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
     Txn(Txn),
+    /// Transactions that readers see together. Each has its own revision and audit record. A rejected step ends the sequence,
+    /// and the steps before it stay applied.
+    Sequence(Vec<Step>),
     LeaseGrant {
         /// Chosen by the member that planned it; never zero here.
         id: LeaseId,
@@ -84,11 +87,20 @@ pub enum Command {
     Admin(AdminCommand),
 }
 
+/// A transaction of a [`Command::Sequence`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Step {
+    pub txn: Txn,
+    /// The write in words, for its audit record.
+    pub operation: Box<str>,
+}
+
 impl Command {
     /// The level that the command's record format requires, see [`crate::level`].
     pub fn level(&self) -> u32 {
         match self {
             Self::Admin(command) => command.level(),
+            Self::Sequence(_) => level::SEQUENCES,
             Self::Txn(_)
             | Self::LeaseGrant { .. }
             | Self::LeaseRevoke { .. }
@@ -102,6 +114,7 @@ impl Command {
         match self {
             Self::Admin(command) => command.concerns_the_cluster(),
             Self::Txn(_)
+            | Self::Sequence(_)
             | Self::LeaseGrant { .. }
             | Self::LeaseRevoke { .. }
             | Self::LeaseCheckpoint { .. }
@@ -116,7 +129,7 @@ impl Command {
             Self::Txn(txn) => !txn.adds_data(),
             Self::Admin(command) => command.frees_space(),
             Self::LeaseRevoke { .. } | Self::Compact { .. } => true,
-            Self::LeaseGrant { .. } | Self::LeaseCheckpoint { .. } => false,
+            Self::Sequence(_) | Self::LeaseGrant { .. } | Self::LeaseCheckpoint { .. } => false,
         }
     }
 }

@@ -307,6 +307,9 @@ features! {
 
     /// A scheduled revert of a change that still waits. Older members could neither plan nor apply it.
     PLANNED_REVERTS = 8, "scheduled reverts of changes that are not applied yet";
+
+    /// A log entry with several transactions. Older members cannot read it.
+    SEQUENCES = 8, "scheduled changes of a document that reach services together, such as two sales in a row";
 }
 
 /// The highest level that this program supports.

@@ -309,6 +309,9 @@ pub const HISTORY_REMOVED_MAX: usize = 64;
 /// The maximum number of scheduled changes of one tenant that are tried at once when they are due.
 pub const DUE_CHANGES_TRIED_MAX: usize = 16;
 
+/// The maximum number of transactions that become visible together.
+pub const SEQUENCE_STEPS_MAX: usize = 64;
+
 /// The longest reason or ticket of a change, in bytes.
 pub const REASON_BYTES_MAX: usize = 4_096;
 

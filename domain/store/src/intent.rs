@@ -53,12 +53,23 @@ pub enum Intent {
     Activate,
     /// A write of a feature, for example a change of configuration.
     Feature(Arc<dyn FeatureWrite>),
+    /// Writes of the leader that readers must see together, see [`crate::sequence`].
+    Sequence(Vec<Arc<dyn FeatureWrite>>),
 }
 
 impl Intent {
     /// The intent for a write of a feature.
     pub fn feature(write: impl FeatureWrite + 'static) -> Self {
         Self::Feature(Arc::new(write))
+    }
+
+    /// The writes of features in this intent.
+    pub fn feature_writes(&self) -> &[Arc<dyn FeatureWrite>] {
+        match self {
+            Self::Feature(write) => std::slice::from_ref(write),
+            Self::Sequence(writes) => writes,
+            _ => &[],
+        }
     }
 
     /// What the write does, for the compliance controls that read the audit trail.
@@ -127,6 +138,7 @@ impl Intent {
                 Description::new(format!("{verb} the alarm {kind} of member {member:x}"))
             }
             Self::Admin(_)
+            | Self::Sequence(_)
             | Self::Put(_)
             | Self::Delete(_)
             | Self::Txn(_)

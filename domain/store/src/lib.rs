@@ -25,6 +25,7 @@ pub mod usage;
 
 pub mod answer;
 pub mod plan;
+pub mod sequence;
 
 pub use meridian_audit as audit;
 pub use meridian_backup as backup;

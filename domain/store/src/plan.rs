@@ -28,6 +28,7 @@ use meridian_core::{level, limits, reserve};
 use crate::access::{Action, authorize};
 use crate::halt;
 use crate::intent::Intent;
+use crate::sequence;
 
 /// A command with the guards under which it is valid.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -125,6 +126,7 @@ pub fn plan(checks: &Checks, call: Call<'_>, intent: Intent) -> Result<Plan, Rej
             )?;
             Command::Txn(txn)
         }
+        Intent::Sequence(writes) => Command::Sequence(sequence::plan(checks, call, &writes)?),
     };
     Ok(Plan { guards, command, grant: by, needs_no_space })
 }

@@ -29,6 +29,7 @@ fn intents() -> Vec<Intent> {
         Intent::LeaseRevoke { id: 1 },
         Intent::LeaseExpire { id: 1, term: 1 },
         Intent::LeaseCheckpoint { remaining: vec![], term: 1 },
+        Intent::Sequence(vec![]),
         Intent::Compact { revision: 1 },
         Intent::Admin(AdminCommand::TenantCreate { name: name(), quota, retention }),
         Intent::Admin(AdminCommand::TenantChange { name: name(), quota: None, retention: None }),
@@ -97,7 +98,8 @@ fn intents() -> Vec<Intent> {
             )
             | Intent::Activate
             | Intent::Access(_)
-            | Intent::Feature(_) => {}
+            | Intent::Feature(_)
+            | Intent::Sequence(_) => {}
         }
     }
     all.extend(changes().into_iter().map(Intent::Access));

@@ -22,6 +22,7 @@ mod feature_limits;
 mod files;
 mod forecasts;
 mod guard;
+mod handovers;
 mod incidents;
 mod large_layers;
 mod limits;

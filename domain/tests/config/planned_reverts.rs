@@ -8,11 +8,11 @@ use super::pending::{FLAGS, PROD, rules};
 use super::schedule_plans::{ferry, file};
 use super::*;
 
-fn revert_of(start: &str) -> Vec<Edit> {
+pub(super) fn revert_of(start: &str) -> Vec<Edit> {
     vec![Edit::Revert { change: change_id(start), scope: Scope::Values }]
 }
 
-fn fare(name: &str, value: u32) -> Vec<Edit> {
+pub(super) fn fare(name: &str, value: u32) -> Vec<Edit> {
     vec![path(PROD, &format!("/{name}"), &value.to_string())]
 }
 

@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use meridian_client::{Client, Options};
+use serde_json::Value;
+
 use crate::access::SecuredMember;
 use crate::access::configuration::{run, run_all};
 use crate::access::team::{expect, join};
@@ -101,6 +104,62 @@ async fn an_editor_ends_a_sale_with_a_revert_that_is_approved_in_advance() {
     let steps = [
         (root, "config history", "ok sale-start"),
         (root, "config get shop/prices --env prod", "ok rate: 100"),
+    ];
+    expect(&secured, &steps).await;
+    secured.member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_service_never_gets_the_regular_price_between_two_sales() {
+    let secured = SecuredMember::start().await;
+    let lines = ["env create prod", "app create shop", "config set shop/prices /rate 100"];
+    run_all(&secured, &lines).await;
+    let options = Options { token: Some(secured.root.clone()), ..Options::default() };
+    let client = Client::lazy([&*secured.member.authority()], options).unwrap();
+    let prices = client.config("shop").environment("prod").document("prices");
+    let live = prices.live::<Value>().await.unwrap();
+
+    // Three sales in a row. The names of their starts come before those of the ends.
+    let first_ms = meridian_runtime::clock::unix_ms() + 15_000;
+    let timed = |line: &str, step: u64| {
+        format!("{line} --not-before {}", meridian_domain::time::rfc3339(first_ms + 4_000 * step))
+    };
+    let lines = [
+        timed("config set shop/prices /rate 80 --env prod --propose=sale-c", 0),
+        timed("change revert sale-c --propose=sale-c-end", 1),
+        timed("config set shop/prices /rate 70 --env prod --propose=sale-b", 1),
+        timed("change revert sale-b --propose=sale-b-end", 2),
+        timed("config set shop/prices /rate 60 --env prod --propose=sale-a", 2),
+        timed("change revert sale-a --propose=sale-a-end", 3),
+    ];
+    run_all(&secured, &lines.each_ref().map(String::as_str)).await;
+
+    // Other writes take the revisions that the leader has planned with.
+    let writing = async {
+        loop {
+            client.put("busy", "1").await.unwrap();
+        }
+    };
+    let receiving = async {
+        let mut rates = vec![];
+        while rates.last() != Some(&100) {
+            rates.push(live.changed().await["rate"].as_u64().unwrap());
+        }
+        rates
+    };
+    let received = async {
+        tokio::select! {
+            rates = receiving => rates,
+            () = writing => unreachable!(),
+        }
+    };
+    let rates = tokio::time::timeout(Duration::from_mins(1), received).await.unwrap();
+    assert_eq!(rates, [80, 70, 60, 100]);
+
+    let auditor = &*join(&secured, "au", &["meridian:auditor"]).await;
+    let steps = [
+        (&*secured.root, "config history", "ok sale-b-end"),
+        (auditor, "audit search --actor system", "ok apply the change sale-b-end"),
     ];
     expect(&secured, &steps).await;
     secured.member.stop().await;

@@ -6,23 +6,30 @@
 //! a freeze may end. In a muted cluster ([`meridian_server::leader`]) changes wait until it is activated. Changes that became due
 //! before the end of a halt ([`meridian_domain::incident::halt`]) wait for a person.
 //!
+//! Due changes of the same documents are applied as one sequence ([`handover`]). If that fails or leaves some of them out,
+//! they are tried one by one, which also finds the reason for each.
+//!
 //! A change that is applied when approved is always due. It is tried again when somebody has approved it, and until then it is no problem.
 //!
 //! A due change that does not take effect is a problem: it is logged once for each reason, `meridian change list` shows the
 //! reason, and the leader counts these changes in a metric. Each also has an alert ([`meridian_domain::pending`]).
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use meridian_domain::change::{ChangeOperation, ConfigIntent, WaitingChange};
+use meridian_domain::change::plan::read_waiting;
+use meridian_domain::change::waiting::handover;
+use meridian_domain::change::{ChangeOperation, ConfigIntent, WaitingChange, history};
 use meridian_domain::config::name::ChangeId;
 use meridian_domain::config::query::AllWaiting;
+use meridian_domain::config::reader::RowReader;
 use meridian_domain::incident::halt::ReadHalts;
-use meridian_domain::intent::Intent;
+use meridian_domain::intent::{FeatureWrite, Intent};
 use meridian_domain::limits;
 use meridian_domain::name::TenantName;
 use meridian_domain::pending::awaits_people;
+use meridian_domain::revision::Revision;
 use meridian_member::jobs::Job;
 use meridian_member::pipeline::{Consistency, Pipeline};
 use meridian_member::status::RequestError;
@@ -130,7 +137,11 @@ impl Schedule {
         let mut waiting = vec![];
         let mut tries = 0;
         let due = in_order(&self.pipeline, name, due).await;
-        for (change, is_missed) in &due {
+        let mut settled = HashSet::new();
+        for (index, (change, is_missed)) in due.iter().enumerate() {
+            if settled.contains(&change.set.id) {
+                continue;
+            }
             let (key, last_step_ms) = ((name.clone(), change.set.id.clone()), last_step_ms(change));
             let known = self.refused.get(&key).copied();
             // Rejected changes pause, so that they do not delay those behind them.
@@ -146,6 +157,13 @@ impl Schedule {
             let code = if *is_missed {
                 Some(MISSED)
             } else {
+                let rest = due.iter().skip(index).filter(|(_, is_missed)| !is_missed);
+                let rest = rest.map(|(it, _)| it).filter(|it| !settled.contains(&it.set.id));
+                let together = handover::of_first(&rest.collect::<Vec<_>>());
+                settled.extend(try_together(&self.pipeline, name, &together, now_ms).await);
+                if settled.contains(&change.set.id) {
+                    continue;
+                }
                 try_apply(&self.pipeline, &key, now_ms).await
             };
             let Some(code) = code else {
@@ -183,6 +201,51 @@ async fn in_order(
     due.map(|(is_missed, change)| (change, is_missed)).collect()
 }
 
+fn application_of(change: &ChangeId) -> Arc<dyn FeatureWrite> {
+    Arc::new(ConfigIntent { operation: ChangeOperation::Apply { change: change.clone() } })
+}
+
+/// Applies changes as one sequence. Returns those that need no further attempt in this round.
+async fn try_together(
+    pipeline: &Pipeline,
+    tenant: &TenantName,
+    changes: &[&WaitingChange],
+    now_ms: u64,
+) -> Vec<ChangeId> {
+    let mut ids: Vec<_> = changes.iter().map(|change| change.set.id.clone()).collect();
+    if ids.is_empty() {
+        return ids;
+    }
+
+    let ctx = pipeline.system_context(tenant.clone()).at(now_ms);
+    let sequence = Intent::Sequence(ids.iter().map(application_of).collect());
+    match pipeline.write(&ctx, sequence).await {
+        Ok(_) => pipeline.jobs.clear(&JOB, tenant.as_str()),
+        // The next check tries the sequence again, because single steps would show the state between them.
+        Err(error @ RequestError::Unavailable(_)) => {
+            pipeline.jobs.fail(&JOB, tenant.as_str(), &error);
+            return ids;
+        }
+        // The steps may succeed alone, for example because each of them fits into a request.
+        Err(_) => return vec![],
+    }
+
+    // A step was applied, withdrawn by a later one, or left out.
+    let Some(view) = pipeline.store.tenant_named(tenant.as_str()).map(|it| it.view()) else {
+        return ids;
+    };
+    let reader = RowReader::of(&view);
+    ids.retain(|id| read_waiting(&reader, id).is_err());
+    for applied in ids.iter().filter_map(|id| history::find_unloaded(&reader, id).ok()) {
+        log_applied(tenant, &applied.change, applied.revision);
+    }
+    ids
+}
+
+fn log_applied(tenant: &TenantName, change: &ChangeId, revision: Revision) {
+    tracing::info!(%tenant, %change, revision, "a scheduled change took effect");
+}
+
 /// Applies a change. Returns the code of its rejection; `None` if it took effect, or if the cluster could not decide.
 async fn try_apply(
     pipeline: &Pipeline,
@@ -190,10 +253,7 @@ async fn try_apply(
     now_ms: u64,
 ) -> Option<&'static str> {
     let ctx = pipeline.system_context(tenant.clone()).at(now_ms);
-    let intent = Intent::feature(ConfigIntent {
-        operation: ChangeOperation::Apply { change: change.clone() },
-    });
-    let written = pipeline.write(&ctx, intent).await;
+    let written = pipeline.write(&ctx, Intent::Feature(application_of(change))).await;
     match &written {
         // A rejection has the alert `ScheduledChangeStuck`.
         Ok(_) | Err(RequestError::Rejection(_)) => pipeline.jobs.clear(&JOB, tenant.as_str()),
@@ -202,8 +262,7 @@ async fn try_apply(
 
     match written {
         Ok(receipt) => {
-            let revision = receipt.revision;
-            tracing::info!(%tenant, %change, revision, "a scheduled change took effect");
+            log_applied(tenant, change, receipt.revision);
             None
         }
         Err(refusal @ RequestError::Rejection(_)) => Some(refusal.code()),

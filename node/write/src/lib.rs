@@ -122,7 +122,7 @@ pub async fn run<W: Write>(write: &mut W, intent: &Intent) -> Result<Applied, W:
             Verdict::Stale => View::Changing,
             // The plan read something that another change replaced.
             Verdict::Rejected(rejection)
-                if matches!(intent, Intent::Feature(_)) && is_conflict(&rejection) =>
+                if !intent.feature_writes().is_empty() && is_conflict(&rejection) =>
             {
                 View::Confirmed
             }

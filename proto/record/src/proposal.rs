@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use meridian_audit::fact::Fact;
 use meridian_audit::record::Origin;
-use meridian_core::command::{AdminCommand, AlarmKind, Command, Guards, Proposal};
+use meridian_core::command::{AdminCommand, AlarmKind, Command, Guards, Proposal, Step};
 use meridian_core::host::Hosts;
 use meridian_core::level;
 use meridian_core::name::TenantId;
@@ -163,6 +163,13 @@ fn encode_salt(salt: &[u8; 32]) -> Bytes {
 fn write(command: &Command) -> Body {
     match command {
         Command::Txn(txn) => Body::Txn(txn::write(txn)),
+        Command::Sequence(steps) => {
+            let steps = steps.iter().map(|step| schema::SequenceStep {
+                txn: Some(txn::write(&step.txn)),
+                operation: step.operation.to_string(),
+            });
+            Body::Sequence(schema::Sequence { steps: steps.collect() })
+        }
         Command::LeaseGrant { id, ttl_seconds } => {
             Body::LeaseGrant(schema::LeaseGrant { id: *id, ttl_seconds: *ttl_seconds })
         }
@@ -271,9 +278,17 @@ fn read_swap(swap: schema::TenantSwap) -> Result<AdminCommand, Unreadable> {
     })
 }
 
+fn read_step(step: schema::SequenceStep) -> Result<Step, Unreadable> {
+    let txn = txn::read(required(step.txn, "transaction of a step")?, 1)?;
+    Ok(Step { txn, operation: step.operation.into() })
+}
+
 fn read(command: Body) -> Result<Command, Unreadable> {
     Ok(match command {
         Body::Txn(txn) => Command::Txn(txn::read(txn, 1)?),
+        Body::Sequence(sequence) => {
+            Command::Sequence(sequence.steps.into_iter().map(read_step).collect::<Result<_, _>>()?)
+        }
         Body::LeaseGrant(lease) => {
             Command::LeaseGrant { id: lease.id, ttl_seconds: lease.ttl_seconds }
         }

@@ -88,6 +88,14 @@ fn hosts_set(states: &[HostState]) -> Command {
     Command::Admin(AdminCommand::HostsSet(Hosts { version: 2, membership_index: 9, records }))
 }
 
+fn sequence() -> Command {
+    let step = |operation: &str| meridian_domain::command::Step {
+        txn: Txn::single(Op::put(Space::CONFIG, bytes("k"), bytes("v"))),
+        operation: operation.into(),
+    };
+    Command::Sequence(vec![step("end"), step("start")])
+}
+
 fn member_with_settings() -> Command {
     let settings = vec![("limits.txn-ops".into(), "128".into())];
     let record = MemberRecord { id: 3, settings, ..MemberRecord::default() };
@@ -169,6 +177,7 @@ fn proposals_of_version_2() {
             })),
         ),
         ("hosts-set", none(hosts_set(&[HostState::Active, HostState::Vacant, HostState::Retired]))),
+        ("sequence", none(sequence())),
         ("hosts-set-stand-in", none(hosts_set(&[HostState::StandIn]))),
         (
             "audit-signer",

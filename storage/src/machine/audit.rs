@@ -10,7 +10,7 @@ use meridian_audit::derive::{self, Header};
 use meridian_audit::record::Origin;
 use meridian_audit::tree::Hash;
 use meridian_audit::value_hashes::ValueHashes;
-use meridian_core::command::{AdminCommand, Command, Receipt, Reply};
+use meridian_core::command::{AdminCommand, Command, Receipt, Reply, Verdict};
 use meridian_core::level;
 use meridian_core::limits::{
     AUDIT_BATCH_RECORDS_MAX, AUDIT_JOURNALS_MAX, AUDIT_SIGNERS_MAX, AUDIT_SINK_NAME_BYTES_MAX,
@@ -76,7 +76,9 @@ impl Machine {
             Some(tenant_state) => (tenant_state.commits.last(), &mut tenant_state.value_hashes),
             None => (None, &mut ValueHashes::default()),
         };
-        let changes = commit.filter(|commit| commit.log_id == receipt.log_id);
+        // The last commit of an entry can belong to an earlier step of a sequence.
+        let is_applied = matches!(receipt.verdict, Verdict::Applied(_));
+        let changes = commit.filter(|commit| is_applied && commit.log_id == receipt.log_id);
         let changes = changes.map(|commit| &commit.changes);
         let Some(record) = derive::record(&header, command, changes, receipt, hashes) else {
             return;

@@ -1,7 +1,9 @@
 //! Decides a proposal: already applied, stale, rejected, or applied now. Also writes its audit record.
 
 use meridian_audit::record::Origin;
-use meridian_core::command::{AdminCommand, Command, Guards, Proposal, Receipt, Reply, Verdict};
+use meridian_core::command::{
+    AdminCommand, Command, Guards, Proposal, Receipt, Reply, Step, Verdict,
+};
 use meridian_core::name::TenantId;
 use meridian_core::rejection::Rejection;
 use meridian_core::revision::LogId;
@@ -43,29 +45,77 @@ impl Machine {
             RecordContext { actor: &actor, rules_revision: guards.rules_revision, origin };
         let entry =
             EntryContext { at, tenant, stamp, actor: &actor, reserve_bytes: guards.reserve_bytes };
-        let receipt = match self.run(entry, &command) {
-            Ok(reply) => {
-                let counters = self.counters(tenant);
-                let revision = counters.map_or(revision, |(revision, _)| revision);
-                let receipt = receipt(revision, Verdict::Applied(reply));
-                if let Some(id) = &request_id {
+        match command {
+            Command::Sequence(steps) => {
+                let receipt = self.run_sequence(entry, context, steps, was_audited);
+                if let (Some(id), Verdict::Applied(_)) = (&request_id, &receipt.verdict) {
                     self.remember(tenant, id, &receipt);
                 }
                 receipt
             }
-            Err(ReadError::Rejected(rejection)) => receipt(revision, Verdict::Rejected(rejection)),
+            _ => self.run_recorded(entry, request_id.as_ref(), &context, &command, was_audited),
+        }
+    }
+
+    /// Runs a command, and records its result for repeated requests and in the audit trail.
+    fn run_recorded(
+        &mut self,
+        entry: EntryContext<'_>,
+        request_id: Option<&RequestId>,
+        context: &RecordContext<'_>,
+        command: &Command,
+        was_audited: bool,
+    ) -> Receipt {
+        let EntryContext { at, tenant, stamp, .. } = entry;
+        let before = self.counters(tenant).map_or(0, |(revision, _)| revision);
+        let receipt = |revision, verdict| Receipt { log_id: at, revision, verdict };
+        let receipt = match self.run(entry, command) {
+            Ok(reply) => {
+                let revision = self.counters(tenant).map_or(before, |(revision, _)| revision);
+                let receipt = receipt(revision, Verdict::Applied(reply));
+                if let Some(id) = request_id {
+                    self.remember(tenant, id, &receipt);
+                }
+                receipt
+            }
+            Err(ReadError::Rejected(rejection)) => receipt(before, Verdict::Rejected(rejection)),
             Err(ReadError::Fault(fault)) => {
                 tracing::error!(%fault, applied = %at, "cannot read history in a transaction; the state machine stops");
                 self.fault = Some(fault);
-                return receipt(revision, Verdict::Stale);
+                return receipt(before, Verdict::Stale);
             }
         };
+
         // The trail contains the entry that starts it (the first rule or the switch) and the entry that ends it.
         if was_audited || self.is_audited(tenant) {
-            let id = request_id.as_ref();
-            self.append_record(tenant, stamp, id, &context, &command, &receipt);
+            self.append_record(tenant, stamp, request_id, context, command, &receipt);
         }
         receipt
+    }
+
+    /// Runs the steps until one is rejected. The receipt is that of the last applied step, or else the rejection.
+    fn run_sequence(
+        &mut self,
+        entry: EntryContext<'_>,
+        mut context: RecordContext<'_>,
+        steps: Vec<Step>,
+        was_audited: bool,
+    ) -> Receipt {
+        let mut applied = None;
+        for Step { txn, operation } in steps {
+            if let Some(origin) = &mut context.origin {
+                origin.operation = operation;
+            }
+            let receipt = self.run_recorded(entry, None, &context, &Command::Txn(txn), was_audited);
+            if !matches!(receipt.verdict, Verdict::Applied(_)) {
+                return applied.unwrap_or(receipt);
+            }
+            applied = Some(receipt);
+        }
+
+        let revision = self.revision(entry.tenant).unwrap_or(0);
+        let verdict = Verdict::Applied(Reply::Done);
+        applied.unwrap_or(Receipt { log_id: entry.at, revision, verdict })
     }
 
     /// The receipt of a request that was already applied.
@@ -84,6 +134,8 @@ impl Machine {
     fn run(&mut self, entry: EntryContext<'_>, command: &Command) -> Result<Reply, ReadError> {
         Ok(match command {
             Command::Txn(txn) => self.txn(entry, txn)?,
+            // Its steps arrive here one by one.
+            Command::Sequence(_) => return Err(Rejection::UnknownProposal.into()),
             Command::LeaseGrant { id, ttl_seconds } => self.grant(&entry, *id, *ttl_seconds)?,
             Command::LeaseRevoke { id } => self.revoke(entry, *id)?,
             Command::LeaseCheckpoint { remaining } => self.checkpoint(&entry, remaining)?,

@@ -27,6 +27,10 @@ pub trait View: Send + Sync {
     fn tenant(&self) -> &TenantRecord;
     /// The tenant's current revision.
     fn revision(&self) -> Revision;
+    /// Whether a revision is [only planned](crate::after). Other writes can still take its number, so rows must not store it.
+    fn is_planned(&self, _: Revision) -> bool {
+        false
+    }
     /// The oldest readable revision; zero if the tenant was never compacted.
     fn compacted(&self) -> Revision;
     /// The counter that changes with the tenant's roles, schemas and protected environments.

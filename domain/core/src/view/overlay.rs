@@ -41,6 +41,10 @@ impl<O: Overlay> View for O {
         self.current_revision()
     }
 
+    fn is_planned(&self, revision: Revision) -> bool {
+        revision > self.base().revision() || self.base().is_planned(revision)
+    }
+
     fn row_cache(&self) -> Option<&dyn RowCache> {
         self.cache()
     }

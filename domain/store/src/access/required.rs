@@ -110,6 +110,7 @@ impl Request for Action<'_> {
                 ) => true,
                 Intent::Admin(command) => is_admin_allowed_for_system(command),
                 Intent::Feature(write) => write.is_allowed_for_system(),
+                Intent::Sequence(writes) => writes.iter().all(|it| it.is_allowed_for_system()),
                 Intent::Put(_)
                 | Intent::Delete(_)
                 | Intent::Txn(_)
@@ -218,7 +219,7 @@ fn write(
         Intent::LeaseRevoke { id } => {
             required.push(Requirement::new(Verb::Delete, Target::LeaseKeys { lease: *id }));
         }
-        Intent::LeaseExpire { .. } | Intent::LeaseCheckpoint { .. } => {
+        Intent::LeaseExpire { .. } | Intent::LeaseCheckpoint { .. } | Intent::Sequence(_) => {
             required.push(Requirement::new(Verb::Write, Target::SystemOnly));
         }
         Intent::Compact { .. } => {

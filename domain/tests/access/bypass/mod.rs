@@ -70,6 +70,7 @@ fn operations_of_the_cluster_itself_are_denied_to_root() {
     let intents = [
         Intent::LeaseExpire { id: 7, term: 1 },
         Intent::LeaseCheckpoint { remaining: vec![], term: 1 },
+        Intent::Sequence(vec![]),
         Intent::Admin(AdminCommand::MemberPublish(
             meridian_domain::command::MemberRecord::default(),
         )),

@@ -202,6 +202,7 @@ pub fn cost(plan: &Plan) -> u64 {
     match &plan.command {
         _ if plan.needs_no_space => 0,
         Command::Txn(txn) => txn.cost(),
+        Command::Sequence(steps) => steps.iter().map(|step| step.txn.cost()).sum(),
         Command::LeaseGrant { .. } => LEASE_BYTES,
         _ => 0,
     }

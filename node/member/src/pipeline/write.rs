@@ -99,8 +99,7 @@ fn is_heavy(intent: &Intent) -> bool {
     match intent {
         // It is checked against every caller with a role: possibly a million.
         Intent::Access(_) => true,
-        Intent::Feature(write) => write.is_heavy(),
-        _ => false,
+        _ => intent.feature_writes().iter().any(|write| write.is_heavy()),
     }
 }
 
@@ -383,7 +382,7 @@ impl Pipeline {
         let _span = tracing::debug_span!("plan", tenant = %ctx.tenant).entered();
         let view = tenant.view();
         let principal = self.authn.principal(&view, &ctx.requester)?;
-        if let Intent::Feature(write) = intent {
+        for write in intent.feature_writes() {
             self.check_cluster_halt(ctx, &view, &**write)?;
         }
         let metered = allowance.map(|allowance| allowance.on(&view));
@@ -424,8 +423,8 @@ impl Pipeline {
         if let Intent::Feature(write) = intent {
             limit = (limit * write.growth()).min(limits::REQUEST_BYTES_MAX);
         }
-        if matches!(intent, Intent::Admin(AdminCommand::TenantSwap { .. })) {
-            // It contains the records of two tenants.
+        if matches!(intent, Intent::Admin(AdminCommand::TenantSwap { .. }) | Intent::Sequence(_)) {
+            // It contains the records of two tenants, or of several writes.
             limit = limits::REQUEST_BYTES_MAX;
         }
         let bytes = record.len().saturating_sub(RECORD_OVERHEAD_BYTES);

@@ -152,6 +152,10 @@ fn any_command() -> impl Strategy<Value = Command> {
     let kind = || prop_oneof![Just(AlarmKind::NoSpace), Just(AlarmKind::Corrupt)];
     prop_oneof![
         6 => any_txn().prop_map(Command::Txn),
+        1 => vec((any_txn(), ".{0,8}"), 0..3).prop_map(|steps| {
+            let step = |(txn, operation): (_, String)| meridian_core::command::Step { txn, operation: operation.into() };
+            Command::Sequence(steps.into_iter().map(step).collect())
+        }),
         1 => any::<[i64; 2]>()
             .prop_map(|[id, ttl_seconds]| Command::LeaseGrant { id, ttl_seconds }),
         1 => any::<i64>().prop_map(|id| Command::LeaseRevoke { id }),

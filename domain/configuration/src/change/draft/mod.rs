@@ -501,7 +501,10 @@ pub(super) fn set_layer(
         return Ok(());
     }
     let previous = stored.as_ref().zip(stored_content.as_deref());
-    let previous = previous.map(|(held, content)| (&held.row, content, held.revision));
+    // Readers first see the values of a planned revision with this write, so their stamps get its revision.
+    let view = draft.stored().view();
+    let known = |revision| if view.is_planned(revision) { 0 } else { revision };
+    let previous = previous.map(|(held, content)| (&held.row, content, known(held.revision)));
     let (stamps, blame) = row::blame(now.clone(), &content, previous);
     let earlier = if layer.document.as_str() == meridian_flags::DOCUMENT {
         earlier_switches::after_write(draft.level(), layer, stored.as_deref(), &content)?

@@ -62,6 +62,9 @@ use crate::time::When;
 
 pub use crate::row::ChangedRow;
 
+/// The key of a record begins with its kind and its time.
+const TIME_KEY_BYTES: usize = 9;
+
 /// The history record of a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
@@ -293,8 +296,17 @@ fn revision_at(view: &dyn View, at_ms: u64) -> Result<Revision, Rejection> {
     let end = RangeEnd::Before([&start[..], &at_ms.to_be_bytes(), &[0xff]].concat().into());
     let until = Range::of(Space::CONFIG, KeyRange { start, end });
     let last = view.range(&Range { order: Order::Descend, limit: 1, ..until })?.kvs;
-    let Some(last) = last.first() else { return Ok(1) };
-    Ok(DecodedRow::new(last.mod_revision, Row::decode(&last.value)?).written_at())
+    let Some(time) = last.first().and_then(|row| row.key.get(..TIME_KEY_BYTES)) else {
+        return Ok(1);
+    };
+
+    // Changes that were due together have the same time, and their keys are ordered by name.
+    let mut revision = 1;
+    for row in Space::CONFIG.rows(view, KeyRange::prefix(Bytes::copy_from_slice(time)))? {
+        let written_at = DecodedRow::new(row.mod_revision, Row::decode(&row.value)?).written_at();
+        revision = revision.max(written_at);
+    }
+    Ok(revision)
 }
 
 /// Converts the point of a restore to a revision. A point before the first change is rejected, because restoring it would

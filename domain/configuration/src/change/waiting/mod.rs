@@ -17,6 +17,7 @@
 //! | `later_switch`, [`guardrail_stops`] | the conflicts with a later kill switch, and with a variant that a guardrail has stopped |
 //! | `overdue_steps` | scheduled steps of one value that are due together |
 //! | [`planned_revert`] | the end of a temporary change that names its start |
+//! | [`handover`] | due changes that readers get together, such as an end and the next start |
 //! | `scheduled_end`, [`scheduled_file`] | an end that states values; a scheduled file, which can be such an end |
 //! | [`timeline`] | what the scheduled changes of a layer will do to one another's values |
 //! | [`uncovered_values`] | edits that reach an environment only when a sale ends there |
@@ -25,6 +26,7 @@
 
 mod copied_lists;
 pub mod guardrail_stops;
+pub mod handover;
 pub(super) mod later_edits;
 pub(super) mod later_switch;
 pub mod layer_files;

@@ -100,22 +100,25 @@ pub(super) fn restored_before_ms(
     Ok(if exists_for(reader, change)? { due_ms } else { 0 })
 }
 
+/// Whether a change only edits values of documents. Flags do not count: they have kill switches,
+/// guardrails and rules that others edit meanwhile.
+pub(super) fn edits_only_documents(set: &ChangeSet) -> bool {
+    use Edit::{RemoveContent, SetContent, SetPath, UnsetPath};
+    set.edits.iter().all(|edit| {
+        matches!(edit, SetPath { .. } | UnsetPath { .. } | SetContent { .. } | RemoveContent { .. })
+            && edit.flag_layer().is_none()
+    })
+}
+
 /// Fails if a revert cannot be planned for a start.
 pub(crate) fn check(
     reader: &RowReader<'_>,
     start: &ChangeSet,
     revert: &ChangeSet,
 ) -> Result<(), Rejection> {
-    // Flags have kill switches, guardrails and rules that others edit meanwhile.
-    let is_of_documents = |edit: &Edit| {
-        use Edit::{RemoveContent, SetContent, SetPath, UnsetPath};
-        matches!(edit, SetPath { .. } | UnsetPath { .. } | SetContent { .. } | RemoveContent { .. })
-            && edit.flag_layer().is_none()
-    };
-
     let state = if reader.level() < level::PLANNED_REVERTS {
         "not applied yet, and its revert can only be scheduled after `meridian upgrade finish`"
-    } else if !start.edits.iter().all(is_of_documents) {
+    } else if !edits_only_documents(start) {
         "not applied yet, and a revert can only be scheduled in advance for values of documents; \
          schedule the earlier values instead"
     } else if start.not_before_ms == 0 {

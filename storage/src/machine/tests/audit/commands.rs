@@ -15,6 +15,7 @@ fn every_command_creates_the_expected_audit_records() {
     // The command, whether it is a command for the cluster, and whether it creates a record.
     let commands = [
         (put("a", "1"), false, true),
+        (Command::Sequence(vec![step("a", put_op("a", "2", 0))]), false, true),
         (Command::Txn(Txn::single(Op::Delete(delete))), false, true),
         (Command::LeaseGrant { id: 5, ttl_seconds: 9 }, false, true),
         (Command::LeaseCheckpoint { remaining: vec![(5, 3)] }, false, false),
@@ -115,6 +116,7 @@ fn every_command_creates_the_expected_audit_records() {
         // This match does not compile if a new command is missing here.
         match command {
             Command::Txn(_)
+            | Command::Sequence(_)
             | Command::LeaseGrant { .. }
             | Command::LeaseRevoke { .. }
             | Command::LeaseCheckpoint { .. }
@@ -139,7 +141,38 @@ fn every_command_creates_the_expected_audit_records() {
             ) => {}
         }
     }
-    assert_eq!(kinds.len(), 21, "every command is tested");
+    assert_eq!(kinds.len(), 22, "every command is tested");
+}
+
+fn step(operation: &str, op: Op) -> meridian_core::command::Step {
+    meridian_core::command::Step { txn: Txn::single(op), operation: operation.into() }
+}
+
+#[test]
+fn each_step_of_a_sequence_has_its_revision_and_record_until_one_is_rejected() {
+    let mut rig = audited();
+    let (revision, known) = (rig.tenant().view().revision(), decoded(&trail(&rig)).len());
+    let steps = vec![
+        step("first", put_op("a", "1", 0)),
+        step("second", put_op("a", "2", 0)),
+        step("without its lease", put_op("b", "3", 77)),
+        step("not reached", put_op("c", "4", 0)),
+    ];
+    let receipt = rig.apply(&record(&proposal_of(Command::Sequence(steps))));
+    assert!(matches!(receipt.verdict, Verdict::Applied(_)), "{receipt:?}");
+    assert_eq!(receipt.revision, revision + 2);
+    rig.machine.publish();
+
+    let values = |at| Vec::from_iter(rig.all(at).unwrap().kvs.into_iter().map(|kv| kv.value));
+    assert_eq!([values(revision + 1), values(0)], [["1"], ["2"]]);
+    let records = decoded(&trail(&rig));
+    let records = records[known..].iter().map(|it| (&*it.object, it.revision, it.rows.len()));
+    let expected = [
+        ("first", revision + 1, 1),
+        ("second", revision + 2, 1),
+        ("without its lease", revision + 2, 0),
+    ];
+    assert_eq!(Vec::from_iter(records), expected);
 }
 
 #[test]
