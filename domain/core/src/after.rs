@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 use bytes::Bytes;
 
 use crate::key::{KeyRange, Space};
-use crate::kv::{KeyValue, Order, Range, RangeReply, RevisionBounds};
+use crate::kv::{KeyValue, Order, Range, RangeReply};
 use crate::rejection::Rejection;
 use crate::revision::Revision;
 use crate::txn::Op;
@@ -46,6 +46,11 @@ impl<'v> After<'v> {
             }
         }
         after
+    }
+
+    /// Frees the indexes that were built for this view.
+    pub fn drop_indexes(&mut self) {
+        self.derived.take();
     }
 
     /// The keys of a space that the transaction writes.
@@ -109,32 +114,33 @@ impl Overlay for After<'_> {
         }
 
         // Rows that the transaction hides must not count for the limit.
-        let bounds = RevisionBounds::default();
-        let all = Range { limit: 0, count_only: false, page_bytes: 0, bounds, ..present };
-        let mut rows: BTreeMap<Bytes, KeyValue> = BTreeMap::new();
-        for row in self.view.range(&all)?.kvs {
-            if !self.is_deleted(space, &row.key) {
-                rows.insert(row.key.clone(), row);
-            }
-        }
+        let all = Range { keys_only: range.keys_only, ..Range::of(space, present.range) };
+        let mut kvs = self.view.range(&all)?.kvs;
+        kvs.retain(|row| !self.is_deleted(space, &row.key));
+
+        // Both lists are sorted. A range can have the whole history of a tenant, so its rows stay in place.
+        let (stored, revision) = (kvs.len(), self.revision());
         for (key, value) in self.written_in(space, &range.range) {
-            let before = rows.get(key);
-            let (create_revision, version) =
-                before.map_or((self.revision(), 0), |row| (row.create_revision, row.version));
-            let mod_revision = self.revision();
-            let row = KeyValue {
+            let found =
+                kvs.get(..stored).unwrap_or_default().binary_search_by(|it| it.key.cmp(key));
+            if let Some(row) = found.ok().and_then(|at| kvs.get_mut(at)) {
+                (row.value, row.mod_revision, row.lease) = (value.clone(), revision, 0);
+                row.version += 1;
+                continue;
+            }
+            kvs.push(KeyValue {
                 key: key.clone(),
                 value: value.clone(),
-                create_revision,
-                mod_revision,
-                version: version + 1,
+                create_revision: revision,
+                mod_revision: revision,
+                version: 1,
                 lease: 0,
-            };
-            rows.insert(key.clone(), row);
+            });
         }
+        kvs.sort_by(|one, other| one.key.cmp(&other.key));
 
-        let count = rows.len() as i64;
-        let mut kvs: Vec<_> = rows.into_values().filter(|row| range.bounds.admit(row)).collect();
+        let count = kvs.len() as i64;
+        kvs.retain(|row| range.bounds.admit(row));
         if range.order == Order::Descend {
             kvs.reverse();
         }

@@ -228,8 +228,9 @@ fn blocked_revert(piece: &Piece) -> Hint {
     let objects = listed(&piece.touched.values.iter().map(object).collect());
     let text = format!(
         "after this write, {} has a conflict and restores nothing of {objects}; to change a value \
-         for good, schedule it for the time of that revert instead. To let the revert replace this \
-         write, rebase it",
+         for good, schedule it for the time of that revert instead. Later sales of these values do \
+         not start until that revert is withdrawn or rebased. To let the revert replace this write, \
+         rebase it",
         piece.title()
     );
     Hint {

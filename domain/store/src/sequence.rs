@@ -25,8 +25,8 @@ use meridian_core::{level, limits};
 use crate::intent::Intent;
 use crate::plan::{self, Checks};
 
-/// Plans writes in order. It fails if the first one is rejected. Later ones that are rejected are left out, as are those above
-/// the [limit](limits::SEQUENCE_STEPS_MAX): the caller finds them still pending.
+/// Plans writes, and fails if the first one is rejected. Each further step is the first remaining write that is accepted by then.
+/// The others are left out, as are those above the [limit](limits::SEQUENCE_STEPS_MAX): the caller finds them still pending.
 pub(crate) fn plan(
     checks: &Checks,
     call: Call<'_>,
@@ -57,14 +57,18 @@ fn plan_after(
     earlier: &Txn,
     writes: &[Arc<dyn FeatureWrite>],
 ) -> Following {
-    let after = After::new(call.view, &earlier.success);
-    let planned = Call { view: &after, ..call };
-    let mut rest = writes.iter();
-    let Some(mut next) = rest.find_map(|write| plan_step(checks, planned, write).ok()) else {
-        return Following::default();
-    };
+    let mut after = After::new(call.view, &earlier.success);
+    let next = writes.iter().enumerate().find_map(|(index, write)| {
+        Some((index, plan_step(checks, Call { view: &after, ..call }, write).ok()?))
+    });
+    let Some((index, mut next)) = next else { return Following::default() };
+    let mut rest = writes.to_vec();
+    rest.remove(index);
 
-    let Following { compares, steps } = plan_after(checks, planned, &next.txn, rest.as_slice());
+    // Each step builds its own indexes, and all views live until the last step is planned.
+    after.drop_indexes();
+    let planned = Call { view: &after, ..call };
+    let Following { compares, steps } = plan_after(checks, planned, &next.txn, &rest);
     let own = std::mem::take(&mut next.txn.compares);
     next.txn.failure.clear();
     Following {

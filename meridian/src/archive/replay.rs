@@ -338,7 +338,9 @@ impl Run<'_> {
                 self.next.get_or_insert(next);
                 break;
             }
+            let before = self.revision_of_target();
             offline::apply(entry, &mut self.machine).map_err(fault)?;
+            self.check_not_skipped(before)?;
             self.last = Point { log_id: entry.log_id, time_ms: segment.time_ms };
             let digests = segment.digests.iter();
             for stated in digests.filter(|stated| stated.applied == entry.log_id) {
@@ -362,6 +364,28 @@ impl Run<'_> {
                 current.is_some_and(|current| current >= *revision)
             }
         }
+    }
+
+    /// The current revision of the target's tenant, if the target is a revision.
+    fn revision_of_target(&mut self) -> Option<Revision> {
+        let Target::Revision(TenantRevision { tenant, .. }) = self.target else { return None };
+        self.revision(tenant)
+    }
+
+    /// Fails if the last entry has passed the target. Scheduled changes that were due together share an entry, as do the
+    /// revisions of a large swap.
+    fn check_not_skipped(&mut self, before: Option<Revision>) -> Result<(), Failure> {
+        let Target::Revision(TenantRevision { tenant, revision }) = self.target else {
+            return Ok(());
+        };
+        let Some((before, after)) = before.zip(self.revision(tenant)) else { return Ok(()) };
+        if after <= *revision {
+            return Ok(());
+        }
+        let text = format!(
+            "revision {revision} of tenant {tenant} cannot be restored: one entry of the log went from revision {before} to {after}"
+        );
+        Err(Failure::general(text).hint(format!("restore revision {before} or {after}")))
     }
 
     /// The current revision of a tenant. Entries are published once per segment, so readers do not see it yet.

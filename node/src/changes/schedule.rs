@@ -19,7 +19,7 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use meridian_domain::change::plan::read_waiting;
-use meridian_domain::change::waiting::handover;
+use meridian_domain::change::waiting::{handover, planned_revert};
 use meridian_domain::change::{ChangeOperation, ConfigIntent, WaitingChange, history};
 use meridian_domain::config::name::ChangeId;
 use meridian_domain::config::query::AllWaiting;
@@ -83,7 +83,7 @@ fn last_step_ms(waiting: &WaitingChange) -> u64 {
 /// The leader applies due changes.
 struct Schedule {
     pipeline: Arc<Pipeline>,
-    /// Contains only changes that are still waiting.
+    /// Contains only changes that were waiting in the last round.
     refused: HashMap<(TenantName, ChangeId), Refusal>,
     /// The tenants without waiting changes.
     idle: IdleTenants,
@@ -114,9 +114,11 @@ impl LeaderWork for Schedule {
         };
         let mut waiting = HashMap::new();
         for tenant in self.pipeline.store.tenants() {
-            let mut due = self.idle.due(&self.pipeline, &tenant, &AllWaiting).await;
-            due.retain(|waiting| (1..=now_ms).contains(&waiting.set.not_before_ms));
+            let all = self.idle.due(&self.pipeline, &tenant, &AllWaiting).await;
+            let is_due = |it: &&WaitingChange| (1..=now_ms).contains(&it.set.not_before_ms);
+            let mut due: Vec<_> = all.iter().filter(is_due).collect();
             if !due.is_empty() && !self.pipeline.is_halted(&tenant) {
+                planned_revert::sort_in_turn(&mut due, &all);
                 waiting.extend(self.apply_due(&tenant.record().name, due, now_ms).await);
             }
         }
@@ -131,24 +133,22 @@ impl Schedule {
     async fn apply_due(
         &self,
         name: &TenantName,
-        due: Vec<WaitingChange>,
+        due: Vec<&WaitingChange>,
         now_ms: u64,
     ) -> Vec<((TenantName, ChangeId), Refusal)> {
         let mut waiting = vec![];
         let mut tries = 0;
-        let due = in_order(&self.pipeline, name, due).await;
+        let due = with_missed(&self.pipeline, name, due).await;
         let mut settled = HashSet::new();
-        for (index, (change, is_missed)) in due.iter().enumerate() {
-            if settled.contains(&change.set.id) {
-                continue;
-            }
+        for (change, is_missed) in &due {
             let (key, last_step_ms) = ((name.clone(), change.set.id.clone()), last_step_ms(change));
             let known = self.refused.get(&key).copied();
             // Rejected changes pause, so that they do not delay those behind them.
             let is_paused = known.is_some_and(|known| {
                 known.retry_at > Instant::now() && known.last_step_ms == last_step_ms
             });
-            if is_paused || tries >= limits::DUE_CHANGES_TRIED_MAX {
+            let is_settled = settled.contains(&change.set.id);
+            if is_paused || is_settled || tries >= limits::DUE_CHANGES_TRIED_MAX {
                 waiting.extend(known.map(|known| (key, known)));
                 continue;
             }
@@ -157,11 +157,13 @@ impl Schedule {
             let code = if *is_missed {
                 Some(MISSED)
             } else {
-                let rest = due.iter().skip(index).filter(|(_, is_missed)| !is_missed);
-                let rest = rest.map(|(it, _)| it).filter(|it| !settled.contains(&it.set.id));
-                let together = handover::of_first(&rest.collect::<Vec<_>>());
+                let open =
+                    due.iter().filter(|(it, missed)| !missed && !settled.contains(&it.set.id));
+                let open: Vec<_> = open.map(|(it, _)| *it).collect();
+                let together = handover::beginning_with(change, &open);
                 settled.extend(try_together(&self.pipeline, name, &together, now_ms).await);
                 if settled.contains(&change.set.id) {
+                    waiting.extend(known.map(|known| (key, known)));
                     continue;
                 }
                 try_apply(&self.pipeline, &key, now_ms).await
@@ -184,21 +186,18 @@ impl Schedule {
     }
 }
 
-/// The due changes of a tenant, by scheduled time. The flag is set for those that a halt has delayed: a person applies them.
-async fn in_order(
+/// Marks the due changes that a halt has delayed: a person applies them.
+async fn with_missed<'c>(
     pipeline: &Pipeline,
     tenant: &TenantName,
-    mut due: Vec<WaitingChange>,
-) -> Vec<(WaitingChange, bool)> {
+    due: Vec<&'c WaitingChange>,
+) -> Vec<(&'c WaitingChange, bool)> {
     let ctx = pipeline.system_context(tenant.clone());
     let read = pipeline.read(&ctx, &ReadHalts, Consistency::Serializable);
     let Ok(halts) = read.await else {
         return vec![];
     };
-    let halts = halts.content;
-    due.sort_by_key(WaitingChange::turn);
-    let due = due.into_iter().map(|waiting| (halts.has_missed(&waiting), waiting));
-    due.map(|(is_missed, change)| (change, is_missed)).collect()
+    due.into_iter().map(|waiting| (waiting, halts.content.has_missed(waiting))).collect()
 }
 
 fn application_of(change: &ChangeId) -> Arc<dyn FeatureWrite> {

@@ -486,7 +486,7 @@ fn commit(
         waiting.is_some() && reader.view().cluster().level() >= level::SCHEDULES_IN_HISTORY;
     let record = Record {
         applied_by: if by.applied_by == by.author { "".into() } else { by.applied_by.into() },
-        reason: set.reason.clone(),
+        reason: planned_revert::recorded_reason(reader, set),
         ticket: set.ticket.clone(),
         owner: set.owner.clone(),
         not_before_ms: set.scheduled_ms().filter(|_| has_schedule).unwrap_or(0),

@@ -151,6 +151,33 @@ async fn a_point_before_the_retention_is_not_reported_as_damage() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_revision_between_changes_that_were_due_together_is_rejected() {
+    let mut cluster = Processes::start(1);
+    cluster.meridian(0, &["app", "create", "shop"]);
+    let due = meridian_domain::time::rfc3339(meridian_runtime::clock::unix_ms() + 10_000);
+    for path in ["/a", "/b"] {
+        cluster.meridian(0, &["config", "set", "shop/prices", path, "1", "--not-before", &due]);
+    }
+    let before = cluster.put(0, "k", "1").await;
+    let applied = async {
+        while cluster.try_meridian(0, &["config", "get", "shop/prices"]).is_err() {
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_mins(1), applied).await.unwrap();
+    cluster.put(0, "k", "2").await;
+    cluster.kill(0);
+
+    let log = FolderArchive::create(&cluster, 0, &[2], None).await;
+    let data = cluster.dir.path().join("new").display().to_string();
+    let [between, after] = [1, 2].map(|step| format!("default@{}", before + step));
+    let restore = |point| ["snapshot", "restore", "--data-dir", &data, "--revision", point];
+    let error = fail(&restore(&between), &log);
+    assert!(error.contains(&format!("restore revision {before} or {}", before + 2)), "{error}");
+    succeed(&restore(&after), &log);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn unsuitable_points_keys_and_archives_are_rejected_and_nothing_remains() {
     let mut cluster = Processes::start(1);
     cluster.fill(0, "key", 20).await;

@@ -143,6 +143,12 @@ fn hint(outcome: Outcome, [earlier, later]: [&ChangeId; 2], own: &ChangeId, valu
             ),
             None,
         ),
+        Outcome::HeldUp => (
+            format!(
+                "{second} will not change {values} while {first} has a conflict, and is withdrawn if that lasts until its end"
+            ),
+            Some(format!("meridian change plan {earlier}")),
+        ),
         Outcome::Conflict => (
             format!("after {first}, {second} will have a conflict and not change {values}"),
             Some(format!("meridian change rebase {later}")),

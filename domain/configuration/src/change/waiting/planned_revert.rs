@@ -11,6 +11,7 @@
 //! | is due while an earlier step of its values is overdue | waits, because the start does |
 //! | is proposed again | stays, so the start must stay earlier and within its layers |
 
+use std::collections::BTreeSet;
 use std::slice;
 
 use bytes::Bytes;
@@ -51,6 +52,14 @@ pub fn start_of(change: &WaitingChange) -> Option<&ChangeId> {
     reverted(&change.set).filter(|start| change.follows.contains(start))
 }
 
+/// Sorts changes in the order in which the leader applies them. `all` has their planned reverts.
+///
+/// A start comes after the other changes of its time, because its revert restores what it finds.
+pub fn sort_in_turn(changes: &mut [&WaitingChange], all: &[WaitingChange]) {
+    let starts: BTreeSet<&ChangeId> = all.iter().filter_map(start_of).collect();
+    changes.sort_by_key(|&it| (it.turn(), starts.contains(&it.set.id), &it.set.id));
+}
+
 fn reverted(set: &ChangeSet) -> Option<&ChangeId> {
     match &set.edits[..] {
         [Edit::Revert { change, .. }] if *change != set.id => Some(change),
@@ -61,6 +70,13 @@ fn reverted(set: &ChangeSet) -> Option<&ChangeId> {
 /// The waiting change that a scheduled change reverts, if that is all that it does.
 pub(crate) fn waiting_start(reader: &RowReader<'_>, set: &ChangeSet) -> Option<WaitingChange> {
     read_waiting(reader, reverted(set).filter(|_| set.scheduled_ms().is_some())?).ok()
+}
+
+/// The reason in the history. A start that never took effect has no record, so that of its revert names it.
+pub(crate) fn recorded_reason(reader: &RowReader<'_>, set: &ChangeSet) -> Box<str> {
+    let Some(start) = waiting_start(reader, set) else { return set.reason.clone() };
+    let dropped = format!("{} never took effect, and was withdrawn at its end", start.set.id);
+    if set.reason.is_empty() { dropped } else { format!("{}; {dropped}", set.reason) }.into()
 }
 
 /// The start of a change that is proposed as a planned revert: one that waits, or a running one
@@ -163,7 +179,7 @@ pub(crate) fn check_superseded(
 }
 
 /// The scheduled changes that are due no later than a start, and edit one of its values for good.
-fn earlier_steps(
+pub(super) fn earlier_steps(
     reader: &RowReader<'_>,
     change: &WaitingChange,
 ) -> Result<Vec<WaitingChange>, Rejection> {

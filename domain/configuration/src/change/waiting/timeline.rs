@@ -62,6 +62,8 @@ pub struct Overlap {
 pub enum Outcome {
     /// The later change will not be applied.
     Conflict,
+    /// The later change is a start that waits, because the earlier one has a conflict.
+    HeldUp,
     Replaced,
     /// The later change is a file that does not [undo](scheduled_file) the earlier one.
     Kept,
@@ -104,6 +106,7 @@ pub(crate) fn overlaps(
             break;
         }
         let mut timeline = Timeline::new(&reader, layer)?;
+        timeline.starts = all.iter().filter_map(planned_revert::start_of).collect();
         overlaps.is_partial |= steps.len() > STEPS_MAX;
         for step in steps.into_iter().take(STEPS_MAX) {
             // Somebody must act before a declined or overruled change can take effect.
@@ -114,7 +117,7 @@ pub(crate) fn overlaps(
                 overlaps.is_partial = true;
                 break;
             }
-            timeline.play(&reader, step)?;
+            timeline.advance(&reader, step)?;
         }
 
         // What a value ends up as also depends on the steps after the next one.
@@ -135,9 +138,7 @@ fn steps_of<'w>(layer: &Layer, all: &'w [WaitingChange]) -> Vec<&'w WaitingChang
         all.iter().filter(|it| it.bases.iter().any(|(row, _)| *row == key)).collect();
     let followed: BTreeSet<&ChangeId> = steps.iter().flat_map(|it| &it.follows).collect();
     steps.retain(|it| it.set.scheduled_ms().is_some() || followed.contains(&it.set.id));
-    // A start waits for the other steps of its time.
-    let starts: BTreeSet<&ChangeId> = all.iter().filter_map(planned_revert::start_of).collect();
-    steps.sort_by_key(|&it| (it.turn(), starts.contains(&it.set.id), &it.set.id));
+    planned_revert::sort_in_turn(&mut steps, all);
     steps
 }
 
@@ -151,6 +152,10 @@ struct Timeline<'t> {
     idle: Option<&'t WaitingChange>,
     /// The last step that has changed each path.
     writers: BTreeMap<Pointer, &'t ChangeId>,
+    /// The changes that have a planned revert.
+    starts: BTreeSet<&'t ChangeId>,
+    /// The steps that were not applied at their time, oldest first.
+    overdue: Vec<&'t WaitingChange>,
     decoded_bytes: usize,
     found: Vec<Overlap>,
 }
@@ -158,8 +163,8 @@ struct Timeline<'t> {
 impl<'t> Timeline<'t> {
     fn new(reader: &RowReader<'_>, layer: &'t Layer) -> Result<Self, Rejection> {
         let state = reader.get(&Key::Content(layer.clone()))?.map(|held| held.row.state.clone());
-        let (edits, idle, writers, found) = Default::default();
-        Ok(Self { layer, state, edits, idle, writers, decoded_bytes: 0, found })
+        let (edits, idle, writers, starts, overdue, found) = Default::default();
+        Ok(Self { layer, state, edits, idle, writers, starts, overdue, decoded_bytes: 0, found })
     }
 
     /// Counts the work of the next step. Returns false if it is too much.
@@ -174,8 +179,48 @@ impl<'t> Timeline<'t> {
         Ok(self.decoded_bytes <= DECODED_BYTES_MAX)
     }
 
-    /// Plays the next step.
-    fn play(&mut self, reader: &RowReader<'_>, step: &'t WaitingChange) -> Result<(), Rejection> {
+    /// Plays the next step. Like the leader, it then tries the overdue ones again.
+    fn advance(
+        &mut self,
+        reader: &RowReader<'_>,
+        step: &'t WaitingChange,
+    ) -> Result<(), Rejection> {
+        // A revert withdraws its overdue start.
+        self.overdue.retain(|it| Some(&it.set.id) != planned_revert::start_of(step));
+        if !self.play(reader, step)? {
+            self.overdue.push(step);
+            return Ok(());
+        }
+
+        for earlier in std::mem::take(&mut self.overdue) {
+            let is_applicable = self.awaited_by(reader, earlier)?.is_none()
+                && self.reserve(reader, earlier)?
+                && self
+                    .state_after(reader, earlier, SamePath::Conflicts, step.set.not_before_ms)
+                    .is_ok();
+            if !is_applicable || !self.play(reader, earlier)? {
+                self.overdue.push(earlier);
+            }
+        }
+        Ok(())
+    }
+
+    /// The overdue step for which a start has to wait.
+    fn awaited_by(
+        &self,
+        reader: &RowReader<'_>,
+        step: &WaitingChange,
+    ) -> Result<Option<&'t ChangeId>, Rejection> {
+        if self.overdue.is_empty() || !self.starts.contains(&step.set.id) {
+            return Ok(None);
+        }
+        let earlier = planned_revert::earlier_steps(reader, step)?;
+        let mut overdue = self.overdue.iter().map(|it| &it.set.id);
+        Ok(overdue.find(|id| earlier.iter().any(|it| it.set.id == **id)))
+    }
+
+    /// Plays one step. Returns whether it is applied.
+    fn play(&mut self, reader: &RowReader<'_>, step: &'t WaitingChange) -> Result<bool, Rejection> {
         let due_ms = step.set.not_before_ms.max(step.at_ms);
         let at_its_time = |same_path| self.state_after(reader, step, same_path, due_ms);
         let (state, outcome) = match at_its_time(SamePath::Conflicts) {
@@ -186,7 +231,7 @@ impl<'t> Timeline<'t> {
                 let fits = alone.state_after(reader, step, SamePath::Conflicts, step.at_ms);
                 match fits.and_then(|_| at_its_time(SamePath::IsReplaced)) {
                     Ok(state) => (state, Outcome::Conflict),
-                    Err(_) => return Ok(()),
+                    Err(_) => return Ok(false),
                 }
             }
         };
@@ -194,6 +239,18 @@ impl<'t> Timeline<'t> {
         let (before, after) = (before.transpose()?, after.transpose()?);
         let changed: Vec<Difference> =
             diff(before.as_ref(), after.as_ref()).into_iter().flat_map(by_element).collect();
+
+        if let Some(earlier) = self.awaited_by(reader, step)? {
+            self.found.extend(changed.into_iter().map(|it| Overlap {
+                earlier: earlier.clone(),
+                later: step.set.id.clone(),
+                layer: self.layer.clone(),
+                path: it.pointer,
+                values: [it.before, it.after],
+                outcome: Outcome::HeldUp,
+            }));
+            return Ok(false);
+        }
 
         self.compare(step, &changed, after.as_ref(), outcome);
         // Only the next step can be the start that an end has missed.
@@ -207,7 +264,7 @@ impl<'t> Timeline<'t> {
             let before = std::mem::replace(&mut self.state, state.clone());
             self.edits.push((step, ChangedRow { key, before, after: state }));
         }
-        Ok(())
+        Ok(outcome != Outcome::Conflict)
     }
 
     /// Records the overlaps of a step with the earlier ones. `after` is the layer with its changes.

@@ -72,7 +72,11 @@ fn changes_rules(entry: &Entry) -> bool {
     let envelope = Envelope::from_bytes(entry.payload.clone());
     let envelope = envelope.filter(|_| entry.kind == Kind::Normal);
     let proposal = envelope.and_then(|envelope| proposal::decode(&envelope.record()).ok());
-    proposal.is_some_and(|it| matches!(&it.command, Command::Txn(txn) if writes_rules(txn)))
+    proposal.is_some_and(|it| match &it.command {
+        Command::Txn(txn) => writes_rules(txn),
+        Command::Sequence(steps) => steps.iter().any(|step| writes_rules(&step.txn)),
+        _ => false,
+    })
 }
 
 fn writes_rules(txn: &Txn) -> bool {
