@@ -40,7 +40,7 @@ use crate::config::live::cache::{CacheEntry, CacheFile};
 use crate::config::live::cache_state::{self, CachedState, StateWriter};
 use crate::config::live::feed::{FEEDS_MAX, REOPEN_TIME, is_rejected_credential, is_unreachable};
 use crate::config::secret::{MANIFESTS, SECRETS, explain_old_version};
-use crate::config::watch::agent_trouble;
+use crate::config::watch::{after_heartbeats, agent_trouble};
 use crate::connect::{Answered, Call, Client, Heartbeat, HeartbeatGuard, MOVED};
 use crate::error::{Error, Kind, Result};
 use crate::relay::AGENT_CREDENTIAL;
@@ -421,6 +421,7 @@ impl Shared {
         let send = |channel, mut request: tonic::Request<api::WatchDocumentsRequest>| {
             let metadata = request.metadata_mut();
             self.differences.request(metadata);
+            self.client.request_heartbeats(metadata);
             metadata.insert("hasleader", MetadataValue::from_static("true"));
             if withholds_flags {
                 metadata.insert("meridian-masks", MetadataValue::from_static("flags"));
@@ -923,7 +924,7 @@ async fn next_event(
     let ended = |text: &str| Error::of(Kind::Unavailable, OPERATION, text);
     let replaced = client.pool().epoch.changed_since(stream.generation);
     let message = tokio::select! {
-        message = stream.message.message() => message,
+        message = after_heartbeats(&mut stream.message) => message,
         () = client.pool().outranked(&stream.member, opened_at) => return Err(ended(MOVED)),
         () = replaced => return Err(ended("the cluster was restored or recovered")),
     };

@@ -32,7 +32,7 @@ impl SingleStream {
         if std::mem::take(&mut self.is_prepared_due) {
             return Ok(self.prepared.take().map(|state| *state));
         }
-        while let Some(event) = self.events.message().await? {
+        while let Some(event) = super::watch::after_heartbeats(&mut self.events).await? {
             if let Some(mut state) = event.state {
                 differences.decode(&mut state, base)?;
                 if event.denied {

@@ -342,7 +342,9 @@ impl ConfigWatch {
 
     /// Sends the request. `&mut`, because a stream cannot be shared between threads.
     async fn request_stream(&mut self, is_compiled: bool) -> Result<Answered<Responses>> {
-        let added = self.metadata(is_compiled).into_headers();
+        let mut added = self.metadata(is_compiled);
+        self.client.request_heartbeats(&mut added);
+        let added = added.into_headers();
         let send = |channel, mut request: tonic::Request<api::WatchConfigRequest>| {
             let headers: &mut http::HeaderMap = request.metadata_mut().as_mut();
             headers.extend(added.clone());
@@ -378,6 +380,18 @@ async fn send_request(
     Ok(opened.map(|events| Responses::Single(SingleStream::new(events))))
 }
 
+/// The next message of a stream that is not empty. Cancel-safe.
+pub(super) async fn after_heartbeats<M: Default + PartialEq>(
+    stream: &mut tonic::Streaming<M>,
+) -> Result<Option<M>, Status> {
+    loop {
+        match stream.message().await? {
+            Some(message) if message == M::default() => {}
+            message => return Ok(message),
+        }
+    }
+}
+
 /// Why the values of an agent may be old.
 pub(super) fn agent_trouble(code: &str, message: &str) -> Error {
     let text = if message.is_empty() { "the agent reaches no member" } else { message };
@@ -407,7 +421,7 @@ async fn next_message(
     let message = async move {
         match responses {
             Responses::Document(stream) => {
-                let Some(mut state) = stream.message().await? else { return Ok(None) };
+                let Some(mut state) = after_heartbeats(stream).await? else { return Ok(None) };
                 differences.decode(&mut state, base).map(|()| Some(state))
             }
             Responses::Single(stream) => stream.message(differences, base).await,

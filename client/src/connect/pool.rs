@@ -26,6 +26,8 @@ use crate::tls;
 /// a stream moves to another member, and must stay below five seconds. Pings are most of what idle programs cost the members.
 const STREAM_PING_INTERVAL: Duration = Duration::from_secs(3);
 const STREAM_PING_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// A heartbeat can be this late, and still prevent a ping.
+const HEARTBEAT_LEAD: Duration = Duration::from_millis(250);
 
 /// The server software at the endpoints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -323,15 +325,28 @@ fn create_channels(url: &str, options: &Options, tls: Option<&Tls>) -> Result<Ch
         };
         (0..options.connections.max(1)).map(link).collect::<Vec<_>>()
     };
-    let (mut interval, mut timeout) = (options.keepalive_interval, options.keepalive_timeout);
-    let calls = links(interval, timeout);
+    let calls = links(options.keepalive_interval, options.keepalive_timeout);
+    let (interval, timeout) = stream_pings(options);
+    Ok(Channels { calls, streams: links(interval, timeout), is_http1 })
+}
+
+/// The ping interval of connections with streams, and the time limit for the answer.
+fn stream_pings(options: &Options) -> (Duration, Duration) {
+    let (interval, timeout) = (options.keepalive_interval, options.keepalive_timeout);
     // A program that asks for fewer pings than usual may be behind a proxy that limits them.
-    if interval <= Options::default().keepalive_interval {
-        (interval, timeout) =
-            (interval.min(STREAM_PING_INTERVAL), timeout.min(STREAM_PING_TIMEOUT));
+    if interval > Options::default().keepalive_interval {
+        return (interval, timeout);
     }
-    let streams = links(interval, timeout);
-    Ok(Channels { calls, streams, is_http1 })
+    (interval.min(STREAM_PING_INTERVAL), timeout.min(STREAM_PING_TIMEOUT))
+}
+
+impl super::Client {
+    /// Asks for empty messages in a stream, each shortly before a ping would be due. They cost a member less than pings.
+    pub(crate) fn request_heartbeats(&self, metadata: &mut tonic::metadata::MetadataMap) {
+        let interval = stream_pings(&self.inner.options).0.saturating_sub(HEARTBEAT_LEAD);
+        let interval_ms = u64::try_from(interval.as_millis()).unwrap_or(u64::MAX);
+        metadata.insert("meridian-heartbeat-ms", interval_ms.into());
+    }
 }
 
 #[cfg(test)]

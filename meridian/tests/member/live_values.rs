@@ -101,6 +101,52 @@ async fn reconnect(live: &Live<Value>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_idle_value_gets_heartbeats_and_does_not_take_them_for_changes() {
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+    let member = member_with_documents().await;
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (address, authority) = (listener.local_addr().unwrap().to_string(), member.authority());
+    let (count, mut heartbeats) = watch::channel(0);
+    let forward = move |mut program: TcpStream, mut server: TcpStream| {
+        let count = count.clone();
+        async move {
+            let ((mut requests, mut to_program), (mut responses, mut to_server)) =
+                (program.split(), server.split());
+            let counting = async {
+                let mut bytes = vec![];
+                while responses.read_buf(&mut bytes).await? > 0 {
+                    // A frame of data with an empty message.
+                    let is_heartbeat =
+                        |frame: &&[u8]| matches!(frame, [0, 0, 5, 0, 0, 0, 0, 0, _, 0, 0, 0, 0, 0]);
+                    count.send_modify(|n| *n += bytes.windows(14).filter(is_heartbeat).count());
+                    to_program.write_all(&std::mem::take(&mut bytes)).await?;
+                }
+                Ok(())
+            };
+            tokio::try_join!(tokio::io::copy(&mut requests, &mut to_server), counting).map(drop)
+        }
+    };
+    tokio::spawn(async move {
+        while let Ok((program, _)) = listener.accept().await {
+            tokio::spawn(forward(program, TcpStream::connect(&authority).await.unwrap()));
+        }
+    });
+
+    // One document has a stream of its own, and several share one.
+    for (names, max) in [(&["limits"][..], 2), (&["limits", "prices"], 3)] {
+        let values = open(&address, names, &Arc::default()).await;
+        let (live, before) = (&values[0], *heartbeats.borrow());
+        let revision = live.status().revision;
+        within_timeout(heartbeats.wait_for(|count| *count >= before + 2)).await.unwrap();
+        assert_eq!((live.status().state, live.status().revision), (State::Connected, revision));
+
+        put(&member.authority(), "limits", max).await;
+        assert_eq!(within_timeout(live.changed()).await["max"], max);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_document_that_members_reject_does_not_stop_others() {
     let member = member_with_documents().await;
     let authority = member.authority();

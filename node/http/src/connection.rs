@@ -30,7 +30,8 @@ use crate::byte_stream::ByteStream;
 use crate::caller::WatchedRequest;
 use crate::grpc;
 use crate::header::{HeaderWatch, ObservedBody, ObservedStream};
-use crate::heartbeat::{self, HeartbeatTimer, SharedStream};
+use crate::heartbeat::interval::requested_heartbeat;
+use crate::heartbeat::{self, GrpcHeartbeats, HeartbeatTimer, SharedStream};
 use crate::joined::JoinedWrites;
 use crate::requests::{RequestExecutor, Requests};
 
@@ -85,13 +86,17 @@ impl Respond {
 
     /// Tells `headers` when requests begin and end, and adds heartbeats to responses.
     fn on_connection(self, stream: SharedStream, headers: HeaderWatch) -> Self {
-        let heartbeats = self.heartbeats.clone();
+        let (heartbeats, of_grpc) = (self.heartbeats.clone(), GrpcHeartbeats::default());
         let respond = Box::new(move |request: Request<Incoming>| {
             if request.version() > Version::HTTP_11 {
                 headers.end();
-                // Saves an allocation for each call. gRPC has pings instead of heartbeats.
                 if grpc::is_grpc(request.headers()) {
-                    return (self.respond)(request);
+                    // Most calls have no heartbeats, and save an allocation.
+                    let Some(interval) = requested_heartbeat(request.headers()) else {
+                        return (self.respond)(request);
+                    };
+                    let add_heartbeats = of_grpc.for_response(&self.heartbeats, interval);
+                    return (self.respond)(request).map_ok(add_heartbeats).boxed();
                 }
             }
             let chunked = (request.version() == Version::HTTP_11).then(|| stream.clone());

@@ -130,7 +130,10 @@ fn grpc_request(
         ("hasleader", "true"),
         ("user-agent", "meridian/0.1.0 meridian-client/0.1.0 tonic/0.14"),
     ];
-    for (name, value) in headers.into_iter().chain(token.map(|token| ("token", token))) {
+    // Only Meridian's client asks for heartbeats, and its request is the only one with an end.
+    let heartbeats = (data_flags == END_STREAM).then_some(("meridian-heartbeat-ms", "2750"));
+    let token = token.map(|token| ("token", token));
+    for (name, value) in headers.into_iter().chain(heartbeats).chain(token) {
         // A literal without indexing (RFC 7541, section 6.2.2).
         block.push(0);
         for text in [name, value] {

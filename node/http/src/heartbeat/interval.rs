@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use http::{HeaderMap, HeaderValue};
 
+use crate::lookup::find_header;
+
 /// Proxies commonly close connections that are idle for a minute, some after 30 seconds.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
 
@@ -15,7 +17,7 @@ const HEARTBEAT_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 /// The interval of heartbeats that a request asks for, within the limits.
 pub fn requested_heartbeat(headers: &HeaderMap) -> Option<Duration> {
-    let ms = headers.get(HEARTBEAT_HEADER)?.to_str().ok()?.parse().ok()?;
+    let ms = find_header(headers, HEARTBEAT_HEADER)?.to_str().ok()?.parse().ok()?;
     Some(Duration::from_millis(ms).clamp(HEARTBEAT_INTERVAL_MIN, HEARTBEAT_INTERVAL))
 }
 

@@ -2,13 +2,15 @@
 //!
 //! ```text
 //!   one timer for all responses --HTTP/1.1--> writes a prepared chunk to the connection; no task is woken
-//!                               --otherwise-> wakes the body, which returns the text
+//!                               --otherwise-> wakes the task of the response, which returns the text without polling the body
 //! ```
 //!
 //! Most streams of a member are idle. Waking one polls its connection and all layers of its body, whose memory is in no cache. That
 //! costs more than the packet. HTTP/2 has flow control, so only its own task can write.
 
+mod grpc;
 pub mod interval;
+mod resting;
 mod stream;
 mod timer;
 
@@ -23,6 +25,8 @@ use futures::task::AtomicWaker;
 use http::Response;
 use hyper::body::{Bytes, Frame};
 
+pub use self::grpc::GrpcHeartbeats;
+use self::resting::RestingBody;
 pub use self::stream::SharedStream;
 use self::timer::Beat;
 pub use self::timer::HeartbeatTimer;
@@ -54,15 +58,21 @@ pub fn add(
         Route::Polled(signal) => Arc::<Signal>::clone(signal),
     };
     timer.add(&beat, interval);
-    response.map(|body| Body::new(HeartbeatBody { body, text, route, _beat: beat }))
+    response.map(|body| HeartbeatBody::wrap(body, text, route, beat))
 }
 
 struct HeartbeatBody {
-    body: Body,
+    body: RestingBody,
     text: Bytes,
     route: Route,
     /// The timer has only a weak reference.
     _beat: Arc<dyn Beat>,
+}
+
+impl HeartbeatBody {
+    fn wrap(body: Body, text: Bytes, route: Route, beat: Arc<dyn Beat>) -> Body {
+        Body::new(Self { body: RestingBody::new(body), text, route, _beat: beat })
+    }
 }
 
 /// How heartbeats reach the connection.
@@ -93,7 +103,7 @@ impl hyper::body::Body for HeartbeatBody {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
         let Self { body, text, route, .. } = self.get_mut();
-        let polled = Pin::new(body).poll_frame(cx);
+        let polled = body.poll_frame(cx);
         match (route, &polled) {
             // Not earlier, because the head of the response must be sent first.
             (Route::Direct { stream, has_begun }, Poll::Pending) if !*has_begun => {

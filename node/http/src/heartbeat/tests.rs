@@ -99,3 +99,43 @@ async fn other_versions_of_http_get_heartbeats_in_their_own_framing() {
         assert_eq!(read_until(&mut client, "beat", Duration::ZERO).await, frame);
     }
 }
+
+/// The frame that opens a gRPC call.
+fn grpc_call(stream: u8, has_heartbeats: bool) -> Vec<u8> {
+    // POST http /, and literal headers.
+    let mut block = b"\x83\x86\x84\0\x0ccontent-type\x10application/grpc".to_vec();
+    if has_heartbeats {
+        block.extend(b"\0\x15meridian-heartbeat-ms\x041000");
+    }
+    [&[0, 0, block.len() as u8, 1, 5, 0, 0, 0, stream][..], &block].concat()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_connection_with_grpc_gets_one_empty_message_in_each_interval_if_it_asks() {
+    for (asks, expected) in [([false, false], 0), ([true, false], 10), ([true, true], 10)] {
+        let (mut client, server) = tokio::io::duplex(1 << 16);
+        let polls = Arc::new(AtomicUsize::new(0));
+        let counter = Arc::clone(&polls);
+        let respond = Respond::new(move |_| {
+            let counter = Arc::clone(&counter);
+            let events = stream::poll_fn(move |_| {
+                counter.fetch_add(1, Ordering::SeqCst);
+                Poll::<Option<Result<Bytes, Infallible>>>::Pending
+            });
+            std::future::ready(Response::new(Body::from_stream(events)))
+        });
+        tokio::spawn(serve(ByteStream::new(server), 2, respond, CancellationToken::new()));
+        let preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0".to_vec();
+        let sent = [preface, grpc_call(1, asks[0]), grpc_call(3, asks[1])].concat();
+        client.write_all(&sent).await.unwrap();
+
+        sleep(SECOND * 10 + SECOND / 2).await;
+        let mut received = vec![];
+        client.read_buf(&mut received).await.unwrap();
+        while timeout(Duration::ZERO, client.read_buf(&mut received)).await.is_ok() {}
+        let is_heartbeat =
+            |frame: &&[u8]| matches!(frame, [0, 0, 5, 0, 0, 0, 0, 0, 1 | 3, 0, 0, 0, 0, 0]);
+        assert_eq!(received.windows(14).filter(is_heartbeat).count(), expected, "{asks:?}");
+        assert!(polls.load(Ordering::SeqCst) < 10, "heartbeats poll the body");
+    }
+}
