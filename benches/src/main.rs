@@ -144,6 +144,13 @@ async fn run(arguments: &Arguments) -> Result<(), error::BenchError> {
     if let Some(name) = arguments.rows.iter().find(is_unknown) {
         return Err(error::BenchError::new(format!("there is no row {name}; see --list")));
     }
+    let is_chosen = |row: &&rows::Row| {
+        arguments.rows.is_empty() || arguments.rows.iter().any(|name| name == row.name)
+    };
+    if arguments.floor {
+        rows::ALL.iter().filter(is_chosen).try_for_each(|row| rows::floor_load(row).map(drop))?;
+    }
+
     // Some rows have thousands of connections. Members and other children inherit the limit.
     let files = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files })
@@ -154,11 +161,8 @@ async fn run(arguments: &Arguments) -> Result<(), error::BenchError> {
         _ if arguments.floor => Some("the floor".into()),
         _ => Some(cluster::version(arguments.earlier.as_ref().unwrap_or(&arguments.etcd))?),
     };
-    let (mut report, mut losses) = (Report::new(other), vec![]);
-    for row in rows::ALL {
-        if !arguments.rows.is_empty() && !arguments.rows.iter().any(|r| r == row.name) {
-            continue;
-        }
+    let (mut report, mut losses) = (Report::new(other, !arguments.floor), vec![]);
+    for row in rows::ALL.iter().filter(is_chosen) {
         measure(row, arguments, &mut report).await?;
         if arguments.earlier.is_some() && !report.losses(row).is_empty() {
             println!("{} seems to be worse, and runs again", row.name);

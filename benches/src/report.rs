@@ -22,13 +22,15 @@ pub enum Side {
 pub struct Report {
     /// None if only Meridian is measured.
     other_version: Option<String>,
+    /// Whether to print the targets of the rows, which do not apply to the floor.
+    has_targets: bool,
     runs: BTreeMap<(usize, &'static str), [Vec<f64>; 2]>,
     order: Vec<&'static Row>,
 }
 
 impl Report {
-    pub fn new(other_version: Option<String>) -> Self {
-        Self { other_version, runs: BTreeMap::new(), order: vec![] }
+    pub fn new(other_version: Option<String>, has_targets: bool) -> Self {
+        Self { other_version, has_targets, runs: BTreeMap::new(), order: vec![] }
     }
 
     /// Adds the figures of one run, and what its members used.
@@ -45,6 +47,11 @@ impl Report {
                 Side::Other => theirs.push(value),
             }
         }
+    }
+
+    fn target(&self, row: &Row, figure: &str) -> Option<&'static str> {
+        let found = row.targets.iter().find(|(of, _)| *of == figure && self.has_targets);
+        found.map(|(_, target)| *target)
     }
 
     fn index_of(&self, row: &Row) -> usize {
@@ -91,7 +98,7 @@ impl Report {
                 (Some(a), Some(b)) if b != 0.0 => format!("{:.2}", a / b),
                 _ => "-".into(),
             };
-            let target = row.targets.iter().find(|(t, _)| t == name).map_or("", |(_, note)| *note);
+            let target = self.target(row, name).unwrap_or_default();
             let show = |v: Option<f64>| v.map_or("-".into(), figure);
             let spread = |side: &Vec<f64>| {
                 let low = side.iter().copied().fold(f64::INFINITY, f64::min);
@@ -122,8 +129,7 @@ impl Report {
         let runs = self.runs.get(&(self.index_of(row), name));
         let [ours, theirs] =
             runs.map(|sides| sides.each_ref().map(|side| median(side))).unwrap_or_default();
-        let target = row.targets.iter().find(|(of, _)| *of == name);
-        let target = target.map_or(String::new(), |(_, target)| format!(" ({target})"));
+        let target = self.target(row, name).map_or(String::new(), |it| format!(" ({it})"));
         match (ours, theirs) {
             (Some(a), Some(b)) if b != 0.0 => {
                 format!("{} : {} = {:.2}{target}", figure(a), figure(b), a / b)

@@ -35,7 +35,12 @@ pub fn start(path: &Path) -> io::Result<SyncSender<Record>> {
 
     let (queue, records) = sync_channel(QUEUE_LENGTH);
     // After an error, the queue is closed, and puts fail.
-    std::thread::spawn(move || write_batches(&file, &records));
+    let path = path.to_owned();
+    std::thread::spawn(move || {
+        if let Err(error) = write_batches(&file, &records) {
+            eprintln!("cannot write {}: {error}", path.display());
+        }
+    });
     Ok(queue)
 }
 
@@ -69,4 +74,28 @@ fn write_batches(file: &File, records: &Receiver<Record>) -> io::Result<()> {
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_record_is_in_the_file_when_it_is_reported() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("log");
+        let log = start(&path).unwrap();
+        let (flushed, mut flushes) = tokio::sync::mpsc::channel(1);
+        for key in ["a", "b"] {
+            let record = Record { key: key.into(), value: "=1".into(), flushed: flushed.clone() };
+            assert!(log.send(record).is_ok());
+            flushes.recv().await.unwrap();
+        }
+
+        let mut content = [0; 7];
+        File::open(path).unwrap().read_exact_at(&mut content, 0).unwrap();
+        assert_eq!(&content, b"a=1b=1\0");
+    }
 }

@@ -66,6 +66,11 @@ impl Floor {
         Ok(Self { process, url, access: setup.anonymous()?, _dir: dir })
     }
 
+    /// Adds the last lines of the server's log to an error, because clients only learn that puts fail.
+    pub fn explain(&self, error: &BenchError) -> BenchError {
+        BenchError::new(format!("{error}\n{}", self.process.last_lines(5)))
+    }
+
     pub fn pid(&self) -> Result<u32, BenchError> {
         self.process.id().ok_or_else(|| BenchError::new("the floor has ended"))
     }

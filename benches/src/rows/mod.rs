@@ -251,7 +251,7 @@ pub const ALL: &[Row] = &[
     },
     Row {
         name: "programs-grpc",
-        description: "the same with the streams of agents and Rust programs, which ping every 3 s",
+        description: "the same with the streams of agents and Rust programs, which have heartbeats instead of pings",
         targets: &[],
         kind: Kind::Programs(10_000, "grpc"),
     },
@@ -540,10 +540,15 @@ pub async fn run(
     }
 }
 
-/// Runs one row once on its floor.
-pub async fn run_on_floor(row: &Row, arguments: &Arguments) -> Result<Figures, BenchError> {
+/// The load of a row that can run on the floor.
+pub fn floor_load(row: &Row) -> Result<throughput::Load, BenchError> {
     match row.kind {
-        Kind::Load(load) if load.is_put() => throughput::on_floor(load, arguments).await,
+        Kind::Load(load) if load.is_put() => Ok(load),
         _ => Err(BenchError::new(format!("{} has no floor; choose rows of puts", row.name))),
     }
+}
+
+/// Runs a row of puts on the floor.
+pub async fn run_on_floor(row: &Row, arguments: &Arguments) -> Result<Figures, BenchError> {
+    throughput::on_floor(floor_load(row)?, arguments).await
 }

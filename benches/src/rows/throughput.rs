@@ -107,7 +107,8 @@ pub async fn on_floor(load: Load, arguments: &Arguments) -> Result<Figures, Benc
     let urls = vec![floor.url.clone(); load.clients.min(CONNECTIONS_MAX)];
     let (pid, access, seconds) = (floor.pid()?, floor.access.clone(), arguments.seconds());
     let used = move || Ok([process::cpu_us(pid)?, process::switches(pid)?]);
-    load::on_one_thread(move || generate(load, urls, access, used, seconds)).await
+    let measured = load::on_one_thread(move || generate(load, urls, access, used, seconds)).await;
+    measured.map_err(|error| floor.explain(&error))
 }
 
 /// Runs the load; `used` returns the CPU time of the members so far, in microseconds, and their task switches.
