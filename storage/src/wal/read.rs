@@ -11,7 +11,7 @@ use crate::fault::Fault;
 use crate::seal::Seal;
 
 /// The maximum size of one read from a file, in bytes, unless a single record is larger.
-const SPAN_BYTES_MAX: u64 = 4 * 1024 * 1024;
+const SPAN_BYTES_MAX: u64 = 512 * 1024;
 
 /// Reads consecutive entries, the first with index `from`. Neighbouring records of a segment are read together. An
 /// entry that fails verification is [`Fault::Damaged`].
@@ -34,19 +34,21 @@ pub fn entries(
         let span = u64::from(last.offset) + u64::from(last.len) - start;
         let mut bytes = vec![0; span as usize];
         segment.file.read_exact_at(&mut bytes, start)?;
+        let bytes = Bytes::from(bytes);
         for (place, _) in together {
             let log_id = LogId { term: place.term, index: from + entries.len() as u64 };
             let within = (place.offset - first.offset) as usize;
             let record = bytes.get(within..within + place.len as usize).unwrap_or(&[]);
-            entries.push(verified(record, place, segment, log_id, seal)?);
+            entries.push(verified(&bytes, record, place, segment, log_id, seal)?);
         }
         rest = behind;
     }
     Ok(entries)
 }
 
-/// Decodes the entry in a record, which must have the given `log_id`.
+/// Decodes the entry in a record, which is a part of `span` and must have the given `log_id`.
 fn verified(
+    span: &Bytes,
     record: &[u8],
     place: &Location,
     segment: &Segment,
@@ -72,7 +74,11 @@ fn verified(
     let Some(body) = record::body(record, binding, &header) else {
         return Err(damaged(format!("the checksum of the body of entry {log_id} does not match")));
     };
-    open(&header, Bytes::copy_from_slice(body), segment, seal)
+
+    // An entry must not keep the whole span in memory. Decrypting makes a copy anyway.
+    let body =
+        if binding.is_encrypted { span.slice_ref(body) } else { Bytes::copy_from_slice(body) };
+    open(&header, body, segment, seal)
 }
 
 /// Converts a verified record to an entry.

@@ -21,8 +21,9 @@ use super::segment::Batch;
 /// The duration of a segment, in milliseconds.
 const SEGMENT_MS: u64 = 1_000;
 
-/// A segment is closed when its entries reach this size, in bytes.
-const SEGMENT_BYTES: usize = 8 << 20;
+/// A segment is closed when its entries reach this size, in bytes. Packing makes three copies of it, which should stay in the
+/// processor's cache and reuse the same memory.
+const SEGMENT_BYTES: usize = 1 << 20;
 
 /// The maximum number of recorded times: two hours and a quarter. Beyond it, every second one is dropped, so that the
 /// log is restored to every two seconds, then four.

@@ -107,7 +107,7 @@ impl LogWriter {
         }
         let point = Point { log_id: last, time_ms };
         let gap = SegmentContent::Gap;
-        let file = add(&self.archive, self.writer, &self.tail, point, gap, &[]);
+        let file = header(&self.archive, self.writer, &self.tail, point, gap);
         self.create((file.0.into(), file.1)).await
     }
 
@@ -175,7 +175,7 @@ pub async fn end(
         }
         let content =
             SegmentContent::End { successor: successor.cluster, successor_epoch: successor.epoch };
-        let (bytes, _) = add(archive, writer, &last, last.point(), content, &[]);
+        let (bytes, _) = header(archive, writer, &last, last.point(), content);
         let name = Folder::Log.at(archive.lineage(), last.next_index());
         if archive.store().create(&name, bytes.into()).await? == Created::New {
             return Ok(last);
@@ -214,8 +214,10 @@ fn encode(
         let (part, packed) = batch.pack(archive.keys())?;
         let keys = archive.keys().recipient_ids();
         let content = SegmentContent::Entries { part, keys };
-        let (bytes, next) = add(archive, writer, &tail, point, content, &packed);
-        file.extend_from_slice(&bytes);
+        let (head, next) = header(archive, writer, &tail, point, content);
+        file.reserve(head.len() + packed.len());
+        file.extend_from_slice(&head);
+        file.extend_from_slice(&packed);
         tail = next;
         if file.len() >= FILE_BYTES {
             break;
@@ -224,17 +226,16 @@ fn encode(
     Ok((file.into(), tail))
 }
 
-/// Writes the segment after `tail`. Returns it with the next tail.
-fn add(
+/// Writes the header of the segment after `tail`; its part follows in the file. Returns it with the next tail.
+fn header(
     archive: &Archive,
     writer: Writer,
     tail: &Tail,
     point: Point,
     content: SegmentContent,
-    packed: &[u8],
 ) -> (Vec<u8>, Tail) {
     let header = tail.next(point, writer, content);
-    let (bytes, hash) = envelope::write(archive.lineage(), &header, packed, archive.keys());
+    let (bytes, hash) = envelope::write(archive.lineage(), &header, &[], archive.keys());
     let next = Tail {
         last: header.last,
         time_ms: header.time_ms,
