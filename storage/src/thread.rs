@@ -17,13 +17,37 @@ mod system {
     pub fn spawn(name: &str, body: impl FnOnce() + Send + 'static) -> io::Result<JoinHandle> {
         std::thread::Builder::new().name(name.into()).spawn(body)
     }
+
+    /// Runs work that no request waits for, with a tenth of the share of other threads. Blocks until it has ended.
+    pub fn in_background<T: Send>(name: &str, work: impl FnOnce() -> T + Send) -> io::Result<T> {
+        const NICE: i32 = 10;
+
+        // A thread cannot raise its priority again, so the work gets its own.
+        std::thread::scope(|scope| {
+            let thread =
+                std::thread::Builder::new().name(name.into()).spawn_scoped(scope, || {
+                    // Only on Linux does this affect a single thread. If it fails, requests are only slower.
+                    if cfg!(target_os = "linux") {
+                        let _ = rustix::process::nice(NICE);
+                    }
+                    work()
+                })?;
+            Ok(thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+        })
+    }
 }
 
 #[cfg(not(feature = "simulation"))]
-pub use self::system::{Condvar, Instant, JoinHandle, sleep, spawn};
+pub use self::system::{Condvar, Instant, JoinHandle, in_background, sleep, spawn};
 
 #[cfg(feature = "simulation")]
 pub use meridian_simulated::{
     thread::{Condvar, JoinHandle, sleep, spawn},
     time::Instant,
 };
+
+/// Simulated threads have no priorities.
+#[cfg(feature = "simulation")]
+pub fn in_background<T: Send>(_: &str, work: impl FnOnce() -> T + Send) -> std::io::Result<T> {
+    Ok(work())
+}

@@ -8,7 +8,7 @@ use meridian_core::name::TenantId;
 use meridian_core::view::ClusterView as _;
 use meridian_storage::audit::{SPAN_RECORDS, Trail};
 use meridian_storage::fault::Fault;
-use meridian_storage::snapshot;
+use meridian_storage::{snapshot, thread};
 use parking_lot::MutexGuard;
 
 use super::{SharedMachine, Snapshots, View, run_blocking};
@@ -63,7 +63,15 @@ impl Snapshots {
             let (store, machine) = (store.clone(), machine.clone());
             let sealed = run_blocking(move || {
                 let mut view = View::of(&store, machine);
-                let has_sealed = view.frozen.seal_part(tenant, store.audit_parts(), &view.pin)?;
+                // All members seal a part at the same time, so the requests of that moment would wait for each of them.
+                let seal = || view.frozen.seal_part(tenant, store.audit_parts(), &view.pin);
+                let has_sealed =
+                    thread::in_background("audit-parts", seal).map_err(|error| {
+                        Fault::Poisoned {
+                            part: "the thread for audit parts",
+                            cause: error.to_string(),
+                        }
+                    })??;
                 view.release_sealed();
                 Ok(has_sealed)
             });
