@@ -16,7 +16,8 @@ use meridian_core::command::Commit;
 use meridian_core::kv::KeyValue;
 use meridian_core::revision::Revision;
 use meridian_record::mvccpb;
-use prost::encoding::message;
+use prost::Message as _;
+use prost::encoding::{encoded_len_varint, message};
 
 /// The number of the field `events` in etcd's `WatchResponse`.
 const EVENTS_FIELD: u32 = 11;
@@ -96,7 +97,19 @@ impl Entry {
         if self.is_shared {
             return self.encoded(index, form).len();
         }
-        self.event(index, form).map_or(0, |event| message::encoded_len(EVENTS_FIELD, &event))
+
+        // The shares of keys and values are counted atomically, which is slow for data that another thread has just read. So
+        // the length is that of the numbers, plus that of these fields.
+        let Some(change) = self.changes().get(index) else { return 0 };
+        let of_version = |kv: &KeyValue| {
+            let value = if form.keys_only { 0 } else { kv.value.len() };
+            field_len(numbers(kv).encoded_len() + field_len(kv.key.len()) + field_len(value))
+        };
+        let Some(after) = &change.after else {
+            return self.event(index, form).map_or(0, |it| message::encoded_len(EVENTS_FIELD, &it));
+        };
+        let before = if form.prev { self.before(index) } else { None };
+        field_len(of_version(after) + before.map_or(0, |kv| of_version(kv)))
     }
 
     /// Appends [`Self::encoded`] to a buffer.
@@ -164,14 +177,24 @@ impl Entry {
 }
 
 fn wire(kv: &KeyValue, keys_only: bool) -> mvccpb::KeyValue {
+    let value = if keys_only { Bytes::new() } else { kv.value.clone() };
+    mvccpb::KeyValue { key: kv.key.clone(), value, ..numbers(kv) }
+}
+
+/// A version without its key and value.
+fn numbers(kv: &KeyValue) -> mvccpb::KeyValue {
     mvccpb::KeyValue {
-        key: kv.key.clone(),
         create_revision: kv.create_revision,
         mod_revision: kv.mod_revision,
         version: kv.version,
-        value: if keys_only { Bytes::new() } else { kv.value.clone() },
         lease: kv.lease,
+        ..mvccpb::KeyValue::default()
     }
+}
+
+/// The length of a field with so many bytes and a number below 16. An empty one is omitted.
+fn field_len(bytes: usize) -> usize {
+    if bytes == 0 { 0 } else { 1 + encoded_len_varint(bytes as u64) + bytes }
 }
 
 #[cfg(test)]
@@ -184,7 +207,6 @@ mod tests {
     use meridian_core::name::TenantId;
     use meridian_core::revision::LogId;
     use meridian_core::stamp::Stamp;
-    use prost::Message;
 
     use super::*;
 
@@ -244,6 +266,19 @@ mod tests {
         assert_eq!(bare.kv.unwrap().value, "");
         assert_eq!(bare.prev_kv.unwrap().value, "");
         assert!(entry.encoded(1, prev).is_empty());
+    }
+
+    #[test]
+    fn the_length_of_an_unshared_event_is_right_for_every_size_of_its_value() {
+        for bytes in (0..200).chain(16_360..16_400) {
+            let value = Bytes::from(vec![7; bytes]);
+            let new = KeyValue { value, lease: -1, ..KeyValue::clone(&version(2, 300, 2, "")) };
+            let entry = entry(300, vec![(Some(version(2, 2, 1, "old")), Some(Arc::new(new)))]);
+            for prev in [false, true] {
+                let event = decode(&entry, 0, EventOptions { prev, keys_only: false });
+                assert_eq!(event.kv.unwrap().value.len(), bytes);
+            }
+        }
     }
 
     #[test]
