@@ -11,10 +11,11 @@
 //! The check is local, and no replicated state depends on it, so members may have different versions and settings. It
 //! does not include writes in flight through other members, so the quota may be exceeded by these writes.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 
 use meridian_storage::mvcc::Keyspace;
+use meridian_storage::store::ClusterFacts;
 use meridian_store::command::Command;
 use meridian_store::limits::{REQUEST_BYTES_DEFAULT, TENANTS_MAX};
 use meridian_store::plan::Plan;
@@ -22,6 +23,7 @@ use meridian_store::reserve::quota_for_row;
 use meridian_store::tenant::QuotaKind;
 use meridian_store::txn::Op;
 use meridian_store::{level, tenant};
+use parking_lot::Mutex;
 
 use super::refusals::Refusals;
 use super::stop_reserve::StopReserve;
@@ -140,6 +142,8 @@ pub struct Quota {
     pub(crate) tenant_turns: Turns,
     /// The size of the last write for which the store was full; zero if there was none.
     pub(crate) missed_bytes: AtomicU64,
+    /// The quota of the store, and the facts from which it was computed. Each write needs it, but it rarely changes.
+    pub(crate) known: Mutex<(Weak<ClusterFacts>, Option<u64>)>,
 }
 
 impl Default for Quota {
@@ -152,6 +156,7 @@ impl Default for Quota {
             store_turns: Turns::new(1, 1),
             tenant_turns: Turns::new(1, TENANTS_MAX),
             missed_bytes: AtomicU64::default(),
+            known: Mutex::default(),
         }
     }
 }

@@ -4,6 +4,8 @@
 //! other settings must not destroy what the others would keep. After a recovery, the
 //! [former settings](former::FormerSettings) count like those of one more member.
 
+use std::sync::Arc;
+
 use meridian_store::command::MemberRecord;
 
 use super::Pipeline;
@@ -16,8 +18,13 @@ impl Pipeline {
     pub fn quota_bytes(&self) -> Option<u64> {
         let own = self.settings.quota_bytes()?;
         let cluster = self.store.cluster();
-        let mut others = self.values_of_others(cluster.member_records(), QUOTA);
-        others.try_fold(own, |largest, quota| Some(largest.max(quota.parse().ok()?)))
+        let (facts, quota) = &mut *self.quota.known.lock();
+        if facts.as_ptr() != Arc::as_ptr(&cluster) {
+            let mut others = self.values_of_others(cluster.member_records(), QUOTA);
+            *quota = others.try_fold(own, |largest, quota| Some(largest.max(quota.parse().ok()?)));
+            *facts = Arc::downgrade(&cluster);
+        }
+        *quota
     }
 
     /// The history that this member keeps as the leader: the longest that a member has set in the
