@@ -60,6 +60,7 @@ impl Client {
             takes_part: false,
             has_flat_names: false,
             evaluates_flags: false,
+            is_always_read: false,
             cached_revision: Arc::default(),
             differences: Differences::disabled(),
         }
@@ -92,6 +93,8 @@ pub struct ConfigWatch {
     has_flat_names: bool,
     /// Whether the document has the definitions of flags that the program evaluates.
     evaluates_flags: bool,
+    /// Whether its owner reads it without pauses. Unread heartbeats would pile up, and finally end the connection.
+    is_always_read: bool,
     /// The read revision of the cached document; zero without one, and after the first response.
     cached_revision: Arc<AtomicI64>,
     differences: Differences,
@@ -172,6 +175,12 @@ impl ConfigWatch {
     /// again. Revisions from before and after a restore cannot be compared.
     pub fn restores(&self) -> u32 {
         self.restores
+    }
+
+    /// Promises to read the watch without pauses, so that it can have heartbeats.
+    pub(super) fn always_read(mut self) -> Self {
+        self.is_always_read = true;
+        self
     }
 
     /// The generation of the cluster of the last stream.
@@ -302,6 +311,9 @@ impl ConfigWatch {
         if self.takes_part {
             metadata.insert("meridian-process", MetadataValue::from(*PROCESS));
         }
+        if self.is_always_read {
+            self.client.request_heartbeats(&mut metadata);
+        }
         if self.has_flat_names {
             metadata.insert("meridian-flat-names", MetadataValue::from_static("true"));
         }
@@ -342,9 +354,7 @@ impl ConfigWatch {
 
     /// Sends the request. `&mut`, because a stream cannot be shared between threads.
     async fn request_stream(&mut self, is_compiled: bool) -> Result<Answered<Responses>> {
-        let mut added = self.metadata(is_compiled);
-        self.client.request_heartbeats(&mut added);
-        let added = added.into_headers();
+        let added = self.metadata(is_compiled).into_headers();
         let send = |channel, mut request: tonic::Request<api::WatchConfigRequest>| {
             let headers: &mut http::HeaderMap = request.metadata_mut().as_mut();
             headers.extend(added.clone());

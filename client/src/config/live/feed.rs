@@ -677,7 +677,7 @@ async fn explain_missing((client, address): &(Client, Address), event: &mut Feed
 
 fn watch_of((client, address): &(Client, Address)) -> ConfigWatch {
     let instance = &address.instance;
-    let watch = client.config_watch(address.watch_request());
+    let watch = client.config_watch(address.watch_request()).always_read();
     watch.reported_by(&instance.name, !instance.is_committed_only).in_form_for(instance)
 }
 

@@ -17,6 +17,7 @@ use super::{HeartbeatBody, HeartbeatTimer, Route, Signal};
 const EMPTY_MESSAGE: Bytes = Bytes::from_static(&[0; 5]);
 
 /// The heartbeats of one connection. Any data keeps a client from pinging, so only the stream that was active last sends them.
+/// If that stream ends, the client pings until another one is active.
 #[derive(Default)]
 pub struct GrpcHeartbeats(OnceLock<Arc<Signal>>);
 
