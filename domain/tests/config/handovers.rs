@@ -259,6 +259,7 @@ fn a_sale_that_is_extended_into_the_next_one_does_not_return_after_it() {
 
     let notes = fixture.notes("breakfast-end").join("\n");
     assert!(notes.contains("this change will change") && notes.contains("(8 → 20)"), "{notes}");
+    assert!(notes.contains("will be applied late") && !notes.contains("conflict"), "{notes}");
     assert_eq!([(); 6].map(|()| fixture.next_hour()).concat(), [7, 8, 20]);
 }
 
@@ -268,10 +269,42 @@ fn sales_behind_an_end_with_a_conflict_are_announced_and_recorded_as_lost() {
     fixture.break_glass("eve", fare("adult", 9)).unwrap();
     for id in ["lunch", "tea"] {
         let notes = fixture.notes(id).join("\n");
-        assert!(notes.contains("while the waiting change breakfast-end has a conflict"), "{notes}");
+        assert!(
+            notes.contains("while the waiting change breakfast-end cannot be applied"),
+            "{notes}"
+        );
     }
 
     assert!([(); 6].map(|()| fixture.next_hour()).concat().is_empty());
     let end = history::find(&RowReader::of(&fixture.tenant), &change_id("tea-end")).unwrap();
     assert_eq!(&*end.record.reason, "tea never took effect, and was withdrawn at its end");
+}
+
+#[test]
+fn a_step_that_a_later_one_replaces_holds_up_no_sale() {
+    let mut fixture = ferry();
+    fixture.approved_at(1, "rise", fare("adult", 22));
+    fixture.break_glass("eve", fare("adult", 21)).unwrap();
+    fixture.approved_at(2, "second-rise", fare("adult", 25));
+    fixture.approved_at(3, "sale", fare("adult", 6));
+    fixture.approved_at(4, "sale-end", revert_of("sale"));
+
+    let notes = fixture.notes("sale").join("\n");
+    assert!(notes.contains("(25 → 6)") && !notes.contains("cannot be applied"), "{notes}");
+    assert_eq!([(); 4].map(|()| fixture.next_hour()).concat(), [25, 6, 25]);
+}
+
+#[test]
+fn many_overdue_changes_leave_room_for_the_next_sale() {
+    let mut fixture = two_sales(fare("adult", 6), fare("adult", 5));
+    for number in 0..70 {
+        fixture.proposed_at(1, &format!("unapproved-{number}"), fare("child", 100 + number));
+    }
+
+    let all = fixture.all_waiting();
+    let mut due = Vec::from_iter(all.iter().filter(|it| it.set.id.as_str() != "next-end"));
+    sort_in_turn(&mut due, &all);
+    let sequence = handover::beginning_with(due[70], &due);
+    let ids = Vec::from_iter(sequence.iter().map(|it| it.set.id.as_str()));
+    assert_eq!(fixture.plan_sequence(&ids).unwrap().len(), 2, "{ids:?}");
 }

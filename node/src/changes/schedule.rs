@@ -83,6 +83,7 @@ fn last_step_ms(waiting: &WaitingChange) -> u64 {
 /// The leader applies due changes.
 struct Schedule {
     pipeline: Arc<Pipeline>,
+    began: Instant,
     /// Contains only changes that were waiting in the last round.
     refused: HashMap<(TenantName, ChangeId), Refusal>,
     /// The tenants without waiting changes.
@@ -100,6 +101,7 @@ pub async fn apply(pipeline: Arc<Pipeline>) {
     OVERDUE.set(0);
     let begin = |pipeline: &Arc<Pipeline>| Schedule {
         pipeline: Arc::clone(pipeline),
+        began: Instant::now(),
         refused: HashMap::new(),
         idle: IdleTenants::default(),
     };
@@ -129,6 +131,12 @@ impl LeaderWork for Schedule {
 }
 
 impl Schedule {
+    /// All rejected changes are tried again in the same round. Otherwise a later one could overtake an earlier one after a freeze.
+    fn next_retry(&self, interval: Duration) -> Instant {
+        let passed = self.began.elapsed().as_secs() / interval.as_secs();
+        self.began + Duration::from_secs((passed + 1) * interval.as_secs())
+    }
+
     /// Applies the due changes of a tenant. Returns those that are still waiting.
     async fn apply_due(
         &self,
@@ -179,7 +187,7 @@ impl Schedule {
                     "a scheduled change is due and cannot take effect; `meridian change list` shows the reason"
                 );
             }
-            let retry_at = Instant::now() + if is_expected { APPROVAL_PAUSE } else { RETRY_PAUSE };
+            let retry_at = self.next_retry(if is_expected { APPROVAL_PAUSE } else { RETRY_PAUSE });
             waiting.push((key, Refusal { code, retry_at, is_expected, last_step_ms }));
         }
         waiting

@@ -145,10 +145,11 @@ fn hint(outcome: Outcome, [earlier, later]: [&ChangeId; 2], own: &ChangeId, valu
         ),
         Outcome::HeldUp => (
             format!(
-                "{second} will not change {values} while {first} has a conflict, and is withdrawn if that lasts until its end"
+                "{second} will not change {values} while {first} cannot be applied, and is withdrawn if that lasts until its end"
             ),
             Some(format!("meridian change plan {earlier}")),
         ),
+        Outcome::Delayed => (format!("because of {first}, {second} will be applied late"), None),
         Outcome::Conflict => (
             format!("after {first}, {second} will have a conflict and not change {values}"),
             Some(format!("meridian change rebase {later}")),

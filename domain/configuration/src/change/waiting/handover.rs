@@ -7,6 +7,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use meridian_core::limits;
+
 use crate::change::WaitingChange;
 use crate::change::set::Edit;
 use crate::change::waiting::planned_revert::{edits_only_documents, layers, start_of};
@@ -15,8 +17,8 @@ use crate::name::{Application, Document};
 
 /// The sequence that begins with a change. It is empty if that change stands alone.
 ///
-/// `due` is [in turn](super::planned_revert::sort_in_turn). The changes before `first` could not
-/// be applied, but `first` may remove their obstacle, so they follow it.
+/// `due` is [in turn](super::planned_revert::sort_in_turn). The changes before `first` were
+/// rejected, but `first` may remove their obstacle, so they follow it.
 pub fn beginning_with<'c>(
     first: &'c WaitingChange,
     due: &[&'c WaitingChange],
@@ -27,10 +29,14 @@ pub fn beginning_with<'c>(
     let is_before = |it: &&WaitingChange| it.set.id != first.set.id;
     let overdue = due.iter().copied().take_while(is_before);
     let overdue = overdue.filter(|it| it.set.scheduled_ms().is_some() && is_of_documents(it));
+    // Each of them is planned again after every step, and none may take the place of the next sale.
+    let overdue = overdue.filter(|it| it.objections().next().is_none());
+    let overdue: Vec<_> = [first].into_iter().chain(overdue).collect();
+    let overdue = related(&overdue).skip(1).take(limits::DUE_CHANGES_TRIED_MAX);
+
     let mut later = due.iter().copied().skip_while(is_before).skip(1);
     let all: Vec<_> = [first].into_iter().chain(overdue).chain(later.clone()).collect();
-    let related = all.iter().zip(related_to_first(&all)).filter(|(_, is_related)| *is_related);
-    let related: Vec<&WaitingChange> = related.map(|(change, _)| *change).collect();
+    let related: Vec<&WaitingChange> = related(&all).collect();
 
     // No change may overtake one that was scheduled for an earlier time.
     let ids: BTreeSet<_> = related.iter().map(|it| &it.set.id).collect();
@@ -53,9 +59,9 @@ fn is_of_documents(change: &WaitingChange) -> bool {
     start_of(change).is_some() || edits_only_documents(&change.set)
 }
 
-/// For each change, whether it shares a document with the first one, also through others: a start
-/// can follow the ends of several sales.
-fn related_to_first(changes: &[&WaitingChange]) -> Vec<bool> {
+/// The first change, and those that share a document with it, also through others: a start can
+/// follow the ends of several sales.
+fn related<'c>(changes: &[&'c WaitingChange]) -> impl Iterator<Item = &'c WaitingChange> {
     let edited: Vec<Documents> = changes.iter().map(|change| documents_of(change)).collect();
     let mut related: Vec<bool> = (0..changes.len()).map(|index| index == 0).collect();
     let mut unvisited: Vec<&Documents> = edited.iter().take(1).collect();
@@ -67,7 +73,7 @@ fn related_to_first(changes: &[&WaitingChange]) -> Vec<bool> {
             }
         }
     }
-    related
+    changes.iter().zip(related).filter_map(|(change, is_related)| is_related.then_some(*change))
 }
 
 /// The applications of each document; `None` for a layer that all applications share.

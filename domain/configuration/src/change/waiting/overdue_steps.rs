@@ -109,6 +109,16 @@ pub(crate) fn end_earlier(
     Ok(())
 }
 
+/// Whether applying a later step withdraws or overrules an overdue one.
+pub(super) fn is_ended_by(
+    reader: &RowReader<'_>,
+    earlier: &WaitingChange,
+    later: &WaitingChange,
+) -> bool {
+    let fate = || fate(reader, earlier, &Touched::of_waiting(reader, earlier), later);
+    precedes(earlier, later) && matches!(fate(), Ok(Some(Fate::Withdrawn | Fate::Overruled)))
+}
+
 /// The operation that overrules the waiting change in a row, unless it is overruled already.
 fn overrule(
     reader: &RowReader<'_>,

@@ -22,8 +22,8 @@ use super::reapply::SamePath;
 use super::review::standing_objections;
 use super::scheduled_end::all_waiting;
 use super::{
-    MovedRow, MovedRows, Repetition, content_of, planned_revert, put, scheduled_file,
-    scheduled_paths,
+    MovedRow, MovedRows, Repetition, content_of, overdue_steps, planned_revert, put,
+    scheduled_file, scheduled_paths,
 };
 use crate::change::WaitingChange;
 use crate::change::description::diff::{Difference, by_element, diff};
@@ -62,8 +62,10 @@ pub struct Overlap {
 pub enum Outcome {
     /// The later change will not be applied.
     Conflict,
-    /// The later change is a start that waits, because the earlier one has a conflict.
+    /// The later change is a start that waits, because the earlier one cannot be applied.
     HeldUp,
+    /// As one of the two above at first, but a further step removes the obstacle.
+    Delayed,
     Replaced,
     /// The later change is a file that does not [undo](scheduled_file) the earlier one.
     Kept,
@@ -111,6 +113,7 @@ pub(crate) fn overlaps(
         for step in steps.into_iter().take(STEPS_MAX) {
             // Somebody must act before a declined or overruled change can take effect.
             if !standing_objections(reader.view(), step)?.is_empty() {
+                timeline.blocked.push(step);
                 continue;
             }
             if !timeline.reserve(&reader, step)? {
@@ -119,6 +122,7 @@ pub(crate) fn overlaps(
             }
             timeline.advance(&reader, step)?;
         }
+        overlaps.is_partial |= timeline.decoded_bytes > DECODED_BYTES_MAX;
 
         // What a value ends up as also depends on the steps after the next one.
         let is_own = |it: &&Overlap| [&it.earlier, &it.later].contains(&&change.set.id);
@@ -156,6 +160,8 @@ struct Timeline<'t> {
     starts: BTreeSet<&'t ChangeId>,
     /// The steps that were not applied at their time, oldest first.
     overdue: Vec<&'t WaitingChange>,
+    /// The steps with an objection. They are never tried, but can hold up a start.
+    blocked: Vec<&'t WaitingChange>,
     decoded_bytes: usize,
     found: Vec<Overlap>,
 }
@@ -163,8 +169,19 @@ struct Timeline<'t> {
 impl<'t> Timeline<'t> {
     fn new(reader: &RowReader<'_>, layer: &'t Layer) -> Result<Self, Rejection> {
         let state = reader.get(&Key::Content(layer.clone()))?.map(|held| held.row.state.clone());
-        let (edits, idle, writers, starts, overdue, found) = Default::default();
-        Ok(Self { layer, state, edits, idle, writers, starts, overdue, decoded_bytes: 0, found })
+        let (edits, idle, writers, starts, overdue, blocked, found) = Default::default();
+        Ok(Self {
+            layer,
+            state,
+            edits,
+            idle,
+            writers,
+            starts,
+            overdue,
+            blocked,
+            decoded_bytes: 0,
+            found,
+        })
     }
 
     /// Counts the work of the next step. Returns false if it is too much.
@@ -192,14 +209,24 @@ impl<'t> Timeline<'t> {
             return Ok(());
         }
 
+        self.blocked.retain(|earlier| !overdue_steps::is_ended_by(reader, earlier, step));
         for earlier in std::mem::take(&mut self.overdue) {
+            if overdue_steps::is_ended_by(reader, earlier, step) {
+                continue;
+            }
+            let at_ms = step.set.not_before_ms;
             let is_applicable = self.awaited_by(reader, earlier)?.is_none()
                 && self.reserve(reader, earlier)?
-                && self
-                    .state_after(reader, earlier, SamePath::Conflicts, step.set.not_before_ms)
-                    .is_ok();
+                && self.state_after(reader, earlier, SamePath::Conflicts, at_ms).is_ok();
             if !is_applicable || !self.play(reader, earlier)? {
                 self.overdue.push(earlier);
+                continue;
+            }
+
+            for overlap in self.found.iter_mut().filter(|it| it.later == earlier.set.id) {
+                if matches!(overlap.outcome, Outcome::Conflict | Outcome::HeldUp) {
+                    overlap.outcome = Outcome::Delayed;
+                }
             }
         }
         Ok(())
@@ -211,11 +238,11 @@ impl<'t> Timeline<'t> {
         reader: &RowReader<'_>,
         step: &WaitingChange,
     ) -> Result<Option<&'t ChangeId>, Rejection> {
-        if self.overdue.is_empty() || !self.starts.contains(&step.set.id) {
+        let mut overdue = self.overdue.iter().chain(&self.blocked).map(|it| &it.set.id).peekable();
+        if overdue.peek().is_none() || !self.starts.contains(&step.set.id) {
             return Ok(None);
         }
         let earlier = planned_revert::earlier_steps(reader, step)?;
-        let mut overdue = self.overdue.iter().map(|it| &it.set.id);
         Ok(overdue.find(|id| earlier.iter().any(|it| it.set.id == **id)))
     }
 
