@@ -33,7 +33,7 @@ use tokio::sync::mpsc;
 
 use super::{Source, Target, block_on, failure};
 
-/// The number of segments that are read ahead. They have about 8 MiB each.
+/// The number of segments that are read ahead. They have up to about 1 MiB each, or 8 MiB before version 0.5.0.
 const SEGMENTS_AHEAD: usize = 4;
 
 /// How many keys are checked for compacted versions after each segment.
