@@ -53,7 +53,7 @@ pub enum Intent {
     Activate,
     /// A write of a feature, for example a change of configuration.
     Feature(Arc<dyn FeatureWrite>),
-    /// Writes of the leader that readers must see together, see [`crate::sequence`].
+    /// Writes of the leader that readers must see together, see `plan/sequence.rs`.
     Sequence(Vec<Arc<dyn FeatureWrite>>),
 }
 

@@ -25,7 +25,6 @@ pub mod usage;
 
 pub mod answer;
 pub mod plan;
-pub mod sequence;
 
 pub use meridian_audit as audit;
 pub use meridian_backup as backup;

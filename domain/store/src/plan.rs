@@ -8,6 +8,8 @@
 //! The plan contains the guards under which it is valid. A rejection may only be due to an outdated view, so the member
 //! confirms it behind a read barrier before it answers.
 
+mod sequence;
+
 use meridian_access::amend::plan_change;
 use meridian_access::change::AccessChange;
 use meridian_access::check::{Check, Origin};
@@ -28,7 +30,6 @@ use meridian_core::{level, limits, reserve};
 use crate::access::{Action, authorize};
 use crate::halt;
 use crate::intent::Intent;
-use crate::sequence;
 
 /// A command with the guards under which it is valid.
 #[derive(Clone, Debug, PartialEq, Eq)]

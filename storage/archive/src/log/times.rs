@@ -169,7 +169,7 @@ mod tests {
     fn a_segment_ends_when_it_is_large() {
         let mut times = CommitTimes::default();
         times.record(10, 0);
-        let all = times.cut(entries(1..=10, 3 << 20), &[]);
+        let all = times.cut(entries(1..=10, SEGMENT_BYTES * 3 / 8), &[]);
         assert_eq!(cuts(&all), [(1, 3, 0), (4, 6, 0), (7, 9, 0), (10, 10, 0)]);
     }
 

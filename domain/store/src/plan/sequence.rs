@@ -27,7 +27,7 @@ use crate::plan::{self, Checks};
 
 /// Plans writes, and fails if the first one is rejected. Each further step is the first remaining write that is accepted by then.
 /// The others are left out, as are those above the [limit](limits::SEQUENCE_STEPS_MAX): the caller finds them still pending.
-pub(crate) fn plan(
+pub(super) fn plan(
     checks: &Checks,
     call: Call<'_>,
     writes: &[Arc<dyn FeatureWrite>],
