@@ -23,7 +23,9 @@ use crate::runtime::watch;
 use crate::state_machine::Raft;
 use crate::status::{Expelled, MemberState};
 use crate::tick::next_tick;
-use crate::type_config;
+use crate::type_config::{self, TypeConfig};
+
+type ServerMetrics = openraft::metrics::RaftServerMetrics<TypeConfig>;
 
 /// The leader of a term.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -125,18 +127,15 @@ impl StatusPublisher {
         // The leader and term that openraft reports, and since when.
         let mut named = (None, 0, Instant::now());
         loop {
-            let (now, membership, is_learner) = {
-                let metrics = server.borrow_watched();
-                let leader = metrics.current_leader;
-                let now = Leadership {
-                    leader,
-                    term: metrics.vote.leader_id().term,
-                    is_local: leader == Some(id) && metrics.state == ServerState::Leader,
-                };
-                let is_learner = metrics.state == ServerState::Learner;
-                self.roster.update_committed(metrics.committed_membership_config.clone());
-                (now, metrics.membership_config.clone(), is_learner)
+            let seen = server.borrow_watched().clone();
+            let now = Leadership {
+                leader: seen.current_leader,
+                term: seen.vote.leader_id().term,
+                is_local: seen.current_leader == Some(id) && seen.state == ServerState::Leader,
             };
+            let is_learner = seen.state == ServerState::Learner;
+            self.roster.update_committed(seen.committed_membership_config.clone());
+            let membership = seen.membership_config.clone();
             // Before openraft has read its log, it reports an empty membership.
             let has_membership = membership.log_id().is_some();
             if has_membership && self.roster.membership().log_id() != membership.log_id() {
@@ -172,11 +171,19 @@ impl StatusPublisher {
             let is_new = awaited && named.2.elapsed() < self.election_timeout;
             self.quorum_loss.set(now.is_local && awaited && !is_new);
             let pause = self.election_timeout / if is_new { 100 } else { 4 };
+
+            // Each message of the leader changes the metrics of a follower. That is only news while the leader is not known to be alive.
+            let changed = async {
+                while server.changed().await.is_ok() {
+                    if leader.is_none() || has_changed(&seen, &server.borrow_watched()) {
+                        return true;
+                    }
+                }
+                false
+            };
             tokio::select! {
                 biased;
-                changed = server.changed() => {
-                    ended = changed.is_err();
-                }
+                is_running = changed => ended = !is_running,
                 () = next_tick(pause) => {}
             }
         }
@@ -236,6 +243,15 @@ impl StatusPublisher {
             has_changed
         });
     }
+}
+
+/// Whether the metrics differ in more than the time of the leader's last message.
+fn has_changed(was: &ServerMetrics, is: &ServerMetrics) -> bool {
+    let memberships = |of: &ServerMetrics| {
+        (*of.membership_config.log_id(), *of.committed_membership_config.log_id())
+    };
+    (was.vote, was.state, was.current_leader) != (is.vote, is.state, is.current_leader)
+        || memberships(was) != memberships(is)
 }
 
 impl History {
