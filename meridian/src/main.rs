@@ -33,6 +33,8 @@ const VERSION: &str = env!("MERIDIAN_VERSION");
 
 fn main() -> ExitCode {
     meridian_cli::run_if_watchdog();
+    // Free memory is returned after one second instead of four. The longer delay costs a busy member 10 MB.
+    mimalloc::option_set(mimalloc::sys::mi_option_arena_purge_mult, 1);
     // One crypto provider for the whole process. The call fails only if it is installed already.
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     meridian_cli::start_if_reporter();
