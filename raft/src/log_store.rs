@@ -256,11 +256,14 @@ impl LogStore {
                 .map_err(io::Error::other)?
         };
         // openraft would stop, too, but the member must end as after every fault of its disk.
-        read.inspect_err(|fault| self.wal.fail(fault.clone()))
-            .map_err(io::Error::other)?
-            .into_iter()
-            .map(|entry| encoding::entry_from_wal(entry).map_err(io::Error::other))
-            .collect()
+        let read = read.inspect_err(|fault| self.wal.fail(fault.clone()));
+        let entries = read.map_err(io::Error::other)?;
+        debug_assert!(
+            entries.iter().map(|entry| entry.log_id.index).eq((from..to).take(entries.len())),
+            "a read of the entries {from}..{to} has a gap, or exceeds this range"
+        );
+        let convert = |entry| encoding::entry_from_wal(entry).map_err(io::Error::other);
+        entries.into_iter().map(convert).collect()
     }
 }
 
@@ -328,6 +331,10 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
+        debug_assert!(
+            vote.leader_id().term >= self.term(),
+            "the vote {vote} is in an earlier term"
+        );
         let (done, flushed) = oneshot::channel();
         let begun = self.flushes.begin();
         let flushes = self.flushes.clone();
@@ -370,6 +377,10 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         I::IntoIter: OptionalSend,
     {
         let entries: Vec<_> = entries.into_iter().map(encoding::entry_to_wal).collect();
+        debug_assert!(
+            entries.last().is_none_or(|entry| entry.log_id.term <= self.term()),
+            "an entry is appended before a vote of its term is on disk"
+        );
         let bytes: usize = entries.iter().map(|e| e.payload.len() + RECORD_OVERHEAD_BYTES).sum();
         self.snapshots.log_grew(bytes as u64);
         let begun = self.flushes.begin();
@@ -412,6 +423,11 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         if mutant::is_on("purge-ahead-of-snapshot") {
             up_to.index += 2;
         }
+        // A log that ends before the stored state is also discarded at the start, without a snapshot.
+        debug_assert!(
+            up_to <= self.snapshots.applied() || self.wal.state().1 <= Some(up_to),
+            "the log is purged up to {up_to}, which no snapshot covers"
+        );
         self.hold.purge(&self.wal, up_to);
         Ok(())
     }

@@ -93,6 +93,12 @@ impl StateMachine {
         let (applied, more) = {
             let mut machine = self.machine.lock();
             for item in batch.drain(..) {
+                let (at, last) = (item.at, machine.applied());
+                debug_assert!(
+                    machine.fault().is_some()
+                        || (at.index == last.index + 1 && at.term >= last.term),
+                    "entry {at} is applied after entry {last}"
+                );
                 match item.content {
                     ItemContent::Record(_) if diverges(origin, item.at) => machine.advance(item.at),
                     ItemContent::Record(envelope) => {
@@ -270,7 +276,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             )));
         }
         self.waiters.fail_unknown(applied.term);
-        self.applied.send_replace(applied);
+        let last = self.applied.send_replace(applied);
+        debug_assert!(last <= applied, "the snapshot at {applied} replaces the state at {last}");
         Ok(())
     }
 
