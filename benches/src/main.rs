@@ -68,6 +68,9 @@ pub struct Arguments {
     /// Compare clusters without TLS, authentication, audit, encryption and backups.
     #[arg(long)]
     plain: bool,
+    /// End each run with SIGTERM instead of SIGKILL, so that an instrumented binary writes its profile.
+    #[arg(long)]
+    terminate: bool,
     /// Also write the table to this file.
     #[arg(long)]
     out: Option<PathBuf>,

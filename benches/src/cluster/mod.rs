@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use meridian_proto::etcdserverpb as pb;
 use meridian_proto::etcdserverpb::kv_client::KvClient;
 use meridian_proto::etcdserverpb::maintenance_client::MaintenanceClient;
+use rustix::process::Signal;
 use test_support::launcher::Process;
 
 pub use self::production::Setup;
@@ -30,6 +31,8 @@ pub struct Cluster {
     members: Vec<Member>,
     /// The only processor of the members, if they may not use all.
     processor: Option<usize>,
+    /// Whether the members get time to stop in the end.
+    is_terminated: bool,
     dir: tempfile::TempDir,
     /// Only with the configuration of production.
     setup: Option<Setup>,
@@ -185,7 +188,8 @@ impl Cluster {
         }
 
         let access = setup.as_ref().map(Setup::anonymous).transpose()?.unwrap_or_default();
-        Ok(Self { members, processor: variant.processor, dir, setup, access })
+        let (processor, is_terminated) = (variant.processor, arguments.terminate);
+        Ok(Self { members, processor, is_terminated, dir, setup, access })
     }
 
     async fn start_members(
@@ -242,6 +246,21 @@ impl Cluster {
         }
         member.process.kill();
         Ok(())
+    }
+
+    /// Sends SIGTERM to all members, and waits up to a minute for their end.
+    fn terminate(&mut self) {
+        for member in &self.members {
+            // This fails if the row has killed the member.
+            let _ = member.process.signal(Signal::TERM);
+        }
+
+        let deadline = Instant::now() + Duration::from_secs(60);
+        for Member { process, .. } in &mut self.members {
+            while process.ended().is_none() && process.is_started() && Instant::now() < deadline {
+                std::thread::sleep(Duration::from_millis(10));
+            }
+        }
     }
 
     /// Waits until a member answers a linearizable read. Fails after two minutes.
@@ -434,6 +453,9 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
+        if self.is_terminated {
+            self.terminate();
+        }
         for i in 0..self.members.len() {
             // This fails if the process has already ended.
             let _ = self.kill(i);
