@@ -68,9 +68,9 @@ pub struct Arguments {
     /// Compare clusters without TLS, authentication, audit, encryption and backups.
     #[arg(long)]
     plain: bool,
-    /// End each run with SIGTERM instead of SIGKILL, so that an instrumented binary writes its profile.
+    /// Directory in which the members of an instrumented binary write their profile when a run ends.
     #[arg(long)]
-    terminate: bool,
+    profiles: Option<PathBuf>,
     /// Also write the table to this file.
     #[arg(long)]
     out: Option<PathBuf>,

@@ -31,8 +31,8 @@ pub struct Cluster {
     members: Vec<Member>,
     /// The only processor of the members, if they may not use all.
     processor: Option<usize>,
-    /// Whether the members get time to stop in the end.
-    is_terminated: bool,
+    /// Where instrumented members write their profile.
+    profiles: Option<PathBuf>,
     dir: tempfile::TempDir,
     /// Only with the configuration of production.
     setup: Option<Setup>,
@@ -188,8 +188,8 @@ impl Cluster {
         }
 
         let access = setup.as_ref().map(Setup::anonymous).transpose()?.unwrap_or_default();
-        let (processor, is_terminated) = (variant.processor, arguments.terminate);
-        Ok(Self { members, processor, is_terminated, dir, setup, access })
+        let (processor, profiles) = (variant.processor, arguments.profiles.clone());
+        Ok(Self { members, processor, profiles, dir, setup, access })
     }
 
     async fn start_members(
@@ -226,13 +226,16 @@ impl Cluster {
     /// Starts or restarts a member's process.
     pub fn spawn(&mut self, i: usize) -> Result<(), BenchError> {
         let processor = self.processor;
+        // With `%m`, all members add their counts to one file.
+        let profile =
+            self.profiles.as_ref().map(|dir| ("LLVM_PROFILE_FILE", dir.join("%m.profraw")));
         let member = self.member_mut(i)?;
         let mut command = Command::new(&member.program);
         if let Some(processor) = processor {
             command = Command::new("taskset");
             command.args(["-c", &processor.to_string()]).arg(&member.program);
         }
-        let started = member.process.spawn(command.args(&member.arguments));
+        let started = member.process.spawn(command.args(&member.arguments).envs(profile));
         started.map_err(|e| BenchError::new(format!("{}: {e}", member.program.display())))?;
         member.start_cpu_us = 0;
         Ok(())
@@ -453,7 +456,8 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        if self.is_terminated {
+        // A killed process writes no profile.
+        if self.profiles.is_some() {
             self.terminate();
         }
         for i in 0..self.members.len() {

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Builds everything that people install: node/deploy/packages/build.py [--program FILE] [--output FOLDER].
+"""Builds everything that people install: node/deploy/packages/build.py [--guided | --program FILE] [--output FOLDER].
 
 Writes a tarball, a Debian package, a container image, the Helm chart, the debug information and their checksums. It needs Debian's `binutils` and
 `dpkg`, and neither a container engine nor other packages. The same program and commit give the same files.
@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import debian
+import guided
 import image
 from tree import Tree, write_tar
 
@@ -96,17 +97,13 @@ def chart_files() -> Tree:
 def main() -> None:
     """Writes all files into the output folder."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--program", type=Path, help="package this program instead of compiling one")
+    source = parser.add_mutually_exclusive_group()
+    source.add_argument("--guided", action="store_true", help="compile with profile-guided optimisation")
+    source.add_argument("--program", type=Path, help="package this program instead of compiling one")
     parser.add_argument("--output", type=Path, default=REPOSITORY / "target/packages", help="default: target/packages")
     options = parser.parse_args()
     release = describe()
-    program = options.program
-    if program is None:
-        command = ["cargo", "build", "--profile", "dist", "--locked", "-p", "meridian"]
-        for setting in ('debug="line-tables-only"', "package.meridian.strip=false"):
-            command += ["--config", f"profile.dist.{setting}"]
-        subprocess.run(command, cwd=REPOSITORY, check=True)
-        program = REPOSITORY / "target/dist/meridian"
+    program = options.program or (guided.build() if options.guided else guided.compile_program([]))
     output = options.output
     output.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory() as folder:
