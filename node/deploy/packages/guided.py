@@ -70,7 +70,8 @@ def executed_functions(profile: Path, tool: Path) -> list[str]:
 
 def train(program: Path, tool: Path) -> None:
     """Writes the profile and the order of the functions."""
-    subprocess.run(["cargo", "build", "--release", "--locked", "-p", "meridian-benches"], cwd=REPOSITORY, check=True)
+    command = ["cargo", "build", "--release", "--locked", "-p", "meridian-benches", "--target-dir", "target"]
+    subprocess.run(command, cwd=REPOSITORY, check=True)
 
     with tempfile.TemporaryDirectory(dir=FOLDER) as scratch:
         profiles = [run_row(program, row, tool, Path(scratch)) for row in ROWS]
