@@ -43,6 +43,13 @@ AREAS = {
         "domain/rotation/src/{readers,transition}.rs",
     ],
     "progress": ["raft/src/{progress/*,replica/fitness,replica/succession,replica/tracking}.rs"],
+    # The store as a whole. The simulated disk and runtime are tools of the tests.
+    "raft": ["raft/src/*.rs", "raft/src/{audit_parts,membership,network,progress,replica,snapshot}/*.rs"],
+    "storage": [
+        "storage/src/{audit,audit_log,backend,export,history,import,machine,mvcc,snapshot,store,wal,watch}/**/*.rs"
+    ],
+    "write-path": ["node/member/src/pipeline/*.rs", "domain/store/src/**/*.rs"],
+    "etcd": ["node/data-plane/src/service/{etcd,gateway}/**/*.rs"],
 }
 
 
