@@ -12,6 +12,8 @@ from suite import Test, tests_of
 SWITCH = Path(__file__).with_name("switch.rs").read_text().partition("\n")[2]
 # `--tests` alone would leave out the long scenarios.
 TARGETS = (["--bins", "--examples", "--tests"], ["--test=*"])
+# The models compile edited copies of some sources, and these edits do not fit functions with mutants.
+WORKSPACE = ["--workspace", "--exclude=meridian-models"]
 
 
 def build(mutants: list[Mutant], packages: list[str]) -> tuple[list[Mutant], list[Test]]:
@@ -63,7 +65,7 @@ def insert(file: Path, original: str, mutants: list[Mutant]) -> dict[tuple[Path,
 
 def compile_tests(packages: list[str]) -> tuple[list[dict[str, Any]], dict[Path, Path]]:
     """Returns the errors of the compiler, and each test program with the folder of its package."""
-    selection = [f"--package={name}" for name in packages] or ["--workspace"]
+    selection = [f"--package={name}" for name in packages] or WORKSPACE
     programs = {}
     for targets in TARGETS:
         command = ["cargo", "build", *selection, "--locked", "--keep-going", "--message-format=json", *targets]
