@@ -53,6 +53,7 @@ mod derived;
 mod links;
 mod shared;
 
+mod ramp_delay;
 pub mod resolve;
 pub mod stop;
 

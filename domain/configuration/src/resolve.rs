@@ -2,7 +2,7 @@
 //!
 //! The rows of the application, of the environments up to the root, and of the applicable layers are read from
 //! [`Rows`]. The layers are merged, with the [stops](crate::stop) of flags above them. Then references are resolved for the same
-//! target.
+//! target, and freeze windows delay the steps of ramps.
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,6 +18,7 @@ use crate::layer::{self, Labels, Layer, Place, Target};
 use crate::merge::Strategies;
 use crate::name::{Application, Document, Environment, Profile, Region};
 use crate::purpose::Purpose;
+use crate::ramp_delay::{self, Window};
 use crate::reader::{DecodedRow, Rows, state};
 use crate::reference::{self, ReferenceError, ReferenceResolver};
 use crate::rejection::{ChangeLimit, ConfigRejection};
@@ -86,6 +87,7 @@ pub struct Resolver<'r> {
     shared: SharedValues<'r>,
     schemas: SchemaReader<'r>,
     stops: Stops<'r>,
+    freeze_windows: OnceCell<Vec<Window>>,
     /// For the rows of a label: the resolver of the present rows, whose stops also hold.
     present: Option<Box<Self>>,
     /// The number of values in all resolved documents, and its limit.
@@ -120,6 +122,7 @@ impl<'r> Resolver<'r> {
             shared: SharedValues::new(rows),
             schemas: SchemaReader::new(rows),
             stops: Stops::new(rows),
+            freeze_windows: OnceCell::new(),
             present: rows.present().map(|present| Box::new(Self::new(present))),
             values: Cell::new(0),
             values_max: usize::MAX,
@@ -187,7 +190,13 @@ impl<'r> Resolver<'r> {
         } else {
             Arc::clone(&mixed.value)
         };
-        let template = value;
+        let template = match self.with_delayed_ramps(document, target, &value)? {
+            Some((delayed, frozen_at)) => {
+                revision = revision.max(frozen_at);
+                Arc::new(delayed)
+            }
+            None => value,
+        };
         let has_secrets = mixed.has_placeholder && secret::resolve::has_reference(&template);
         let (value, secrets) = if has_secrets {
             let environments = self.lineage(target.environment.as_ref())?;
@@ -380,6 +389,45 @@ impl<'r> Resolver<'r> {
             );
         }
         Ok(overlay)
+    }
+
+    /// The freeze windows that can alter a document. Readers of a label are subject to the present ones.
+    fn freeze_windows(&self, document: &Document) -> Result<&[Window], Rejection> {
+        if document.as_str() != meridian_flags::DOCUMENT {
+            return Ok(&[]);
+        }
+        if let Some(present) = &self.present {
+            return present.freeze_windows(document);
+        }
+        if let Some(known) = self.freeze_windows.get() {
+            return Ok(known);
+        }
+        let found = ramp_delay::windows(self.rows)?;
+        Ok(self.freeze_windows.get_or_init(|| found))
+    }
+
+    /// See [`ramp_delay::apply`].
+    fn with_delayed_ramps(
+        &self,
+        document: &Document,
+        target: &Target,
+        value: &Value,
+    ) -> Result<Option<(Value, Revision)>, Rejection> {
+        let windows = self.freeze_windows(document)?;
+        if windows.is_empty() {
+            return Ok(None);
+        }
+
+        // As for the guard, the present parents decide which environments a window covers.
+        let environment = target.environment.as_ref();
+        let lineage =
+            match self.present.as_deref().unwrap_or(self).lineage_if_exists(environment)? {
+                Some(lineage) => lineage,
+                None => self.lineage(environment)?,
+            };
+        let covers =
+            |window: &&Window| window.environment.as_ref().is_none_or(|it| lineage.contains(it));
+        Ok(ramp_delay::apply(value, &Vec::from_iter(windows.iter().filter(covers))))
     }
 
     /// The layers of a document in which a switch has a row.
@@ -648,13 +696,17 @@ impl<'r> Resolver<'r> {
         self.variants_and_owners(application, document, &mut BTreeSet::new())
     }
 
-    /// As [`Self::variants`]. Adds the environments that have a layer, a binding or a switch of one of these documents to `owners`.
+    /// As [`Self::variants`]. Adds the environments that have a layer, a binding or a switch of one of these documents to `owners`,
+    /// and for flags those with a freeze window.
     pub(crate) fn variants_and_owners(
         &self,
         application: &Application,
         document: &Document,
         owners: &mut BTreeSet<Environment>,
     ) -> Result<Vec<(Option<Region>, Labels)>, Rejection> {
+        owners
+            .extend(self.freeze_windows(document)?.iter().filter_map(|it| it.environment.clone()));
+
         let mut seen = BTreeSet::new();
         let mut open = vec![(application.clone(), document.clone())];
         let mut regions = BTreeSet::new();

@@ -48,7 +48,8 @@ pub struct WriteStamp {
 pub struct Row {
     /// The encoded state.
     pub state: Bytes,
-    /// The stamps of writes, latest first. Only the content of a layer has more than one.
+    /// The stamps of writes, latest first. Only the content of a layer and a freeze window that was changed while open have more
+    /// than one.
     pub stamps: Vec<WriteStamp>,
     /// For each leaf of a layer's content, an index into `stamps`. Empty if all leaves have the first stamp.
     pub blame: Vec<u32>,

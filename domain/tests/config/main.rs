@@ -21,6 +21,7 @@ mod experiments;
 mod feature_limits;
 mod files;
 mod forecasts;
+mod frozen_ramps;
 mod guard;
 mod handovers;
 mod incidents;

@@ -326,33 +326,6 @@ fn the_plan_of_a_freeze_names_the_changes_that_it_will_hold_up() {
 }
 
 #[test]
-fn the_plans_of_a_freeze_and_of_a_ramp_say_that_the_ramp_continues() {
-    let ramp = |fixture: &ConfigFixture, hours: u64| {
-        let at = meridian_domain::time::rfc3339(fixture.tenant.now_ms + hours * HOUR_MS);
-        let rules =
-            format!(r#"[{{"name":"all","ramp":[{{"at":"{at}","percent":5}}],"serve":"on"}}]"#);
-        path("shop/flags@environment/prod", "/flags/pay/rules", &rules)
-    };
-    let is_named = |fixture: &mut ConfigFixture, edit: Edit| {
-        let set = fixture.set(vec![edit]);
-        let hints = fixture.read(&query::DryRun { set }).unwrap().description.hints;
-        hints.iter().any(|it| it.text.contains("holidays does not pause the ramp of flag shop/pay"))
-    };
-
-    for (hours, is_inside) in [(1, false), (3, true), (5, false)] {
-        for is_freeze_first in [false, true] {
-            let mut fixture = ConfigFixture::with_newest_level();
-            fixture.commit("ann", vec![content("shop/flags@defaults", FLAGS)]).unwrap();
-            let mut edits = [ramp(&fixture, hours), fixture.freeze_of_prod(2, 4)];
-            edits.rotate_left(is_freeze_first.into());
-            let [first, second] = edits;
-            fixture.commit("ann", vec![first]).unwrap();
-            assert_eq!(is_named(&mut fixture, second), is_inside, "{hours} {is_freeze_first}");
-        }
-    }
-}
-
-#[test]
 fn a_value_that_a_person_sets_back_still_overrules_a_scheduled_change() {
     let file = content(PROD, r#"{"max":500,"retry":{"wait":7}}"#);
     for edit in [path(PROD, "/max", "500"), file] {

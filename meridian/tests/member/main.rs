@@ -33,6 +33,7 @@ mod flagd;
 mod flags;
 mod followed_documents;
 mod forecasts;
+mod frozen_ramps;
 mod hints;
 mod http;
 mod incidents;

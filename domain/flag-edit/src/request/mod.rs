@@ -130,7 +130,7 @@ impl Read for FlagEdits {
             return Err(self.conflict(call.view, &at)?);
         }
         changes.retain(|(pointer, value)| present.at(pointer) != value.as_ref());
-        let stored = self.with_references(call.view);
+        let stored = self.stored_definitions(call.view, present.at(&at));
         let forms = stored.as_ref().map(|stored| Forms { stored, resolved: &present });
         if let Some(forms) = &forms {
             changes = forms.as_stored(&changes);
@@ -261,15 +261,20 @@ impl FlagEdits {
         })
     }
 
-    /// The merged definitions with their stored text; `None` if they have no references.
-    fn with_references(&self, view: &dyn View) -> Option<Value> {
+    /// The merged definitions with their stored text. `None` if that is the text of the resolved `definition`: only references and
+    /// ramps, whose steps a freeze delays, can differ.
+    fn stored_definitions(&self, view: &dyn View, definition: Option<&Value>) -> Option<Value> {
         let (layer, reader) = (self.layer().ok()?, RowReader::of(view));
 
         // The same change can create the application or the environment, which then have none.
         let resolver = Resolver::new(&reader);
         let (layers, _) =
             resolver.layers(&self.application, &layer.document, &self.target()).ok()?;
-        if !layers.iter().any(|it| it.held.has_placeholder()) {
+        let has_ramp = matches!(
+            definition.and_then(|flag| flag.step("rules")),
+            Some(Value::List(rules)) if rules.iter().any(|rule| rule.step("ramp").is_some())
+        );
+        if !has_ramp && !layers.iter().any(|it| it.held.has_placeholder()) {
             return None;
         }
         let contents: Vec<&Value> = layers.iter().map(|it| &*it.content).collect();

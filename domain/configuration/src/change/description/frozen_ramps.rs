@@ -1,12 +1,9 @@
-//! Steps of a flag's ramp within a freeze window. The plans of both name the other.
-//!
-//! Clients take these steps by their own clocks. No write happens, so a freeze cannot hold them up.
+//! Steps of a flag's ramp that wait for the end of a freeze window. The plans of both name the other.
 
 use std::collections::BTreeSet;
 
 use meridian_access::request::Call;
 use meridian_core::rejection::Rejection;
-use meridian_flags::definition::Timestamp;
 
 use super::hints::EXAMINED_MAX;
 use super::{Hint, HintKind, Selection, listed, rows};
@@ -14,6 +11,7 @@ use crate::change::guard::protection::open_freezes;
 use crate::key::{Key, RowKind};
 use crate::layer::Target;
 use crate::name::{Application, Document};
+use crate::ramp_delay::{self, next_second};
 use crate::reader::{Draft, RowReader, Rows as _};
 use crate::resolve::Resolver;
 use crate::row::FreezeState;
@@ -24,7 +22,7 @@ use crate::visibility::{Disclosure, Visibility};
 const DOCUMENTS_MAX: usize = 1_000;
 
 impl Selection<'_> {
-    /// The ramps that continue during the written freeze windows.
+    /// The ramps with steps in the written or removed freeze windows.
     pub(super) fn ramps_in_written_freezes(&self, call: Call<'_>) -> Result<Vec<Hint>, Rejection> {
         let reader = RowReader::of(call.view);
         let (resolver, visibility) = (Resolver::new(&reader), Visibility::of(call.principal));
@@ -33,7 +31,12 @@ impl Selection<'_> {
         let mut found = vec![];
         for (key, row, _) in self.rows.iter().take(EXAMINED_MAX) {
             let Key::Freeze(name) = key else { continue };
-            let [_, Some(window)] = rows::states::<FreezeState>(row) else { continue };
+            let [old, new] = rows::states::<FreezeState>(row);
+            let is_removed = new.is_none();
+            let Some(window) = new.or(old).filter(|it| it.until_ms > call.now_ms) else { continue };
+            // Steps that wait already have the time of its end.
+            let seconds =
+                next_second(window.from_ms.max(call.now_ms))..=next_second(window.until_ms);
             let environments = match &window.environment {
                 Some(frozen) => resolver.with_descendants(frozen)?,
                 None => resolver.environments()?.into_iter().map(|(name, _)| name).collect(),
@@ -49,19 +52,17 @@ impl Selection<'_> {
                 if visibility.effective(application, &document, &target) == Disclosure::Full
                     && let Ok(Some(effective)) = resolver.effective(application, &document, &target)
                 {
-                    let steps = future_steps(application, Some(&effective.value), call.now_ms);
-                    let inside = steps.into_iter();
-                    let inside =
-                        inside.filter(|(_, at)| (window.from_ms..window.until_ms).contains(at));
+                    let steps = steps(application, Some(&effective.value)).into_iter();
+                    let inside = steps.filter(|(_, at_s)| seconds.contains(at_s));
                     flags.extend(inside.map(|(flag, _)| flag));
                 }
             }
-            found.extend(hint(name.as_str(), flags));
+            found.extend(hint(name.as_str(), flags, is_removed));
         }
         Ok(found)
     }
 
-    /// The freeze windows during which the written ramps continue.
+    /// The freeze windows that delay steps of the written ramps.
     pub(super) fn freezes_over_written_ramps(
         &self,
         call: Call<'_>,
@@ -77,56 +78,44 @@ impl Selection<'_> {
         let mut frozen = BTreeSet::new();
         for (effect, _) in of_flags.take(EXAMINED_MAX) {
             let [before, after] = [&effect.before, &effect.after]
-                .map(|side| future_steps(&effect.application, side.as_deref(), call.now_ms));
+                .map(|side| steps(&effect.application, side.as_deref()));
             let reached = BTreeSet::from([effect.target.environment.clone()]);
-            for (flag, at_ms) in
-                after.difference(&before).take(meridian_flags::limits::RAMP_STEPS_MAX)
-            {
-                let windows = open_freezes(&Draft::over(&reader), &reached, *at_ms)?;
+            let new =
+                after.difference(&before).filter(|(_, at_s)| *at_s >= next_second(call.now_ms));
+            for (flag, at_s) in new.take(meridian_flags::limits::RAMP_STEPS_MAX) {
+                // A step that waits has the first second after the window.
+                let earlier_ms = at_s.unsigned_abs().saturating_sub(1) * 1_000;
+                let windows = open_freezes(&Draft::over(&reader), &reached, earlier_ms)?;
                 frozen.extend(windows.into_iter().map(|it| (it.window, flag.clone())));
             }
         }
 
-        let each = frozen.into_iter().filter_map(|(window, flag)| hint(&window, [flag].into()));
+        let each =
+            frozen.into_iter().filter_map(|(window, flag)| hint(&window, [flag].into(), false));
         Ok(each.take(EXAMINED_MAX).collect())
     }
 }
 
-/// The full names of the flags with ramps, each with the time of a step in milliseconds.
-fn future_steps(
-    application: &Application,
-    document: Option<&Value>,
-    now_ms: u64,
-) -> BTreeSet<(String, u64)> {
-    fn elements<'v>(object: &'v Value, name: &str) -> &'v [Value] {
-        match object.step(name) {
-            Some(Value::List(list)) => list,
-            _ => &[],
-        }
-    }
-    let time_ms = |step: &Value| {
-        let Some(Value::Text(at)) = step.step("at") else { return None };
-        u64::try_from(at.parse::<Timestamp>().ok()?.unix_s).ok()?.checked_mul(1_000)
-    };
-
-    let mut found = BTreeSet::new();
-    let flags = document.and_then(|it| it.step("flags")?.as_object());
-    for (name, flag) in flags.into_iter().flatten() {
-        let steps = elements(flag, "rules").iter().flat_map(|rule| elements(rule, "ramp"));
-        let times = steps.filter_map(time_ms).filter(|at_ms| *at_ms > now_ms);
-        found.extend(times.map(|at_ms| (format!("{application}/{name}"), at_ms)));
-    }
-    found
+/// The full names of the flags with ramps, each with the time of a step in seconds.
+fn steps(application: &Application, document: Option<&Value>) -> BTreeSet<(String, i64)> {
+    let ramps = document.into_iter().flat_map(ramp_delay::ramps);
+    let each = ramps.flat_map(|(flag, _, times)| {
+        times.into_iter().map(move |at_s| (format!("{application}/{flag}"), at_s))
+    });
+    each.collect()
 }
 
-fn hint(window: &str, flags: BTreeSet<String>) -> Option<Hint> {
+fn hint(window: &str, flags: BTreeSet<String>, is_removed: bool) -> Option<Hint> {
     let flags = Vec::from_iter(flags);
+    let consequence = if is_removed {
+        "no longer wait; those whose time has passed are taken at once"
+    } else {
+        "wait for its end"
+    };
     (!flags.is_empty()).then(|| Hint {
         kind: HintKind::Scheduled,
         text: format!(
-            "the freeze window {window} does not pause the ramp of flag {}, so its share changes during \
-             the freeze; to prevent that, set a fixed share before the freeze, and schedule the \
-             later steps with --not-before",
+            "the ramp of flag {} has steps within the freeze window {window}, which {consequence}",
             listed(&flags)
         ),
         command: String::new(),

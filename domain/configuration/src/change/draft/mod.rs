@@ -47,10 +47,13 @@ use crate::key::{self, Key};
 use crate::layer::Layer;
 use crate::name::{Application, ChangeId, Environment, Profile, RevisionLabel};
 use crate::pointer::Pointer;
+use crate::ramp_delay;
 use crate::reader::{DecodedRow, Draft, RowReader, Rows};
 use crate::reference;
 use crate::rejection::ConfigRejection;
-use crate::row::{self, ExchangeState, LabelState, ReferenceState, Row, RowState, WriteStamp};
+use crate::row::{
+    self, ExchangeState, FreezeState, LabelState, ReferenceState, Row, RowState, WriteStamp,
+};
 use crate::secret::usage;
 use crate::shared::VALUE_BYTES;
 use crate::source::{Content, STATE_BYTES_MAX, Source};
@@ -405,8 +408,13 @@ pub(super) fn set(
     if held.as_ref().map(|held| &held.row.state) == state.as_ref() {
         return Ok(());
     }
-    let row = state.map(|state| Row::new(state, vec![now.clone()]));
-    draft.set(key, row);
+    let stamps = match (key, &state) {
+        (Key::Freeze(_), Some(state)) => {
+            ramp_delay::stamps(held.as_deref(), &FreezeState::decode(state)?, now)?
+        }
+        _ => vec![now.clone()],
+    };
+    draft.set(key, state.map(|state| Row::new(state, stamps)));
     Ok(())
 }
 

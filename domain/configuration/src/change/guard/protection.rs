@@ -76,7 +76,9 @@ pub fn restrictions(
     now_ms: u64,
 ) -> Result<Restrictions, Rejection> {
     let mut found = Restrictions::default();
+    // Removing an ended window has an effect if steps of a ramp wait for the window after it.
     if only_adds_protection(&record::changed_rows(draft)?, now_ms)
+        && impact.effects.is_empty()
         && !changes_people(draft, impact)?
     {
         return Ok(found);

@@ -30,9 +30,10 @@ use crate::layer::{Layer, Place, Target};
 use crate::links::{self, Link, Linked, PresentLinks, Referrers};
 use crate::name::{Application, Document, Environment, SecretName};
 use crate::pointer::Pointer;
+use crate::ramp_delay;
 use crate::reader::{Draft, Rows};
 use crate::rejection::{ChangeLimit, ConfigRejection};
-use crate::row::{ApplicationState, EnvironmentState, RowState};
+use crate::row::{ApplicationState, EnvironmentState, FreezeState, RowState};
 use crate::value::Value;
 
 pub(crate) type DocumentName = (Application, Document);
@@ -254,8 +255,21 @@ impl Search<'_, '_> {
                 let environments = self.scope(None)?;
                 self.add_documents(name, &environments)?;
             }
-            Key::Freeze(_)
-            | Key::Applied { .. }
+            Key::Freeze(_) => {
+                // Other writes of a window only delay steps, or are guarded as its early end.
+                let stored = self.draft.stored();
+                if let Some(old) = stored.state::<FreezeState>(key)?
+                    && ramp_delay::is_continued(stored, &old, self.draft.at_ms)?
+                {
+                    let layer = Layer {
+                        application: None,
+                        document: Document::new(meridian_flags::DOCUMENT)?,
+                        place: old.environment.map_or(Place::Defaults, Place::Environment),
+                    };
+                    self.add_layer(&layer, Cause::Other)?;
+                }
+            }
+            Key::Applied { .. }
             | Key::History { .. }
             | Key::LayerState(..)
             | Key::Retention

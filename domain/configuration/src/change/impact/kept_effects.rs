@@ -34,11 +34,12 @@ const BYTES_MAX: usize = 128 << 20;
 const RESULTS_MAX: usize = 8;
 
 /// The kinds of rows from which documents are resolved.
-const INPUTS: [RowKind; 9] = [
+const INPUTS: [RowKind; 10] = [
     RowKind::Application,
     RowKind::Binding,
     RowKind::Content,
     RowKind::Environment,
+    RowKind::Freeze,
     RowKind::Reference,
     RowKind::Schema,
     RowKind::SchemaVersion,

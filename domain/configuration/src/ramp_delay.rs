@@ -1,0 +1,147 @@
+//! The steps of a flag's ramp wait for the end of a freeze window.
+//!
+//! ```text
+//!   stored      1 %       10 %     50 %                    100 %
+//!   window           [---------------------------)
+//!   resolved    1 %                              10 % 50 % 100 %
+//! ```
+//!
+//! Clients take the steps by their own clocks, so there is no write that a freeze could reject. Instead, they get a document with
+//! later times. The layers keep the original times, which apply again if the window is removed.
+
+use std::ops::Range;
+
+use meridian_core::rejection::Rejection;
+use meridian_core::revision::Revision;
+use meridian_flags::definition::Timestamp;
+
+use crate::key::RowKind;
+use crate::name::Environment;
+use crate::pointer::Pointer;
+use crate::reader::{DecodedRow, Rows};
+use crate::rejection::ConfigRejection;
+use crate::row::{FreezeState, WriteStamp};
+use crate::value::Value;
+
+/// The last day that RFC 3339 can write, in seconds since 1970. A window can end later than that.
+const LAST_DAY_S: i64 = 253_402_214_400;
+
+/// A freeze window, as far as it delays steps.
+pub(crate) struct Window {
+    /// `None` means all environments.
+    pub environment: Option<Environment>,
+    /// In seconds since 1970-01-01T00:00:00Z.
+    seconds: Range<i64>,
+    revision: Revision,
+}
+
+/// All windows, the earliest first.
+pub(crate) fn windows(rows: &dyn Rows) -> Result<Vec<Window>, Rejection> {
+    let mut found = vec![];
+    for (_, row) in rows.scan(&RowKind::Freeze.prefix())? {
+        let state: FreezeState = row.state()?;
+        let seconds = next_second(effective_start_ms(&row, &state))..next_second(state.until_ms);
+        found.push(Window { environment: state.environment, seconds, revision: row.revision });
+    }
+    found.sort_by_key(|window| window.seconds.start);
+    Ok(found)
+}
+
+/// The first whole second that is not before a time.
+pub(crate) fn next_second(unix_ms: u64) -> i64 {
+    i64::try_from(unix_ms.div_ceil(1_000)).map_or(LAST_DAY_S, |seconds| seconds.min(LAST_DAY_S))
+}
+
+/// A window can begin before it was set, but it must not undo the steps that clients have taken by then.
+fn effective_start_ms(row: &DecodedRow, state: &FreezeState) -> u64 {
+    state.from_ms.max(row.row.stamps.last().map_or(0, |stamp| stamp.at_ms))
+}
+
+/// The stamps for the row of a window that replaces `old`.
+///
+/// If an open window stays open, a second stamp keeps its effective start. Otherwise, extending it would release the steps that wait.
+pub(crate) fn stamps(
+    old: Option<&DecodedRow>,
+    new: &FreezeState,
+    now: &WriteStamp,
+) -> Result<Vec<WriteStamp>, ConfigRejection> {
+    let mut stamps = vec![now.clone()];
+    let Some(old) = old else { return Ok(stamps) };
+
+    let state: FreezeState = old.state()?;
+    let is_open = |window: &FreezeState| (window.from_ms..window.until_ms).contains(&now.at_ms);
+    let covers = new.environment.is_none() || new.environment == state.environment;
+    if is_open(&state) && is_open(new) && covers {
+        stamps.push(WriteStamp { at_ms: effective_start_ms(old, &state), ..now.clone() });
+    }
+    Ok(stamps)
+}
+
+/// Whether a window is over, but others have followed it without a gap until now. Its steps then still wait, and removing it would
+/// release them.
+pub(crate) fn is_continued(
+    rows: &dyn Rows,
+    ended: &FreezeState,
+    now_ms: u64,
+) -> Result<bool, Rejection> {
+    if now_ms < ended.until_ms {
+        return Ok(false);
+    }
+    Ok(next_second(now_ms) < first_free_second(&windows(rows)?, next_second(ended.until_ms)))
+}
+
+/// The first second from `unix_s` on that is in none of the windows, which are ordered by their starts.
+fn first_free_second<'w>(windows: impl IntoIterator<Item = &'w Window>, unix_s: i64) -> i64 {
+    windows.into_iter().fold(unix_s, |at, window| {
+        if window.seconds.contains(&at) { window.seconds.end } else { at }
+    })
+}
+
+/// The ramps of a document of flags: the name of the flag, the position of the rule, and the times of the steps in seconds.
+///
+/// Invalid ramps are left out, so that no delay hides their mistake from the validation.
+pub(crate) fn ramps(document: &Value) -> impl Iterator<Item = (&str, usize, Vec<i64>)> {
+    fn elements<'v>(object: &'v Value, name: &str) -> &'v [Value] {
+        match object.step(name) {
+            Some(Value::List(list)) => list,
+            _ => &[],
+        }
+    }
+    fn time(step: &Value) -> Option<i64> {
+        let Some(Value::Text(at)) = step.step("at") else { return None };
+        Some(at.parse::<Timestamp>().ok()?.unix_s)
+    }
+
+    let flags = document.step("flags").and_then(Value::as_object);
+    flags.into_iter().flatten().flat_map(|(name, flag)| {
+        elements(flag, "rules").iter().enumerate().filter_map(move |(position, rule)| {
+            let times: Vec<i64> = elements(rule, "ramp").iter().map(time).collect::<Option<_>>()?;
+            let is_valid = !times.is_empty() && times.is_sorted_by(|a, b| a < b);
+            is_valid.then_some((&**name, position, times))
+        })
+    })
+}
+
+/// The document with delayed steps, and the newest revision of the windows. `None` if no step is within one of them.
+pub(crate) fn apply(document: &Value, windows: &[&Window]) -> Option<(Value, Revision)> {
+    let revision = windows.iter().map(|window| window.revision).max()?;
+
+    let mut delayed = None;
+    for (flag, rule, times) in ramps(document) {
+        let mut earliest = i64::MIN;
+        for (step, stored) in times.into_iter().enumerate() {
+            // Steps that have waited follow one another by a second. None is dropped, so that an edit recognises each of them.
+            let unix_s = first_free_second(windows.iter().copied(), stored.max(earliest));
+            earliest = unix_s + 1;
+
+            if unix_s != stored {
+                let path =
+                    ["flags", flag, "rules", &rule.to_string(), "ramp", &step.to_string(), "at"];
+                let pointer = path.iter().fold(Pointer::root(), |parent, name| parent.child(name));
+                let time = Value::text(&Timestamp { unix_s }.to_string());
+                delayed.get_or_insert_with(|| document.clone()).set_at(&pointer, time);
+            }
+        }
+    }
+    Some((delayed?, revision))
+}

@@ -1,0 +1,175 @@
+//! The share of a flag does not change during a freeze, although clients take the steps of a ramp by their own clocks.
+
+use meridian_domain::config::name::FreezeName;
+use meridian_domain::flags::definition::Timestamp;
+use meridian_domain::time::{HOUR_MS, rfc3339};
+use serde_json::{Value, json};
+
+use super::pending::FLAGS;
+use super::*;
+
+/// The shares of the stored ramp in each hour.
+const UNDELAYED: [u64; 10] = [0, 1, 1, 10, 10, 50, 50, 50, 100, 100];
+
+fn at_hour(hour: u64) -> u64 {
+    NOW_MS / 1_000 * 1_000 + hour * HOUR_MS
+}
+
+fn ramp() -> Edit {
+    let steps = [(1, 1), (3, 10), (5, 50), (8, 100)]
+        .map(|(hour, percent)| json!({"at": rfc3339(at_hour(hour)), "percent": percent}));
+    let rules = json!([{"name": "all", "ramp": steps, "serve": "on"}]);
+    path("shop/flags@defaults", "/flags/pay/rules", &rules.to_string())
+}
+
+fn window(name: &str, environment: &str, from_hour: u64, until_hour: u64) -> Edit {
+    let state = FreezeState {
+        environment: target(environment, "").environment,
+        from_ms: at_hour(from_hour),
+        until_ms: at_hour(until_hour),
+        reason: "".into(),
+    };
+    Edit::SetFreeze { name: FreezeName::new(name).unwrap(), state }
+}
+
+fn removal(name: &str) -> Edit {
+    Edit::RemoveFreeze { name: FreezeName::new(name).unwrap() }
+}
+
+fn with_flag() -> ConfigFixture {
+    let mut fixture = ConfigFixture::with_newest_level();
+    fixture.commit("ann", vec![content("shop/flags@defaults", FLAGS)]).unwrap();
+    fixture
+}
+
+fn with_ramp() -> ConfigFixture {
+    let mut fixture = with_flag();
+    fixture.commit("ann", vec![ramp()]).unwrap();
+    fixture
+}
+
+/// The share that a reader computes in the middle of each hour.
+fn shares_at(fixture: &ConfigFixture, environment: &str, when: When) -> [u64; 10] {
+    let document = fixture.get_at("shop/flags", &target(environment, ""), when).unwrap();
+    let document: Value = serde_json::from_str(&document).unwrap();
+    let steps = document["flags"]["pay"]["rules"][0]["ramp"].as_array().unwrap();
+    let time_ms = |step: &Value| {
+        step["at"].as_str().unwrap().parse::<Timestamp>().unwrap().unix_s as u64 * 1_000
+    };
+    assert!(steps.is_sorted_by(|a, b| time_ms(a) < time_ms(b)), "{steps:?}");
+
+    std::array::from_fn(|hour| {
+        let taken = steps.iter().rfind(|step| time_ms(step) <= at_hour(hour as u64) + HOUR_MS / 2);
+        taken.map_or(0, |step| step["percent"].as_u64().unwrap())
+    })
+}
+
+fn shares(fixture: &ConfigFixture, environment: &str) -> [u64; 10] {
+    shares_at(fixture, environment, When::Now)
+}
+
+fn hints(fixture: &mut ConfigFixture, edit: Edit) -> String {
+    let set = fixture.set(vec![edit]);
+    let hints = fixture.read(&query::DryRun { set }).unwrap().description.hints;
+    hints.into_iter().map(|hint| hint.text).collect()
+}
+
+#[test]
+fn steps_wait_for_the_end_of_the_windows_of_their_environment() {
+    let cases: [(&[(u64, u64)], _); 6] = [
+        (&[(2, 4)], [0, 1, 1, 1, 10, 50, 50, 50, 100, 100]),
+        (&[(3, 7)], [0, 1, 1, 1, 1, 1, 1, 50, 100, 100]),
+        (&[(2, 3)], UNDELAYED),
+        (&[(1, 2)], [0, 0, 1, 10, 10, 50, 50, 50, 100, 100]),
+        (&[(4, 6), (2, 4)], [0, 1, 1, 1, 1, 1, 50, 50, 100, 100]),
+        (&[(2, 2_000_000_000_000)], [0, 1, 1, 1, 1, 1, 1, 1, 1, 1]),
+    ];
+    for (windows, expected) in cases {
+        let mut fixture = with_ramp();
+        fixture.protect(1);
+        for (number, (from, until)) in windows.iter().enumerate() {
+            fixture
+                .commit("ann", vec![window(&format!("w{number}"), "prod", *from, *until)])
+                .unwrap();
+        }
+        assert_eq!(shares(&fixture, "prod"), expected, "{windows:?}");
+        assert_eq!(shares(&fixture, "prod-eu"), expected, "{windows:?}");
+        assert_eq!(shares(&fixture, "dev"), UNDELAYED, "{windows:?}");
+    }
+}
+
+#[test]
+fn readers_of_a_label_wait_for_a_later_window_of_all_environments() {
+    let mut fixture = with_ramp();
+    fixture.commit("ann", vec![Edit::SetLabel { name: label("good"), revision: 0 }]).unwrap();
+    fixture.commit("ann", vec![window("holidays", "", 2, 7)]).unwrap();
+    for environment in ["", "dev", "prod-eu"] {
+        let pinned = shares_at(&fixture, environment, When::Label(label("good")));
+        assert_eq!(pinned, [0, 1, 1, 1, 1, 1, 1, 50, 100, 100], "{environment}");
+    }
+}
+
+#[test]
+fn a_window_neither_undoes_a_step_nor_releases_one_when_it_grows() {
+    let mut fixture = with_ramp();
+    fixture.tenant.now_ms = at_hour(4);
+    fixture.commit("ann", vec![window("outage", "prod", 2, 7)]).unwrap();
+    assert_eq!(shares(&fixture, "prod"), [0, 1, 1, 10, 10, 10, 10, 50, 100, 100]);
+
+    fixture.tenant.now_ms = at_hour(6);
+    for (environment, from) in [("prod", 2), ("prod", 0), ("", 0)] {
+        fixture.commit("ann", vec![window("outage", environment, from, 9)]).unwrap();
+        assert_eq!(shares(&fixture, "prod"), [0, 1, 1, 10, 10, 10, 10, 10, 10, 100]);
+    }
+
+    assert!(hints(&mut fixture, removal("outage")).contains("which no longer wait"));
+    fixture.break_glass("ann", vec![removal("outage")]).unwrap();
+    assert_eq!(shares(&fixture, "prod"), UNDELAYED);
+}
+
+#[test]
+fn an_ended_window_stays_while_its_steps_wait_for_the_next_one() {
+    let mut fixture = with_ramp();
+    let windows = [("first", 2, 4), ("second", 4, 5), ("third", 5, 7), ("empty", 4, 5)];
+    fixture
+        .commit("ann", windows.map(|(name, from, until)| window(name, "prod", from, until)).into())
+        .unwrap();
+
+    fixture.tenant.now_ms = at_hour(6);
+    assert_eq!(code(fixture.commit("ann", vec![removal("first")])), "FROZEN");
+    assert_eq!(code(fixture.commit("ann", vec![removal("empty")])), "accepted");
+    assert_eq!(shares(&fixture, "prod")[6], 1);
+
+    fixture.tenant.now_ms = at_hour(7);
+    fixture.protect(1);
+    assert_eq!(code(fixture.commit("ann", vec![removal("first")])), "accepted");
+}
+
+#[test]
+fn the_plans_of_a_window_and_of_a_ramp_name_the_steps_that_wait() {
+    let text = "the ramp of flag shop/pay has steps within the freeze window holidays, which wait for its end";
+    for (from, until, has_step) in [(2, 4, true), (6, 7, false), (9, 10, false)] {
+        for is_window_first in [false, true] {
+            let mut fixture = with_flag();
+            let mut edits = [ramp(), window("holidays", "prod", from, until)];
+            edits.rotate_left(is_window_first.into());
+            let [first, second] = edits;
+            fixture.commit("ann", vec![first]).unwrap();
+            assert_eq!(
+                hints(&mut fixture, second).contains(text),
+                has_step,
+                "{from} {is_window_first}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_delay_does_not_make_steps_in_the_wrong_order_valid() {
+    let mut fixture = with_ramp();
+    fixture.commit("ann", vec![window("holidays", "", 2, 7)]).unwrap();
+    let later = json!(rfc3339(at_hour(6))).to_string();
+    let edit = path("shop/flags@defaults", "/flags/pay/rules/0/ramp/1/at", &later);
+    let refusal = fixture.commit("ann", vec![edit]).unwrap_err().to_string();
+    assert!(refusal.contains("each later than the one before"), "{refusal}");
+}
