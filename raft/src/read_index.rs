@@ -417,4 +417,13 @@ mod tests {
         assert_eq!(result, Err(Unavailable::TimedOut(Delay::Apply)));
         fixture.begun.recv().await.unwrap();
     }
+
+    /// A leader that answers a round for others may lag behind its own commits.
+    #[tokio::test]
+    async fn a_position_counts_as_applied_only_after_the_state_has_reached_it() {
+        let fixture = fixture();
+        fixture.applied.send_replace(LogId { term: 1, index: 5 });
+        let has_applied = |index| fixture.read_index.has_applied(LogId { term: 1, index });
+        assert_eq!([4, 5, 6].map(has_applied), [true, true, false]);
+    }
 }

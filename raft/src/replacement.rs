@@ -75,3 +75,88 @@ pub fn gives_way(store: &Store, member: u64, new: u64, same_data: &Replacement) 
         && !cluster.has_recorded_loss(new)
         && expected.is_some_and(|expected| same_data.proof[..] == expected[..])
 }
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use bytes::Bytes;
+    use meridian_core::command::{AdminCommand, Command, Guards, Proposal};
+    use meridian_core::epoch::{Epoch, replaced_key};
+    use meridian_core::key::Space;
+    use meridian_core::level;
+    use meridian_core::name::TenantId;
+    use meridian_core::revision::LogId;
+    use meridian_core::stamp::Stamp;
+    use meridian_core::txn::{Op, Txn};
+    use meridian_record::proposal;
+    use meridian_storage::fault::Fault;
+    use meridian_storage::history::{self, History};
+    use meridian_storage::machine::{self, Machine, with_epoch};
+    use meridian_storage::row::{Rows, Version};
+    use meridian_storage::snapshot::SnapshotState as _;
+
+    use super::*;
+
+    const LOST: u64 = 7;
+
+    /// A state without keys.
+    struct Facts(Vec<(Bytes, Bytes)>);
+
+    impl Rows for Facts {
+        fn applied(&self) -> LogId {
+            LogId::default()
+        }
+
+        fn facts(&mut self) -> Result<Vec<(Bytes, Bytes)>, Fault> {
+            Ok(self.0.clone())
+        }
+
+        fn versions(
+            &mut self,
+            _: &mut dyn FnMut(TenantId, Version) -> Result<(), Fault>,
+        ) -> Result<(), Fault> {
+            Ok(())
+        }
+    }
+
+    /// A restored cluster that will replace [`LOST`] after its activation.
+    fn muted_replacement() -> Store {
+        let history = || History::in_memory(history::Settings::default()).unwrap();
+        let empty = Machine::new(history(), machine::Settings::default()).freeze();
+        let mut rows =
+            Facts(with_epoch(empty.facts().to_vec(), Epoch { number: 1, begins_muted: true }));
+        let mut machine =
+            Machine::load(&mut rows, history(), machine::Settings::default()).unwrap();
+
+        let secret =
+            Command::Admin(AdminCommand::LevelRaise { level: level::NEWEST, salt: [1; 32] });
+        let loss =
+            Command::Txn(Txn::single(Op::put(Space::CLUSTER, replaced_key(LOST), "1".into())));
+        for (index, (tenant, command)) in
+            (1..).zip([(TenantId::SYSTEM, secret), (TenantId::DEFAULT, loss)])
+        {
+            let (actor, stamp, guards) = ("test".into(), Stamp::default(), Guards::default());
+            let proposal = Proposal { tenant, request_id: None, actor, stamp, guards, command };
+            machine.apply(LogId { term: 1, index }, &proposal::encode(&proposal));
+        }
+        machine.publish();
+        machine.store()
+    }
+
+    #[test]
+    fn only_the_recovered_member_announces_a_muted_cluster_and_only_to_the_lost_one() {
+        let store = muted_replacement();
+        for (restored_from, is_copy, is_announced) in
+            [(Some((LOST, 1)), false, true), (Some((LOST, 1)), true, false), (None, false, false)]
+        {
+            let provenance = Provenance { restored_from, is_copy, ..Provenance::default() };
+            assert_eq!(
+                announce(&store, &provenance, 1, LOST).is_some(),
+                is_announced,
+                "{provenance:?}"
+            );
+            assert!(announce(&store, &provenance, 1, LOST + 1).is_none());
+        }
+    }
+}

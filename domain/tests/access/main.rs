@@ -22,6 +22,7 @@ mod requests;
 mod runs;
 mod standing;
 mod targets;
+mod urgency;
 mod visibility;
 
 use std::sync::Arc;

@@ -1105,6 +1105,8 @@ fn pause(failures: u32) -> Duration {
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::expect_used, reason = "tests")]
+
     use super::*;
 
     #[test]
@@ -1140,5 +1142,33 @@ mod tests {
             list(&format!("http://c:{port}"));
         }
         assert_eq!(link.urls().len(), 1 + FORMER_MAX);
+    }
+
+    #[tokio::test]
+    async fn a_new_route_ends_all_connections_except_a_snapshot_that_is_on_its_detour() {
+        use crate::network::frame::{FRAME_BYTES_MAX, FrameDecoder};
+
+        let cases = [Lane::Heartbeat, Lane::Entries, Lane::Requests, Lane::Snapshot]
+            .into_iter()
+            .flat_map(|lane| [(lane, Route::Direct), (lane, Route::Via(3))])
+            .flat_map(|(lane, route)| [(lane, route, false), (lane, route, true)]);
+        for (lane, route, is_busy) in cases {
+            let (near, _far) = tokio::io::duplex(1_000);
+            let (reader, writer) = dial::split(near);
+            let frames =
+                tokio_util::codec::FramedRead::new(reader, FrameDecoder::new(FRAME_BYTES_MAX));
+            let connection =
+                Connection::start(1, RoundTrip::default(), frames, writer, Arc::new(|_, _| ()));
+            let _request = is_busy.then(|| connection.open_request());
+
+            let link = Link::new(1, &[]);
+            link.set_route(Route::Via(2));
+            let state = link.lane(lane).expect("the lane has a connection of its own");
+            *state.open.lock() = Some(Routed { connection: connection.clone(), via: Some(2) });
+
+            assert!(link.set_route(route));
+            let is_spared = (lane, route, is_busy) == (Lane::Snapshot, Route::Direct, true);
+            assert_eq!(connection.is_alive(), is_spared, "{lane:?} {route:?} {is_busy}");
+        }
     }
 }

@@ -516,4 +516,21 @@ mod tests {
         assert!(is_due(200, 100, 300));
         assert!(is_due(5, 10, 15));
     }
+
+    #[test]
+    fn on_a_full_disk_a_snapshot_is_only_due_if_it_frees_enough() {
+        let dir = tempfile::tempdir().unwrap();
+        let history = history::History::in_memory(history::Settings::default()).unwrap();
+        let mut machine = Machine::new(history, machine::Settings::default());
+        let disk = Arc::new(OsDisk::new());
+        let snapshots = Snapshots::open(disk, dir.path().into(), 1, &mut machine).unwrap();
+        machine.advance(LogId { term: 1, index: 1 });
+        machine.publish();
+
+        let due = Due { log_bytes: 10, free_bytes_if_full: Box::new(|| Some(1 << 30)) };
+        snapshots.log_grew(FREED_BYTES_MIN / 2);
+        assert!(!snapshots.is_due(&due));
+        snapshots.log_grew(FREED_BYTES_MIN);
+        assert!(snapshots.is_due(&due));
+    }
 }

@@ -1,6 +1,8 @@
 //! The heartbeats of a leader arrive, but its entries do not.
 
 use std::net::SocketAddr;
+use std::process::Command;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use meridian_raft::{Cause, Stall};
@@ -17,14 +19,17 @@ use crate::harness::{Cluster, eventually, soon};
 /// Blocks the entries of one member on their way to some addresses.
 #[derive(Default)]
 struct Rule {
+    /// Zero means all members.
     from: u64,
     to: Vec<SocketAddr>,
     /// Otherwise connections are closed.
     is_silent: bool,
-    /// The address to which the other lanes are blocked, too.
-    cut_off: Option<SocketAddr>,
+    /// The addresses to which the other lanes are blocked, too.
+    cut_off: Vec<SocketAddr>,
     /// The members whose large frames are lost, on all lanes.
     small_only: Vec<u64>,
+    /// The member to which another one has last asked for a detour.
+    detour_to: AtomicU64,
 }
 
 /// Copies frames until one is lost. As in TCP, nothing follows that one.
@@ -53,9 +58,12 @@ async fn pass(
     let mut frame = vec![0; length as usize];
     near.read_exact(&mut frame).await?;
     let hello = Hello::decode(&frame[4..]).unwrap();
+    if hello.relay_to != 0 {
+        rules.borrow().detour_to.store(hello.relay_to, Ordering::Relaxed);
+    }
     let blocks = |rule: &Rule| {
-        let is_lane = hello.lane() == Lane::Entries || rule.cut_off == Some(to);
-        is_lane && hello.member_id == rule.from && rule.to.contains(&to)
+        let is_lane = hello.lane() == Lane::Entries || rule.cut_off.contains(&to);
+        is_lane && [0, hello.member_id].contains(&rule.from) && rule.to.contains(&to)
     };
 
     let mut far = TcpStream::connect(to).await?;
@@ -111,7 +119,7 @@ async fn a_leader_whose_entries_reach_nobody_is_replaced() {
     let scenario = async |is_silent, reaches_both: bool| {
         let (cluster, rule, old) = blocked(2, is_silent).await;
         if !reaches_both {
-            rule.send_modify(|rule| rule.cut_off = Some(rule.to[0]));
+            rule.send_modify(|rule| rule.cut_off = vec![rule.to[0]]);
         }
         let leads = |at: &usize| *at != old && cluster.replica(*at).status().is_leader;
         let replaced = eventually("another leader", || (0..3).find(leads));
@@ -217,5 +225,70 @@ async fn a_single_follower_without_entries_has_no_leader_until_they_arrive() {
     cluster.converge().await;
     eventually("the return of the leader", || has_leader().then_some(())).await;
     assert_eq!(cluster.leader().await, leader, "without an election");
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_that_cannot_dial_a_follower_asks_the_other_one_for_a_detour() {
+    let (cluster, rule, leader) = blocked(1, false).await;
+    rule.send_modify(|rule| rule.cut_off = rule.to.clone());
+    let follower = cluster.homes[(leader + 1) % 3].id;
+    let has_asked = || rule.borrow().detour_to.load(Ordering::Relaxed) == follower;
+    eventually("a request for a detour", || has_asked().then_some(())).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_with_an_older_disk_abstains_until_its_entries_arrive() {
+    let (mut cluster, rule, leader) = blocked(0, false).await;
+    let at = (leader + 1) % 3;
+    let (dir, older) =
+        (cluster.homes[at].dir.clone(), cluster.homes[at].dir.with_extension("older"));
+    cluster.kill(at).await;
+    assert!(Command::new("cp").arg("-R").args([&dir, &older]).status().unwrap().success());
+
+    // The answers to the next heartbeats report the entries that the copy lacks.
+    cluster.start_member(at).await;
+    cluster.member(at).put("a", "2").await.unwrap();
+    cluster.member(at).put("a", "3").await.unwrap();
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    cluster.kill(at).await;
+    std::fs::remove_dir_all(&dir).unwrap();
+    std::fs::rename(&older, &dir).unwrap();
+
+    rule.send_replace(Rule { to: vec![cluster.homes[at].addr], ..Rule::default() });
+    cluster.start_member(at).await;
+    let is_recovering = || cluster.replica(at).status().recovering;
+    eventually("it notices the loss", || is_recovering().then_some(())).await;
+    tokio::time::sleep(Duration::from_secs(4)).await;
+    assert!(is_recovering(), "a leader alone has ended its abstention");
+
+    rule.send_replace(Rule::default());
+    eventually("it votes again", || (!is_recovering()).then_some(())).await;
+    assert_eq!(cluster.member(at).get("a").as_deref(), Some("3"));
+    cluster.stop().await;
+}
+
+/// With one worker, a task that blocks it makes all members overloaded.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn overloaded_followers_wait_longer_for_a_silent_leader() {
+    let (cluster, rule, old) = blocked(0, true).await;
+    let overload = tokio::spawn(async {
+        loop {
+            std::thread::sleep(Duration::from_millis(400));
+            tokio::time::sleep(Duration::from_millis(300)).await;
+        }
+    });
+    tokio::time::sleep(Duration::from_millis(1_500)).await;
+
+    let began = Instant::now();
+    let followers = Vec::from_iter([1, 2].map(|next| cluster.homes[(old + next) % 3].addr));
+    rule.send_modify(|rule| (rule.to, rule.cut_off) = (followers.clone(), followers));
+    let leads = |at: &usize| *at != old && cluster.replica(*at).status().is_leader;
+    eventually("another leader", || (0..3).find(leads)).await;
+    assert!(began.elapsed() > Duration::from_millis(4 * 1_500), "{:?}", began.elapsed());
+
+    overload.abort();
+    rule.send_replace(Rule::default());
     cluster.stop().await;
 }

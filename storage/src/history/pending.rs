@@ -125,3 +125,18 @@ impl Pending {
         rows.get(first..).unwrap_or_default()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn facts_count_with_their_keys_and_values() {
+        let mut backlog = Backlog::default();
+        let fact =
+            |value: Option<&'static str>| Fact { key: "key".into(), value: value.map(Into::into) };
+        let batch = Batch { facts: vec![fact(Some("value")), fact(None)], ..Batch::default() };
+        assert_eq!(backlog.absorb(batch, 1, usize::MAX), Ok(()));
+        assert_eq!(backlog.bytes(), "keyvaluekey".len() + 2 * FACT_OVERHEAD_BYTES);
+    }
+}

@@ -263,3 +263,21 @@ async fn a_command_with_several_endpoints_waits_for_a_slow_write() {
     command.args(["backup", "set", "--location", &location, "--recipient", RECIPIENT]);
     run(command.args(["--endpoints", &endpoints, "--timeout", "30s"])).await.ok();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_without_authentication_does_not_blame_the_age_of_its_rules() {
+    let mut cluster = Cluster::start(2, &["--max-rules-age", "0"]).await;
+    cluster.kill(1);
+    let errors = || async { cluster.status(0).await.map(|status| status.errors.join("; ")) };
+    until("the loss of the leader", || async {
+        errors().await.filter(|it| it.contains("no leader"))
+    })
+    .await;
+
+    // It counts as cut off after four election timeouts.
+    for _ in 0..30 {
+        let errors = errors().await.unwrap();
+        assert!(!errors.contains("--max-rules-age"), "{errors}");
+        tokio::time::sleep(std::time::Duration::from_millis(200)).await;
+    }
+}

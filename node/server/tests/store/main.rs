@@ -10,8 +10,11 @@
 
 mod invalid_input;
 mod kv;
+mod locks;
+mod maintenance;
 mod overload;
 mod own_files;
+mod pipeline;
 
 // The tests of the whole program share these.
 #[allow(dead_code, reason = "these tests need only a part")]

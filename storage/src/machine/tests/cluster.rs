@@ -378,7 +378,10 @@ fn a_tenant_has_up_to_a_million_leases() {
         |id| rig.apply(&record(&proposal_of(Command::LeaseGrant { id, ttl_seconds: 9 })));
     assert!((1..=1_000_000).all(|id| matches!(grant(id).verdict, Verdict::Applied(_))));
     let beyond = grant(1_000_001);
-    assert!(matches!(rejection(&beyond), Rejection::QuotaExceeded { limit: 1_000_000, .. }));
+    assert!(matches!(
+        rejection(&beyond),
+        Rejection::QuotaExceeded { used: 1_000_001, limit: 1_000_000, .. }
+    ));
 }
 
 #[test]

@@ -447,3 +447,13 @@ fn the_formats_are_unchanged() {
     parts.add(&member.reference(), Part::verify(id, bytes.into(), "frozen").unwrap()).unwrap();
     assert_eq!(parts.tile(id.tenant, 512).unwrap().bodies[1], "record 513");
 }
+
+#[test]
+fn parts_are_only_fetched_while_a_quarter_more_than_the_reserve_is_free() {
+    let disk = FaultyDisk::new();
+    let parts = Parts::open(Arc::new(disk.clone()), parts_dir(snapshots())).unwrap();
+    for (free_bytes, has_space) in [(5_001, true), (5_000, false), (0, false)] {
+        disk.fill_up_to(free_bytes);
+        assert_eq!(parts.check_space(4_000).is_ok(), has_space, "{free_bytes}");
+    }
+}

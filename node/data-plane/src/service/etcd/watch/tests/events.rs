@@ -100,6 +100,28 @@ async fn values_are_omitted_on_request() {
 }
 
 #[tokio::test]
+async fn no_fragment_of_several_events_reaches_the_size_of_a_message() {
+    let fixture = World::given(Given { message_bytes_max: 2_000, ..Given::default() }).await;
+    let mut stream = fixture.stream().await;
+    stream.created(WatchCreateRequest { fragment: true, ..from("k") }).await;
+
+    // The first two events grow byte by byte, until they no longer fit together.
+    let mut largest = 0;
+    for size in 900..1_000 {
+        let values = [1_000, size, 1_500].into_iter().enumerate();
+        fixture.txn(values.map(|(n, size)| put(&format!("k{n}"), vec![0; size])).collect());
+        loop {
+            let piece = stream.next().await;
+            largest = largest.max(prost::Message::encoded_len(&piece));
+            if !piece.fragment {
+                break;
+            }
+        }
+    }
+    assert_eq!(largest, 1_999);
+}
+
+#[tokio::test]
 async fn a_revision_is_only_split_if_fragments_were_requested() {
     let fixture = World::given(Given { message_bytes_max: 20_000, ..Given::default() }).await;
     let mut whole = fixture.stream().await;
