@@ -42,10 +42,15 @@ class Release(Protocol):
     def architecture(self) -> str: ...
 
 
-def libraries(program: Path) -> list[str]:
-    """The shared libraries of the program, and the loader."""
+def libraries(program: Path) -> dict[Path, Path]:
+    """The loader and the shared libraries of the program: the path of each in the image, and on this host."""
     listed = subprocess.run(["ldd", program], check=True, capture_output=True, text=True).stdout
-    return re.findall(r"(/\S+) \(0x", listed)
+    loaders = re.findall(r"^\s*(/\S+) \(0x", listed, re.MULTILINE)
+    named = dict(re.findall(r"(\S+) => (/\S+) \(0x", listed))
+
+    # This host may find a library through its `ld.so.conf`. The image has none, so all belong beside the C library.
+    folder = Path(named["libc.so.6"]).parent
+    return {Path(path): Path(path) for path in loaders} | {folder / name: Path(path) for name, path in named.items()}
 
 
 def file_system(program: Path, license_file: Path) -> Tree:
@@ -53,8 +58,8 @@ def file_system(program: Path, license_file: Path) -> Tree:
     files = Tree()
     files.add("usr/local/bin/meridian", program.read_bytes(), 0o755)
     files.add("usr/share/doc/meridian/LICENSE", license_file.read_bytes())
-    for library in libraries(program):
-        files.add(library.lstrip("/"), Path(library).read_bytes(), 0o755)
+    for path, library in libraries(program).items():
+        files.add(str(path).lstrip("/"), library.read_bytes(), 0o755)
     files.add(AUTHORITIES.lstrip("/"), Path(AUTHORITIES).read_bytes())
     files.add("etc/passwd", f"root:x:0:0::/:/sbin/nologin\nmeridian:x:{USER}:{USER}::/:/sbin/nologin\n".encode())
     files.add("etc/group", f"root:x:0:\nmeridian:x:{USER}:\n".encode())
