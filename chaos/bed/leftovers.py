@@ -1,17 +1,20 @@
-"""What the earlier program leaves to an upgrade: a stopped flag, a rollout, and a rotation in its grace period.
+"""What the earlier program leaves to an upgrade: a stopped flag, a label, schedules, a rollout, and a rotation.
 
 The checks ask the readers: programs with an SDK, requests to each member, and PostgreSQL.
 """
 
 import json
 import threading
+import time
 from collections import Counter
+from functools import partial
 from typing import Any
 
 import readers
 from adapter import Adapter, ensure, eventually, expect
 from continents import Continents
 from database import TARGET, Database
+from hosts import Host
 
 _INSTANCES = ["web-1", "web-2", "web-3", "web-4"]
 _FLAG = "/flags/shop/prod/ofrep/v1/evaluate/flags/express"
@@ -23,7 +26,11 @@ _IN_USE = """
 meridian flag create shop express --default on
 meridian config set shop/menu /dishes 1 --env prod
 meridian config set shop/database /url '${secret:shop/orders}' --env prod
+meridian config set shop/hours /usual true --env prod
+meridian label set launch
 """
+# A pass over the members takes longer than the interval of the first three.
+_SCHEDULE_SECONDS = {"first": 40, "second": 70, "third": 100, "tomorrow": 86_400}
 # A step for each pass over the members, and the bake for the last one. The first percentage is less than one instance.
 _STEPS = "--step 1%:30s:resume --step 50%:30s:resume --step 90%:30s:resume --bake 30s"
 # A new leader waits for up to 90 seconds before it continues a rollout.
@@ -31,12 +38,12 @@ _STEP_SECONDS = 150
 
 
 def _start_instances(site: Continents, database: Database) -> dict[str, Adapter]:
-    """Programs that follow the flag, the document of the rollout, and the rotated secret."""
+    """Programs that follow the flag, the documents of the rollout and the schedules, and the rotated secret."""
     site.operate(f"meridian secret put {_SECRET}", database.first_url)
     site.shell_at(site.voters[0], _IN_USE)
     instances = {name: readers.start_program(site, name) for name in _INSTANCES}
     for program in instances.values():
-        for document in ("menu", "database"):
+        for document in ("menu", "database", "hours"):
             program.do("open", id=document, application="shop", document=document, environment="prod", type="any")
     return instances
 
@@ -89,6 +96,54 @@ class StoppedFlag:
         self._wait_until_all_say(False)
         self._site.operate("meridian flag on shop/express --env prod")
         self._wait_until_all_say(True)
+
+
+class PinnedService:
+    """It reads the label from before the kill switch and the rollout, at each member."""
+
+    def __init__(self, site: Continents) -> None:
+        self._site = site
+        self.check(has_feature=False)
+
+    def _read(self, host: Host) -> tuple[object, object]:
+        documents = []
+        for name in ("menu", "flags"):
+            response = readers.ask(self._site, host, f"/spring/shop/prod/launch/{name}.json")
+            documents.append(json.loads(response.text) if response.status == 200 else {})
+        menu, flags = documents
+        return menu.get("dishes"), flags.get("flags", {}).get("express", {}).get("enabled", True)
+
+    def _gets(self, host: Host, has_feature: bool) -> bool:
+        return self._read(host) == (1, has_feature)
+
+    def check(self, has_feature: bool) -> None:
+        for host in self._site.hosts:
+            what = f"{host.name} serves the pinned menu, and the flag {'on' if has_feature else 'off'}"
+            eventually(30, what, partial(self._gets, host, has_feature))
+
+
+class Schedules:
+    """Three changes become due while members are replaced, and one long after the upgrade."""
+
+    def __init__(self, site: Continents, program: Adapter) -> None:
+        self._site, self._program = site, program
+        self._earliest = {}
+        for name, seconds in _SCHEDULE_SECONDS.items():
+            # The command may round its time down to a second.
+            self._earliest[name] = time.monotonic() + seconds - 1
+            site.operate(
+                f"meridian config set shop/hours /{name} true --env prod --propose={name} --not-before {seconds}s"
+            )
+
+    def finish(self) -> None:
+        due = dict.fromkeys(("usual", "first", "second", "third"), True)
+        eventually(120, "the program has the changes that were due", lambda: self._program.value("hours") == due)
+        for event in self._program.find("changed", id="hours"):
+            early = [name for name in event["value"] if event["at"] < self._earliest.get(name, 0)]
+            expect(early, [], "the scheduled changes that came too early")
+
+        listed = self._site.operate("meridian change list -o simple")
+        expect([name for name in _SCHEDULE_SECONDS if name in listed], ["tomorrow"], "the pending changes")
 
 
 class RunningRollout:
@@ -186,13 +241,16 @@ class Leftovers:
     def __init__(self, site: Continents, database: Database) -> None:
         instances = _start_instances(site, database)
         self._flag = StoppedFlag(site)
+        self._pinned = PinnedService(site)
         self._rotation = RotationInGrace(site, instances, database)
         self._rollout = RunningRollout(site, instances)
+        self._schedules = Schedules(site, instances[_INSTANCES[0]])
 
     def check(self, step: int) -> None:
         """After a pass over the members, in which this step of the rollout has run."""
         self._rollout.pass_gate(step)
         self._flag.check()
+        self._pinned.check(has_feature=False)
         self._rotation.check()
 
     def finish(self) -> None:
@@ -200,5 +258,8 @@ class Leftovers:
         self._rollout.finish()
         self._rotation.check()
         self._rotation.finish()
+        self._schedules.finish()
         self._flag.check()
+        self._pinned.check(has_feature=False)
         self._flag.finish()
+        self._pinned.check(has_feature=True)
