@@ -53,7 +53,7 @@ mod derived;
 mod links;
 mod shared;
 
-mod ramp_delay;
+pub mod ramp_delay;
 pub mod resolve;
 pub mod stop;
 

@@ -54,12 +54,17 @@ pub(crate) fn next_second(unix_ms: u64) -> i64 {
 
 /// A window can begin before it was set, but it must not undo the steps that clients have taken by then.
 fn effective_start_ms(row: &DecodedRow, state: &FreezeState) -> u64 {
-    state.from_ms.max(row.row.stamps.last().map_or(0, |stamp| stamp.at_ms))
+    match row.row.stamps.as_slice() {
+        [] => state.from_ms,
+        [written] => state.from_ms.max(written.at_ms),
+        [.., kept] => kept.at_ms,
+    }
 }
 
 /// The stamps for the row of a window that replaces `old`.
 ///
 /// If an open window stays open, a second stamp keeps its effective start. Otherwise, extending it would release the steps that wait.
+/// A window that gets further environments starts again, because it must not undo their steps.
 pub(crate) fn stamps(
     old: Option<&DecodedRow>,
     new: &FreezeState,
@@ -70,24 +75,39 @@ pub(crate) fn stamps(
 
     let state: FreezeState = old.state()?;
     let is_open = |window: &FreezeState| (window.from_ms..window.until_ms).contains(&now.at_ms);
-    let covers = new.environment.is_none() || new.environment == state.environment;
+    let covers = state.environment.is_none() || new.environment == state.environment;
     if is_open(&state) && is_open(new) && covers {
         stamps.push(WriteStamp { at_ms: effective_start_ms(old, &state), ..now.clone() });
     }
     Ok(stamps)
 }
 
-/// Whether a window is over, but others have followed it without a gap until now. Its steps then still wait, and removing it would
-/// release them.
-pub(crate) fn is_continued(
-    rows: &dyn Rows,
-    ended: &FreezeState,
-    now_ms: u64,
-) -> Result<bool, Rejection> {
+/// Whether a window is over, but others have followed it without a gap until now. Its steps may then still wait, and removing or
+/// reusing it would release them.
+pub fn is_continued(rows: &dyn Rows, ended: &FreezeState, now_ms: u64) -> Result<bool, Rejection> {
     if now_ms < ended.until_ms {
         return Ok(false);
     }
     Ok(next_second(now_ms) < first_free_second(&windows(rows)?, next_second(ended.until_ms)))
+}
+
+/// Whether replacing a window can release steps, although it takes no time of a freeze away.
+pub(crate) fn may_release(
+    rows: &dyn Rows,
+    old: &FreezeState,
+    new: Option<&FreezeState>,
+    now_ms: u64,
+) -> Result<bool, Rejection> {
+    let is_widened = old.environment.is_some() && new.is_some_and(|it| it.environment.is_none());
+    Ok(is_widened && (old.from_ms..old.until_ms).contains(&now_ms)
+        || is_continued(rows, old, now_ms)?)
+}
+
+/// The number of steps that readers of a document have taken, for each of its ramps.
+pub(crate) fn taken_steps(document: Option<&Value>, now_ms: u64) -> Vec<usize> {
+    let is_taken = |at_s: &i64| *at_s < next_second(now_ms.saturating_add(1));
+    let each = document.into_iter().flat_map(ramps);
+    each.map(|(.., times)| times.partition_point(is_taken)).collect()
 }
 
 /// The first second from `unix_s` on that is in none of the windows, which are ordered by their starts.

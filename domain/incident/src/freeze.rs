@@ -11,6 +11,7 @@ use meridian_configuration::change::set::{ChangeSet, Edit};
 use meridian_configuration::change::{ChangeOperation, ConfigIntent};
 use meridian_configuration::key::Key;
 use meridian_configuration::name::{ChangeId, Environment, FreezeName};
+use meridian_configuration::ramp_delay::is_continued;
 use meridian_configuration::reader::{RowReader, Rows as _};
 use meridian_configuration::row::FreezeState;
 use meridian_core::rejection::Rejection;
@@ -40,23 +41,29 @@ pub struct EmergencyFreeze {
 }
 
 impl EmergencyFreeze {
-    /// A name that no open window has: an open one cannot be changed.
+    /// A name that no open window has: an open one cannot be changed. An ended window for whose successor steps of ramps may wait is
+    /// the last choice.
     fn window(call: Call<'_>) -> Result<FreezeName, Rejection> {
         let reader = RowReader::of(call.view);
+        let mut continued = None;
         for number in 1..=FREEZES_MAX {
             let name = match number {
                 1 => "emergency".to_owned(),
                 number => format!("emergency-{number}"),
             };
             let name = FreezeName::new(&name)?;
-            let known: Option<FreezeState> = reader.state(&Key::Freeze(name.clone()))?;
-            if known.is_none_or(|known| known.until_ms <= call.now_ms) {
-                return Ok(name);
+            match reader.state::<FreezeState>(&Key::Freeze(name.clone()))? {
+                Some(known) if call.now_ms < known.until_ms => {}
+                Some(known) if is_continued(&reader, &known, call.now_ms)? => {
+                    continued.get_or_insert(name);
+                }
+                _ => return Ok(name),
             }
         }
+
         let what = "emergency freezes";
         let limit = FREEZES_MAX as usize;
-        Err(IncidentRejection::TooMany { what, limit }.into())
+        continued.ok_or_else(|| IncidentRejection::TooMany { what, limit }.into())
     }
 }
 

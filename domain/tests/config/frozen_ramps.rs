@@ -2,6 +2,7 @@
 
 use meridian_domain::config::name::FreezeName;
 use meridian_domain::flags::definition::Timestamp;
+use meridian_domain::incident::freeze::EmergencyFreeze;
 use meridian_domain::time::{HOUR_MS, rfc3339};
 use serde_json::{Value, json};
 
@@ -117,8 +118,8 @@ fn a_window_neither_undoes_a_step_nor_releases_one_when_it_grows() {
     assert_eq!(shares(&fixture, "prod"), [0, 1, 1, 10, 10, 10, 10, 50, 100, 100]);
 
     fixture.tenant.now_ms = at_hour(6);
-    for (environment, from) in [("prod", 2), ("prod", 0), ("", 0)] {
-        fixture.commit("ann", vec![window("outage", environment, from, 9)]).unwrap();
+    for from in [2, 6, 0] {
+        fixture.commit("ann", vec![window("outage", "prod", from, 9)]).unwrap();
         assert_eq!(shares(&fixture, "prod"), [0, 1, 1, 10, 10, 10, 10, 10, 10, 100]);
     }
 
@@ -143,6 +144,45 @@ fn an_ended_window_stays_while_its_steps_wait_for_the_next_one() {
     fixture.tenant.now_ms = at_hour(7);
     fixture.protect(1);
     assert_eq!(code(fixture.commit("ann", vec![removal("first")])), "accepted");
+}
+
+#[test]
+fn an_open_window_gets_further_environments_only_if_no_step_waits() {
+    for (hour, outcome) in [(7, "accepted"), (8, "FROZEN")] {
+        let mut fixture = with_ramp();
+        fixture.commit("ann", vec![window("outage", "prod", 6, 9)]).unwrap();
+        fixture.tenant.now_ms = at_hour(hour);
+        assert_eq!(code(fixture.commit("ann", vec![window("outage", "", 0, 10)])), outcome);
+        assert_eq!(shares(&fixture, "prod")[8], 50);
+        assert_eq!(shares(&fixture, "dev")[..8], UNDELAYED[..8]);
+    }
+}
+
+#[test]
+fn an_ended_window_needs_no_approval_because_of_the_window_of_another_environment() {
+    let mut fixture = with_ramp();
+    fixture
+        .commit("ann", vec![window("ended", "prod", 2, 4), window("open", "dev", 2, 7)])
+        .unwrap();
+    fixture.protect(1);
+    fixture.tenant.now_ms = at_hour(6);
+    assert_eq!(code(fixture.commit("ann", vec![removal("ended")])), "accepted");
+}
+
+#[test]
+fn steps_wait_through_a_series_of_emergency_freezes() {
+    let mut fixture = with_ramp();
+    for hour in [2, 4, 6] {
+        fixture.tenant.now_ms = at_hour(hour);
+        let freeze = EmergencyFreeze {
+            change: change_id(&format!("freeze-{hour}")),
+            environment: target("prod", "").environment,
+            seconds: 3 * 3_600,
+            reason: "outage".into(),
+        };
+        assert!(fixture.tenant.write("as:ann", Intent::feature(freeze)).unwrap());
+    }
+    assert_eq!(shares(&fixture, "prod"), [0, 1, 1, 1, 1, 1, 1, 1, 1, 100]);
 }
 
 #[test]

@@ -19,6 +19,7 @@ use crate::change::history::record;
 use crate::change::impact::{Impact, affected_environments};
 use crate::key::{Key, RowKind};
 use crate::name::Environment;
+use crate::ramp_delay::taken_steps;
 use crate::reader::{Draft, RowReader, Rows, state};
 use crate::resolve::Resolver;
 use crate::row::{EnvironmentState, FreezeState};
@@ -76,9 +77,15 @@ pub fn restrictions(
     now_ms: u64,
 ) -> Result<Restrictions, Rejection> {
     let mut found = Restrictions::default();
-    // Removing an ended window has an effect if steps of a ramp wait for the window after it.
+    // Widening a window, or removing an ended one, can release the steps of a ramp.
+    let keeps_shares = || {
+        impact.effects.iter().all(|effect| {
+            taken_steps(effect.before.as_deref(), now_ms)
+                == taken_steps(effect.after.as_deref(), now_ms)
+        })
+    };
     if only_adds_protection(&record::changed_rows(draft)?, now_ms)
-        && impact.effects.is_empty()
+        && keeps_shares()
         && !changes_people(draft, impact)?
     {
         return Ok(found);

@@ -257,9 +257,9 @@ impl Search<'_, '_> {
             }
             Key::Freeze(_) => {
                 // Other writes of a window only delay steps, or are guarded as its early end.
-                let stored = self.draft.stored();
+                let (stored, new) = (self.draft.stored(), self.draft.state(key)?);
                 if let Some(old) = stored.state::<FreezeState>(key)?
-                    && ramp_delay::is_continued(stored, &old, self.draft.at_ms)?
+                    && ramp_delay::may_release(stored, &old, new.as_ref(), self.draft.at_ms)?
                 {
                     let layer = Layer {
                         application: None,
