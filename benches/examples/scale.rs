@@ -47,19 +47,19 @@ struct Measured {
     idle_bytes: f64,
 }
 
-/// `docs/scale.md` says how each was measured.
+/// `docs/reference/sizing.md` says how each was measured.
 const MEASURED: Measured = Measured {
-    member_bytes: 49e6,
-    key_bytes: 485.0,
-    stream_bytes: 32.3e3,
+    member_bytes: 67e6,
+    key_bytes: 489.0,
+    stream_bytes: 32e3,
     socket_bytes: 3_900.0,
-    delivery_us: 24.0,
-    open_us: 197.0,
-    idle_us: 8.3,
-    commit_us: 2_700.0,
-    agent_delivery_us: 28.0,
+    delivery_us: 29.0,
+    open_us: 201.0,
+    idle_us: 7.7,
+    commit_us: 3_000.0,
+    agent_delivery_us: 62.0,
     change_bytes: 1_890.0,
-    idle_bytes: 840.0,
+    idle_bytes: 834.0,
 };
 
 /// How long an agent waits for its stream, and its random pauses after failures: `client/src/config/group.rs`.
