@@ -3,7 +3,6 @@
 //! Each member has its own key and its own name (`meridian/<cluster>/<member>`). So private keys never leave their
 //! member, a stolen key can only sign as one member, and no secret must be distributed. The cluster stores the public
 //! keys permanently, because signatures must remain verifiable after a member was removed.
-//! verified long after it left.
 //!
 //! ```text
 //!   --audit-key-file FILE       Ed25519 key as PKCS#8 in PEM format, without access for other users. It is never
@@ -19,6 +18,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use meridian_member::directory::Ids;
 use meridian_member::settings::secret::is_open_to_others;
+use meridian_member::threads::block_in_place;
 use meridian_private_file as private_file;
 use meridian_store::audit::checkpoint::{Checkpoint, Signature};
 use meridian_store::audit::verifier_key::VerifierKey;
@@ -56,14 +56,14 @@ impl SigningKey {
     /// Loads the key of a member from the configured file. Without one, loads it from the data directory and creates it
     /// if necessary.
     pub fn of(ids: Ids, configured: &str, data_dir: &Path) -> Result<Self, KeyError> {
-        let path = if configured.is_empty() {
-            let default = data_dir.join(FILE);
-            create_if_missing(&default)?;
-            default
-        } else {
-            configured.into()
-        };
-        let pair = read(&path)?;
+        let path = if configured.is_empty() { data_dir.join(FILE) } else { configured.into() };
+        // A disk that hangs must not stop a thread of the runtime, which also answers the probes that report it.
+        let pair = block_in_place(|| {
+            if configured.is_empty() {
+                create_if_missing(&path)?;
+            }
+            read(&path)
+        })?;
         let public = <[u8; 32]>::try_from(pair.public_key().as_ref());
         let public = public.map_err(|_| KeyError::NoKey { path })?;
         let name = signer_name(ids.cluster, ids.member);
@@ -260,5 +260,28 @@ mod tests {
             hex(key.verifier().public),
             "d75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a"
         );
+    }
+
+    #[test]
+    fn other_tasks_run_while_the_file_of_the_key_hangs() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join(FILE);
+        let mut mkfifo = std::process::Command::new("mkfifo");
+        assert!(mkfifo.args(["-m", "600"]).arg(&path).status().unwrap().success());
+
+        let runtime =
+            tokio::runtime::Builder::new_multi_thread().worker_threads(1).build().unwrap();
+        let data_dir = dir.path().to_owned();
+        let loading = runtime.spawn(async move { SigningKey::of(IDS, "", &data_dir) });
+
+        // Opening the pipe waits for its reader, which then waits until it is closed.
+        let writer = std::fs::File::create(&path).unwrap();
+        let (sender, receiver) = std::sync::mpsc::channel();
+        runtime.spawn(async move { sender.send(()) });
+        let other_task = receiver.recv_timeout(std::time::Duration::from_secs(30));
+        drop(writer);
+
+        assert_eq!(other_task, Ok(()));
+        assert!(matches!(runtime.block_on(loading).unwrap(), Err(KeyError::NoKey { .. })));
     }
 }

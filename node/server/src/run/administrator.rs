@@ -27,6 +27,7 @@ use meridian_member::jobs::Job;
 use meridian_member::pipeline::Pipeline;
 use meridian_member::settings::mode::Administrator;
 use meridian_member::status::{EtcdError, RequestError};
+use meridian_member::threads::block_in_place;
 use meridian_private_file as private_file;
 use meridian_runtime::task;
 use meridian_store::access::change::AccessChange;
@@ -261,7 +262,7 @@ async fn create(
     };
     // The file is written before the token becomes valid. Otherwise a crash could leave a cluster without any known
     // token.
-    write_secret(path, &created.text)
+    block_in_place(|| write_secret(path, &created.text))
         .map_err(|source| CreateError::File { path: path.to_owned(), source })?;
     *written = Some(created.id.clone());
     let now_ms = unix_ms();
