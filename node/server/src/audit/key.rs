@@ -276,7 +276,7 @@ mod tests {
 
         // Opening the pipe waits for its reader, which then waits until it is closed.
         let writer = std::fs::File::create(&path).unwrap();
-        let (sender, receiver) = std::sync::mpsc::channel();
+        let (sender, receiver) = std::sync::mpsc::sync_channel(1);
         runtime.spawn(async move { sender.send(()) });
         let other_task = receiver.recv_timeout(std::time::Duration::from_secs(30));
         drop(writer);
