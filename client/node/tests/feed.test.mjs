@@ -35,6 +35,21 @@ test('a document is sent again only if the stream ends before it is used', async
   assert.deepEqual([(await stream(2)).known, limits.get()], ['2-0', 2]);
 });
 
+test('a stream does not fail because an idle connection was closed with the last one', async (context) => {
+  const { checkout, stream, log } = await setUp(context);
+  const limits = await checkout.document('limits').live();
+  (await stream(0)).response.write(events(2, { limits: 2 }));
+  await eventually(() => limits.get() === 2);
+
+  // This read leaves the connection that the next stream takes.
+  await checkout.document('limits').get();
+  (await stream(0)).response.destroy();
+  (await stream(1)).response.destroy();
+  (await stream(2)).response.write(events(3, { limits: 3 }));
+  await eventually(() => limits.get() === 3);
+  assert.deepEqual(log, []);
+});
+
 test('an agent without members is the trouble of its values', async (context) => {
   const { checkout, stream } = await setUp(context);
   const limits = await checkout.document('limits').live();

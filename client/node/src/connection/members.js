@@ -361,7 +361,12 @@ class Members {
     const end = () => abort.abort();
     stream.signal.addEventListener('abort', end);
     try {
-      const answer = await this.#read(stream, open);
+      const answer = await this.#read(stream, open).catch((error) => {
+        if (!error.wasIdle || abort.signal.aborted) throw error;
+        // A proxy that has cut the stream has often closed the idle connections, too. That is no failure of the member.
+        this.#transport.closeIdle(endpoint);
+        return this.#read(stream, open);
+      });
       if (!answer) throw new Error('the member has ended the stream');
       this.#checkAnswer(endpoint, answer);
       throw errorOfAnswer(answer);
