@@ -2,7 +2,7 @@
 # Runs every target with cargo-fuzz for a short time: chaos/fuzz/short.sh [seconds for each target] [--unoptimized]
 # Optimising takes most of the time of a short run; without it, fewer inputs are tried in each second.
 # One binary contains all targets. Stops at the first crash, whose input is saved in chaos/fuzz/artifacts/<target>/.
-# Installs cargo-fuzz and a nightly compiler if they are missing.
+# Installs cargo-fuzz if it is missing.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 seconds=${1:-5}
@@ -12,22 +12,20 @@ case ${2:-} in
   *) echo "the second argument is --unoptimized, not $2" >&2; exit 2 ;;
 esac
 
-# CI compiles with clippy-driver, which belongs to another toolchain.
+# CI's wrappers would only repeat the lints.
 unset RUSTC_WORKSPACE_WRAPPER RUSTC_WRAPPER
 
 not_run() { echo "fuzzing: not run: $1" >&2; exit 1; }
 
-rustup toolchain list 2>/dev/null | grep -q '^nightly' \
-  || rustup toolchain install nightly --profile minimal >/dev/null 2>&1 \
-  || not_run "no nightly compiler, and none can be installed"
 command -v cargo-fuzz >/dev/null \
   || CARGO_TARGET_DIR=${TMPDIR:-/tmp}/cargo-fuzz-target cargo install --quiet --debug --locked cargo-fuzz >/dev/null 2>&1 \
   || not_run "no cargo-fuzz, and it cannot be installed"
 
 # All code is safe Rust, so a sanitizer would find nothing, and without one the targets run twice as fast.
+# It also needs no nightly compiler, which can be older than the one that the crates require.
 build=(fuzz build --fuzz-dir chaos/fuzz --sanitizer none)
 [ "$profile" = release ] || build+=(--dev)
-timeout "${MERIDIAN_FUZZ_BUILD_SECONDS:-3600}" cargo +nightly "${build[@]}" chosen
+timeout "${MERIDIAN_FUZZ_BUILD_SECONDS:-3600}" cargo "${build[@]}" chosen
 host=$(rustc -vV | sed -n 's/^host: //p')
 binary=${CARGO_TARGET_DIR:-chaos/fuzz/target}/$host/$profile/chosen
 begun=$SECONDS

@@ -1,7 +1,7 @@
 //! The fuzz targets: one function for each parser of data from the network or from disk.
 //!
 //! ```text
-//!   ../fuzz/fuzz_targets/<name>.rs  cargo fuzz: nightly compiler, instrumented           \
+//!   ../fuzz/fuzz_targets/<name>.rs  cargo fuzz: instrumented                             \
 //!                                                                                        > TARGETS, the same functions
 //!   tests/short_fuzz.rs             cargo test: the corpus, and mutations from a seed   /
 //!   ../fuzz/corpus/<name>/          initial inputs, and inputs that once failed
