@@ -155,13 +155,53 @@ pub(crate) fn apply(document: &Value, windows: &[&Window]) -> Option<(Value, Rev
             earliest = unix_s + 1;
 
             if unix_s != stored {
-                let path =
-                    ["flags", flag, "rules", &rule.to_string(), "ramp", &step.to_string(), "at"];
-                let pointer = path.iter().fold(Pointer::root(), |parent, name| parent.child(name));
-                let time = Value::text(&Timestamp { unix_s }.to_string());
-                delayed.get_or_insert_with(|| document.clone()).set_at(&pointer, time);
+                set_time(delayed.get_or_insert_with(|| document.clone()), flag, rule, step, unix_s);
             }
         }
     }
     Some((delayed?, revision))
+}
+
+/// The `written` document, with the past steps of its ramps before the windows that are open. `None` if no step has to move.
+///
+/// With a past step, an author states the present share. If that step waited, readers would get an earlier share, or none at all.
+/// A step that is already in the `stored` document states nothing new, and keeps waiting.
+pub fn backdate(
+    rows: &dyn Rows,
+    is_reached: impl Fn(&Environment) -> bool,
+    written: &Value,
+    stored: Option<&Value>,
+    now_ms: u64,
+) -> Result<Option<Value>, Rejection> {
+    let mut windows = windows(rows)?;
+    windows.retain(|window| window.environment.as_ref().is_none_or(&is_reached));
+    let now_s = next_second(now_ms.saturating_add(1)) - 1;
+    let last_free_second = windows.iter().rfold(now_s, |at, window| {
+        if window.seconds.contains(&at) { window.seconds.start - 1 } else { at }
+    });
+
+    let mut backdated = None;
+    for (flag, rule, mut times) in ramps(written) {
+        times.retain(|at_s| *at_s <= now_s);
+        let mut earlier = stored.into_iter().flat_map(ramps).filter(|(name, ..)| *name == flag);
+        if times.last().is_none_or(|last| earlier.any(|(.., known)| known.contains(last))) {
+            continue;
+        }
+
+        for ((step, typed), latest) in
+            times.into_iter().enumerate().rev().zip((0..=last_free_second).rev())
+        {
+            if typed > latest {
+                let document = backdated.get_or_insert_with(|| written.clone());
+                set_time(document, flag, rule, step, latest);
+            }
+        }
+    }
+    Ok(backdated)
+}
+
+fn set_time(document: &mut Value, flag: &str, rule: usize, step: usize, unix_s: i64) {
+    let path = ["flags", flag, "rules", &rule.to_string(), "ramp", &step.to_string(), "at"];
+    let pointer = path.iter().fold(Pointer::root(), |parent, name| parent.child(name));
+    document.set_at(&pointer, Value::text(&Timestamp { unix_s }.to_string()));
 }

@@ -1,6 +1,7 @@
 //! The share of a flag does not change during a freeze, although clients take the steps of a ramp by their own clocks.
 
 use meridian_domain::config::name::FreezeName;
+use meridian_domain::flag_edit::{FlagEdits, Operation, Rollout};
 use meridian_domain::flags::definition::Timestamp;
 use meridian_domain::incident::freeze::EmergencyFreeze;
 use meridian_domain::time::{HOUR_MS, rfc3339};
@@ -73,6 +74,65 @@ fn hints(fixture: &mut ConfigFixture, edit: Edit) -> String {
     let set = fixture.set(vec![edit]);
     let hints = fixture.read(&query::DryRun { set }).unwrap().description.hints;
     hints.into_iter().map(|hint| hint.text).collect()
+}
+
+/// The edits of `flag rollout --ramp`, for steps with an hour and a share.
+fn typed_ramp(fixture: &mut ConfigFixture, environment: &str, steps: &[(u64, u64)]) -> Vec<Edit> {
+    let steps = steps.iter().map(|(hour, share)| format!("{}={share}", rfc3339(at_hour(*hour))));
+    let ramp = Some(Vec::from_iter(steps).join(","));
+    let layer = layer(&format!("shop/flags@environment/{environment}"));
+    let request = FlagEdits {
+        application: layer.application.unwrap(),
+        place: layer.place,
+        name: "pay".into(),
+        base: None,
+        operation: Operation::Rollout(Rollout { rule: "all".into(), ramp, ..Rollout::default() }),
+        launch: None,
+    };
+    fixture.read(&request).unwrap().edits
+}
+
+#[test]
+fn past_steps_of_a_ramp_that_is_typed_during_a_freeze_do_not_wait() {
+    let cases: [(&[(u64, u64)], _); 4] = [
+        (&[(4, 60), (9, 80)], [60, 60, 60, 80]),
+        (&[(0, 5), (3, 20), (6, 60), (9, 80)], [60, 60, 60, 80]),
+        (&[(4, 60), (7, 70)], [60, 60, 70, 70]),
+        (&[(7, 70)], [0, 0, 70, 70]),
+    ];
+    for (steps, from_hour_6) in cases {
+        let mut fixture = with_ramp();
+        let windows = vec![window("first", "prod", 2, 5), window("second", "prod", 5, 8)];
+        fixture.commit("ann", windows).unwrap();
+        fixture.tenant.now_ms = at_hour(6);
+
+        let edits = typed_ramp(&mut fixture, "prod", steps);
+        assert_eq!(code(fixture.commit("ann", edits.clone())), "FROZEN");
+        fixture.break_glass("ann", edits).unwrap();
+        assert_eq!(shares(&fixture, "prod-eu")[6..], from_hour_6, "{steps:?}");
+    }
+}
+
+#[test]
+fn a_waiting_step_that_is_typed_again_keeps_waiting() {
+    let mut fixture = with_ramp();
+    fixture.commit("ann", vec![window("holidays", "prod", 2, 8)]).unwrap();
+    fixture.tenant.now_ms = at_hour(6);
+
+    let edits = typed_ramp(&mut fixture, "prod", &[(1, 1), (3, 10), (5, 50), (9, 90)]);
+    fixture.break_glass("ann", edits).unwrap();
+    assert_eq!(shares(&fixture, "prod"), [0, 1, 1, 1, 1, 1, 1, 1, 50, 90]);
+}
+
+#[test]
+fn a_freeze_of_another_environment_changes_no_typed_time() {
+    let mut fixture = with_ramp();
+    fixture.commit("ann", vec![window("holidays", "prod", 2, 8)]).unwrap();
+    fixture.tenant.now_ms = at_hour(6);
+
+    let edits = typed_ramp(&mut fixture, "dev", &[(4, 60)]);
+    fixture.commit("ann", edits).unwrap();
+    assert_eq!(shares(&fixture, "dev")[3..5], [0, 60]);
 }
 
 #[test]

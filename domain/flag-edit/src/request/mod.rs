@@ -5,6 +5,7 @@
 //! The edits expect the present revision of the layer, so that nothing is lost until they are applied.
 
 mod launch;
+mod past_steps;
 mod restatement;
 mod stopped;
 
@@ -129,8 +130,9 @@ impl Read for FlagEdits {
         if changes.is_empty() && seen.at(&at) != present.at(&at) {
             return Err(self.conflict(call.view, &at)?);
         }
-        changes.retain(|(pointer, value)| present.at(pointer) != value.as_ref());
         let stored = self.stored_definitions(call.view, present.at(&at));
+        self.backdate_past_steps(call, stored.as_ref(), &mut changes, &mut notices)?;
+        changes.retain(|(pointer, value)| present.at(pointer) != value.as_ref());
         let forms = stored.as_ref().map(|stored| Forms { stored, resolved: &present });
         if let Some(forms) = &forms {
             changes = forms.as_stored(&changes);
