@@ -175,6 +175,14 @@ class Flags(WithMember):
         user = {"targetingKey": "7"}
         self.assertEqual(found, [("true", user, None), ("purchase", user, {"value": 49.9})])
 
+    def test_an_attached_provider_is_initialized_without_waiting_for_a_thread(self) -> None:
+        provider = self.checkout.openfeature_provider()
+        self.addCleanup(provider.shutdown)
+        provider.attach(lambda *_: None)
+        threads = set(threading.enumerate())
+        provider.initialize(EvaluationContext())
+        self.assertEqual(set(threading.enumerate()) - threads, set())
+
     def test_the_provider_announces_changes_and_outages(self) -> None:
         client = meridian.FakeClient(flags={"basket": True, "other": 1})
         api.set_provider_and_wait(client.config("checkout").openfeature_provider())

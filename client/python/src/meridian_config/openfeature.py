@@ -1,16 +1,16 @@
 """The provider for OpenFeature.
 
-api.set_provider(checkout.openfeature_provider())
+api.set_provider_and_wait(checkout.openfeature_provider())
 """
 
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from openfeature.evaluation_context import EvaluationContext
-from openfeature.event import ProviderEventDetails
+from openfeature.event import ProviderEvent, ProviderEventDetails
 from openfeature.exception import ErrorCode
 from openfeature.flag_evaluation import FlagResolutionDetails, FlagValueType, Reason
-from openfeature.provider import AbstractProvider, Metadata
+from openfeature.provider import AbstractProvider, FeatureProvider, Metadata
 
 from .awaiting import in_thread
 from .errors import MeridianError
@@ -52,7 +52,16 @@ class MeridianProvider(AbstractProvider):
     def get_metadata(self) -> Metadata:
         return _METADATA
 
+    def attach(self, on_emit: Callable[[FeatureProvider, ProviderEvent, ProviderEventDetails], None]) -> None:
+        # `set_provider` calls this method, and then `initialize` in another thread. Until that has ended, all flags
+        # have their defaults, so it must not be the one that waits for the start of the thread for callbacks.
+        super().attach(on_emit)
+        self._start_events()
+
     def initialize(self, evaluation_context: EvaluationContext) -> None:
+        self._start_events()
+
+    def _start_events(self) -> None:
         if (flags := self._flags) is not None and self._stop is None:
             self._is_stale = False
             self._stop = flags.definitions.listen(lambda: flags.session.callbacks.submit(self, self._announce))
