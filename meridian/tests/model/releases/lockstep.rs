@@ -117,13 +117,18 @@ impl Comparison {
     }
 }
 
-/// A call can start work of the leader, such as a runbook, in which one member is ahead for a while.
+/// A step can start work of the leader, in which one member is ahead for a while. A call can start a runbook, for example, and
+/// any write can end a rollout.
 fn read_differences(sides: &mut [Side<'_>; 2], step: &Step) -> Vec<(Reading, String)> {
     let mut read = || {
         readers::differences(&sides.each_mut().map(|side| side.readers.read(&side.session, step)))
     };
     let found = read();
-    if matches!(step, Step::Command { .. }) || !found.iter().any(|it| it.0.is_of_current_state()) {
+    let may_follow = |reading: &Reading| match step {
+        Step::Command { .. } => reading.kind == readers::Kind::Rollout,
+        _ => reading.is_of_current_state(),
+    };
+    if !found.iter().any(|it| may_follow(&it.0)) {
         return found;
     }
     std::thread::sleep(LEADER_DELAY);
