@@ -65,6 +65,8 @@ def answers() -> list[Any]:
 
 def check(relay: Relay, worker: str, items: int) -> None:
     options = ["--workers=2", f"--worker-class={worker}", f"--bind=127.0.0.1:{PORT}", "--log-level=warning"]
+    # With eventlet, gunicorn fails to stop the thread of its control socket, and exits without ending its workers.
+    options.append("--no-control-socket")
     with python("-m", "gunicorn", "--preload", *options, "shop:app"):
         eventually(10, "the workers serve the flag", lambda: answers() == [[True, "connected", None]] * 2)
         relay.stop()
