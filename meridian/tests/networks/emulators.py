@@ -88,6 +88,8 @@ def google(request: Request) -> Response:
         return Response(200, b"", {"etag": json.loads(created.body)["etag"]}) if created.status == 200 else created
     if request.method == "DELETE":
         return send(Request("DELETE", f"/storage/v1/b/{bucket}/o/{name}"), "127.0.0.1", 25002)
+    if request.path == "/batch/storage/v1":
+        return send(replace(request, headers={"content-type": request.headers["content-type"]}), "127.0.0.1", 25002)
     return _with_old_orphan(send(replace(request, headers={"host": GOOGLE}), "127.0.0.1", 25002))
 
 

@@ -8,7 +8,7 @@ from reader import Reader, until
 # Python is checked in every recipe.
 LINTERS = {
     "node": """npm install --silent typescript@6.0.3 @types/node@26
-        npx tsc --noEmit --strict --checkJs --skipLibCheck --module nodenext caller.mjs""",
+        npx tsc --noEmit --strict --checkJs --skipLibCheck --module nodenext --types node caller.mjs""",
     "go": 'go vet; test -z "$(gofmt -l main.go)"',
     "java": "javac -Xlint:all,-classfile -Werror -cp 'lib/*' -d classes Caller.java",
 }
