@@ -37,7 +37,7 @@ class Setting:
         folder = self.folder / "python"
         if not (folder / "bin/ansible-playbook").exists():
             install([sys.executable, "-m", "venv", folder])
-            install([folder / "bin/pip", "install", "--quiet", "--no-compile", "--disable-pip-version-check", "hvac==2.4.0", "ansible==12.3.0"])
+            install([folder / "bin/pip", "install", "--quiet", "--no-compile", "--disable-pip-version-check", "hvac==2.4.0", "ansible==15.1.0"])
         return folder / "bin"
 
     def conda(self) -> Path:
