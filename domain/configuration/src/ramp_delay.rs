@@ -165,7 +165,7 @@ pub(crate) fn apply(document: &Value, windows: &[&Window]) -> Option<(Value, Rev
 /// The `written` document, with the past steps of its ramps before the windows that are open. `None` if no step has to move.
 ///
 /// With a past step, an author states the present share. If that step waited, readers would get an earlier share, or none at all.
-/// A step that is already in the `stored` document states nothing new, and keeps waiting.
+/// A step that is already in the `stored` document states nothing new, and keeps waiting unless a new past step follows it.
 pub fn backdate(
     rows: &dyn Rows,
     is_reached: impl Fn(&Environment) -> bool,
@@ -182,11 +182,10 @@ pub fn backdate(
 
     let mut backdated = None;
     for (flag, rule, mut times) in ramps(written) {
-        times.retain(|at_s| *at_s <= now_s);
-        let mut earlier = stored.into_iter().flat_map(ramps).filter(|(name, ..)| *name == flag);
-        if times.last().is_none_or(|last| earlier.any(|(.., known)| known.contains(last))) {
-            continue;
-        }
+        let earlier = stored.into_iter().flat_map(ramps).filter(|(name, ..)| *name == flag);
+        let known = Vec::from_iter(earlier.flat_map(|(.., times)| times));
+        let last_new = times.iter().rposition(|at_s| *at_s <= now_s && !known.contains(at_s));
+        times.truncate(last_new.map_or(0, |position| position + 1));
 
         for ((step, typed), latest) in
             times.into_iter().enumerate().rev().zip((0..=last_free_second).rev())

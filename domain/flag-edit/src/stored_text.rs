@@ -7,6 +7,7 @@
 //!
 //! Operations need the meaning of a definition, so they work on resolved values, in which secrets
 //! are masks. A list is written as a whole, so its unchanged parts must get their stored text back.
+//! The same applies to the steps of a ramp, whose resolved times are later during a freeze.
 
 use meridian_configuration::format::json;
 use meridian_configuration::value::Value;
@@ -22,50 +23,57 @@ pub(crate) struct Forms<'d> {
 impl Forms<'_> {
     /// The changes with stored text, without those that only repeat a reference.
     pub fn as_stored(&self, changes: &[FieldChange]) -> Vec<FieldChange> {
-        let mut changes = convert(changes, self.resolved, self.stored);
+        let mut changes = convert(changes, self.resolved, self.stored, |_| true);
         changes.retain(|(at, value)| {
-            let is_repeated =
-                |value| self.stored.at(at) == Some(value) && json::write(value).contains("${");
+            let is_repeated = |value| self.stored.at(at) == Some(value) && has_reference(value);
             !value.as_ref().is_some_and(is_repeated)
         });
         changes
     }
 
-    /// The changes with the values of their known references, so that they can be validated.
+    /// The changes with the values of their known references, so that they can be validated. Steps
+    /// keep their stored times, because a delayed one would be out of order next to a new one.
     pub fn as_resolved(&self, changes: &[FieldChange]) -> Vec<FieldChange> {
-        convert(changes, self.stored, self.resolved)
+        convert(changes, self.stored, self.resolved, has_reference)
     }
 }
 
-fn convert(changes: &[FieldChange], from: &Value, to: &Value) -> Vec<FieldChange> {
+/// Selects the values to convert.
+type Filter = fn(&Value) -> bool;
+
+fn has_reference(value: &Value) -> bool {
+    json::write(value).contains("${")
+}
+
+fn convert(changes: &[FieldChange], from: &Value, to: &Value, filter: Filter) -> Vec<FieldChange> {
     let each = changes.iter().map(|(at, value)| {
-        (at.clone(), value.as_ref().map(|value| converted(value, from.at(at), to.at(at))))
+        (at.clone(), value.as_ref().map(|value| converted(value, from.at(at), to.at(at), filter)))
     });
     each.collect()
 }
 
 /// A value in which the parts that it shares with `from` are those of `to`.
-fn converted(value: &Value, from: Option<&Value>, to: Option<&Value>) -> Value {
-    let Some((from, to)) = from.zip(to).filter(|(from, to)| from != to) else {
+fn converted(value: &Value, from: Option<&Value>, to: Option<&Value>, filter: Filter) -> Value {
+    let Some((from, to)) = from.zip(to).filter(|(from, to)| from != to && filter(value)) else {
         return value.clone();
     };
     match (value, from, to) {
         _ if value == from => to.clone(),
         (Value::Object(object), ..) => {
             let members = object.iter().map(|(name, member)| {
-                (name.clone(), converted(member, from.step(name), to.step(name)))
+                (name.clone(), converted(member, from.step(name), to.step(name), filter))
             });
             Value::Object(object.with_members(members.collect()))
         }
         (Value::List(list), Value::List(from), Value::List(to)) => {
-            Value::List(converted_elements(list, from, to))
+            Value::List(converted_elements(list, from, to, filter))
         }
         _ => value.clone(),
     }
 }
 
 /// Elements can have moved. Rules are recognised by their names, other objects by their position.
-fn converted_elements(list: &[Value], from: &[Value], to: &[Value]) -> Vec<Value> {
+fn converted_elements(list: &[Value], from: &[Value], to: &[Value], filter: Filter) -> Vec<Value> {
     let mut open: Vec<_> = from.iter().zip(to).enumerate().filter(|(_, (a, b))| a != b).collect();
     let each = list.iter().enumerate().map(|(index, element)| {
         let is_edited = |place: usize, old: &Value| match element.step("name") {
@@ -77,7 +85,7 @@ fn converted_elements(list: &[Value], from: &[Value], to: &[Value]) -> Vec<Value
         let found = (open.iter().position(|(_, (old, _))| *old == element))
             .or_else(|| open.iter().position(|(place, (old, _))| is_edited(*place, old)));
         let (from, to) = found.map(|found| open.remove(found).1).unzip();
-        converted(element, from, to)
+        converted(element, from, to, filter)
     });
     each.collect()
 }

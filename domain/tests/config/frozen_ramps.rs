@@ -115,13 +115,37 @@ fn past_steps_of_a_ramp_that_is_typed_during_a_freeze_do_not_wait() {
 
 #[test]
 fn a_waiting_step_that_is_typed_again_keeps_waiting() {
-    let mut fixture = with_ramp();
+    let cases: [(&[(u64, u64)], _); 3] = [
+        (&[(1, 1), (3, 10), (5, 50), (9, 90)], [1, 1, 50, 90]),
+        (&[(1, 1), (3, 10), (7, 70)], [1, 1, 70, 70]),
+        (&[(4, 20), (5, 50)], [20, 20, 50, 50]),
+    ];
+    for (steps, from_hour_6) in cases {
+        let mut fixture = with_ramp();
+        fixture.commit("ann", vec![window("holidays", "prod", 2, 8)]).unwrap();
+        fixture.tenant.now_ms = at_hour(6);
+
+        let edits = typed_ramp(&mut fixture, "prod", steps);
+        fixture.break_glass("ann", edits).unwrap();
+        assert_eq!(shares(&fixture, "prod")[6..], from_hour_6, "{steps:?}");
+    }
+}
+
+#[test]
+fn a_file_keeps_its_times_and_its_plan_says_that_a_past_step_waits() {
+    let mut fixture = with_flag();
     fixture.commit("ann", vec![window("holidays", "prod", 2, 8)]).unwrap();
     fixture.tenant.now_ms = at_hour(6);
 
-    let edits = typed_ramp(&mut fixture, "prod", &[(1, 1), (3, 10), (5, 50), (9, 90)]);
-    fixture.break_glass("ann", edits).unwrap();
-    assert_eq!(shares(&fixture, "prod"), [0, 1, 1, 1, 1, 1, 1, 1, 50, 90]);
+    let steps = json!([{"at": rfc3339(at_hour(4)), "percent": 60}]);
+    let mut file: Value = serde_json::from_str(FLAGS).unwrap();
+    file["flags"]["pay"]["rules"] = json!([{"name": "all", "ramp": steps, "serve": "on"}]);
+    let edit = content("shop/flags@defaults", &file.to_string());
+    assert!(hints(&mut fixture, edit.clone()).contains("within the freeze window holidays"));
+
+    fixture.break_glass("ann", vec![edit]).unwrap();
+    assert_eq!(shares(&fixture, "prod")[6..], [0, 0, 60, 60]);
+    assert_eq!(shares(&fixture, "dev")[3..5], [0, 60]);
 }
 
 #[test]
