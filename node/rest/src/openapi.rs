@@ -1,6 +1,6 @@
 //! The OpenAPI document of the REST API. It uses version 3.0.3, which all tools support.
 //!
-//! It is generated from the [table](super::table) of routes and the protobuf schema, so it always matches them. A test
+//! It is generated from the table of routes and the protobuf schema, so it always matches them. A test
 //! calls every path of it on a real member.
 
 use std::collections::BTreeSet;

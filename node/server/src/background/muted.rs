@@ -1,8 +1,8 @@
 //! Reports that the cluster is muted: it was restored or recovered, and waits for an operator to activate it.
 //!
 //! Meanwhile the leader delivers no audit records to sinks ([`crate::audit::export`]), applies no scheduled changes
-//! ([`super::schedule`]) and expires no leases ([`meridian_tasks::leases`]). Every member reports it in its log, its status and
-//! its metrics, so that it is not forgotten.
+//! and expires no leases ([`meridian_tasks::leases`]). Every member reports it in its log, its status and its metrics,
+//! so that it is not forgotten.
 
 use std::sync::Arc;
 use std::time::Duration;

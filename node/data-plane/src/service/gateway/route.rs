@@ -1,4 +1,4 @@
-//! The paths of etcd's JSON gateway and their gRPC methods. Meridian's REST API is in [`rest`](crate::service::rest).
+//! The paths of etcd's JSON gateway and their gRPC methods. Meridian's REST API is in the crate `meridian-rest`.
 
 use std::collections::HashMap;
 use std::sync::LazyLock;

@@ -13,8 +13,8 @@
 //! ```
 //!
 //! The definitions are the document `flags` of an application, resolved for a target. All clients need the permission
-//! `evaluate` on it. Paths or a selector name the application and the environment; the ports for flags ([`port`]) have
-//! defaults for clients that can set neither.
+//! `evaluate` on it. Paths or a selector name the application and the environment; the ports for flags have defaults
+//! for clients that can set neither.
 
 pub mod compiled;
 mod connect;
