@@ -8,6 +8,7 @@ mod flag_results;
 mod inherited_sales;
 mod labels;
 mod models;
+mod reach;
 mod rollout_starts;
 mod stops;
 
