@@ -29,6 +29,7 @@
 //!   x <application> 0 <name> 0 <environment>         the versions of a secret; no environment: all environments
 //!   y                                                the agreement to a swap with another tenant
 //!   z <permission path> 0 <name>                     a setting of another feature; only in changes and their records
+//!   P <as after c>                                   the steps of ramps that were written to a layer after their time
 //!
 //!   kind  0 defaults  1 profile  2 environment  3 region  4 labels
 //! ```
@@ -103,6 +104,8 @@ pub enum Key {
         /// The referring layer.
         from: Layer,
     },
+    /// The steps of ramps that were written to a layer after their time, and do not wait for a freeze.
+    PastSteps(Layer),
     Schema(SchemaName),
     SchemaVersion(SchemaName, u32),
     /// The versions of a secret.
@@ -153,6 +156,10 @@ impl Key {
             }
             Self::Content(layer) => {
                 bytes.push(b'c');
+                write_layer(&mut bytes, layer);
+            }
+            Self::PastSteps(layer) => {
+                bytes.push(b'P');
                 write_layer(&mut bytes, layer);
             }
             Self::Environment(name) => write_named(&mut bytes, b'e', name.as_str()),
@@ -215,6 +222,7 @@ impl Key {
             b'a' => Self::Application(Application::new(text()?).ok()?),
             b'b' => Self::Binding(read_layer(rest)?),
             b'c' => Self::Content(read_layer(rest)?),
+            b'P' => Self::PastSteps(read_layer(rest)?),
             b'd' if rest.is_empty() => Self::Detection(None),
             b'd' => Self::Detection(Some(Environment::new(text()?).ok()?)),
             b'e' => Self::Environment(Environment::new(text()?).ok()?),
@@ -308,6 +316,7 @@ impl std::fmt::Display for Key {
             Self::Reference { document, from, .. } => {
                 write!(f, "reference to {document} from {from}")
             }
+            Self::PastSteps(layer) => write!(f, "past steps of ramps in {layer}"),
             Self::Schema(name) => write!(f, "schema {name}"),
             Self::SchemaVersion(name, version) => write!(f, "schema {name}/{version}"),
             Self::Secret(name) => write!(f, "secret {name}"),
@@ -378,6 +387,7 @@ row_kinds! {
         ReviewedException = b'w',
         Exchange = b'y',
         Setting = b'z',
+        PastSteps = b'P',
     }
 }
 
@@ -702,6 +712,7 @@ mod tests {
             ),
             (Key::Schema(SchemaName::new("s").unwrap()), b"ss"),
             (Key::SchemaVersion(SchemaName::new("s").unwrap(), 258), b"vs\0\0\0\x01\x02"),
+            (Key::PastSteps(layer(Some("app"), "flags", "defaults")), b"Papp\0flags\0\0"),
         ];
         for (key, bytes) in frozen {
             assert_eq!(key.encode().escape_ascii().to_string(), bytes.escape_ascii().to_string());

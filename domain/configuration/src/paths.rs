@@ -76,6 +76,7 @@ pub fn row_path(key: &Key) -> Option<String> {
         | Key::Withdrawal
         | Key::Rollout(_)
         | Key::EndedRollout { .. }
+        | Key::PastSteps(_)
         | Key::Reference { .. } => return None,
     })
 }

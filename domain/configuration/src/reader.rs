@@ -479,6 +479,8 @@ pub struct Draft<'s, 'v> {
     pub(crate) at_ms: u64,
     /// The time before which its change could not be applied; zero if it has not waited for one.
     pub(crate) not_before_ms: u64,
+    /// The time at which its change was proposed; `None` if it has not waited.
+    pub(crate) proposed_ms: Option<u64>,
 }
 
 impl<'s, 'v> Draft<'s, 'v> {
@@ -495,6 +497,7 @@ impl<'s, 'v> Draft<'s, 'v> {
             sets_retention: false,
             at_ms: 0,
             not_before_ms: 0,
+            proposed_ms: None,
         }
     }
 

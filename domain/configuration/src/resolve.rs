@@ -18,9 +18,10 @@ use crate::layer::{self, Labels, Layer, Place, Target};
 use crate::merge::Strategies;
 use crate::name::{Application, Document, Environment, Profile, Region};
 use crate::purpose::Purpose;
+use crate::ramp_delay::origin::Origins;
 use crate::ramp_delay::{self, Window};
 use crate::reader::{DecodedRow, Rows, state};
-use crate::reference::{self, ReferenceError, ReferenceResolver};
+use crate::reference::{self, ReferenceError, ReferenceResolver, ValueLocation};
 use crate::rejection::{ChangeLimit, ConfigRejection};
 use crate::row::{ApplicationState, EnvironmentState};
 use crate::secret::{self, resolve::DocumentSecrets};
@@ -143,6 +144,12 @@ impl<'r> Resolver<'r> {
         self
     }
 
+    /// Leaves the steps of ramps at their written times.
+    #[must_use]
+    pub fn without_freezes(self) -> Self {
+        Self { freeze_windows: OnceCell::from(vec![]), ..self }
+    }
+
     /// Shows what the readers of a label would get if the present rows were these.
     pub(crate) fn with_present(self, present: &'r dyn Rows) -> Self {
         Self { present: Some(Box::new(Self::new(present))), ..self }
@@ -190,7 +197,8 @@ impl<'r> Resolver<'r> {
         } else {
             Arc::clone(&mixed.value)
         };
-        let template = match self.with_delayed_ramps(document, target, &value)? {
+        let delayed = self.with_delayed_ramps(application, document, target, &mixed, &value)?;
+        let template = match delayed {
             Some((delayed, frozen_at)) => {
                 revision = revision.max(frozen_at);
                 Arc::new(delayed)
@@ -409,8 +417,10 @@ impl<'r> Resolver<'r> {
     /// See [`ramp_delay::apply`].
     fn with_delayed_ramps(
         &self,
+        application: &Application,
         document: &Document,
         target: &Target,
+        merged: &MergedLayers,
         value: &Value,
     ) -> Result<Option<(Value, Revision)>, Rejection> {
         let windows = self.freeze_windows(document)?;
@@ -427,7 +437,13 @@ impl<'r> Resolver<'r> {
             };
         let covers =
             |window: &&Window| window.environment.as_ref().is_none_or(|it| lineage.contains(it));
-        Ok(ramp_delay::apply(value, &Vec::from_iter(windows.iter().filter(covers))))
+        let windows = Vec::from_iter(windows.iter().filter(covers));
+
+        let origins = Origins { rows: self.rows, resolver: self, target, layers: &merged.layers };
+        ramp_delay::apply(value, &windows, |pointer, waiting| {
+            let (application, document) = (application.clone(), document.clone());
+            origins.is_written_late(ValueLocation { application, document, pointer }, waiting)
+        })
     }
 
     /// The layers of a document in which a switch has a row.

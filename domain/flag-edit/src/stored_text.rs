@@ -23,57 +23,50 @@ pub(crate) struct Forms<'d> {
 impl Forms<'_> {
     /// The changes with stored text, without those that only repeat a reference.
     pub fn as_stored(&self, changes: &[FieldChange]) -> Vec<FieldChange> {
-        let mut changes = convert(changes, self.resolved, self.stored, |_| true);
+        let mut changes = convert(changes, self.resolved, self.stored);
         changes.retain(|(at, value)| {
-            let is_repeated = |value| self.stored.at(at) == Some(value) && has_reference(value);
+            let is_repeated =
+                |value| self.stored.at(at) == Some(value) && json::write(value).contains("${");
             !value.as_ref().is_some_and(is_repeated)
         });
         changes
     }
 
-    /// The changes with the values of their known references, so that they can be validated. Steps
-    /// keep their stored times, because a delayed one would be out of order next to a new one.
+    /// The changes with the values of their known references, so that they can be validated.
     pub fn as_resolved(&self, changes: &[FieldChange]) -> Vec<FieldChange> {
-        convert(changes, self.stored, self.resolved, has_reference)
+        convert(changes, self.stored, self.resolved)
     }
 }
 
-/// Selects the values to convert.
-type Filter = fn(&Value) -> bool;
-
-fn has_reference(value: &Value) -> bool {
-    json::write(value).contains("${")
-}
-
-fn convert(changes: &[FieldChange], from: &Value, to: &Value, filter: Filter) -> Vec<FieldChange> {
+fn convert(changes: &[FieldChange], from: &Value, to: &Value) -> Vec<FieldChange> {
     let each = changes.iter().map(|(at, value)| {
-        (at.clone(), value.as_ref().map(|value| converted(value, from.at(at), to.at(at), filter)))
+        (at.clone(), value.as_ref().map(|value| converted(value, from.at(at), to.at(at))))
     });
     each.collect()
 }
 
 /// A value in which the parts that it shares with `from` are those of `to`.
-fn converted(value: &Value, from: Option<&Value>, to: Option<&Value>, filter: Filter) -> Value {
-    let Some((from, to)) = from.zip(to).filter(|(from, to)| from != to && filter(value)) else {
+fn converted(value: &Value, from: Option<&Value>, to: Option<&Value>) -> Value {
+    let Some((from, to)) = from.zip(to).filter(|(from, to)| from != to) else {
         return value.clone();
     };
     match (value, from, to) {
         _ if value == from => to.clone(),
         (Value::Object(object), ..) => {
             let members = object.iter().map(|(name, member)| {
-                (name.clone(), converted(member, from.step(name), to.step(name), filter))
+                (name.clone(), converted(member, from.step(name), to.step(name)))
             });
             Value::Object(object.with_members(members.collect()))
         }
         (Value::List(list), Value::List(from), Value::List(to)) => {
-            Value::List(converted_elements(list, from, to, filter))
+            Value::List(converted_elements(list, from, to))
         }
         _ => value.clone(),
     }
 }
 
 /// Elements can have moved. Rules are recognised by their names, other objects by their position.
-fn converted_elements(list: &[Value], from: &[Value], to: &[Value], filter: Filter) -> Vec<Value> {
+fn converted_elements(list: &[Value], from: &[Value], to: &[Value]) -> Vec<Value> {
     let mut open: Vec<_> = from.iter().zip(to).enumerate().filter(|(_, (a, b))| a != b).collect();
     let each = list.iter().enumerate().map(|(index, element)| {
         let is_edited = |place: usize, old: &Value| match element.step("name") {
@@ -85,7 +78,7 @@ fn converted_elements(list: &[Value], from: &[Value], to: &[Value], filter: Filt
         let found = (open.iter().position(|(_, (old, _))| *old == element))
             .or_else(|| open.iter().position(|(place, (old, _))| is_edited(*place, old)));
         let (from, to) = found.map(|found| open.remove(found).1).unzip();
-        converted(element, from, to, filter)
+        converted(element, from, to)
     });
     each.collect()
 }

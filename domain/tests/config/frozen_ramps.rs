@@ -1,10 +1,13 @@
 //! The share of a flag does not change during a freeze, although clients take the steps of a ramp by their own clocks.
 
+use meridian_domain::config::key::Key;
 use meridian_domain::config::name::FreezeName;
 use meridian_domain::flag_edit::{FlagEdits, Operation, Rollout};
 use meridian_domain::flags::definition::Timestamp;
 use meridian_domain::incident::freeze::EmergencyFreeze;
+use meridian_domain::key::Space;
 use meridian_domain::time::{HOUR_MS, rfc3339};
+use meridian_domain::txn::Txn;
 use serde_json::{Value, json};
 
 use super::pending::FLAGS;
@@ -17,11 +20,26 @@ fn at_hour(hour: u64) -> u64 {
     NOW_MS / 1_000 * 1_000 + hour * HOUR_MS
 }
 
+/// The steps of a ramp, each with an hour and a share.
+fn steps(steps: &[(u64, u64)]) -> Value {
+    let each = steps.iter();
+    each.map(|(hour, percent)| json!({"at": rfc3339(at_hour(*hour)), "percent": percent})).collect()
+}
+
+fn rules(ramp: &[(u64, u64)]) -> Value {
+    json!([{"name": "all", "ramp": steps(ramp), "serve": "on"}])
+}
+
 fn ramp() -> Edit {
-    let steps = [(1, 1), (3, 10), (5, 50), (8, 100)]
-        .map(|(hour, percent)| json!({"at": rfc3339(at_hour(hour)), "percent": percent}));
-    let rules = json!([{"name": "all", "ramp": steps, "serve": "on"}]);
+    let rules = rules(&[(1, 1), (3, 10), (5, 50), (8, 100)]);
     path("shop/flags@defaults", "/flags/pay/rules", &rules.to_string())
+}
+
+/// Replaces a layer with the flag and these rules.
+fn file(layer: &str, rules: &Value) -> Edit {
+    let mut file: Value = serde_json::from_str(FLAGS).unwrap();
+    file["flags"]["pay"]["rules"] = rules.clone();
+    content(layer, &file.to_string())
 }
 
 fn window(name: &str, environment: &str, from_hour: u64, until_hour: u64) -> Edit {
@@ -47,6 +65,14 @@ fn with_flag() -> ConfigFixture {
 fn with_ramp() -> ConfigFixture {
     let mut fixture = with_flag();
     fixture.commit("ann", vec![ramp()]).unwrap();
+    fixture
+}
+
+/// The share in `prod` is 1 %, and two steps wait.
+fn frozen_at_hour_6() -> ConfigFixture {
+    let mut fixture = with_ramp();
+    fixture.commit("ann", vec![window("holidays", "prod", 2, 8)]).unwrap();
+    fixture.tenant.now_ms = at_hour(6);
     fixture
 }
 
@@ -121,10 +147,7 @@ fn a_waiting_step_that_is_typed_again_keeps_waiting() {
         (&[(4, 20), (5, 50)], [20, 20, 50, 50]),
     ];
     for (steps, from_hour_6) in cases {
-        let mut fixture = with_ramp();
-        fixture.commit("ann", vec![window("holidays", "prod", 2, 8)]).unwrap();
-        fixture.tenant.now_ms = at_hour(6);
-
+        let mut fixture = frozen_at_hour_6();
         let edits = typed_ramp(&mut fixture, "prod", steps);
         fixture.break_glass("ann", edits).unwrap();
         assert_eq!(shares(&fixture, "prod")[6..], from_hour_6, "{steps:?}");
@@ -132,28 +155,166 @@ fn a_waiting_step_that_is_typed_again_keeps_waiting() {
 }
 
 #[test]
-fn a_file_keeps_its_times_and_its_plan_says_that_a_past_step_waits() {
+fn a_past_step_of_a_file_applies_at_once_and_keeps_its_time() {
+    let text = "within the freeze window holidays, which are taken at once";
+    for layer in ["shop/flags@defaults", "shop/flags@environment/base", "*/flags@environment/prod"]
+    {
+        let mut fixture = frozen_at_hour_6();
+        let edit = file(layer, &rules(&[(4, 60), (7, 70)]));
+        assert!(hints(&mut fixture, edit.clone()).contains(text), "{layer}");
+
+        fixture.break_glass("ann", vec![edit.clone()]).unwrap();
+        assert_eq!(shares(&fixture, "prod-eu")[3..], [0, 60, 60, 60, 60, 70, 70], "{layer}");
+
+        // The layer equals its file, so the next run of a pipeline has nothing to do.
+        let set = fixture.set(vec![edit]);
+        assert!(fixture.read(&query::DryRun { set }).unwrap().items.is_empty(), "{layer}");
+    }
+}
+
+#[test]
+fn only_the_past_steps_that_an_edit_adds_or_changes_stop_waiting() {
+    let stored = [(1, 1), (3, 10), (5, 50), (8, 100)];
+    let staff = json!({"name": "staff", "percent": 5, "serve": "off"});
+    let second_ramp = json!({"name": "eu", "ramp": steps(&stored), "serve": "off"});
+    let cases = [
+        (json!([rules(&stored)[0], staff]), 1),
+        (json!([rules(&stored)[0], second_ramp]), 1),
+        (rules(&[(1, 1), (3, 10), (5, 50), (9, 100)]), 1),
+        (rules(&[(1, 1), (3, 15), (5, 50), (8, 100)]), 15),
+        (rules(&[(1, 1), (3, 10), (5, 40), (8, 100)]), 40),
+    ];
+    for (rules, share) in cases {
+        for layer in ["shop/flags@defaults", "shop/flags@environment/prod"] {
+            let mut fixture = frozen_at_hour_6();
+            fixture.break_glass("ann", vec![file(layer, &rules)]).unwrap();
+            assert_eq!(shares(&fixture, "prod")[7], share, "{layer} {rules}");
+        }
+    }
+}
+
+#[test]
+fn a_past_step_stays_taken_through_later_edits_and_for_a_label() {
+    let mut fixture = frozen_at_hour_6();
+    let past = rules(&[(4, 60)]);
+    fixture.break_glass("ann", vec![file("shop/flags@defaults", &past)]).unwrap();
+    let pin = Edit::SetLabel { name: label("good"), revision: 0 };
+    fixture.break_glass("ann", vec![pin]).unwrap();
+
+    let with_staff = json!([past[0], {"name": "staff", "percent": 5, "serve": "off"}]);
+    for layer in ["shop/flags@environment/prod", "shop/flags@defaults"] {
+        fixture.break_glass("ann", vec![file(layer, &with_staff)]).unwrap();
+        assert_eq!(shares(&fixture, "prod")[6], 60, "{layer}");
+    }
+
+    fixture.break_glass("ann", vec![file("shop/flags@defaults", &rules(&[(5, 30)]))]).unwrap();
+    fixture.compact();
+    assert_eq!(shares_at(&fixture, "prod", When::Label(label("good")))[6], 60);
+}
+
+#[test]
+fn a_past_step_that_an_earlier_release_has_written_stays_taken() {
+    let mut fixture = frozen_at_hour_6();
+    let past = rules(&[(4, 60)]);
+    fixture.break_glass("ann", vec![file("shop/flags@defaults", &past)]).unwrap();
+    let list = Key::PastSteps(layer("shop/flags@defaults")).encode();
+    let removal = Space::CONFIG.delete(list);
+    assert!(fixture.tenant.apply(&Txn::guarded(vec![], vec![removal])));
+    assert_eq!(shares(&fixture, "prod")[6], 60);
+
+    let with_staff = json!([past[0], {"name": "staff", "percent": 5, "serve": "off"}]);
+    fixture.break_glass("ann", vec![file("shop/flags@defaults", &with_staff)]).unwrap();
+    assert_eq!(shares(&fixture, "prod")[6], 60);
+}
+
+#[test]
+fn a_revert_brings_back_the_share_that_readers_had() {
+    for layer in ["shop/flags@defaults", "shop/flags@environment/prod"] {
+        let mut fixture = frozen_at_hour_6();
+        let mut change = fixture.break_glass("ann", vec![file(layer, &rules(&[(4, 60)]))]).unwrap();
+        for share in [1, 60, 1] {
+            let revert = Edit::Revert { change, scope: Scope::Values };
+            change = fixture.break_glass("ann", vec![revert]).unwrap();
+            assert_eq!(shares(&fixture, "prod")[7], share, "{layer}");
+        }
+    }
+}
+
+#[test]
+fn a_past_step_in_another_layer_releases_no_step_of_a_frozen_environment() {
     let mut fixture = with_flag();
+    let ramp = rules(&[(1, 1), (3, 10)]);
+    fixture.commit("ann", vec![file("shop/flags@environment/prod", &ramp)]).unwrap();
     fixture.commit("ann", vec![window("holidays", "prod", 2, 8)]).unwrap();
     fixture.tenant.now_ms = at_hour(6);
 
-    let steps = json!([{"at": rfc3339(at_hour(4)), "percent": 60}]);
-    let mut file: Value = serde_json::from_str(FLAGS).unwrap();
-    file["flags"]["pay"]["rules"] = json!([{"name": "all", "ramp": steps, "serve": "on"}]);
-    let edit = content("shop/flags@defaults", &file.to_string());
-    assert!(hints(&mut fixture, edit.clone()).contains("within the freeze window holidays"));
+    fixture.commit("ann", vec![file("shop/flags@defaults", &ramp)]).unwrap();
+    assert_eq!([shares(&fixture, "prod")[7], shares(&fixture, "dev")[7]], [1, 10]);
+}
 
-    fixture.break_glass("ann", vec![edit]).unwrap();
-    assert_eq!(shares(&fixture, "prod")[6..], [0, 0, 60, 60]);
-    assert_eq!(shares(&fixture, "dev")[3..5], [0, 60]);
+#[test]
+fn a_proposal_keeps_its_effect_and_its_approval_while_its_steps_come_due() {
+    for (break_glass, hour) in [(true, 7), (false, 9)] {
+        let mut fixture = with_ramp();
+        fixture.protect(1);
+        fixture.commit("ann", vec![window("holidays", "prod", 2, 8)]).unwrap();
+        fixture.tenant.now_ms = at_hour(5);
+
+        let edit = file("shop/flags@environment/prod", &rules(&[(4, 60), (6, 70)]));
+        let set = ChangeSet { break_glass, reason: "test".into(), ..fixture.set(vec![edit]) };
+        let change = set.id.clone();
+        fixture.operation("ann", ChangeOperation::Propose(set)).unwrap();
+        let hash = fixture.plan(&change).hash;
+        let approval = ChangeOperation::Approve { change: change.clone(), hash: (&*hash).into() };
+        fixture.operation("bob", approval).unwrap();
+
+        fixture.tenant.now_ms = at_hour(hour);
+        assert_eq!(fixture.plan(&change).hash, hash);
+        fixture.operation("ann", ChangeOperation::Apply { change }).unwrap();
+        assert_eq!(shares(&fixture, "prod")[7..], [60, 70, 70]);
+    }
+}
+
+#[test]
+fn a_time_from_a_reference_waits_unless_it_is_written_after_that_time() {
+    let time = |hour| json!(rfc3339(at_hour(hour)));
+    let ramp = |at| json!([{"name": "all", "ramp": [{"at": at, "percent": 60}], "serve": "on"}]);
+    let launch = |hour| content("shop/launch@defaults", &json!({"at": time(hour)}).to_string());
+    let shared = |hour| file("pay/flags@defaults", &ramp(time(hour)));
+    let cases: [(_, &dyn Fn(u64) -> Edit); 3] = [
+        (ramp(json!("${ref:launch#/at}")), &launch),
+        (ramp(json!("${ref:pay/flags#/flags/pay/rules/0/ramp/0/at}")), &shared),
+        (json!("${ref:pay/flags#/flags/pay/rules}"), &shared),
+    ];
+    for (rules, source) in cases {
+        let mut fixture = with_flag();
+        fixture.commit("ann", vec![source(5), file("shop/flags@defaults", &rules)]).unwrap();
+        fixture.commit("ann", vec![window("holidays", "prod", 2, 8)]).unwrap();
+        fixture.tenant.now_ms = at_hour(6);
+        assert_eq!(shares(&fixture, "prod")[7..], [0, 60, 60], "{rules}");
+
+        fixture.break_glass("ann", vec![source(4)]).unwrap();
+        assert_eq!(shares(&fixture, "prod")[7..], [60, 60, 60], "{rules}");
+    }
+}
+
+#[test]
+fn a_waiting_step_with_a_reference_can_be_typed_again() {
+    let mut fixture = with_ramp();
+    let share =
+        path("shop/flags@defaults", "/flags/pay/rules/0/ramp/1/percent", r#""${ref:beta#/share}""#);
+    fixture.commit("ann", vec![content("shop/beta@defaults", r#"{"share":10}"#), share]).unwrap();
+    fixture.commit("ann", vec![window("holidays", "prod", 2, 8)]).unwrap();
+    fixture.tenant.now_ms = at_hour(6);
+
+    let edits = typed_ramp(&mut fixture, "prod", &[(1, 1), (3, 10), (7, 70)]);
+    fixture.break_glass("ann", edits).unwrap();
+    assert_eq!(shares(&fixture, "prod")[6..], [1, 1, 70, 70]);
 }
 
 #[test]
 fn a_freeze_of_another_environment_changes_no_typed_time() {
-    let mut fixture = with_ramp();
-    fixture.commit("ann", vec![window("holidays", "prod", 2, 8)]).unwrap();
-    fixture.tenant.now_ms = at_hour(6);
-
+    let mut fixture = frozen_at_hour_6();
     let edits = typed_ramp(&mut fixture, "dev", &[(4, 60)]);
     fixture.commit("ann", edits).unwrap();
     assert_eq!(shares(&fixture, "dev")[3..5], [0, 60]);

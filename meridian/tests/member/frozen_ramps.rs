@@ -38,9 +38,9 @@ async fn a_running_program_takes_a_step_only_after_the_freeze() {
         .await;
     };
 
-    // The order of these commands makes the step lie within the window, however long they take.
+    // The step must be written before its time, or it would not wait.
     run_all(&secured, &["freeze now --env prod --reason outage"]).await;
-    let step = rfc3339((unix_ms() / 1_000 + 2) * 1_000);
+    let step = rfc3339((unix_ms() / 1_000 + 5) * 1_000);
     let ramp = format!("flag rollout shop/pay --ramp {step}=100 --break-glass -m test");
     let other_rule =
         "flag rule shop/pay staff --attribute team=qa --serve on --env prod --break-glass -m test";

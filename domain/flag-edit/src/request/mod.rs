@@ -5,7 +5,6 @@
 //! The edits expect the present revision of the layer, so that nothing is lost until they are applied.
 
 mod launch;
-mod past_steps;
 mod restatement;
 mod stopped;
 
@@ -130,12 +129,10 @@ impl Read for FlagEdits {
         if changes.is_empty() && seen.at(&at) != present.at(&at) {
             return Err(self.conflict(call.view, &at)?);
         }
-        let stored = self.stored_definitions(call.view, present.at(&at));
-        self.backdate_past_steps(call, stored.as_ref(), &mut changes, &mut notices)?;
         changes.retain(|(pointer, value)| present.at(pointer) != value.as_ref());
-        let forms = stored.as_ref().map(|stored| Forms { stored, resolved: &present });
-        if let Some(forms) = &forms {
-            changes = forms.as_stored(&changes);
+        let stored = self.stored_definitions(call.view, present.at(&at));
+        if let Some(stored) = &stored {
+            changes = Forms { stored, resolved: &present }.as_stored(&changes);
         }
         if changes.is_empty() {
             let edits = Vec::from_iter(self.restatement(call.view)?);
@@ -149,7 +146,11 @@ impl Read for FlagEdits {
             return Err(self.conflict(call.view, moved)?);
         }
         let mut after = (*present).clone();
-        let resolved = forms.map(|forms| forms.as_resolved(&changes));
+        let resolved = stored.as_ref().map(|stored| {
+            // A delayed step would be out of order next to a new one.
+            let undelayed = self.undelayed_definitions(call.view);
+            Forms { stored, resolved: undelayed.as_ref().unwrap_or(&present) }.as_resolved(&changes)
+        });
         difference::write(&mut after, &at, resolved.as_ref().unwrap_or(&changes), true);
         self.check(&after)?;
         Ok(PreparedEdits { edits: self.edits(call.view, &changes)?, notices })
@@ -261,6 +262,13 @@ impl FlagEdits {
             }
             _ => Err(rejection),
         })
+    }
+
+    /// The effective definitions, with the written times of their ramps.
+    fn undelayed_definitions(&self, view: &dyn View) -> Option<Arc<Value>> {
+        let (layer, reader) = (self.layer().ok()?, RowReader::of(view));
+        let resolver = Resolver::new(&reader).without_freezes();
+        Some(resolver.effective(&self.application, &layer.document, &self.target()).ok()??.value)
     }
 
     /// The merged definitions with their stored text. `None` if that is the text of the resolved `definition`: only references and

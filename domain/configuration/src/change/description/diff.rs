@@ -167,6 +167,7 @@ pub fn state_as_value(key: &Key, state: &[u8]) -> Result<Option<Value>, ConfigRe
         | Key::Withdrawal
         | Key::Rollout(_)
         | Key::EndedRollout { .. }
+        | Key::PastSteps(_)
         | Key::Reference { .. } => return Ok(None),
     }
     Ok(Some(Value::Object(found)))

@@ -21,6 +21,16 @@ use crate::visibility::{Disclosure, Visibility};
 /// The maximum number of documents of flags that the plan of a freeze examines.
 const DOCUMENTS_MAX: usize = 1_000;
 
+/// What a change does to steps within a window.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Fate {
+    /// It writes them after their time.
+    Past,
+    Waiting,
+    /// It removes the window.
+    Released,
+}
+
 impl Selection<'_> {
     /// The ramps with steps in the written or removed freeze windows.
     pub(super) fn ramps_in_written_freezes(&self, call: Call<'_>) -> Result<Vec<Hint>, Rejection> {
@@ -32,7 +42,7 @@ impl Selection<'_> {
         for (key, row, _) in self.rows.iter().take(EXAMINED_MAX) {
             let Key::Freeze(name) = key else { continue };
             let [old, new] = rows::states::<FreezeState>(row);
-            let is_removed = new.is_none();
+            let fate = if new.is_none() { Fate::Released } else { Fate::Waiting };
             let Some(window) = new.or(old).filter(|it| it.until_ms > call.now_ms) else { continue };
             // Steps that wait already have the time of its end.
             let seconds =
@@ -57,12 +67,12 @@ impl Selection<'_> {
                     flags.extend(inside.map(|(flag, _)| flag));
                 }
             }
-            found.extend(hint(name.as_str(), flags, is_removed));
+            found.extend(hint(name.as_str(), flags, fate));
         }
         Ok(found)
     }
 
-    /// The freeze windows that delay steps of the written ramps.
+    /// The freeze windows that contain new steps of the written ramps.
     pub(super) fn freezes_over_written_ramps(
         &self,
         call: Call<'_>,
@@ -75,23 +85,27 @@ impl Selection<'_> {
         let of_flags = self.documents.iter().filter(|(effect, detail)| {
             effect.document.as_str() == meridian_flags::DOCUMENT && detail.is_complete()
         });
-        let mut frozen = BTreeSet::new();
+        let (mut frozen, now_s) = (BTreeSet::new(), (call.now_ms / 1_000).cast_signed());
         for (effect, _) in of_flags.take(EXAMINED_MAX) {
             let [before, after] = [&effect.before, &effect.after]
                 .map(|side| steps(&effect.application, side.as_deref()));
             let reached = BTreeSet::from([effect.target.environment.clone()]);
-            let new =
-                after.difference(&before).filter(|(_, at_s)| *at_s >= next_second(call.now_ms));
-            for (flag, at_s) in new.take(meridian_flags::limits::RAMP_STEPS_MAX) {
-                // A step that waits has the first second after the window.
-                let earlier_ms = at_s.unsigned_abs().saturating_sub(1) * 1_000;
-                let windows = open_freezes(&Draft::over(&reader), &reached, earlier_ms)?;
-                frozen.extend(windows.into_iter().map(|it| (it.window, flag.clone())));
+            let (past, future): (Vec<_>, Vec<_>) =
+                after.difference(&before).partition(|(_, at_s)| *at_s <= now_s);
+
+            // A step that waits has the first second after the window.
+            for (new, offset_s, fate) in [(past, 0, Fate::Past), (future, 1, Fate::Waiting)] {
+                for (flag, at_s) in new.into_iter().take(meridian_flags::limits::RAMP_STEPS_MAX) {
+                    let at_ms = u64::try_from(at_s - offset_s).unwrap_or(0) * 1_000;
+                    let windows = open_freezes(&Draft::over(&reader), &reached, at_ms)?;
+                    frozen.extend(windows.into_iter().map(|it| (it.window, flag.clone(), fate)));
+                }
             }
         }
 
-        let each =
-            frozen.into_iter().filter_map(|(window, flag)| hint(&window, [flag].into(), false));
+        let each = frozen
+            .into_iter()
+            .filter_map(|(window, flag, fate)| hint(&window, [flag].into(), fate));
         Ok(each.take(EXAMINED_MAX).collect())
     }
 }
@@ -105,12 +119,12 @@ fn steps(application: &Application, document: Option<&Value>) -> BTreeSet<(Strin
     each.collect()
 }
 
-fn hint(window: &str, flags: BTreeSet<String>, is_removed: bool) -> Option<Hint> {
+fn hint(window: &str, flags: BTreeSet<String>, fate: Fate) -> Option<Hint> {
     let flags = Vec::from_iter(flags);
-    let consequence = if is_removed {
-        "no longer wait; those whose time has passed are taken at once"
-    } else {
-        "wait for its end"
+    let consequence = match fate {
+        Fate::Past => "are taken at once, because their time has already passed",
+        Fate::Waiting => "wait for its end",
+        Fate::Released => "no longer wait; those whose time has passed are taken at once",
     };
     (!flags.is_empty()).then(|| Hint {
         kind: HintKind::Scheduled,

@@ -40,6 +40,7 @@ pub(super) fn facts(key: &Key, row: &ChangedRow, detail: &Detail) -> Vec<Fact> {
         }
         // The row of a schema has the number of its latest version. The others are the bookkeeping of changes.
         Key::SchemaVersion(..)
+        | Key::PastSteps(_)
         | Key::Reference { .. }
         | Key::Applied { .. }
         | Key::History { .. }

@@ -463,7 +463,7 @@ fn stored_form(level: u32, content: Content) -> (Value, Bytes) {
     (content.value, state)
 }
 
-/// Sets the values and the file of a layer, with the blame of its leaves and its reference rows.
+/// Sets the values and the file of a layer, with the blame of its leaves and the rows that follow from it.
 pub(super) fn set_layer(
     draft: &mut Draft<'_, '_>,
     layer: &Layer,
@@ -519,6 +519,7 @@ pub(super) fn set_layer(
     } else {
         crate::earlier_rules::after_write(draft.level(), layer, stored.as_deref())?
     };
+    ramp_delay::past_steps::record(draft, layer, &content, now)?;
     let row = Row { state, stamps, blame, earlier };
     draft.set_content(&key, row, content);
     Ok(())

@@ -76,6 +76,7 @@ fn of_configuration(kind: RowKind) -> Effective {
         | RowKind::Exchange
         | RowKind::Freeze
         | RowKind::Label
+        | RowKind::PastSteps
         | RowKind::RawBinding
         | RowKind::Reference
         | RowKind::Refusals

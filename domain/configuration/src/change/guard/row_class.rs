@@ -22,7 +22,7 @@ pub(super) fn class_of(row: &ChangedRow) -> Result<RowClass, ConfigRejection> {
         Key::Content(layer) if layer.document.as_str() == meridian_flags::DOCUMENT => {
             RowClass::Flags
         }
-        Key::Switch(_) => RowClass::Flags,
+        Key::Switch(_) | Key::PastSteps(_) => RowClass::Flags,
         Key::Content(_) | Key::Reference { .. } => RowClass::Documents,
         Key::Schema(_) | Key::SchemaVersion(..) | Key::Binding(_) => RowClass::Schemas,
         Key::Application(_) => RowClass::Structure,

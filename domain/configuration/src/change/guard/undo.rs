@@ -25,6 +25,10 @@ pub(crate) fn undoes_last_edits(
     let mut wanted = BTreeMap::new();
     for (bytes, held) in draft.changed() {
         let Some(key) = Key::decode(bytes) else { return Ok(false) };
+        // It follows from a layer, and has no edits in the history.
+        if matches!(key, Key::PastSteps(_)) {
+            continue;
+        }
         let state = held.map(|held| &held.row.state);
         let stored = draft.stored().get(&key)?;
         if !is_same(&key, stored.as_ref().map(|held| &held.row.state), state) {

@@ -34,12 +34,12 @@ impl Record {
     }
 }
 
-/// The rows whose state a draft changes, without reference rows, and its settings.
+/// The rows whose state a draft changes, without those that follow from layers, and its settings.
 pub(crate) fn changed_rows(draft: &Draft<'_, '_>) -> Result<Vec<ChangedRow>, Rejection> {
     let mut found = vec![];
     for (bytes, held) in draft.changed() {
         let key = Key::decode(bytes).ok_or(ConfigRejection::Unreadable { what: "a key" })?;
-        if matches!(key, Key::Reference { .. }) {
+        if matches!(key, Key::Reference { .. } | Key::PastSteps(_)) {
             continue;
         }
         let before = draft.stored().get(&key)?.map(|held| held.row.state.clone());

@@ -286,6 +286,7 @@ impl Search<'_, '_> {
             | Key::Exception { .. }
             | Key::Exchange
             | Key::Setting { .. }
+            | Key::PastSteps(_)
             | Key::Reference { .. } => {}
         }
         Ok(())

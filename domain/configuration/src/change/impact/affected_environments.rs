@@ -129,6 +129,7 @@ pub(crate) fn by_rows(
             | Key::SchemaVersion(..)
             | Key::RawBinding(_)
             | Key::Secret(_)
+            | Key::PastSteps(_)
             | Key::Reference { .. }
             | Key::Label(_)
             | Key::Applied { .. }

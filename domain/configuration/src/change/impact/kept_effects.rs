@@ -34,12 +34,13 @@ const BYTES_MAX: usize = 128 << 20;
 const RESULTS_MAX: usize = 8;
 
 /// The kinds of rows from which documents are resolved.
-const INPUTS: [RowKind; 10] = [
+const INPUTS: [RowKind; 11] = [
     RowKind::Application,
     RowKind::Binding,
     RowKind::Content,
     RowKind::Environment,
     RowKind::Freeze,
+    RowKind::PastSteps,
     RowKind::Reference,
     RowKind::Schema,
     RowKind::SchemaVersion,
@@ -51,14 +52,18 @@ const INPUTS: [RowKind; 10] = [
 #[derive(PartialEq)]
 struct Edited {
     rows: Vec<ChangedRow>,
+    /// These depend on the time of the change.
+    past_steps: Vec<Bytes>,
     restored: BTreeSet<Document>,
     level: u32,
 }
 
 impl Edited {
     fn by(draft: &Draft<'_, '_>) -> Result<Self, Rejection> {
+        let lists = draft.changed().filter(|(key, _)| RowKind::of(key) == Some(RowKind::PastSteps));
         Ok(Self {
             rows: changed_rows(draft)?,
+            past_steps: lists.filter_map(|(_, held)| Some(held?.row.state.clone())).collect(),
             restored: draft.restored().clone(),
             level: draft.level(),
         })

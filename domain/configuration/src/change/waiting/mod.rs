@@ -80,6 +80,7 @@ pub(super) fn apply(
     now: &WriteStamp,
 ) -> Result<(), Rejection> {
     draft.not_before_ms = waiting.set.not_before_ms;
+    draft.proposed_ms = Some(waiting.at_ms);
     if planned_revert::start_of(waiting).is_some() {
         return planned_revert::apply(draft, waiting, same_path, now);
     }
@@ -481,7 +482,7 @@ impl<'m, 's, 'v> Repetition<'m, 's, 'v> {
         now: &WriteStamp,
     ) -> Result<(), Rejection> {
         // It follows from the content.
-        if matches!(key, Key::Reference { .. }) {
+        if matches!(key, Key::Reference { .. } | Key::PastSteps(_)) {
             return Ok(());
         }
         let wanted = self.proposed.get(key)?.map(|held| held.row.state.clone());

@@ -8,6 +8,12 @@
 //!
 //! Clients take the steps by their own clocks, so there is no write that a freeze could reject. Instead, they get a document with
 //! later times. The layers keep the original times, which apply again if the window is removed.
+//!
+//! A step waits only if both it and the window existed when its time came. So a freeze never undoes a step that clients have taken,
+//! and a step that is written after its time applies at once.
+
+pub(crate) mod origin;
+pub(crate) mod past_steps;
 
 use std::ops::Range;
 
@@ -117,90 +123,76 @@ fn first_free_second<'w>(windows: impl IntoIterator<Item = &'w Window>, unix_s: 
     })
 }
 
+fn elements<'v>(object: &'v Value, name: &str) -> &'v [Value] {
+    match object.step(name) {
+        Some(Value::List(list)) => list,
+        _ => &[],
+    }
+}
+
+/// The rules of a document of flags, each with the name of its flag and its position.
+fn rules(document: &Value) -> impl Iterator<Item = (&str, usize, &Value)> {
+    let flags = document.step("flags").and_then(Value::as_object);
+    flags.into_iter().flatten().flat_map(|(name, flag)| {
+        let each = elements(flag, "rules").iter().enumerate();
+        each.map(move |(position, rule)| (&**name, position, rule))
+    })
+}
+
 /// The ramps of a document of flags: the name of the flag, the position of the rule, and the times of the steps in seconds.
 ///
 /// Invalid ramps are left out, so that no delay hides their mistake from the validation.
 pub(crate) fn ramps(document: &Value) -> impl Iterator<Item = (&str, usize, Vec<i64>)> {
-    fn elements<'v>(object: &'v Value, name: &str) -> &'v [Value] {
-        match object.step(name) {
-            Some(Value::List(list)) => list,
-            _ => &[],
-        }
-    }
     fn time(step: &Value) -> Option<i64> {
         let Some(Value::Text(at)) = step.step("at") else { return None };
         Some(at.parse::<Timestamp>().ok()?.unix_s)
     }
 
-    let flags = document.step("flags").and_then(Value::as_object);
-    flags.into_iter().flatten().flat_map(|(name, flag)| {
-        elements(flag, "rules").iter().enumerate().filter_map(move |(position, rule)| {
-            let times: Vec<i64> = elements(rule, "ramp").iter().map(time).collect::<Option<_>>()?;
-            let is_valid = !times.is_empty() && times.is_sorted_by(|a, b| a < b);
-            is_valid.then_some((&**name, position, times))
-        })
+    rules(document).filter_map(|(flag, position, rule)| {
+        let times: Vec<i64> = elements(rule, "ramp").iter().map(time).collect::<Option<_>>()?;
+        let is_valid = !times.is_empty() && times.is_sorted_by(|a, b| a < b);
+        is_valid.then_some((flag, position, times))
     })
 }
 
 /// The document with delayed steps, and the newest revision of the windows. `None` if no step is within one of them.
-pub(crate) fn apply(document: &Value, windows: &[&Window]) -> Option<(Value, Revision)> {
-    let revision = windows.iter().map(|window| window.revision).max()?;
+///
+/// `is_written_late` gets the path of a step's time, and the seconds in which the step would wait. If it was written in them, it
+/// keeps its time, and so do the steps before it.
+pub(crate) fn apply(
+    document: &Value,
+    windows: &[&Window],
+    is_written_late: impl Fn(Pointer, &Range<i64>) -> Result<bool, Rejection>,
+) -> Result<Option<(Value, Revision)>, Rejection> {
+    let free_second = |unix_s| first_free_second(windows.iter().copied(), unix_s);
 
     let mut delayed = None;
     for (flag, rule, times) in ramps(document) {
+        let mut kept = 0;
+        for (step, stored) in times.iter().copied().enumerate() {
+            let waiting = stored..free_second(stored);
+            if !waiting.is_empty() && is_written_late(time_path(flag, rule, step), &waiting)? {
+                kept = step + 1;
+            }
+        }
+
         let mut earliest = i64::MIN;
-        for (step, stored) in times.into_iter().enumerate() {
+        for (step, stored) in times.into_iter().enumerate().skip(kept) {
             // Steps that have waited follow one another by a second. None is dropped, so that an edit recognises each of them.
-            let unix_s = first_free_second(windows.iter().copied(), stored.max(earliest));
+            let unix_s = free_second(stored.max(earliest));
             earliest = unix_s + 1;
 
             if unix_s != stored {
-                set_time(delayed.get_or_insert_with(|| document.clone()), flag, rule, step, unix_s);
+                let time = Value::text(&Timestamp { unix_s }.to_string());
+                let delayed = delayed.get_or_insert_with(|| document.clone());
+                delayed.set_at(&time_path(flag, rule, step), time);
             }
         }
     }
-    Some((delayed?, revision))
+    Ok(delayed.zip(windows.iter().map(|window| window.revision).max()))
 }
 
-/// The `written` document, with the past steps of its ramps before the windows that are open. `None` if no step has to move.
-///
-/// With a past step, an author states the present share. If that step waited, readers would get an earlier share, or none at all.
-/// A step that is already in the `stored` document states nothing new, and keeps waiting unless a new past step follows it.
-pub fn backdate(
-    rows: &dyn Rows,
-    is_reached: impl Fn(&Environment) -> bool,
-    written: &Value,
-    stored: Option<&Value>,
-    now_ms: u64,
-) -> Result<Option<Value>, Rejection> {
-    let mut windows = windows(rows)?;
-    windows.retain(|window| window.environment.as_ref().is_none_or(&is_reached));
-    let now_s = next_second(now_ms.saturating_add(1)) - 1;
-    let last_free_second = windows.iter().rfold(now_s, |at, window| {
-        if window.seconds.contains(&at) { window.seconds.start - 1 } else { at }
-    });
-
-    let mut backdated = None;
-    for (flag, rule, mut times) in ramps(written) {
-        let earlier = stored.into_iter().flat_map(ramps).filter(|(name, ..)| *name == flag);
-        let known = Vec::from_iter(earlier.flat_map(|(.., times)| times));
-        let last_new = times.iter().rposition(|at_s| *at_s <= now_s && !known.contains(at_s));
-        times.truncate(last_new.map_or(0, |position| position + 1));
-
-        for ((step, typed), latest) in
-            times.into_iter().enumerate().rev().zip((0..=last_free_second).rev())
-        {
-            if typed > latest {
-                let document = backdated.get_or_insert_with(|| written.clone());
-                set_time(document, flag, rule, step, latest);
-            }
-        }
-    }
-    Ok(backdated)
-}
-
-fn set_time(document: &mut Value, flag: &str, rule: usize, step: usize, unix_s: i64) {
+fn time_path(flag: &str, rule: usize, step: usize) -> Pointer {
     let path = ["flags", flag, "rules", &rule.to_string(), "ramp", &step.to_string(), "at"];
-    let pointer = path.iter().fold(Pointer::root(), |parent, name| parent.child(name));
-    document.set_at(&pointer, Value::text(&Timestamp { unix_s }.to_string()));
+    path.iter().fold(Pointer::root(), |parent, name| parent.child(name))
 }

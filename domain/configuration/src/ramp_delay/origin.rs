@@ -1,0 +1,87 @@
+//! Where the time of a step is written, and whether it had already passed then.
+//!
+//! A layer of flags lists its [past steps](super::past_steps). A time can also come from references, whose values nobody wrote as
+//! steps. For these, the stamps of the values decide.
+
+use std::ops::Range;
+
+use meridian_core::rejection::Rejection;
+
+use super::past_steps::{self, Step};
+use crate::layer::Target;
+use crate::pointer::Pointer;
+use crate::reader::Rows;
+use crate::reference::{self, Piece, ValueLocation};
+use crate::resolve::{FilledLayer, Resolver};
+use crate::value::Value;
+
+/// The maximum number of values that are examined for one step. With more references, the step waits.
+const VALUES_MAX: usize = 64;
+
+/// The layers of a document of flags, and the means to follow its references.
+pub(crate) struct Origins<'o, 'r> {
+    pub rows: &'o dyn Rows,
+    pub resolver: &'o Resolver<'r>,
+    pub target: &'o Target,
+    pub layers: &'o [FilledLayer],
+}
+
+impl Origins<'_, '_> {
+    /// Whether the step with its time at this location was written in the seconds in which it would wait.
+    pub(crate) fn is_written_late(
+        &self,
+        time: ValueLocation,
+        waiting: &Range<i64>,
+    ) -> Result<bool, Rejection> {
+        let mut open = vec![time];
+        for examined in 0..VALUES_MAX {
+            let Some(ValueLocation { application, document, pointer }) = open.pop() else { break };
+            let referenced;
+            let layers = if examined == 0 {
+                self.layers
+            } else {
+                referenced = self.resolver.layers(&application, &document, self.target)?.0;
+                &referenced
+            };
+            let highest =
+                layers.iter().rev().find_map(|it| Some((it, text_on_path(&it.content, &pointer)?)));
+            let Some((filled, (text, rest))) = highest else { continue };
+
+            let list = past_steps::listed(self.rows, &filled.layer)?;
+            let is_late = match list.zip(step_at(filled, &pointer)) {
+                Some((list, step)) => list.contains(&step),
+                None => past_steps::is_written_within(filled, &pointer, waiting),
+            };
+            if is_late {
+                return Ok(true);
+            }
+
+            for piece in reference::pieces(text).ok().flatten().unwrap_or_default() {
+                if let Piece::Reference(reference) = piece
+                    && let Ok(next) = ValueLocation::parse(reference, &application, &document)
+                {
+                    open.push(ValueLocation { pointer: next.pointer.join(&rest), ..next });
+                }
+            }
+        }
+        Ok(false)
+    }
+}
+
+/// The text at a path or above it, and the rest of the path.
+fn text_on_path<'v>(content: &'v Value, path: &Pointer) -> Option<(&'v str, Pointer)> {
+    let (mut value, mut steps) = (content, path.steps().iter());
+    loop {
+        if let Value::Text(text) = value {
+            return Some((text, steps.fold(Pointer::root(), |rest, step| rest.child(step))));
+        }
+        value = value.step(steps.next()?)?;
+    }
+}
+
+/// The step that has its time at this path, if the layer itself contains that time.
+fn step_at(filled: &FilledLayer, time: &Pointer) -> Option<Step> {
+    let [_flags, flag, _rules, _rule, _ramp, _step, _at] = time.steps() else { return None };
+    let [rule, step] = [4, 6].map(|depth| filled.content.at(&time.first_steps(depth)));
+    Step::of(flag, rule?, step?)
+}
