@@ -439,7 +439,8 @@ impl<'r> Resolver<'r> {
             |window: &&Window| window.environment.as_ref().is_none_or(|it| lineage.contains(it));
         let windows = Vec::from_iter(windows.iter().filter(covers));
 
-        let origins = Origins { rows: self.rows, resolver: self, target, layers: &merged.layers };
+        let (layers, lists) = (&*merged.layers, BTreeMap::new());
+        let mut origins = Origins { rows: self.rows, resolver: self, target, layers, lists };
         ramp_delay::apply(value, &windows, |pointer, waiting| {
             let (application, document) = (application.clone(), document.clone());
             origins.is_written_late(ValueLocation { application, document, pointer }, waiting)

@@ -5,7 +5,7 @@ use meridian_domain::config::name::FreezeName;
 use meridian_domain::flag_edit::{FlagEdits, Operation, Rollout};
 use meridian_domain::flags::definition::Timestamp;
 use meridian_domain::incident::freeze::EmergencyFreeze;
-use meridian_domain::key::Space;
+use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::time::{HOUR_MS, rfc3339};
 use meridian_domain::txn::Txn;
 use serde_json::{Value, json};
@@ -214,17 +214,31 @@ fn a_past_step_stays_taken_through_later_edits_and_for_a_label() {
 
 #[test]
 fn a_past_step_that_an_earlier_release_has_written_stays_taken() {
-    let mut fixture = frozen_at_hour_6();
-    let past = rules(&[(4, 60)]);
-    fixture.break_glass("ann", vec![file("shop/flags@defaults", &past)]).unwrap();
-    let list = Key::PastSteps(layer("shop/flags@defaults")).encode();
-    let removal = Space::CONFIG.delete(list);
-    assert!(fixture.tenant.apply(&Txn::guarded(vec![], vec![removal])));
-    assert_eq!(shares(&fixture, "prod")[6], 60);
+    let key = Key::PastSteps(layer("shop/flags@defaults")).encode();
+    let other_field = |variant: &str| path("shop/flags@defaults", "/flags/pay/default", variant);
+    for has_older_list in [false, true] {
+        let mut fixture = frozen_at_hour_6();
+        if has_older_list {
+            fixture.break_glass("ann", vec![other_field(r#""off""#)]).unwrap();
+        }
 
-    let with_staff = json!([past[0], {"name": "staff", "percent": 5, "serve": "off"}]);
-    fixture.break_glass("ann", vec![file("shop/flags@defaults", &with_staff)]).unwrap();
-    assert_eq!(shares(&fixture, "prod")[6], 60);
+        // An earlier release writes the same layer, and leaves the list as it is.
+        let list =
+            Space::CONFIG.rows(&fixture.tenant, KeyRange::single(key.clone())).unwrap().pop();
+        assert_eq!(list.is_some(), has_older_list);
+        let past = rules(&[(4, 60)]);
+        fixture.break_glass("ann", vec![file("shop/flags@defaults", &past)]).unwrap();
+        let reset = match list {
+            Some(list) => Space::CONFIG.put(key.clone(), list.value),
+            None => Space::CONFIG.delete(key.clone()),
+        };
+        assert!(fixture.tenant.apply(&Txn::guarded(vec![], vec![reset])));
+        assert_eq!(shares(&fixture, "prod")[6], 60);
+
+        let with_staff = json!([past[0], {"name": "staff", "percent": 5, "serve": "off"}]);
+        fixture.break_glass("ann", vec![file("shop/flags@defaults", &with_staff)]).unwrap();
+        assert_eq!(shares(&fixture, "prod")[6], 60);
+    }
 }
 
 #[test]
@@ -250,6 +264,21 @@ fn a_past_step_in_another_layer_releases_no_step_of_a_frozen_environment() {
 
     fixture.commit("ann", vec![file("shop/flags@defaults", &ramp)]).unwrap();
     assert_eq!([shares(&fixture, "prod")[7], shares(&fixture, "dev")[7]], [1, 10]);
+
+    let other_field = path("shop/flags@environment/prod", "/flags/pay/default", r#""off""#);
+    fixture.break_glass("ann", vec![other_field]).unwrap();
+    assert_eq!(shares(&fixture, "prod")[7], 1);
+}
+
+#[test]
+fn a_past_step_is_new_if_only_a_hidden_layer_has_it() {
+    let mut fixture = frozen_at_hour_6();
+    for (ramp, share) in [([(0, 20), (9, 30)], 20), ([(3, 10), (5, 50)], 50)] {
+        fixture
+            .break_glass("ann", vec![file("shop/flags@environment/prod", &rules(&ramp))])
+            .unwrap();
+        assert_eq!(shares(&fixture, "prod")[7], share);
+    }
 }
 
 #[test]
@@ -293,9 +322,31 @@ fn a_time_from_a_reference_waits_unless_it_is_written_after_that_time() {
         fixture.tenant.now_ms = at_hour(6);
         assert_eq!(shares(&fixture, "prod")[7..], [0, 60, 60], "{rules}");
 
+        let other_rule = json!({"name": "staff", "percent": 5, "serve": "off"});
+        if let Some(first) = rules.get(0) {
+            let edit = file("shop/flags@defaults", &json!([first, other_rule]));
+            fixture.break_glass("ann", vec![edit]).unwrap();
+            assert_eq!(shares(&fixture, "prod")[7], 0, "{rules}");
+        }
+
         fixture.break_glass("ann", vec![source(4)]).unwrap();
         assert_eq!(shares(&fixture, "prod")[7..], [60, 60, 60], "{rules}");
     }
+}
+
+#[test]
+fn a_referenced_time_that_is_written_again_releases_no_step_unseen() {
+    let mut fixture = with_flag();
+    let launch = |layer| content(layer, &json!({"at": rfc3339(at_hour(5))}).to_string());
+    let ramp = json!([{"at": "${ref:launch#/at}", "percent": 60}]);
+    let flags = file("shop/flags@defaults", &json!([{"name": "all", "ramp": ramp, "serve": "on"}]));
+    fixture.commit("ann", vec![launch("shop/launch@defaults"), flags]).unwrap();
+    fixture.commit("ann", vec![window("holidays", "prod", 2, 8)]).unwrap();
+    fixture.tenant.now_ms = at_hour(6);
+
+    assert_eq!(code(fixture.commit("ann", vec![launch("shop/launch@environment/base")])), "FROZEN");
+    fixture.commit("ann", vec![launch("shop/launch@environment/dev")]).unwrap();
+    assert_eq!(shares(&fixture, "prod")[7], 0);
 }
 
 #[test]

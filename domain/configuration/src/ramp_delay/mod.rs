@@ -97,6 +97,12 @@ pub fn is_continued(rows: &dyn Rows, ended: &FreezeState, now_ms: u64) -> Result
     Ok(next_second(now_ms) < first_free_second(&windows(rows)?, next_second(ended.until_ms)))
 }
 
+/// Whether a window of any environment is open, so that steps may wait.
+pub(crate) fn is_any_open(rows: &dyn Rows, now_ms: u64) -> Result<bool, Rejection> {
+    let now_s = (now_ms / 1_000).cast_signed();
+    Ok(first_free_second(&windows(rows)?, now_s) != now_s)
+}
+
 /// Whether replacing a window can release steps, although it takes no time of a freeze away.
 pub(crate) fn may_release(
     rows: &dyn Rows,
@@ -162,7 +168,7 @@ pub(crate) fn ramps(document: &Value) -> impl Iterator<Item = (&str, usize, Vec<
 pub(crate) fn apply(
     document: &Value,
     windows: &[&Window],
-    is_written_late: impl Fn(Pointer, &Range<i64>) -> Result<bool, Rejection>,
+    mut is_written_late: impl FnMut(Pointer, &Range<i64>) -> Result<bool, Rejection>,
 ) -> Result<Option<(Value, Revision)>, Rejection> {
     let free_second = |unix_s| first_free_second(windows.iter().copied(), unix_s);
 

@@ -1,14 +1,16 @@
 //! Where the time of a step is written, and whether it had already passed then.
 //!
-//! A layer of flags lists its [past steps](super::past_steps). A time can also come from references, whose values nobody wrote as
-//! steps. For these, the stamps of the values decide.
+//! A layer of flags lists its [past steps](super::past_steps). A time can also come from references. Then it only matters when
+//! the values at their ends were written, which their stamps show.
 
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::ops::Range;
 
 use meridian_core::rejection::Rejection;
 
-use super::past_steps::{self, Step};
-use crate::layer::Target;
+use super::past_steps::{PastSteps, Step};
+use crate::layer::{Layer, Target};
 use crate::pointer::Pointer;
 use crate::reader::Rows;
 use crate::reference::{self, Piece, ValueLocation};
@@ -24,12 +26,14 @@ pub(crate) struct Origins<'o, 'r> {
     pub resolver: &'o Resolver<'r>,
     pub target: &'o Target,
     pub layers: &'o [FilledLayer],
+    /// The lists that were read so far.
+    pub lists: BTreeMap<Layer, PastSteps>,
 }
 
 impl Origins<'_, '_> {
     /// Whether the step with its time at this location was written in the seconds in which it would wait.
     pub(crate) fn is_written_late(
-        &self,
+        &mut self,
         time: ValueLocation,
         waiting: &Range<i64>,
     ) -> Result<bool, Rejection> {
@@ -47,15 +51,15 @@ impl Origins<'_, '_> {
                 layers.iter().rev().find_map(|it| Some((it, text_on_path(&it.content, &pointer)?)));
             let Some((filled, (text, rest))) = highest else { continue };
 
-            let list = past_steps::listed(self.rows, &filled.layer)?;
-            let is_late = match list.zip(step_at(filled, &pointer)) {
-                Some((list, step)) => list.contains(&step),
-                None => past_steps::is_written_within(filled, &pointer, waiting),
-            };
-            if is_late {
-                return Ok(true);
+            if !text.contains(reference::PREFIX) {
+                let list = match self.lists.entry(filled.layer.clone()) {
+                    Entry::Occupied(known) => known.into_mut(),
+                    Entry::Vacant(place) => place.insert(PastSteps::of(self.rows, &filled.layer)?),
+                };
+                if list.is_late(filled, &pointer, step_at(filled, &pointer).as_ref(), waiting) {
+                    return Ok(true);
+                }
             }
-
             for piece in reference::pieces(text).ok().flatten().unwrap_or_default() {
                 if let Piece::Reference(reference) = piece
                     && let Ok(next) = ValueLocation::parse(reference, &application, &document)
@@ -79,7 +83,7 @@ fn text_on_path<'v>(content: &'v Value, path: &Pointer) -> Option<(&'v str, Poin
     }
 }
 
-/// The step that has its time at this path, if the layer itself contains that time.
+/// The step that has its time at this path, if there is one.
 fn step_at(filled: &FilledLayer, time: &Pointer) -> Option<Step> {
     let [_flags, flag, _rules, _rule, _ramp, _step, _at] = time.steps() else { return None };
     let [rule, step] = [4, 6].map(|depth| filled.content.at(&time.first_steps(depth)));

@@ -5,9 +5,10 @@
 //! has one stamp for all rules of a flag. So a row beside the layer lists these steps.
 //!
 //! Like a reference row, it follows from the layer's writes and is not part of the history. It outlasts the steps, so that a revert
-//! brings back the share that readers had. Releases before 0.5.0 write no such row, so without one the stamp of the rules decides.
+//! brings back the share that readers had. Swaps and releases before 0.5.0 do not write it, so for rules that are newer than the row,
+//! their stamp decides.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use meridian_core::encoding;
@@ -27,7 +28,7 @@ use crate::value::Value;
 
 /// A step as it is recognised in another version of its layer, whatever its position and notation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Step {
+pub(crate) struct Step {
     flag: Box<str>,
     rule: Box<str>,
     /// In seconds since 1970-01-01T00:00:00Z.
@@ -35,14 +36,17 @@ pub(super) struct Step {
     percent: Box<str>,
 }
 
+/// The steps that were already past when they were written to a layer.
 #[derive(Default)]
-struct PastSteps {
-    steps: BTreeSet<Step>,
+pub(crate) struct PastSteps {
+    pub(crate) steps: BTreeSet<Step>,
+    /// The time of the last write that the list covers, in milliseconds since 1970-01-01T00:00:00Z.
+    until_ms: u64,
 }
 
 encoding! {
     struct Step { flag, rule, at_s, percent }
-    struct PastSteps { steps }
+    struct PastSteps { steps, until_ms }
 }
 
 impl RowState for PastSteps {
@@ -73,26 +77,33 @@ impl Step {
     }
 }
 
-/// The steps that were already past when they were written to a layer. `None` if the layer has no such list.
-pub(super) fn listed(rows: &dyn Rows, layer: &Layer) -> Result<Option<BTreeSet<Step>>, Rejection> {
-    let held = rows.get(&Key::PastSteps(layer.clone()))?;
-    Ok(state::<PastSteps>(held.as_ref())?.map(|list| list.steps))
-}
+impl PastSteps {
+    pub(super) fn of(rows: &dyn Rows, layer: &Layer) -> Result<Self, Rejection> {
+        let held = rows.get(&Key::PastSteps(layer.clone()))?;
+        Ok(state(held.as_ref())?.unwrap_or_default())
+    }
 
-/// Whether the value at a path of a layer was written within these seconds.
-pub(super) fn is_written_within(
-    filled: &FilledLayer,
-    path: &Pointer,
-    seconds: &Range<i64>,
-) -> bool {
-    let row = &filled.held.row;
-    let is_within = |stamp: &WriteStamp| seconds.contains(&(stamp.at_ms / 1_000).cast_signed());
-    let stamp = || {
-        let leaf = filled.content.leaves().iter().position(|(leaf, _)| leaf.is_prefix_of(path))?;
-        row.stamps.get(row.blame.get(leaf).copied().unwrap_or(0) as usize)
-    };
-    // Finding the leaf is slow in a large layer, and rarely needed.
-    row.stamps.iter().any(is_within) && stamp().is_some_and(is_within)
+    /// Whether the time at a path of the layer was written within the seconds in which its step would wait.
+    pub(super) fn is_late(
+        &self,
+        filled: &FilledLayer,
+        time: &Pointer,
+        step: Option<&Step>,
+        waiting: &Range<i64>,
+    ) -> bool {
+        let row = &filled.held.row;
+        let is_late = |stamp: &WriteStamp| {
+            stamp.at_ms > self.until_ms && waiting.contains(&whole_seconds(stamp.at_ms))
+        };
+        let stamp = || {
+            let leaf = filled.content.leaves().iter().position(|(at, _)| at.is_prefix_of(time))?;
+            row.stamps.get(row.blame.get(leaf).copied().unwrap_or(0) as usize)
+        };
+
+        // Finding the leaf is slow in a large layer, and rarely needed.
+        step.is_some_and(|step| self.steps.contains(step))
+            || row.stamps.iter().any(is_late) && stamp().is_some_and(is_late)
+    }
 }
 
 /// Lists the new steps of a layer's `content` that are past, and would wait for a freeze.
@@ -117,43 +128,48 @@ pub(crate) fn record(
     if steps.is_empty() {
         return Ok(());
     }
-
-    // For a proposal, its own time counts, so that its effect and its approvals stay the same while it waits.
-    let [now_s, written_s] =
-        [now.at_ms, draft.proposed_ms.unwrap_or(now.at_ms)].map(|ms| (ms / 1_000).cast_signed());
+    let now_s = whole_seconds(now.at_ms);
     let is_any_waiting = steps.iter().any(|step| waiting(step).contains(&now_s));
 
-    let (mut known, mut past) = (BTreeSet::new(), BTreeSet::new());
-    for source in sources(draft, layer)? {
-        let is_late = |step: &Step| is_written_within(&source, &step.rules_path(), &waiting(step));
-        match listed(draft.stored(), &source.layer)? {
-            Some(list) => past.extend(list),
-            None => past.extend(Step::all(&source.content).filter(is_late)),
+    // A step that the layer already has or inherits stays what it was. The highest layer with rules hides those below it.
+    let (sources, mut known) = (sources(draft, layer)?, BTreeMap::new());
+    for (index, source) in sources.iter().enumerate() {
+        let list = PastSteps::of(draft.stored(), &source.layer)?;
+        for step in Step::all(&source.content).filter(|step| steps.contains(step)) {
+            let rules = step.rules_path();
+            if sources.iter().rposition(|it| it.content.at(&rules).is_some()) == Some(index) {
+                let is_late = list.is_late(source, &rules, Some(&step), &waiting(&step));
+                known.insert(step, is_late);
+            }
         }
-        known.extend(Step::all(&source.content));
     }
-    let stored = listed(draft.stored(), layer)?;
-    past.extend(stored.iter().flatten().cloned());
 
-    // A step that the layer already has or inherits states nothing new, and neither does one that a revert brings back.
-    let is_new = |step: &Step| !draft.is_revert && !known.contains(step);
-    steps.retain(|step| past.contains(step) || is_new(step) && waiting(step).contains(&written_s));
+    // A revert states nothing new. For a proposal its own time counts, so that its effect and approvals stay while it waits.
+    let stored = PastSteps::of(draft.stored(), layer)?;
+    let written_s = draft.proposed_ms.map_or(now_s, whole_seconds);
+    steps.retain(|step| match known.get(step) {
+        Some(is_late) => *is_late || stored.steps.contains(step),
+        None if draft.is_revert => stored.steps.contains(step),
+        None => waiting(step).contains(&written_s),
+    });
 
-    // Even an empty list is needed, or the new stamp of the rules would release their steps.
-    let is_current = match &stored {
-        Some(stored) => steps.is_subset(stored),
-        None => steps.is_empty() && !is_any_waiting,
-    };
-    if !is_current {
+    // While a step waits, even an empty list is needed, or the new stamp of the rules would release it.
+    if is_any_waiting || !steps.is_subset(&stored.steps) {
         // A removed step matters only as long as it could wait again.
-        steps.extend(stored.into_iter().flatten().filter(|step| now_s < waiting(step).end));
-        let row = Row::new(PastSteps { steps }.encode(), vec![now.clone()]);
+        steps.extend(stored.steps.into_iter().filter(|step| now_s < waiting(step).end));
+        // The clock of another member can have been ahead.
+        let until_ms = now.at_ms.max(stored.until_ms);
+        let row = Row::new(PastSteps { steps, until_ms }.encode(), vec![now.clone()]);
         draft.set(&Key::PastSteps(layer.clone()), Some(row));
     }
     Ok(())
 }
 
-/// The stored layers from which a write can have copied steps: the layer itself, and those that it overrides.
+fn whole_seconds(unix_ms: u64) -> i64 {
+    (unix_ms / 1_000).cast_signed()
+}
+
+/// The stored layers from which a write can have copied steps: the layer itself, and those that it overrides, lowest first.
 fn sources(draft: &Draft<'_, '_>, layer: &Layer) -> Result<Vec<FilledLayer>, Rejection> {
     let resolver = Resolver::new(draft.stored());
     let inherited = layer.application.as_ref().map(|application| {

@@ -350,6 +350,17 @@ impl Search<'_, '_> {
             let mut kept: BTreeSet<&Pointer> = tables.iter().flat_map(|it| it.keys()).collect();
             self.retain_unchanged(name, &environments, &mut kept)?;
 
+            // During a freeze, an equal value can still release a step of a ramp, because it was written later.
+            let is_of_flags = |layer: &Layer| layer.document.as_str() == meridian_flags::DOCUMENT;
+            let to_flags = tables.iter().flat_map(|it| it.iter());
+            for (path, _) in to_flags.filter(|(_, layers)| layers.iter().any(is_of_flags)) {
+                if kept.contains(path)
+                    && ramp_delay::is_any_open(self.draft.stored(), self.draft.at_ms)?
+                {
+                    kept.remove(path);
+                }
+            }
+
             let paths =
                 tables.iter().flat_map(|it| it.iter()).filter(|(path, _)| !kept.contains(path));
             let edited: Vec<(Link, _)> =
