@@ -423,7 +423,16 @@ pub fn layers(application: Option<&Application>, document: &Document) -> Bytes {
 
 /// The prefix of all bindings of a document.
 pub fn bindings(application: Option<&Application>, document: &Document) -> Bytes {
-    let mut bytes = vec![b'b'];
+    of_document(RowKind::Binding, application, document)
+}
+
+/// The prefix of the past steps in all layers of a document.
+pub(crate) fn past_steps(application: Option<&Application>, document: &Document) -> Bytes {
+    of_document(RowKind::PastSteps, application, document)
+}
+
+fn of_document(kind: RowKind, application: Option<&Application>, document: &Document) -> Bytes {
+    let mut bytes = vec![kind as u8];
     write_optional(&mut bytes, application);
     bytes.extend_from_slice(document.as_str().as_bytes());
     bytes.push(0);

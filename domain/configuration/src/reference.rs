@@ -22,7 +22,7 @@ use crate::name::{Application, Document};
 use crate::pointer::Pointer;
 use crate::value::Value;
 
-pub(crate) const PREFIX: &str = "${ref:";
+const PREFIX: &str = "${ref:";
 
 /// The maximum size of the texts, numbers and names that references add to one document, in bytes. Most clients of gRPC read
 /// messages of up to this size.

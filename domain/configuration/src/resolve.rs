@@ -441,9 +441,9 @@ impl<'r> Resolver<'r> {
 
         let (layers, lists) = (&*merged.layers, BTreeMap::new());
         let mut origins = Origins { rows: self.rows, resolver: self, target, layers, lists };
-        ramp_delay::apply(value, &windows, |pointer, waiting| {
+        ramp_delay::apply(value, &windows, |pointer, at_s| {
             let (application, document) = (application.clone(), document.clone());
-            origins.is_written_late(ValueLocation { application, document, pointer }, waiting)
+            origins.is_past(&ValueLocation { application, document, pointer }, at_s)
         })
     }
 

@@ -1,13 +1,10 @@
 //! The share of a flag does not change during a freeze, although clients take the steps of a ramp by their own clocks.
 
-use meridian_domain::config::key::Key;
 use meridian_domain::config::name::FreezeName;
 use meridian_domain::flag_edit::{FlagEdits, Operation, Rollout};
 use meridian_domain::flags::definition::Timestamp;
 use meridian_domain::incident::freeze::EmergencyFreeze;
-use meridian_domain::key::{KeyRange, Space};
 use meridian_domain::time::{HOUR_MS, rfc3339};
-use meridian_domain::txn::Txn;
 use serde_json::{Value, json};
 
 use super::pending::FLAGS;
@@ -213,35 +210,6 @@ fn a_past_step_stays_taken_through_later_edits_and_for_a_label() {
 }
 
 #[test]
-fn a_past_step_that_an_earlier_release_has_written_stays_taken() {
-    let key = Key::PastSteps(layer("shop/flags@defaults")).encode();
-    let other_field = |variant: &str| path("shop/flags@defaults", "/flags/pay/default", variant);
-    for has_older_list in [false, true] {
-        let mut fixture = frozen_at_hour_6();
-        if has_older_list {
-            fixture.break_glass("ann", vec![other_field(r#""off""#)]).unwrap();
-        }
-
-        // An earlier release writes the same layer, and leaves the list as it is.
-        let list =
-            Space::CONFIG.rows(&fixture.tenant, KeyRange::single(key.clone())).unwrap().pop();
-        assert_eq!(list.is_some(), has_older_list);
-        let past = rules(&[(4, 60)]);
-        fixture.break_glass("ann", vec![file("shop/flags@defaults", &past)]).unwrap();
-        let reset = match list {
-            Some(list) => Space::CONFIG.put(key.clone(), list.value),
-            None => Space::CONFIG.delete(key.clone()),
-        };
-        assert!(fixture.tenant.apply(&Txn::guarded(vec![], vec![reset])));
-        assert_eq!(shares(&fixture, "prod")[6], 60);
-
-        let with_staff = json!([past[0], {"name": "staff", "percent": 5, "serve": "off"}]);
-        fixture.break_glass("ann", vec![file("shop/flags@defaults", &with_staff)]).unwrap();
-        assert_eq!(shares(&fixture, "prod")[6], 60);
-    }
-}
-
-#[test]
 fn a_revert_brings_back_the_share_that_readers_had() {
     for layer in ["shop/flags@defaults", "shop/flags@environment/prod"] {
         let mut fixture = frozen_at_hour_6();
@@ -310,7 +278,10 @@ fn a_time_from_a_reference_waits_unless_it_is_written_after_that_time() {
     let ramp = |at| json!([{"name": "all", "ramp": [{"at": at, "percent": 60}], "serve": "on"}]);
     let launch = |hour| content("shop/launch@defaults", &json!({"at": time(hour)}).to_string());
     let shared = |hour| file("pay/flags@defaults", &ramp(time(hour)));
-    let cases: [(_, &dyn Fn(u64) -> Edit); 3] = [
+    let list =
+        |hour| content("shop/launch@defaults", &json!({"all": ramp(time(hour))}).to_string());
+    let cases: [(_, &dyn Fn(u64) -> Edit); 4] = [
+        (json!("${ref:launch#/all}"), &list),
         (ramp(json!("${ref:launch#/at}")), &launch),
         (ramp(json!("${ref:pay/flags#/flags/pay/rules/0/ramp/0/at}")), &shared),
         (json!("${ref:pay/flags#/flags/pay/rules}"), &shared),
@@ -344,9 +315,17 @@ fn a_referenced_time_that_is_written_again_releases_no_step_unseen() {
     fixture.commit("ann", vec![window("holidays", "prod", 2, 8)]).unwrap();
     fixture.tenant.now_ms = at_hour(6);
 
-    assert_eq!(code(fixture.commit("ann", vec![launch("shop/launch@environment/base")])), "FROZEN");
-    fixture.commit("ann", vec![launch("shop/launch@environment/dev")]).unwrap();
-    assert_eq!(shares(&fixture, "prod")[7], 0);
+    // The time keeps waiting in the layer that takes it over. In the defaults it is then new, but hidden.
+    for edit in [
+        launch("shop/launch@environment/base"),
+        content("shop/launch@defaults", &json!({"at": rfc3339(at_hour(9))}).to_string()),
+        launch("shop/launch@defaults"),
+    ] {
+        fixture.commit("ann", vec![edit]).unwrap();
+        assert_eq!(shares(&fixture, "prod")[7], 0);
+    }
+    let removal = Edit::RemoveContent { layer: layer("shop/launch@environment/base"), base: None };
+    assert_eq!(code(fixture.commit("ann", vec![removal])), "FROZEN");
 }
 
 #[test]

@@ -63,3 +63,33 @@ async fn a_running_program_takes_a_step_only_after_the_freeze() {
     until_feature(&prod).await;
     secured.member.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_change_and_the_move_of_a_label_report_a_past_step_as_taken() {
+    let secured = SecuredMember::start().await;
+    let furnish = [
+        "env create prod",
+        "app create shop",
+        "flag create shop/pay --default off",
+        "label set good",
+        "freeze now --env prod --reason outage",
+    ];
+    run_all(&secured, &furnish).await;
+    let on_call = join(&secured, "oc", &["meridian:editor", "meridian:on-call"]).await;
+
+    // The step lies within the window, and is past when it is written.
+    let step_ms = (unix_ms() / 1_000 + 2) * 1_000;
+    tokio::time::sleep(Duration::from_millis(step_ms.saturating_sub(unix_ms()))).await;
+    let step = format!(r#"{{"at":"{}","percent":100}}"#, rfc3339(step_ms));
+    let rules = format!(r#"[{{"name":"all","ramp":[{step}],"serve":"on"}}]"#);
+    let write = format!("config set shop/flags /flags/pay/rules {rules} --break-glass -m test");
+
+    for command in [&*write, "label set good --break-glass -m test --dry-run"] {
+        let (is_ok, answer) = run(&secured, &on_call, command).await;
+        assert!(is_ok && answer.contains("which are taken at once"), "{command}: {answer}");
+    }
+    let (_, evaluated) =
+        run(&secured, &secured.root, "flag evaluate shop/pay --env prod --targeting-key ann").await;
+    assert!(evaluated.contains("true"), "{evaluated}");
+    secured.member.stop().await;
+}

@@ -9,11 +9,12 @@
 //! Clients take the steps by their own clocks, so there is no write that a freeze could reject. Instead, they get a document with
 //! later times. The layers keep the original times, which apply again if the window is removed.
 //!
-//! A step waits only if both it and the window existed when its time came. So a freeze never undoes a step that clients have taken,
-//! and a step that is written after its time applies at once.
+//! A freeze never undoes a step that clients have taken before it was set. Nor does it hold a step that is
+//! [written after its time](past_steps).
 
 pub(crate) mod origin;
 pub(crate) mod past_steps;
+mod step;
 
 use std::ops::Range;
 
@@ -97,12 +98,6 @@ pub fn is_continued(rows: &dyn Rows, ended: &FreezeState, now_ms: u64) -> Result
     Ok(next_second(now_ms) < first_free_second(&windows(rows)?, next_second(ended.until_ms)))
 }
 
-/// Whether a window of any environment is open, so that steps may wait.
-pub(crate) fn is_any_open(rows: &dyn Rows, now_ms: u64) -> Result<bool, Rejection> {
-    let now_s = (now_ms / 1_000).cast_signed();
-    Ok(first_free_second(&windows(rows)?, now_s) != now_s)
-}
-
 /// Whether replacing a window can release steps, although it takes no time of a freeze away.
 pub(crate) fn may_release(
     rows: &dyn Rows,
@@ -163,12 +158,12 @@ pub(crate) fn ramps(document: &Value) -> impl Iterator<Item = (&str, usize, Vec<
 
 /// The document with delayed steps, and the newest revision of the windows. `None` if no step is within one of them.
 ///
-/// `is_written_late` gets the path of a step's time, and the seconds in which the step would wait. If it was written in them, it
-/// keeps its time, and so do the steps before it.
+/// `is_past` gets the path and the value of a step's time, and says whether the step was written after it. Such a step keeps its
+/// time, and so do the steps before it.
 pub(crate) fn apply(
     document: &Value,
     windows: &[&Window],
-    mut is_written_late: impl FnMut(Pointer, &Range<i64>) -> Result<bool, Rejection>,
+    mut is_past: impl FnMut(Pointer, i64) -> Result<bool, Rejection>,
 ) -> Result<Option<(Value, Revision)>, Rejection> {
     let free_second = |unix_s| first_free_second(windows.iter().copied(), unix_s);
 
@@ -176,8 +171,7 @@ pub(crate) fn apply(
     for (flag, rule, times) in ramps(document) {
         let mut kept = 0;
         for (step, stored) in times.iter().copied().enumerate() {
-            let waiting = stored..free_second(stored);
-            if !waiting.is_empty() && is_written_late(time_path(flag, rule, step), &waiting)? {
+            if free_second(stored) != stored && is_past(time_path(flag, rule, step), stored)? {
                 kept = step + 1;
             }
         }

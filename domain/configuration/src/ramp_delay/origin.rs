@@ -1,24 +1,21 @@
-//! Where the time of a step is written, and whether it had already passed then.
+//! The layer that contains the time of a resolved step, and whether it lists that step as [past](super::past_steps).
 //!
-//! A layer of flags lists its [past steps](super::past_steps). A time can also come from references. Then it only matters when
-//! the values at their ends were written, which their stamps show.
+//! One reference is followed, if it is the whole value. A time that is composed of several values, or passed on by further
+//! references, has no single origin whose changes the guard would compare, so its step waits.
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::ops::Range;
+use std::collections::{BTreeMap, BTreeSet};
 
 use meridian_core::rejection::Rejection;
 
-use super::past_steps::{PastSteps, Step};
+use super::past_steps;
+use super::step::Step;
 use crate::layer::{Layer, Target};
 use crate::pointer::Pointer;
 use crate::reader::Rows;
 use crate::reference::{self, Piece, ValueLocation};
 use crate::resolve::{FilledLayer, Resolver};
 use crate::value::Value;
-
-/// The maximum number of values that are examined for one step. With more references, the step waits.
-const VALUES_MAX: usize = 64;
 
 /// The layers of a document of flags, and the means to follow its references.
 pub(crate) struct Origins<'o, 'r> {
@@ -27,65 +24,59 @@ pub(crate) struct Origins<'o, 'r> {
     pub target: &'o Target,
     pub layers: &'o [FilledLayer],
     /// The lists that were read so far.
-    pub lists: BTreeMap<Layer, PastSteps>,
+    pub lists: BTreeMap<Layer, BTreeSet<Step>>,
 }
 
 impl Origins<'_, '_> {
-    /// Whether the step with its time at this location was written in the seconds in which it would wait.
-    pub(crate) fn is_written_late(
+    /// Whether the step with its time at this location was written after that time.
+    pub(crate) fn is_past(&mut self, time: &ValueLocation, at_s: i64) -> Result<bool, Rejection> {
+        let Some((filled, text, rest)) = highest_text(self.layers, &time.pointer) else {
+            return Ok(false);
+        };
+        let pieces = reference::pieces(text).ok().flatten().unwrap_or_default();
+        let [Piece::Reference(reference)] = pieces.as_slice() else {
+            return self.is_listed(filled, &time.pointer, at_s);
+        };
+
+        let Ok(source) = ValueLocation::parse(reference, &time.application, &time.document) else {
+            return Ok(false);
+        };
+        let (layers, _) =
+            self.resolver.layers(&source.application, &source.document, self.target)?;
+        let path = source.pointer.join(&rest);
+        highest_text(&layers, &path)
+            .map_or(Ok(false), |(filled, ..)| self.is_listed(filled, &path, at_s))
+    }
+
+    fn is_listed(
         &mut self,
-        time: ValueLocation,
-        waiting: &Range<i64>,
+        filled: &FilledLayer,
+        time: &Pointer,
+        at_s: i64,
     ) -> Result<bool, Rejection> {
-        let mut open = vec![time];
-        for examined in 0..VALUES_MAX {
-            let Some(ValueLocation { application, document, pointer }) = open.pop() else { break };
-            let referenced;
-            let layers = if examined == 0 {
-                self.layers
-            } else {
-                referenced = self.resolver.layers(&application, &document, self.target)?.0;
-                &referenced
-            };
-            let highest =
-                layers.iter().rev().find_map(|it| Some((it, text_on_path(&it.content, &pointer)?)));
-            let Some((filled, (text, rest))) = highest else { continue };
-
-            if !text.contains(reference::PREFIX) {
-                let list = match self.lists.entry(filled.layer.clone()) {
-                    Entry::Occupied(known) => known.into_mut(),
-                    Entry::Vacant(place) => place.insert(PastSteps::of(self.rows, &filled.layer)?),
-                };
-                if list.is_late(filled, &pointer, step_at(filled, &pointer).as_ref(), waiting) {
-                    return Ok(true);
-                }
-            }
-            for piece in reference::pieces(text).ok().flatten().unwrap_or_default() {
-                if let Piece::Reference(reference) = piece
-                    && let Ok(next) = ValueLocation::parse(reference, &application, &document)
-                {
-                    open.push(ValueLocation { pointer: next.pointer.join(&rest), ..next });
-                }
-            }
-        }
-        Ok(false)
+        let list = match self.lists.entry(filled.layer.clone()) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(place) => place.insert(past_steps::of_layer(self.rows, &filled.layer)?),
+        };
+        // If lists are merged, the layer can have another step at this position.
+        let step = Step::at(&filled.layer.document, &filled.content, time);
+        Ok(step.is_some_and(|step| step.at_s.cast_signed() == at_s && list.contains(&step)))
     }
 }
 
-/// The text at a path or above it, and the rest of the path.
-fn text_on_path<'v>(content: &'v Value, path: &Pointer) -> Option<(&'v str, Pointer)> {
-    let (mut value, mut steps) = (content, path.steps().iter());
-    loop {
-        if let Value::Text(text) = value {
-            return Some((text, steps.fold(Pointer::root(), |rest, step| rest.child(step))));
+/// The highest layer with a text at a path or above it, that text, and the rest of the path.
+fn highest_text<'l>(
+    layers: &'l [FilledLayer],
+    path: &Pointer,
+) -> Option<(&'l FilledLayer, &'l str, Pointer)> {
+    layers.iter().rev().find_map(|filled| {
+        let (mut value, mut steps) = (&*filled.content, path.steps().iter());
+        loop {
+            if let Value::Text(text) = value {
+                let rest = steps.fold(Pointer::root(), |rest, step| rest.child(step));
+                return Some((filled, &**text, rest));
+            }
+            value = value.step(steps.next()?)?;
         }
-        value = value.step(steps.next()?)?;
-    }
-}
-
-/// The step that has its time at this path, if there is one.
-fn step_at(filled: &FilledLayer, time: &Pointer) -> Option<Step> {
-    let [_flags, flag, _rules, _rule, _ramp, _step, _at] = time.steps() else { return None };
-    let [rule, step] = [4, 6].map(|depth| filled.content.at(&time.first_steps(depth)));
-    Step::of(flag, rule?, step?)
+    })
 }

@@ -14,6 +14,7 @@ use crate::change::history::past_rows::PastRows;
 use crate::change::impact::affected_documents::Focus;
 use crate::change::impact::{AFFECTED_VALUES_MAX, Impact, Request, of_applied};
 use crate::key::Key;
+use crate::ramp_delay::past_steps;
 use crate::reader::{Draft, RowReader, Rows};
 use crate::rejection::ConfigRejection;
 use crate::row::Row;
@@ -93,6 +94,10 @@ fn compute(
             (Key::Setting { .. }, _) => draft.add_setting((*item).clone()),
             (_, Some(held)) => draft.set_decoded(key, held),
             (_, None) => draft.set(key, item.after.clone().map(row)),
+        }
+        // After a compaction, both sides have the present list.
+        if !rows.is_compacted() {
+            past_steps::copy(&mut draft, key, &RowReader::at(view, past.revision))?;
         }
     }
 

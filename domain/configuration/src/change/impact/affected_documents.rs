@@ -30,7 +30,7 @@ use crate::layer::{Layer, Place, Target};
 use crate::links::{self, Link, Linked, PresentLinks, Referrers};
 use crate::name::{Application, Document, Environment, SecretName};
 use crate::pointer::Pointer;
-use crate::ramp_delay;
+use crate::ramp_delay::{self, past_steps};
 use crate::reader::{Draft, Rows};
 use crate::rejection::{ChangeLimit, ConfigRejection};
 use crate::row::{ApplicationState, EnvironmentState, FreezeState, RowState};
@@ -227,7 +227,7 @@ impl Search<'_, '_> {
 
     fn add_row(&mut self, key: &Key) -> Result<(), Rejection> {
         match key {
-            Key::Content(layer) => self.add_layer(layer, Cause::Content)?,
+            Key::Content(layer) | Key::PastSteps(layer) => self.add_layer(layer, Cause::Content)?,
             Key::Switch(switch) => self.add_layer(&switch.layer, Cause::Content)?,
             Key::Environment(_)
                 if self.keeps(key, |state: EnvironmentState| (state.parent, state.profiles))? => {}
@@ -286,7 +286,6 @@ impl Search<'_, '_> {
             | Key::Exception { .. }
             | Key::Exchange
             | Key::Setting { .. }
-            | Key::PastSteps(_)
             | Key::Reference { .. } => {}
         }
         Ok(())
@@ -350,13 +349,12 @@ impl Search<'_, '_> {
             let mut kept: BTreeSet<&Pointer> = tables.iter().flat_map(|it| it.keys()).collect();
             self.retain_unchanged(name, &environments, &mut kept)?;
 
-            // During a freeze, an equal value can still release a step of a ramp, because it was written later.
+            // For a ramp, an equal time differs if only one of its layers lists it as past.
             let is_of_flags = |layer: &Layer| layer.document.as_str() == meridian_flags::DOCUMENT;
-            let to_flags = tables.iter().flat_map(|it| it.iter());
-            for (path, _) in to_flags.filter(|(_, layers)| layers.iter().any(is_of_flags)) {
-                if kept.contains(path)
-                    && ramp_delay::is_any_open(self.draft.stored(), self.draft.at_ms)?
-                {
+            let all = tables.iter().flat_map(|it| it.iter());
+            let of_flags = Vec::from_iter(all.filter(|(_, layers)| layers.iter().any(is_of_flags)));
+            if !of_flags.is_empty() && past_steps::exist(self.draft, application, document)? {
+                for (path, _) in of_flags {
                     kept.remove(path);
                 }
             }

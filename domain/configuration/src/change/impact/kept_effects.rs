@@ -19,7 +19,6 @@ use crate::change::impact::document_effects::{DocumentEffects, EFFECT_BYTES};
 use crate::derived::{Derived, written_after};
 use crate::key::RowKind;
 use crate::name::Document;
-use crate::ramp_delay::past_steps::{PastSteps, Step};
 use crate::reader::{Draft, RowReader, Rows as _};
 use crate::row::ChangedRow;
 use crate::shared::VALUE_BYTES;
@@ -54,7 +53,7 @@ const INPUTS: [RowKind; 11] = [
 struct Edited {
     rows: Vec<ChangedRow>,
     /// These depend on the time of the change.
-    past_steps: Vec<BTreeSet<Step>>,
+    past_steps: Vec<Bytes>,
     restored: BTreeSet<Document>,
     level: u32,
 }
@@ -62,10 +61,9 @@ struct Edited {
 impl Edited {
     fn by(draft: &Draft<'_, '_>) -> Result<Self, Rejection> {
         let lists = draft.changed().filter(|(key, _)| RowKind::of(key) == Some(RowKind::PastSteps));
-        let past_steps = lists.filter_map(|(_, held)| held).map(|held| held.state::<PastSteps>());
         Ok(Self {
             rows: changed_rows(draft)?,
-            past_steps: past_steps.map(|list| Ok(list?.steps)).collect::<Result<_, Rejection>>()?,
+            past_steps: lists.filter_map(|(_, held)| Some(held?.row.state.clone())).collect(),
             restored: draft.restored().clone(),
             level: draft.level(),
         })

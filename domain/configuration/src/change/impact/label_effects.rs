@@ -24,6 +24,7 @@ use crate::change::impact::document_effects::DocumentEffects;
 use crate::change::impact::{Impact, Request, bytes_for_showing};
 use crate::key::{Key, RowKind};
 use crate::name::{Environment, RevisionLabel};
+use crate::ramp_delay::past_steps;
 use crate::reader::{Draft, Rows as _, state};
 use crate::rejection::ConfigRejection;
 use crate::resolve::Resolver;
@@ -104,6 +105,7 @@ fn compare(
                 {
                     moved.set_decoded(&key, after);
                 }
+                past_steps::copy(&mut moved, &key, &new_rows)?;
             }
         }
     } else {
