@@ -158,7 +158,7 @@ class Bursts:
         eventually(10.0, "the flag is evaluated after the burst", lambda: is_evaluated("last"))
 
 
-@scenario(191, title="bursts of calls", seconds=8, is_costly=True)
+@scenario(191, title="bursts of calls", seconds=8, is_costly=True, runs_alone=True)
 def bursts(run: Run) -> None:
     cluster = run.own_cluster(certificates=run.scratch / "tls")
     calls = Bursts(run, cluster)
@@ -174,7 +174,7 @@ def bursts(run: Run) -> None:
     calls.of_keys(adapter, _HTTP1_CONNECTIONS_MAX)
 
 
-@scenario(192, title="bursts through a load balancer with HTTP/1.1", seconds=8, is_costly=True)
+@scenario(192, title="bursts through a load balancer with HTTP/1.1", seconds=8, is_costly=True, runs_alone=True)
 def bursts_with_http1(run: Run) -> None:
     cluster, folder = run.own_cluster(), run.scratch / "tls"
     for arguments in (["authority"], ["member", "127.0.0.1"]):
@@ -191,7 +191,7 @@ def bursts_with_http1(run: Run) -> None:
     calls.of_configuration(adapter, _HTTP1_CONNECTIONS_MAX)
 
 
-@scenario(197, title="frozen member behind a load balancer", seconds=9, is_costly=True)
+@scenario(197, title="frozen member behind a load balancer", seconds=9, is_costly=True, runs_alone=True)
 def frozen_behind_balancer(run: Run) -> None:
     run.open_store()
     frozen, member = run.relay(), run.clusters.open().members[0]

@@ -160,14 +160,21 @@ def expired_token(run: Run) -> None:
     allow(run, store)
     allow(run, store, "reveal", "secret/environment/prod")
     store.run("secret", "put", f"{run.application}/db", "--env", "prod", given="s3cret")
-    seconds = int(2 + 2 * PATIENCE)
-    file = token_file(run, store, seconds)
-    expires = time.monotonic() + seconds
+    file = token_file(run, store)
     agent = run.agent(run.clusters.secured(), "--token-file", str(file), http={"secrets": True})
     adapter = run.adapter(agent.url)
     name = f"{run.application}/db@prod"
     expect(adapter.do("secret", name=name)["value"], "s3cret", "secret with a valid token")
     adapter.open(run.limits)
+
+    # On a busy host, starting the adapter can outlast a short token, so the agent gets that only now.
+    agent.kill()
+    seconds = int(2 + 2 * PATIENCE)
+    token_file(run, store, seconds)
+    expires = time.monotonic() + seconds
+    agent.start()
+    expect(adapter.do("secret", name=name)["value"], "s3cret", "secret before the token expires")
+
     time.sleep(max(0.0, expires - time.monotonic()))
     eventually(5.0, "the secret is refused", lambda: "code" in adapter.ask("secret", name=name))
     began = time.monotonic()
