@@ -440,7 +440,10 @@ impl<'r> Resolver<'r> {
         let windows = Vec::from_iter(windows.iter().filter(covers));
 
         let (layers, lists) = (&*merged.layers, BTreeMap::new());
-        let mut origins = Origins { rows: self.rows, resolver: self, target, layers, lists };
+        let layers_of = |of: &ValueLocation| {
+            self.layers(&of.application, &of.document, target).map(|(layers, _)| layers)
+        };
+        let mut origins = Origins { rows: self.rows, layers, layers_of, lists };
         ramp_delay::apply(value, &windows, |pointer, at_s| {
             let (application, document) = (application.clone(), document.clone());
             origins.is_past(&ValueLocation { application, document, pointer }, at_s)

@@ -14,7 +14,7 @@
 
 pub(crate) mod origin;
 pub(crate) mod past_steps;
-mod step;
+pub(crate) mod step;
 
 use std::ops::Range;
 
@@ -118,7 +118,10 @@ pub(crate) fn taken_steps(document: Option<&Value>, now_ms: u64) -> Vec<usize> {
 }
 
 /// The first second from `unix_s` on that is in none of the windows, which are ordered by their starts.
-fn first_free_second<'w>(windows: impl IntoIterator<Item = &'w Window>, unix_s: i64) -> i64 {
+pub(crate) fn first_free_second<'w>(
+    windows: impl IntoIterator<Item = &'w Window>,
+    unix_s: i64,
+) -> i64 {
     windows.into_iter().fold(unix_s, |at, window| {
         if window.seconds.contains(&at) { window.seconds.end } else { at }
     })

@@ -10,24 +10,24 @@ use meridian_core::rejection::Rejection;
 
 use super::past_steps;
 use super::step::Step;
-use crate::layer::{Layer, Target};
+use crate::layer::Layer;
 use crate::pointer::Pointer;
 use crate::reader::Rows;
 use crate::reference::{self, Piece, ValueLocation};
-use crate::resolve::{FilledLayer, Resolver};
+use crate::shared::FilledLayer;
 use crate::value::Value;
 
 /// The layers of a document of flags, and the means to follow its references.
-pub(crate) struct Origins<'o, 'r> {
+pub(crate) struct Origins<'o, F> {
     pub rows: &'o dyn Rows,
-    pub resolver: &'o Resolver<'r>,
-    pub target: &'o Target,
     pub layers: &'o [FilledLayer],
+    /// Returns the layers of a referenced document, for the same target.
+    pub layers_of: F,
     /// The lists that were read so far.
     pub lists: BTreeMap<Layer, BTreeSet<Step>>,
 }
 
-impl Origins<'_, '_> {
+impl<F: Fn(&ValueLocation) -> Result<Vec<FilledLayer>, Rejection>> Origins<'_, F> {
     /// Whether the step with its time at this location was written after that time.
     pub(crate) fn is_past(&mut self, time: &ValueLocation, at_s: i64) -> Result<bool, Rejection> {
         let Some((filled, text, rest)) = highest_text(self.layers, &time.pointer) else {
@@ -41,8 +41,7 @@ impl Origins<'_, '_> {
         let Ok(source) = ValueLocation::parse(reference, &time.application, &time.document) else {
             return Ok(false);
         };
-        let (layers, _) =
-            self.resolver.layers(&source.application, &source.document, self.target)?;
+        let layers = (self.layers_of)(&source)?;
         let path = source.pointer.join(&rest);
         highest_text(&layers, &path)
             .map_or(Ok(false), |(filled, ..)| self.is_listed(filled, &path, at_s))

@@ -30,7 +30,7 @@ encoding! {
 
 impl Step {
     /// The steps whose times are in the content of a layer.
-    pub(super) fn all(document: &Document, content: &Value) -> BTreeSet<Self> {
+    pub(crate) fn all(document: &Document, content: &Value) -> BTreeSet<Self> {
         let mut found = BTreeSet::new();
         if document.as_str() == meridian_flags::DOCUMENT {
             for (flag, _, rule) in rules(content) {

@@ -17,6 +17,7 @@ mod consistency;
 mod flat_names;
 pub(super) mod inherited_lists;
 pub(super) mod masks;
+mod new_past_steps;
 pub mod replaced_references;
 pub mod restatement;
 pub mod restored_rows;
@@ -519,7 +520,7 @@ pub(super) fn set_layer(
     } else {
         crate::earlier_rules::after_write(draft.level(), layer, stored.as_deref())?
     };
-    ramp_delay::past_steps::record(draft, layer, &content, now)?;
+    new_past_steps::record(draft, layer, &content, now)?;
     let row = Row { state, stamps, blame, earlier };
     draft.set_content(&key, row, content);
     Ok(())
