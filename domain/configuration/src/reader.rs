@@ -129,6 +129,9 @@ pub trait Rows {
     /// The [level](meridian_core::level) of the cluster.
     fn level(&self) -> u32;
 
+    /// The revision at which stored rows are read.
+    fn revision(&self) -> Revision;
+
     /// The present rows, if these are the rows of a label. Its readers also get the present stops.
     fn present(&self) -> Option<&dyn Rows>;
 
@@ -318,11 +321,6 @@ impl<'v> RowReader<'v> {
         }
     }
 
-    /// The revision at which rows are read.
-    pub(crate) fn revision(&self) -> Revision {
-        if self.at == 0 { self.view.revision() } else { self.at }
-    }
-
     /// Makes a change depend on the absence of writes with a prefix, without reading its rows.
     pub(crate) fn depend_on(&self, prefix: Bytes) {
         let mut read = self.read.borrow_mut();
@@ -405,6 +403,10 @@ impl Rows for RowReader<'_> {
 
     fn level(&self) -> u32 {
         self.view.cluster().level()
+    }
+
+    fn revision(&self) -> Revision {
+        if self.at == 0 { self.view.revision() } else { self.at }
     }
 
     fn untracked(&self) -> &dyn View {
@@ -590,6 +592,10 @@ impl Rows for Draft<'_, '_> {
 
     fn level(&self) -> u32 {
         self.stored.level()
+    }
+
+    fn revision(&self) -> Revision {
+        self.stored.revision()
     }
 
     fn untracked(&self) -> &dyn View {

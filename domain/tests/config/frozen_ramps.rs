@@ -210,6 +210,23 @@ fn a_past_step_stays_taken_through_later_edits_and_for_a_label() {
 }
 
 #[test]
+fn a_compaction_gives_a_label_no_step_that_was_written_again_later() {
+    let mut fixture = with_ramp();
+    let pin = Edit::SetLabel { name: label("good"), revision: 0 };
+    fixture.commit("ann", vec![pin]).unwrap();
+    let own_rules = file("shop/flags@environment/prod", &rules(&[(0, 5)]));
+    fixture.commit("ann", vec![own_rules, window("holidays", "prod", 2, 8)]).unwrap();
+    fixture.tenant.now_ms = at_hour(6);
+
+    // Neither write reaches the present readers of `prod`.
+    for edit in [content("shop/flags@defaults", FLAGS), ramp()] {
+        fixture.commit("ann", vec![edit]).unwrap();
+    }
+    fixture.compact();
+    assert_eq!(shares_at(&fixture, "prod", When::Label(label("good")))[7], 1);
+}
+
+#[test]
 fn a_revert_brings_back_the_share_that_readers_had() {
     for layer in ["shop/flags@defaults", "shop/flags@environment/prod"] {
         let mut fixture = frozen_at_hour_6();

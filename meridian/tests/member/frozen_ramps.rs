@@ -59,7 +59,9 @@ async fn a_running_program_takes_a_step_only_after_the_freeze() {
     assert!(evaluated.contains("false"), "{evaluated}");
 
     // The edit of the other rule has copied the ramp to `prod`, with its original time.
-    expect(&secured, &[(&*on_call, "freeze delete emergency --break-glass -m over", "ok")]).await;
+    let (is_ok, answer) =
+        run(&secured, &on_call, "freeze delete emergency --break-glass -m over").await;
+    assert!(is_ok && answer.contains("which no longer wait"), "{answer}");
     until_feature(&prod).await;
     secured.member.stop().await;
 }

@@ -7,21 +7,24 @@
 //! Like a reference row, the list follows from the layer's writes and is not part of the history. It outlasts its steps, so that a
 //! revert brings back the share that readers had.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use meridian_core::encoding;
 use meridian_core::rejection::Rejection;
+use meridian_core::revision::Revision;
 
 use super::step::Step;
 use crate::key::{self, Key};
 use crate::layer::Layer;
 use crate::name::{Application, Document};
 use crate::reader::{Draft, Rows, state};
-use crate::row::RowState;
+use crate::row::{Row, RowState};
 
 #[derive(Default)]
 pub(crate) struct PastSteps {
-    pub steps: BTreeSet<Step>,
+    /// Each with the revision at which its write was planned. After a compaction, a label is read with the present row, and must
+    /// not get its later entries.
+    pub steps: BTreeMap<Step, Revision>,
 }
 
 encoding! {
@@ -32,9 +35,11 @@ impl RowState for PastSteps {
     const KIND: &'static str = "the past steps of ramps";
 }
 
+/// The steps that a layer lists at the revision of the rows.
 pub(crate) fn of_layer(rows: &dyn Rows, layer: &Layer) -> Result<BTreeSet<Step>, Rejection> {
     let held = rows.get(&Key::PastSteps(layer.clone()))?;
-    Ok(state::<PastSteps>(held.as_ref())?.unwrap_or_default().steps)
+    let all = state::<PastSteps>(held.as_ref())?.unwrap_or_default().steps.into_iter();
+    Ok(all.filter(|(_, since)| *since <= rows.revision()).map(|(step, _)| step).collect())
 }
 
 /// Whether a layer of a document has a list.
@@ -54,9 +59,10 @@ pub(crate) fn exist(
 /// Gives a layer of a draft the list that it has in other rows. For drafts that are built from the history.
 pub(crate) fn copy(draft: &mut Draft<'_, '_>, key: &Key, from: &dyn Rows) -> Result<(), Rejection> {
     let Key::Content(layer) = key else { return Ok(()) };
-    if of_layer(draft, layer)? != of_layer(from, layer)? {
-        let key = Key::PastSteps(layer.clone());
-        draft.set_decoded(&key, from.get(&key)?);
+    let steps = of_layer(from, layer)?;
+    if steps != of_layer(draft, layer)? {
+        let list = PastSteps { steps: steps.into_iter().map(|step| (step, 0)).collect() };
+        draft.set(&Key::PastSteps(layer.clone()), Some(Row::new(list.encode(), vec![])));
     }
     Ok(())
 }

@@ -44,9 +44,12 @@ impl Selection<'_> {
             let [old, new] = rows::states::<FreezeState>(row);
             let fate = if new.is_none() { Fate::Released } else { Fate::Waiting };
             let Some(window) = new.or(old).filter(|it| it.until_ms > call.now_ms) else { continue };
-            // Steps that wait already have the time of its end.
-            let seconds =
-                next_second(window.from_ms.max(call.now_ms))..=next_second(window.until_ms);
+            // Steps that wait already have the time of its end. Once it is removed, they have their own times again.
+            let from_ms = match fate {
+                Fate::Released => window.from_ms,
+                _ => window.from_ms.max(call.now_ms),
+            };
+            let seconds = next_second(from_ms)..=next_second(window.until_ms);
             let environments = match &window.environment {
                 Some(frozen) => resolver.with_descendants(frozen)?,
                 None => resolver.environments()?.into_iter().map(|(name, _)| name).collect(),

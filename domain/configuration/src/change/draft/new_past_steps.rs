@@ -56,8 +56,15 @@ pub(super) fn record(
     // A removed step matters only as long as it could wait again.
     let removed = stored.difference(&steps).filter(|step| written_s < due_s(step.at_s));
     steps.extend(Vec::from_iter(removed.take(REMOVED_MAX).cloned()));
-    let row = Row::new(PastSteps { steps }.encode(), vec![now.clone()]);
-    draft.set(&Key::PastSteps(layer.clone()), Some(row));
+
+    let key = Key::PastSteps(layer.clone());
+    let earlier = draft.stored().state::<PastSteps>(&key)?.unwrap_or_default().steps;
+    let steps = steps.into_iter().map(|step| {
+        let since = earlier.get(&step).copied().unwrap_or_else(|| draft.revision());
+        (step, since)
+    });
+    let row = Row::new(PastSteps { steps: steps.collect() }.encode(), vec![now.clone()]);
+    draft.set(&key, Some(row));
     Ok(())
 }
 

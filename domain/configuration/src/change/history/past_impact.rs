@@ -95,7 +95,7 @@ fn compute(
             (_, Some(held)) => draft.set_decoded(key, held),
             (_, None) => draft.set(key, item.after.clone().map(row)),
         }
-        // After a compaction, both sides have the present list.
+        // After a compaction, both sides have the present list, without its later entries.
         if !rows.is_compacted() {
             past_steps::copy(&mut draft, key, &RowReader::at(view, past.revision))?;
         }

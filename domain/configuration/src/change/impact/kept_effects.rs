@@ -19,6 +19,8 @@ use crate::change::impact::document_effects::{DocumentEffects, EFFECT_BYTES};
 use crate::derived::{Derived, written_after};
 use crate::key::RowKind;
 use crate::name::Document;
+use crate::ramp_delay::past_steps::PastSteps;
+use crate::ramp_delay::step::Step;
 use crate::reader::{Draft, RowReader, Rows as _};
 use crate::row::ChangedRow;
 use crate::shared::VALUE_BYTES;
@@ -53,7 +55,7 @@ const INPUTS: [RowKind; 11] = [
 struct Edited {
     rows: Vec<ChangedRow>,
     /// These depend on the time of the change.
-    past_steps: Vec<Bytes>,
+    past_steps: Vec<Vec<Step>>,
     restored: BTreeSet<Document>,
     level: u32,
 }
@@ -61,9 +63,12 @@ struct Edited {
 impl Edited {
     fn by(draft: &Draft<'_, '_>) -> Result<Self, Rejection> {
         let lists = draft.changed().filter(|(key, _)| RowKind::of(key) == Some(RowKind::PastSteps));
+        let past_steps = lists
+            .filter_map(|(_, held)| held)
+            .map(|held| Ok(held.state::<PastSteps>()?.steps.into_keys().collect()));
         Ok(Self {
             rows: changed_rows(draft)?,
-            past_steps: lists.filter_map(|(_, held)| Some(held?.row.state.clone())).collect(),
+            past_steps: past_steps.collect::<Result<_, Rejection>>()?,
             restored: draft.restored().clone(),
             level: draft.level(),
         })
